@@ -1,6 +1,6 @@
 // The entry point of the process. V8 compiles only this file at each start, and the rest is loaded from the code cache
 // (chunk-loader.ts).
-import { partFor } from './cli/entry-points/index.ts';
+import { loadEntryPoint } from './cli/entry-points/index.ts';
 import { keepCompiled } from './platform/runtime/chunk-loader.ts';
 
-void partFor(process.argv[2]).then(({ runProcess }) => runProcess(keepCompiled));
+void loadEntryPoint(process.argv[2]).then(({ runProcess }) => runProcess(keepCompiled));

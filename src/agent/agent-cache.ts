@@ -1,4 +1,3 @@
-import { type Clock, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 /**
  * The agent's cache of RPC results. Most entries refresh in the background: after the first fetch, a blocking query
  * stays open as long as the entry is in use, so a read needs no RPC and reflects the latest write. Two methods do not
@@ -8,6 +7,7 @@ import { type Clock, type Metrics, type Random, sleep, type Timer } from '../int
  * With ACLs, an entry is valid only for the permissions that it was fetched with. Every read resolves its token, and a
  * blocking read does so again after the wait.
  */
+import { type Clock, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import {
   type CacheControl,
   type CachedCall,
@@ -21,7 +21,7 @@ import {
   type QueryOptions,
 } from '../model/index.ts';
 import { type Authorizer, callPermissions } from '../server/index.ts';
-import { isBlocked } from './security/acl.ts';
+import { isAclDenial } from './security/acl.ts';
 
 /** Whether an entry refreshes in the background or keeps the value that was last fetched. */
 type Kind = 'refreshed' | 'kept';
@@ -81,10 +81,10 @@ export interface AgentCacheOptions {
 type Reply = CallReply<CachedCall>;
 
 /** What a token resolves to. `unresolved` is a token that this datacenter rejects, such as a deleted one. */
-type Rights = Authorizer | null | 'unresolved';
+type Permissions = Authorizer | null | 'unresolved';
 
 /** Aborts the readers of an entry when the permissions of its token have changed. */
-class RightsChanged extends Error {}
+class PermissionsChanged extends Error {}
 
 interface Entry {
   readonly key: string;
@@ -132,12 +132,12 @@ export class AgentCache implements CachedCaller {
     if (key.length > keyLengthMax) {
       return { reply: await this.#options.caller.call(method, request, signal), hit: false, ageMs: 0 };
     }
-    const answer = this.#isChecked(method)
+    const result = this.#isChecked(method)
       ? await this.#readAuthorized(key, method, request, control, signal)
       : await this.#readEntry(this.#entryOf(key, method, request, null), request, control, signal);
-    this.#options.metrics.count(['cache', method, answer.hit ? 'hit' : 'miss']);
+    this.#options.metrics.count(['cache', method, result.hit ? 'hit' : 'miss']);
     // The key contains the method, so the entry's reply has the matching type.
-    return { ...answer, reply: answer.reply };
+    return { ...result, reply: result.reply };
   }
 
   /**
@@ -188,12 +188,12 @@ export class AgentCache implements CachedCaller {
     if (rights === 'unresolved') return await uncached(request);
     const entry = this.#entryOf(key, method, request, rights);
     try {
-      const answer = await this.#readEntry(entry, request, control, signal);
-      if (answer.hit || MinQueryIndex === 0) return answer;
+      const result = await this.#readEntry(entry, request, control, signal);
+      if (result.hit || MinQueryIndex === 0) return result;
       await this.#revalidate(key, Token);
-      if (!entry.dropped.signal.aborted) return answer;
+      if (!entry.dropped.signal.aborted) return result;
     } catch (error) {
-      if (!(entry.dropped.signal.reason instanceof RightsChanged)) throw error;
+      if (!(entry.dropped.signal.reason instanceof PermissionsChanged)) throw error;
     }
     return await uncached({ ...request, MinQueryIndex: undefined });
   }
@@ -205,13 +205,13 @@ export class AgentCache implements CachedCaller {
   /**
    * Resolves the token and evicts its entry if the permissions changed. Equal permissions resolve to the same object.
    */
-  async #revalidate(key: string, token: string): Promise<Rights> {
-    const rights = (await this.#options.resolveToken?.(token).catch((): Rights => 'unresolved')) ?? null;
+  async #revalidate(key: string, token: string): Promise<Permissions> {
+    const rights = (await this.#options.resolveToken?.(token).catch((): Permissions => 'unresolved')) ?? null;
     if (this.#stopped) throw stopped();
     const entry = this.#entries.get(key);
     if (entry === undefined || entry.rights === rights) return rights;
     if (rights !== 'unresolved' && isUnrestricted(rights)) entry.rights = rights;
-    else this.#drop(entry, new RightsChanged());
+    else this.#drop(entry, new PermissionsChanged());
     return rights;
   }
 
@@ -221,7 +221,7 @@ export class AgentCache implements CachedCaller {
     control: CacheControl,
     signal: AbortSignal | undefined,
   ): Promise<CachedReply<CachedCall>> {
-    return entry.kind === 'refreshed' ? this.#readRefreshed(entry, request, signal) : this.#readKept(entry, control);
+    return entry.kind === 'refreshed' ? this.#readRefreshed(entry, request, signal) : this.#readStored(entry, control);
   }
 
   #entryOf<M extends CachedCall>(key: string, method: M, request: CallRequest<M>, rights: Authorizer | null): Entry {
@@ -229,13 +229,13 @@ export class AgentCache implements CachedCaller {
     let entry = this.#entries.get(key);
     if (entry === undefined) {
       const { caller } = this.#options;
-      const { MinQueryIndex: _, MaxQueryTime: __, RequireConsistent: ___, ...wanted } = request;
+      const { MinQueryIndex: _, MaxQueryTime: __, RequireConsistent: ___, ...baseRequest } = request;
       entry = {
         key,
         kind: kinds[method],
         token: this.#isChecked(method) ? (request.Token ?? '') : null,
         rights,
-        fetch: (options, signal) => caller.call(method, { ...wanted, ...options }, signal) as Promise<Reply>,
+        fetch: (options, signal) => caller.call(method, { ...baseRequest, ...options }, signal) as Promise<Reply>,
         dropped: new AbortController(),
         waiters: new Set(),
         value: null,
@@ -270,7 +270,7 @@ export class AgentCache implements CachedCaller {
     this.#sweep = this.#entries.size === 0 ? null : this.#options.clock.after(sweepMs, () => this.#dropUnused());
   }
 
-  async #readKept(entry: Entry, control: CacheControl): Promise<CachedReply<CachedCall>> {
+  async #readStored(entry: Entry, control: CacheControl): Promise<CachedReply<CachedCall>> {
     const { value } = entry;
     const ageMs = value === null ? Infinity : this.#options.clock.monotonicMs() - value.fetchedMs;
     const revalidate = control.mustRevalidate === true || control.maxAgeMs === 0;
@@ -281,7 +281,7 @@ export class AgentCache implements CachedCaller {
       await this.#fetch(entry, {});
       return { reply: entry.value!.reply, hit: false, ageMs: 0 };
     } catch (error) {
-      if (value === null || isBlocked(error as Error)) this.#drop(entry, error as Error);
+      if (value === null || isAclDenial(error as Error)) this.#drop(entry, error as Error);
       else if (ageMs < (control.staleIfErrorMs ?? 0)) return { reply: value.reply, hit: true, ageMs };
       throw error;
     }
@@ -306,12 +306,12 @@ export class AgentCache implements CachedCaller {
         throw error;
       }
     }
-    if (entry.value!.index <= MinQueryIndex) await this.#waitBeyond(entry, MinQueryIndex, MaxQueryTime, signal);
+    if (entry.value!.index <= MinQueryIndex) await this.#waitForIndex(entry, MinQueryIndex, MaxQueryTime, signal);
     return { reply: entry.value!.reply, hit: false, ageMs: 0 };
   }
 
   /** Waits until the entry's index exceeds `index` or the wait times out. @throws if the entry is evicted meanwhile. */
-  async #waitBeyond(
+  async #waitForIndex(
     entry: Entry,
     index: number,
     maxQueryTimeNs: number,
@@ -321,21 +321,21 @@ export class AgentCache implements CachedCaller {
     const wantedMs = maxQueryTimeNs <= 0 ? defaultQueryTimeMs : maxQueryTimeNs / nsPerMs;
     signal?.throwIfAborted();
     await new Promise<void>((resolve, reject) => {
-      const look = (): void => {
+      const checkIndex = (): void => {
         if (entry.dropped.signal.aborted) settle(() => reject(entry.dropped.signal.reason as Error));
         else if (entry.value!.index > index) settle(resolve);
       };
       const onAbort = (): void => settle(() => reject(signal!.reason as Error));
       const settle = (outcome: () => void): void => {
         timer.cancel();
-        entry.waiters.delete(look);
+        entry.waiters.delete(checkIndex);
         signal?.removeEventListener('abort', onAbort);
         outcome();
       };
       const timer = clock.after(Math.min(wantedMs, maxQueryTimeMs), () => settle(resolve));
       signal?.addEventListener('abort', onAbort, { once: true });
-      entry.waiters.add(look);
-      look();
+      entry.waiters.add(checkIndex);
+      checkIndex();
     });
   }
 
@@ -349,7 +349,7 @@ export class AgentCache implements CachedCaller {
 
   async #fetchOnce(entry: Entry, options: QueryOptions): Promise<void> {
     const { signal } = entry.dropped;
-    await this.#waitForTurn(entry);
+    await this.#waitForRateLimit(entry);
     this.#store(entry, await entry.fetch(options, signal));
     if (entry.kind === 'refreshed' && !signal.aborted) void this.#refresh(entry, options);
   }
@@ -370,7 +370,7 @@ export class AgentCache implements CachedCaller {
       const MinQueryIndex = entry.value!.index;
       let pauseMs = 0;
       try {
-        await this.#waitForTurn(entry);
+        await this.#waitForRateLimit(entry);
         const reply = await entry.fetch({ ...options, MinQueryIndex, MaxQueryTime: refreshWaitNs }, signal);
         if (entry.token !== null) await this.#revalidate(entry.key, entry.token);
         if (signal.aborted) return;
@@ -380,7 +380,7 @@ export class AgentCache implements CachedCaller {
       } catch (error) {
         if (signal.aborted) return;
         // A token that the servers reject must not read the old value either.
-        if (isBlocked(error as Error)) return this.#drop(entry, error as Error);
+        if (isAclDenial(error as Error)) return this.#drop(entry, error as Error);
         entry.lostContactMs ??= clock.monotonicMs();
         pauseMs = Math.min(retryMsMax, retryMs * 2 ** failures++) * (0.5 + random.next() / 2);
       }
@@ -389,7 +389,7 @@ export class AgentCache implements CachedCaller {
   }
 
   /** Limits the entry's fetch rate with a token bucket. @throws if the entry is evicted meanwhile. */
-  async #waitForTurn(entry: Entry): Promise<void> {
+  async #waitForRateLimit(entry: Entry): Promise<void> {
     const { clock, limits } = this.#options;
     const { entryFetchRate, entryFetchMaxBurst } = limits();
     if (!(entryFetchRate > 0) || entryFetchRate === Infinity) return;
@@ -410,7 +410,7 @@ function isUnrestricted(rights: Authorizer | null): boolean {
 }
 
 function wake({ waiters }: Entry): void {
-  for (const look of waiters) look();
+  for (const checkIndex of waiters) checkIndex();
 }
 
 function isCached(method: CallName): method is CachedCall {
@@ -422,12 +422,12 @@ function isCached(method: CallName): method is CachedCall {
  * that executes a prepared query are excluded.
  */
 function keyOf(method: CachedCall, request: CallRequest<CachedCall>): string {
-  const left = new Set(['MinQueryIndex', 'MaxQueryTime', 'AllowStale', 'RequireConsistent', 'Agent']);
+  const excluded = new Set(['MinQueryIndex', 'MaxQueryTime', 'AllowStale', 'RequireConsistent', 'Agent']);
   const { Source, ...rest } = request as { readonly Source?: { readonly Node: string } };
-  const parts = Object.entries(rest)
-    .filter(([name, value]) => value !== undefined && value !== '' && value !== false && !left.has(name))
+  const fields = Object.entries(rest)
+    .filter(([name, value]) => value !== undefined && value !== '' && value !== false && !excluded.has(name))
     .sort(([a], [b]) => (a < b ? -1 : 1));
-  return JSON.stringify([method, Source?.Node ?? '', ...parts]);
+  return JSON.stringify([method, Source?.Node ?? '', ...fields]);
 }
 
 function stopped(): CallError {

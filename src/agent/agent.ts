@@ -5,17 +5,17 @@
 import os from 'node:os';
 import {
   type AgentAcl,
-  type AgentDoor,
+  type AgentApi,
   AgentRequestError,
   type AgentSelf,
-  type EventDoor,
+  type EventApi,
   type LocalRecords,
   type MetricsSnapshot,
-  type RegistratorDoor,
+  type RegistratorApi,
   type Requester,
-  type TimelineDoor,
+  type TimelineApi,
 } from '../http/index.ts';
-import { type Clock, inTurns, type LogLevel } from '../interfaces/index.ts';
+import { type Clock, runSliced, type LogLevel } from '../interfaces/index.ts';
 import { compatibleVersion, multiErrorText } from '../lib/index.ts';
 import {
   type CheckDefinition,
@@ -29,7 +29,7 @@ import type { Membership } from './cluster/membership.ts';
 import type { LocalState } from './local/local-state.ts';
 import type { Registry } from './local/registry.ts';
 
-export interface AgentFacts {
+export interface AgentInfo {
   readonly nodeName: string;
   readonly nodeId: string;
   readonly datacenter: string;
@@ -42,15 +42,15 @@ export interface AgentFacts {
 export interface AgentHooks {
   /** Omitted if ACLs are disabled. */
   readonly acl?: AgentAcl;
-  readonly registrator: RegistratorDoor;
-  readonly timeline: TimelineDoor;
+  readonly registrator: RegistratorApi;
+  readonly timeline: TimelineApi;
   /** Builds the `DebugConfig` of the current configuration in time slices. */
-  readonly debuggingConfig: () => Generator<void, Readonly<Record<string, unknown>>>;
+  readonly debugConfig: () => Generator<void, Readonly<Record<string, unknown>>>;
   readonly nodeMeta: () => Readonly<Record<string, string>>;
   /** Returns the `consul` section of `info`, and on a server also the `raft` section. */
   readonly clusterStats: () => AgentSelf['Stats'];
   readonly metrics: () => MetricsSnapshot;
-  readonly onMetrics: AgentDoor['onMetrics'];
+  readonly onMetrics: AgentApi['onMetrics'];
   readonly prometheusMetrics: () => string | null;
   readonly subscribeLog: (
     options: { readonly level: LogLevel; readonly json: boolean },
@@ -61,9 +61,9 @@ export interface AgentHooks {
   readonly leave: () => Promise<void>;
 }
 
-export class Agent implements AgentDoor {
-  readonly events: EventDoor;
-  readonly #facts: AgentFacts;
+export class Agent implements AgentApi {
+  readonly events: EventApi;
+  readonly #info: AgentInfo;
   readonly #state: LocalState;
   readonly #registry: Registry;
   readonly #membership: Membership;
@@ -71,55 +71,55 @@ export class Agent implements AgentDoor {
   readonly #hooks: AgentHooks;
 
   constructor(
-    facts: AgentFacts,
-    parts: {
+    info: AgentInfo,
+    deps: {
       readonly state: LocalState;
       readonly registry: Registry;
-      readonly events: EventDoor;
+      readonly events: EventApi;
       readonly membership: Membership;
       readonly clock: Clock;
     },
     hooks: AgentHooks,
   ) {
-    this.#facts = facts;
-    this.events = parts.events;
-    this.#state = parts.state;
-    this.#registry = parts.registry;
-    this.#membership = parts.membership;
-    this.#clock = parts.clock;
+    this.#info = info;
+    this.events = deps.events;
+    this.#state = deps.state;
+    this.#registry = deps.registry;
+    this.#membership = deps.membership;
+    this.#clock = deps.clock;
     this.#hooks = hooks;
   }
 
   get nodeName(): string {
-    return this.#facts.nodeName;
+    return this.#info.nodeName;
   }
 
   get datacenter(): string {
-    return this.#facts.datacenter;
+    return this.#info.datacenter;
   }
 
   get acl(): AgentAcl | undefined {
     return this.#hooks.acl;
   }
 
-  get registrator(): RegistratorDoor {
+  get registrator(): RegistratorApi {
     return this.#hooks.registrator;
   }
 
-  get timeline(): TimelineDoor {
+  get timeline(): TimelineApi {
     return this.#hooks.timeline;
   }
 
   get isServer(): boolean {
-    return this.#facts.isServer;
+    return this.#info.isServer;
   }
 
   async self(): Promise<AgentSelf> {
-    return await inTurns(this.#clock, this.#describing());
+    return await runSliced(this.#clock, this.#describeSelf());
   }
 
-  *#describing(): Generator<void, AgentSelf> {
-    const { nodeName, nodeId, datacenter, isServer, revision } = this.#facts;
+  *#describeSelf(): Generator<void, AgentSelf> {
+    const { nodeName, nodeId, datacenter, isServer, revision } = this.#info;
     return {
       Config: {
         Datacenter: datacenter,
@@ -129,17 +129,17 @@ export class Agent implements AgentDoor {
         Server: isServer,
         Version: compatibleVersion,
       },
-      DebugConfig: yield* this.#hooks.debuggingConfig(),
+      DebugConfig: yield* this.#hooks.debugConfig(),
       Coord: this.#membership.coordinate,
       Member: this.#membership.self,
-      Stats: yield* this.#counting(),
+      Stats: yield* this.#collectStats(),
       Meta: this.#hooks.nodeMeta(),
       // The gRPC port is configured, but this agent cannot configure any proxy version.
-      ...(this.#facts.grpcEnabled ? { xDS: { SupportedProxies: {} } } : {}),
+      ...(this.#info.grpcEnabled ? { xDS: { SupportedProxies: {} } } : {}),
     };
   }
 
-  *#counting(): Generator<void, AgentSelf['Stats']> {
+  *#collectStats(): Generator<void, AgentSelf['Stats']> {
     let ttls = 0;
     let monitors = 0;
     for (const { definition } of this.#state.checks.values()) {
@@ -155,7 +155,7 @@ export class Agent implements AgentDoor {
         checks: String(this.#state.checks.size),
         services: String(this.#state.services.size),
       },
-      build: { prerelease: '', revision: this.#facts.revision, version: compatibleVersion },
+      build: { prerelease: '', revision: this.#info.revision, version: compatibleVersion },
       ...this.#hooks.clusterStats(),
       runtime: {
         arch: process.arch === 'x64' ? 'amd64' : process.arch,

@@ -158,7 +158,7 @@ export function logLevelOf(name: string): LogLevel {
 }
 
 /** Returns the start-up configuration with the reloadable settings taken from `next`. */
-export function inForce(first: Config, next: Config): Config {
+export function effectiveConfig(first: Config, next: Config): Config {
   const { httpMaxConnsPerClient, kvMaxValueBytes, txnMaxBytes } = next.limits;
   return {
     ...first,
@@ -186,7 +186,7 @@ export function localStateOptions(config: Config): LocalStateOptions {
 }
 
 /** Whether this is a server of a secondary datacenter, which can receive all tokens of the primary at any time. */
-export function copiesPrimary(config: Config): boolean {
+export function isSecondaryServer(config: Config): boolean {
   return config.server.enabled && config.primaryDatacenter !== config.datacenter;
 }
 

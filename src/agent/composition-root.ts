@@ -7,7 +7,7 @@ import { sourceWarnings } from '../environment/index.ts';
 import type { Clock, Logger } from '../interfaces/index.ts';
 import { compatibleVersion, portolanVersion } from '../lib/index.ts';
 import { containedClock } from '../platform/contained-clock.ts';
-import { readConfig, readingConfig } from '../platform/fs/config-sources.ts';
+import { readConfig, readConfigSliced } from '../platform/fs/config-sources.ts';
 import { lockDataDirectory } from '../platform/fs/data-directory-lock.ts';
 import { createLogger, type LogSystem } from '../platform/log/logger.ts';
 import { SystemClock } from '../platform/system-clock.ts';
@@ -18,14 +18,14 @@ import { assembleApis } from './assembly/apis.ts';
 import { assembleCluster } from './assembly/cluster.ts';
 import { createContext } from './assembly/context.ts';
 import { assembleLocal, type LocalComponents } from './assembly/local.ts';
-import { copiesPrimary, httpOptions, logLevelOf } from './component-options.ts';
+import { isSecondaryServer, httpOptions, logLevelOf } from './component-options.ts';
 import { logCrashes } from './crash-log.ts';
-import { requireLogLevel, Settings } from './current-config.ts';
-import { Lifecycle, type Parts } from './lifecycle.ts';
-import { SignalHandler, takeSignals } from './signals.ts';
+import { requireLogLevel, CurrentConfig } from './current-config.ts';
+import { AgentLifecycle, type Components } from './lifecycle.ts';
+import { SignalHandler, installSignalHandlers } from './signals.ts';
 import { type Addresses, describeServiceAddress } from './startup/addresses.ts';
 import { bannerLines } from './startup/banner.ts';
-import { startAdvice } from './startup/error-hints.ts';
+import { startupErrorHint } from './startup/error-hints.ts';
 import { warnOfExposedApi } from './startup/exposed-api-warning.ts';
 
 /** The process streams and environment that the agent uses. */
@@ -67,7 +67,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     return 1;
   }
   try {
-    const read = (): Iterator<void, LoadedConfig> => readingConfig(parsed.values, paths);
+    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(parsed.values, paths);
     // The lock precedes the logger, because the log file can be in the data directory.
     const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
     if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };
@@ -77,7 +77,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     return code;
   } catch (error) {
     io.stderr.write(`==> ${error instanceof Error ? error.message : String(error)}\n`);
-    const fix = startAdvice(error, loaded.config);
+    const fix = startupErrorHint(error, loaded.config);
     if (fix !== undefined) io.stderr.write(`    ${fix}\n`);
     return 1;
   }
@@ -95,14 +95,14 @@ class RunningAgent {
   readonly #io: AgentIo;
   readonly #onStarted: OnStarted | undefined;
   readonly #warnings: readonly string[];
-  readonly #settings: Settings;
+  readonly #settings: CurrentConfig;
   readonly #systemClock = new SystemClock();
   /** Logs the exceptions of its timers. Only Raft and the log itself use the system clock directly. */
   readonly #clock: Clock;
   readonly #random = new SystemRandom();
   readonly #log: LogSystem;
   readonly #logger: Logger;
-  readonly #lifecycle: Lifecycle;
+  readonly #lifecycle: AgentLifecycle;
 
   constructor(
     loaded: Pick<LoadedConfig, 'config' | 'warnings'>,
@@ -112,7 +112,7 @@ class RunningAgent {
   ) {
     this.#io = io;
     this.#onStarted = onStarted;
-    this.#settings = new Settings(loaded.config, read);
+    this.#settings = new CurrentConfig(loaded.config, read);
     this.#warnings = loaded.warnings;
     const { log } = loaded.config;
     this.#log = createLogger({
@@ -133,13 +133,13 @@ class RunningAgent {
     });
     this.#logger = this.#log.logger;
     this.#clock = containedClock(this.#systemClock, this.#logger);
-    this.#lifecycle = new Lifecycle({
+    this.#lifecycle = new AgentLifecycle({
       settings: this.#settings,
       logger: this.#logger,
       clock: this.#clock,
       setLogLevel: (level) => this.#log.setLevel(level),
       httpOptions: (config) => httpOptions(config, uiDirectory),
-      say: (line) => {
+      print: (line) => {
         if (!this.#settings.config.log.json) io.stdout.write(`${line}\n`);
       },
     });
@@ -147,18 +147,18 @@ class RunningAgent {
 
   /** @returns the exit code */
   async run(): Promise<number> {
-    const parts = await this.#assemble();
-    const { addresses } = parts;
-    this.#banner(parts.nodeId, addresses);
+    const components = await this.#assemble();
+    const { addresses } = components;
+    this.#printBanner(components.nodeId, addresses);
     for (const warning of this.#warnings) this.#logger.warn(warning);
     warnOfExposedApi(this.#settings.config, this.#logger);
     for (const { text, fix } of sourceWarnings(addresses.facts, addresses.advertise.rungs)) {
       this.#logger.warn(text, { fix });
     }
-    const removeSignalHandlers = takeSignals(parts.signals);
+    const removeSignalHandlers = installSignalHandlers(components.signals);
     const removeCrashLogger = logCrashes(process, this.#logger);
     try {
-      return await this.#lifecycle.run(parts);
+      return await this.#lifecycle.run(components);
     } finally {
       removeCrashLogger();
       removeSignalHandlers();
@@ -167,7 +167,7 @@ class RunningAgent {
   }
 
   /** Creates and connects all components without starting them. */
-  async #assemble(): Promise<Parts & { readonly nodeId: string }> {
+  async #assemble(): Promise<Components & { readonly nodeId: string }> {
     const context = await createContext({
       settings: this.#settings,
       env: this.#io.env,
@@ -186,11 +186,11 @@ class RunningAgent {
     });
     const local: LocalComponents = assembleLocal(context, cluster);
     const apis = assembleApis(context, cluster, local, {
-      reload: () => this.#lifecycle.reload(parts),
+      reload: () => this.#lifecycle.reload(components),
       leave: async () => {
         signals.leave();
         // The response confirms that the leave was announced. The listener sends it before it closes.
-        await this.#lifecycle.saidGoodbye();
+        await this.#lifecycle.waitForLeave();
       },
     });
     const signals = new SignalHandler({
@@ -198,8 +198,8 @@ class RunningAgent {
       clock,
       policy: { skipLeaveOnInterrupt: config.skipLeaveOnInterrupt, leaveOnTerminate: config.leaveOnTerminate },
       actions: {
-        reload: () => this.#lifecycle.reload(parts),
-        leave: () => this.#lifecycle.shutDown(parts, 'leave'),
+        reload: () => this.#lifecycle.reload(components),
+        leave: () => this.#lifecycle.shutDown(components, 'leave'),
         exit: (code) => this.#lifecycle.exit(code),
         abort: (code) => {
           this.#log.close();
@@ -208,7 +208,7 @@ class RunningAgent {
       },
     });
 
-    const parts = {
+    const components = {
       nodeId,
       addresses,
       telemetry,
@@ -217,14 +217,14 @@ class RunningAgent {
       ...apis,
       signals,
       ready: () => {
-        this.#onStarted?.({ copiesPrimary: copiesPrimary(config) });
+        this.#onStarted?.({ copiesPrimary: isSecondaryServer(config) });
         return notifyReady({ logger, variables: this.#io.env });
       },
     };
-    return parts;
+    return components;
   }
 
-  #banner(nodeId: string, { nodeAddress, hostAddress }: Addresses): void {
+  #printBanner(nodeId: string, { nodeAddress, hostAddress }: Addresses): void {
     const config = this.#settings.config;
     if (config.log.json) return;
     const { http, https, dns, serfLan, serfWan } = config.ports;

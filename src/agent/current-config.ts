@@ -1,20 +1,20 @@
 /** Holds the current configuration and the certificates that were read with it. A reload replaces both. */
-import { type Config, ConfigError, type LoadedConfig, logLevelProblem, withPlace } from '../config/index.ts';
-import { type Clock, inTurns } from '../interfaces/index.ts';
+import { type Config, ConfigError, type LoadedConfig, logLevelProblem, withLocation } from '../config/index.ts';
+import { type Clock, runSliced } from '../interfaces/index.ts';
 import { readTlsFiles, type TlsFiles } from './security/tls-files.ts';
 
 /** A configuration that a reload has read but not yet applied. */
-export interface NextSettings extends LoadedConfig {
+export interface PendingConfig extends LoadedConfig {
   readonly tlsFiles: TlsFiles;
 }
 
 /** Validates the log level. @throws ConfigError */
-export function requireLogLevel({ config, placeOf }: LoadedConfig): void {
+export function requireLogLevel({ config, locationOf: placeOf }: LoadedConfig): void {
   const problem = logLevelProblem(config.log.level);
-  if (problem !== null) throw withPlace(new ConfigError(problem, 'log_level'), placeOf);
+  if (problem !== null) throw withLocation(new ConfigError(problem, 'log_level'), placeOf);
 }
 
-export class Settings {
+export class CurrentConfig {
   readonly #read: () => Iterator<void, LoadedConfig>;
   /** Resolves when the latest read has finished. Reads are serialized, so that the last request wins. */
   #reading: Promise<void> = Promise.resolve();
@@ -40,8 +40,8 @@ export class Settings {
   }
 
   /** Reads and validates the next configuration in time slices. @throws ConfigError */
-  async readNext(clock: Clock): Promise<NextSettings> {
-    const reading = this.#reading.then(() => inTurns(clock, this.#read()));
+  async readNext(clock: Clock): Promise<PendingConfig> {
+    const reading = this.#reading.then(() => runSliced(clock, this.#read()));
     // The promise must not retain the result, which contains the source locations of thousands of settings.
     const end = (): void => undefined;
     this.#reading = reading.then(end, end);
@@ -50,7 +50,7 @@ export class Settings {
     return { ...loaded, tlsFiles: readTlsFiles(loaded.config) };
   }
 
-  adopt({ config, tlsFiles }: NextSettings): void {
+  apply({ config, tlsFiles }: PendingConfig): void {
     this.#config = config;
     this.#tlsFiles = tlsFiles;
   }

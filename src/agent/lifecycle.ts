@@ -8,16 +8,16 @@ import type { Config } from '../config/index.ts';
 import type { createDnsServer } from '../dns/index.ts';
 import type { HttpOptions, HttpServer } from '../http/index.ts';
 import type { Clock, Logger, LogLevel } from '../interfaces/index.ts';
-import { hostPort, multiErrorText, type Validity } from '../lib/index.ts';
+import { hostPort, multiErrorText, type CacheGeneration } from '../lib/index.ts';
 import type { Registrator } from '../registrator/index.ts';
 import type { AgentCache } from './agent-cache.ts';
 import type { CoordinateReports } from './cluster/coordinate-reports.ts';
 import type { Membership } from './cluster/membership.ts';
 import type { RemoteExec } from './cluster/remote-exec.ts';
 import type { RetryJoin } from './cluster/retry-join.ts';
-import type { ClusterSide } from './cluster/role.ts';
+import type { ClusterRole } from './cluster/role.ts';
 import { dnsAddresses, dnsOptions, httpListeners, localStateOptions, logLevelOf } from './component-options.ts';
-import type { Settings } from './current-config.ts';
+import type { CurrentConfig } from './current-config.ts';
 import type { AntiEntropy } from './local/anti-entropy.ts';
 import { fileRulesOf } from './local/file-definitions.ts';
 import type { LocalState } from './local/local-state.ts';
@@ -26,23 +26,23 @@ import { tokensOf } from './security/acl.ts';
 import type { AgentTokens } from './security/tokens.ts';
 import type { SignalHandler } from './signals.ts';
 import { type Addresses, registersPorts, usesHostAddress } from './startup/addresses.ts';
-import { startAdvice } from './startup/error-hints.ts';
+import { startupErrorHint } from './startup/error-hints.ts';
 import { requireStartableSettings } from './startup/preflight.ts';
-import type { PoolReach } from './startup/reachability-warning.ts';
-import { whereToLook } from './startup/usage-hint.ts';
+import type { ReachabilityWarning } from './startup/reachability-warning.ts';
+import { usageHint } from './startup/usage-hint.ts';
 import type { Watches } from './watches.ts';
 
 /** The maximum wait for the first container scan before the usage hint is printed, in ms. */
-const firstLookLimitMs = 3000;
+const firstScanTimeoutMs = 3000;
 
 /** The components that the lifecycle starts and stops. */
-export interface Parts {
+export interface Components {
   readonly addresses: Addresses;
-  readonly poolReach: PoolReach;
+  readonly reachabilityWarning: ReachabilityWarning;
   readonly telemetry: { stop(): void };
-  readonly validity: Pick<Validity, 'allChanged'>;
+  readonly cacheGeneration: Pick<CacheGeneration, 'allChanged'>;
   readonly tokens: AgentTokens;
-  readonly side: ClusterSide;
+  readonly role: ClusterRole;
   readonly membership: Membership;
   readonly cache: AgentCache;
   readonly state: LocalState;
@@ -60,120 +60,120 @@ export interface Parts {
   ready(): Promise<void>;
 }
 
-export class Lifecycle {
-  readonly #settings: Settings;
+export class AgentLifecycle {
+  readonly #settings: CurrentConfig;
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #setLogLevel: (level: LogLevel) => void;
   readonly #httpOptions: (config: Config) => HttpOptions;
-  readonly #say: (line: string) => void;
+  readonly #print: (line: string) => void;
   readonly #exited: Promise<number>;
   #resolveExit: (code: number) => void = () => undefined;
   /** Once this is set, no further component is started. */
-  #ending = false;
+  #stopping = false;
   /** Whether gossip has started. */
   #isMember = false;
-  #goodbye: Promise<void> | undefined;
+  #leaving: Promise<void> | undefined;
   /** The PID file, if this agent has written one. */
   #pidFile: string | undefined;
   /** The bound HTTP addresses, in the order of {@link httpListeners}. */
   #httpAddresses: readonly string[] = [];
 
   constructor(dependencies: {
-    readonly settings: Settings;
+    readonly settings: CurrentConfig;
     readonly logger: Logger;
     readonly clock: Clock;
     readonly setLogLevel: (level: LogLevel) => void;
     /** @throws ConfigError if the certificates are unusable. */
     readonly httpOptions: (config: Config) => HttpOptions;
     /** Prints a status line for interactive users between the log lines. */
-    readonly say: (line: string) => void;
+    readonly print: (line: string) => void;
   }) {
     this.#settings = dependencies.settings;
     this.#logger = dependencies.logger;
     this.#clock = dependencies.clock;
     this.#setLogLevel = dependencies.setLogLevel;
     this.#httpOptions = dependencies.httpOptions;
-    this.#say = dependencies.say;
+    this.#print = dependencies.print;
     this.#exited = new Promise((resolve) => (this.#resolveExit = resolve));
   }
 
   /** Makes {@link run} stop all components and return. */
   exit(code: number): void {
-    this.#ending = true;
+    this.#stopping = true;
     this.#resolveExit(code);
   }
 
   /** Resolves when the leave has been announced, or at once if no leave is in progress. */
-  async saidGoodbye(): Promise<void> {
-    await this.#goodbye;
+  async waitForLeave(): Promise<void> {
+    await this.#leaving;
   }
 
   /** Starts all components, waits for an exit request and stops them. @returns the exit code */
-  async run(parts: Parts): Promise<number> {
+  async run(components: Components): Promise<number> {
     try {
       // Unreachable servers can block a start-up step, and a signal must not wait for it.
-      await Promise.race([this.#start(parts), this.#exited]);
+      await Promise.race([this.#start(components), this.#exited]);
     } catch (error) {
-      if (!this.#ending) {
-        const fix = startAdvice(error, this.#settings.config);
+      if (!this.#stopping) {
+        const fix = startupErrorHint(error, this.#settings.config);
         this.#logger.error('Error starting agent', { error, ...(fix === undefined ? {} : { fix }) });
-        await this.shutDown(parts, 'stop');
+        await this.shutDown(components, 'stop');
         return 1;
       }
     }
-    if (!this.#ending) {
-      parts.watches.replace(this.#settings.config.watches);
-      void this.#registerContainers(parts);
-      this.#say('==> Portolan agent running!');
-      void this.#sayWhereToLook(parts.registrators);
-      for (const join of parts.joins) join.start();
+    if (!this.#stopping) {
+      components.watches.replace(this.#settings.config.watches);
+      void this.#registerContainers(components);
+      this.#print('==> Portolan agent running!');
+      void this.#printUsageHint(components.registrators);
+      for (const join of components.joins) join.start();
       // The agent can serve its own host before it has joined a cluster, so a system boot must not wait for the join.
-      await parts.ready();
+      await components.ready();
     }
 
     const code = await this.#exited;
-    if (!parts.signals.left) await this.shutDown(parts, 'stop');
+    if (!components.signals.left) await this.shutDown(components, 'stop');
     this.#logger.info('Exit code', { code });
     return code;
   }
 
   /** First waits for the host address if the engine was too busy to report it at start-up. */
-  async #registerContainers({ addresses, poolReach, membership, registrators }: Parts): Promise<void> {
+  async #registerContainers({ addresses, reachabilityWarning, membership, registrators }: Components): Promise<void> {
     const onChange = (): void => {
       for (const registrator of registrators) registrator.reconcile();
-      poolReach.look(membership.members({ wan: false }).map(({ Addr }) => Addr));
+      reachabilityWarning.checkMembers(membership.members({ wan: false }).map(({ Addr }) => Addr));
     };
     if (usesHostAddress(this.#settings.config)) {
       await addresses.hostAddress.start(onChange, { isNeeded: registersPorts(this.#settings.config) });
     }
-    if (this.#ending) return;
+    if (this.#stopping) return;
     for (const registrator of registrators) registrator.start();
   }
 
   /** Prints the usage hint as the last start-up line, after the lines about the containers that are already running. */
-  async #sayWhereToLook(registrators: readonly Registrator[]): Promise<void> {
+  async #printUsageHint(registrators: readonly Registrator[]): Promise<void> {
     const limit = new AbortController();
-    const timer = this.#clock.after(firstLookLimitMs, () => limit.abort());
-    await Promise.allSettled(registrators.map((registrator) => hasLooked(registrator, limit.signal)));
+    const timer = this.#clock.after(firstScanTimeoutMs, () => limit.abort());
+    await Promise.allSettled(registrators.map((registrator) => waitForFirstScan(registrator, limit.signal)));
     timer.cancel();
-    const line = whereToLook(this.#settings.config, this.#httpAddresses);
-    if (!this.#ending && line !== undefined) this.#say(line);
+    const line = usageHint(this.#settings.config, this.#httpAddresses);
+    if (!this.#stopping && line !== undefined) this.#print(line);
   }
 
   /** Starts the components sequentially, so that the dependencies of each are already running. */
-  async #start(parts: Parts): Promise<void> {
-    const { tokens, side, membership, registry, sync, coordinateReports, dns, http } = parts;
+  async #start(components: Components): Promise<void> {
+    const { tokens, role, membership, registry, sync, coordinateReports, dns, http } = components;
     const config = this.#settings.config;
     const logger = this.#logger;
     const steps: readonly (() => Promise<void> | void)[] = [
       () => tokens.load(),
-      () => side.prepare(),
+      () => role.prepare(),
       async () => {
         await membership.start();
         this.#isMember = true;
       },
-      () => side.start(),
+      () => role.start(),
       () => registry.restore(config.services, config.checks),
       () => {
         sync.start();
@@ -204,14 +204,15 @@ export class Lifecycle {
       () => this.#startJoins(membership),
     ];
     for (const step of steps) {
-      if (this.#ending) return;
+      if (this.#stopping) return;
       await step();
     }
   }
 
   /** Stops the background tasks and, in `leave` mode, leaves the cluster. */
-  async #sayGoodbye(parts: Parts, mode: 'leave' | 'stop'): Promise<void> {
-    const { addresses, watches, remoteExec, registrators, sync, coordinateReports, joins, side, membership } = parts;
+  async #stopTasksAndLeave(components: Components, mode: 'leave' | 'stop'): Promise<void> {
+    const { addresses, watches, remoteExec, registrators, sync, coordinateReports, joins, role, membership } =
+      components;
     const services =
       mode === 'leave' && !this.#settings.config.registrator.leaveServices ? 'deregister-all' : 'leave-services';
     addresses.hostAddress.stop();
@@ -222,28 +223,28 @@ export class Lifecycle {
     coordinateReports.stop();
     for (const join of joins) join.stop();
     if (mode === 'stop' || !this.#isMember) return;
-    await side.prepareLeave();
+    await role.prepareLeave();
     await membership.leave();
-    await side.finishLeave();
+    await role.finishLeave();
   }
 
   /** Leaves the cluster if requested, then stops the components. The process may keep running briefly. */
-  async shutDown(parts: Parts, mode: 'leave' | 'stop'): Promise<void> {
-    const { registry, dns, http, membership, cache, side, telemetry } = parts;
-    this.#ending = true;
+  async shutDown(components: Components, mode: 'leave' | 'stop'): Promise<void> {
+    const { registry, dns, http, membership, cache, role, telemetry } = components;
+    this.#stopping = true;
     this.#logger.info('Requesting shutdown');
-    await (this.#goodbye ??= this.#sayGoodbye(parts, mode));
+    await (this.#leaving ??= this.#stopTasksAndLeave(components, mode));
     // These stop concurrently, because each has its own timeout and a supervisor would not wait for their sum.
     await Promise.all([registry.stop(), dns.stop(), http.stop(), membership.shutdown()]);
     cache.stop();
-    await side.stop();
+    await role.stop();
     this.#logger.info('shutdown complete');
     telemetry.stop();
     if (this.#pidFile !== undefined) await rm(this.#pidFile, { force: true });
   }
 
   /** Applies the reloadable settings. @throws ConfigError before anything has been changed. */
-  async reload({ registry, state, tokens, dns, http, watches, sync, validity }: Parts): Promise<void> {
+  async reload({ registry, state, tokens, dns, http, watches, sync, cacheGeneration }: Components): Promise<void> {
     const read = await this.#settings.readNext(this.#clock);
     const { config: next, warnings } = read;
     // Settings that only a restart applies are validated too: a configuration that reloads must also start.
@@ -254,13 +255,13 @@ export class Lifecycle {
     // This is the last step that can fail.
     await registry.replaceFileDefinitions(next.services, next.checks, fileRulesOf(next));
     const metaChanged = JSON.stringify(next.nodeMeta) !== JSON.stringify(this.#settings.config.nodeMeta);
-    this.#settings.adopt(read);
+    this.#settings.apply(read);
     this.#setLogLevel(logLevelOf(next.log.level));
     state.setOptions(localStateOptions(next));
     tokens.configure(tokensOf(next));
     activateDns();
     http.reload(nextHttp);
-    validity.allChanged();
+    cacheGeneration.allChanged();
     watches.replace(next.watches);
     if (metaChanged) sync.nodeInfoChanged();
     this.#logger.info('Configuration reloaded');
@@ -274,16 +275,16 @@ export class Lifecycle {
       [startWan, true],
     ] as const) {
       if (addresses.length === 0) continue;
-      this.#say('==> Joining cluster...');
+      this.#print('==> Joining cluster...');
       const { joined, errors } = await membership.join(addresses, { wan });
       if (joined === 0) throw new Error(multiErrorText(errors));
-      this.#say(`    Join completed. Synced with ${joined} initial agents`);
+      this.#print(`    Join completed. Synced with ${joined} initial agents`);
     }
   }
 }
 
 /** Resolves when the first reconciliation has finished, or when the engine or the backend is down. */
-async function hasLooked(registrator: Registrator, signal: AbortSignal): Promise<void> {
+async function waitForFirstScan(registrator: Registrator, signal: AbortSignal): Promise<void> {
   for (;;) {
     const { index } = registrator;
     const { reconciledMs, engine, backend } = registrator.status();

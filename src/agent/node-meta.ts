@@ -7,7 +7,7 @@ import { parseConsulServer } from '../gossip/index.ts';
 import type { Member } from '../model/index.ts';
 
 export class NodeMeta {
-  readonly #given: () => Readonly<Record<string, string>>;
+  readonly #configured: () => Readonly<Record<string, string>>;
   readonly #version: string;
   readonly #onChange: () => void;
   /** This is never reset, so that the metadata does not flap during a rolling replacement of the servers. */
@@ -15,19 +15,19 @@ export class NodeMeta {
 
   constructor(options: {
     /** Returns the currently configured metadata. */
-    readonly given: () => Readonly<Record<string, string>>;
+    readonly configured: () => Readonly<Record<string, string>>;
     /** The version that gossip announces, which is also the one that the leader writes. */
     readonly version: string;
     readonly onChange: () => void;
   }) {
-    this.#given = options.given;
+    this.#configured = options.configured;
     this.#version = options.version;
     this.#onChange = options.onChange;
   }
 
   get current(): Readonly<Record<string, string>> {
     return {
-      ...this.#given(),
+      ...this.#configured(),
       'consul-network-segment': '',
       ...(this.#hasNewerServers ? { 'consul-version': this.#version } : {}),
     };

@@ -118,7 +118,7 @@ export class SignalHandler {
 }
 
 /** Routes the process's signals to `handler`. @returns a function that removes the listeners. */
-export function takeSignals(handler: SignalHandler): () => void {
+export function installSignalHandlers(handler: SignalHandler): () => void {
   const hangup = (): void => handler.hangup();
   const interrupt = (): void => handler.end('SIGINT');
   const terminate = (): void => handler.end('SIGTERM');

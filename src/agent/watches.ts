@@ -6,7 +6,7 @@ import {
   AgentClient,
   type ClientOptions,
   type ClientQuery,
-  followWatch,
+  runWatch,
   type WatchPlan,
   watchPlan,
 } from '../api-client/index.ts';
@@ -80,7 +80,7 @@ export class Watches {
       { ...clientDefaults, ...endpoint, token, datacenter: datacenter || undefined },
       clock,
     );
-    await followWatch(
+    await runWatch(
       agent,
       clock,
       plan,

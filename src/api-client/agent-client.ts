@@ -9,7 +9,7 @@ import { parseGoJson } from '../codec/index.ts';
 import type { Clock } from '../interfaces/index.ts';
 import type { ClientOptions } from './client-options.ts';
 import { goNetError } from './go-net-error.ts';
-import { type LoneAnswer, loneGet } from './simple-get.ts';
+import { type SimpleResponse, simpleGet } from './simple-get.ts';
 
 /**
  * The timeout of a non-blocking request, in ms. The slowest normal request is a server's graceful leave (about 15 s),
@@ -84,7 +84,7 @@ export class UnexpectedResponseError extends Error {
 }
 
 /** A response whose headers have arrived. */
-interface Exchange extends ClientStream {
+interface PendingResponse extends ClientStream {
   /** Converts an error from reading the body into a connection error. */
   readonly fail: (error: unknown) => AgentConnectionError;
   /** Cancels the timeout. */
@@ -117,11 +117,11 @@ export class AgentClient {
     if (options.isLone) {
       const startedMs = this.#clock.monotonicMs();
       const timeoutMs = options.timeoutMs ?? requestTimeoutMs;
-      const answer = await this.#askAlone(path, options, timeoutMs);
-      if (answer !== undefined) return answer;
+      const response = await this.#trySimpleGet(path, options, timeoutMs);
+      if (response !== undefined) return response;
       const { isLone: _, ...others } = options;
-      const leftMs = Math.max(1, timeoutMs - (this.#clock.monotonicMs() - startedMs));
-      return this.request(method, path, { ...others, timeoutMs: leftMs });
+      const remainingMs = Math.max(1, timeoutMs - (this.#clock.monotonicMs() - startedMs));
+      return this.request(method, path, { ...others, timeoutMs: remainingMs });
     }
     const { status, headers, body, fail, done } = await this.#send(method, path, options, true);
     try {
@@ -176,12 +176,16 @@ export class AgentClient {
     this.#connections?.destroy();
   }
 
-  async #askAlone(path: string, { query, headers }: ClientRequest, timeoutMs: number): Promise<LoneAnswer | undefined> {
+  async #trySimpleGet(
+    path: string,
+    { query, headers }: ClientRequest,
+    timeoutMs: number,
+  ): Promise<SimpleResponse | undefined> {
     const { scheme, address, unix, token, auth } = this.#options;
     if (scheme !== 'http' || auth !== undefined) return undefined;
-    const where = unix ? { path: address } : splitAddress(address, scheme);
-    const all = { Host: unix ? 'localhost' : address, ...commonHeaders(token), ...headers };
-    return loneGet(where, this.#target(path, query), all, timeoutMs);
+    const destination = unix ? { path: address } : splitAddress(address, scheme);
+    const allHeaders = { Host: unix ? 'localhost' : address, ...commonHeaders(token), ...headers };
+    return simpleGet(destination, this.#target(path, query), allHeaders, timeoutMs);
   }
 
   /** Returns the encoded request target (path and query). */
@@ -196,10 +200,11 @@ export class AgentClient {
     path: string,
     { query = {}, body, headers = {}, signal, timeoutMs }: ClientRequest,
     compressed: boolean,
-  ): Promise<Exchange> {
+  ): Promise<PendingResponse> {
     const { scheme, address, unix, token, auth } = this.#options;
     const target = this.#target(path, query);
-    const limitMs = timeoutMs === undefined ? (query.index === undefined ? requestTimeoutMs : null) : timeoutMs;
+    const effectiveTimeoutMs =
+      timeoutMs === undefined ? (query.index === undefined ? requestTimeoutMs : null) : timeoutMs;
     const payload = typeof body === 'string' ? Buffer.from(body) : body;
     let timedOut = false;
     const fail = (error: unknown): AgentConnectionError => {
@@ -228,9 +233,9 @@ export class AgentClient {
       },
     });
     const timer =
-      limitMs === null
+      effectiveTimeoutMs === null
         ? undefined
-        : this.#clock.after(limitMs, () => {
+        : this.#clock.after(effectiveTimeoutMs, () => {
             timedOut = true;
             request.destroy(new Error('timed out'));
           });

@@ -68,7 +68,7 @@ export function resolveClientOptions(env: NodeJS.ProcessEnv, flags: ClientFlags 
     boolEnv(env, 'HTTP_SSL') ?? false,
   );
   const tokenFile = pick(flags.tokenFile, 'HTTP_TOKEN_FILE');
-  const fileToken = tokenFile === undefined ? '' : readFor('token file', tokenFile).trim();
+  const fileToken = tokenFile === undefined ? '' : readTextOrThrow('token file', tokenFile).trim();
   return {
     scheme,
     address,
@@ -94,9 +94,9 @@ function parseAddress(text: string, ssl: boolean): { scheme: 'http' | 'https'; a
   const address = at === -1 ? text : text.slice(at + 3);
   switch (prefix) {
     case 'http': // An `http://` prefix does not override `HTTP_SSL`.
-      return { scheme: ssl ? 'https' : 'http', address: withoutSlash(address), unix: false };
+      return { scheme: ssl ? 'https' : 'http', address: stripTrailingSlash(address), unix: false };
     case 'https':
-      return { scheme: 'https', address: withoutSlash(address), unix: false };
+      return { scheme: 'https', address: stripTrailingSlash(address), unix: false };
     case 'unix':
       return { scheme: ssl ? 'https' : 'http', address, unix: true };
     default:
@@ -105,7 +105,7 @@ function parseAddress(text: string, ssl: boolean): { scheme: 'http' | 'https'; a
 }
 
 /** Removes a trailing slash, which addresses copied from a browser often have. */
-function withoutSlash(address: string): string {
+function stripTrailingSlash(address: string): string {
   return address.endsWith('/') ? address.slice(0, -1) : address;
 }
 
@@ -123,32 +123,32 @@ function readTls(
     );
   }
   let ca: string[] | undefined;
-  if (caFile !== undefined) ca = [readFor('CA file', caFile)];
+  if (caFile !== undefined) ca = [readTextOrThrow('CA file', caFile)];
   else if (caPath !== undefined) {
     ca = readdirSync(caPath)
       .sort()
-      .map((name) => readFor('CA file', join(caPath, name)));
+      .map((name) => readTextOrThrow('CA file', join(caPath, name)));
   }
   return {
     ca,
-    cert: certFile === undefined ? undefined : readFor('client cert', certFile),
-    key: keyFile === undefined ? undefined : readFor('client key', keyFile),
+    cert: certFile === undefined ? undefined : readTextOrThrow('client cert', certFile),
+    key: keyFile === undefined ? undefined : readTextOrThrow('client key', keyFile),
     serverName,
     verify,
   };
 }
 
-function readFor(what: string, path: string): string {
+function readTextOrThrow(description: string, path: string): string {
   let bytes: Buffer;
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    throw new Error(`Error loading ${what}: ${goFileError('open', path, error)}`, { cause: error });
+    throw new Error(`Error loading ${description}: ${goFileError('open', path, error)}`, { cause: error });
   }
   try {
     return decodeText(bytes);
   } catch (error) {
-    throw new Error(`Error loading ${what}: ${path}: ${(error as Error).message}`, { cause: error });
+    throw new Error(`Error loading ${description}: ${path}: ${(error as Error).message}`, { cause: error });
   }
 }
 

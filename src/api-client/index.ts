@@ -19,6 +19,6 @@ export {
 export { goNetError } from './go-net-error.ts';
 export { acquireLock, type HeldLock, lockKey, type LockOptions } from './lock.ts';
 export { serviceRegistrationBody } from './service-registration.ts';
-export { createHttpBackend, RegistrationRefusedError } from './registration-backend.ts';
-export { askWatch, followWatch, type WatchPlan, watchPlan, type WatchSubject } from './watch-plan.ts';
-export { RemoteExecution, type RemoteJob, type RemoteNews } from './remote-exec.ts';
+export { createHttpBackend, RegistrationRejectedError } from './registration-backend.ts';
+export { queryWatch, runWatch, type WatchPlan, watchPlan, type WatchParams } from './watch-plan.ts';
+export { RemoteExecution, type RemoteJob, type RemoteExecEvent } from './remote-exec.ts';

@@ -51,7 +51,7 @@ export interface HeldLock {
   cleanup(): Promise<boolean>;
 }
 
-interface Entry {
+interface KvEntry {
   readonly Key: string;
   readonly Flags: number | bigint;
   readonly Value: string | null;
@@ -60,8 +60,8 @@ interface Entry {
 }
 
 /** KV entries and the index for the next blocking query. */
-interface Read {
-  readonly entries: readonly Entry[];
+interface KvReadResult {
+  readonly entries: readonly KvEntry[];
   readonly index: string;
 }
 
@@ -86,13 +86,13 @@ export async function acquireLock(
   const session = await Session.create(client, clock, options.sessionName, single ? 'release' : 'delete');
   const protocol = single ? lockProtocol(client, options, session.id) : semaphoreProtocol(client, options, session.id);
   try {
-    await protocol.enter();
+    await protocol.register();
     let index = '0';
     while (!signal.aborted) {
       const state = await protocol.attempt(index, signal);
-      if (state.held) return hold(clock, options, session, protocol);
+      if (state.held) return monitorHeldLock(clock, options, session, protocol);
       index = state.index;
-      if (state.pause) await sleep(clock, retryMs, signal);
+      if (state.shouldDelay) await sleep(clock, retryMs, signal);
     }
   } catch (error) {
     if (!signal.aborted) {
@@ -104,14 +104,14 @@ export async function acquireLock(
   return undefined;
 }
 
-function hold(clock: Clock, options: LockOptions, session: Session, protocol: Protocol): HeldLock {
+function monitorHeldLock(clock: Clock, options: LockOptions, session: Session, protocol: Protocol): HeldLock {
   const stop = new AbortController();
   const lost = (async (): Promise<void> => {
     let index = '0';
     let failures = 0;
     while (!stop.signal.aborted) {
       try {
-        const state = await protocol.look(index, stop.signal);
+        const state = await protocol.checkHeld(index, stop.signal);
         if (!state.held) return;
         index = state.index;
         failures = 0;
@@ -126,7 +126,7 @@ function hold(clock: Clock, options: LockOptions, session: Session, protocol: Pr
     async release() {
       stop.abort();
       try {
-        await protocol.leave();
+        await protocol.release();
       } finally {
         await session.destroy();
       }
@@ -135,27 +135,27 @@ function hold(clock: Clock, options: LockOptions, session: Session, protocol: Pr
   };
 }
 
-interface State {
+interface LockState {
   readonly held: boolean;
   readonly index: string;
   /**
    * The lock is free but could not be acquired, so the caller retries after a delay instead of waiting for a change.
    */
-  readonly pause?: boolean;
+  readonly shouldDelay?: boolean;
 }
 
 interface Protocol {
-  enter(): Promise<void>;
-  attempt(index: string, signal: AbortSignal): Promise<State>;
-  look(index: string, signal: AbortSignal): Promise<State>;
-  leave(): Promise<void>;
+  register(): Promise<void>;
+  attempt(index: string, signal: AbortSignal): Promise<LockState>;
+  checkHeld(index: string, signal: AbortSignal): Promise<LockState>;
+  release(): Promise<void>;
   cleanup(): Promise<boolean>;
 }
 
 function lockProtocol(client: AgentClient, { prefix }: LockOptions, session: string): Protocol {
   const key = lockKey(prefix);
-  const read = async (index: string, signal?: AbortSignal): Promise<{ entry: Entry | undefined; index: string }> => {
-    const found = await readKeys(client, key, { consistent: true, ...waitFor(index) }, signal);
+  const read = async (index: string, signal?: AbortSignal): Promise<{ entry: KvEntry | undefined; index: string }> => {
+    const found = await readKeys(client, key, { consistent: true, ...blockingQuery(index) }, signal);
     const [entry] = found.entries;
     if (entry !== undefined && BigInt(entry.Flags) !== lockFlags) {
       throw new Error('Existing key does not match lock use');
@@ -163,18 +163,18 @@ function lockProtocol(client: AgentClient, { prefix }: LockOptions, session: str
     return { entry, index: found.index };
   };
   return {
-    enter: async () => undefined,
-    async attempt(from, signal) {
-      const { entry, index } = await read(from, signal);
+    register: async () => undefined,
+    async attempt(afterIndex, signal) {
+      const { entry, index } = await read(afterIndex, signal);
       if (entry?.Session) return { held: entry.Session === session, index };
       const held = await writeKey(client, 'PUT', key, { acquire: session, flags: lockFlags });
-      return { held, index: '0', pause: !held && !(await read('0', signal)).entry?.Session };
+      return { held, index: '0', shouldDelay: !held && !(await read('0', signal)).entry?.Session };
     },
-    async look(from, signal) {
-      const { entry, index } = await read(from, signal);
+    async checkHeld(afterIndex, signal) {
+      const { entry, index } = await read(afterIndex, signal);
       return { held: entry?.Session === session, index };
     },
-    async leave() {
+    async release() {
       if (!(await writeKey(client, 'PUT', key, { release: session, flags: lockFlags }))) {
         throw new Error('Lock not held');
       }
@@ -198,11 +198,11 @@ function semaphoreProtocol(client: AgentClient, { prefix, limit }: LockOptions, 
   const folder = key.slice(0, -'.lock'.length);
   const contender = `${folder}${session}`;
   /** Reads the holders whose sessions are alive, and the modify index of the semaphore key. */
-  const read = async (from: string, signal?: AbortSignal) => {
+  const read = async (afterIndex: string, signal?: AbortSignal) => {
     const { entries, index } = await readKeys(
       client,
       folder,
-      { consistent: true, recurse: true, ...waitFor(from) },
+      { consistent: true, recurse: true, ...blockingQuery(afterIndex) },
       signal,
     );
     const entry = entries.find((one) => one.Key === key);
@@ -222,23 +222,23 @@ function semaphoreProtocol(client: AgentClient, { prefix, limit }: LockOptions, 
     return writeKey(client, 'PUT', key, { cas: version, flags: semaphoreFlags }, JSON.stringify(value));
   };
   return {
-    async enter() {
+    async register() {
       if (!(await writeKey(client, 'PUT', contender, { acquire: session, flags: semaphoreFlags }))) {
         throw new Error('failed to make contender entry');
       }
     },
-    async attempt(from, signal) {
-      const { holders, version, index } = await read(from, signal);
+    async attempt(afterIndex, signal) {
+      const { holders, version, index } = await read(afterIndex, signal);
       if (holders.includes(session)) return { held: true, index };
       if (holders.length >= limit) return { held: false, index };
       // If another writer wins the compare-and-set, index "0" makes the next read return immediately.
       return { held: await write([...holders, session], version), index: '0' };
     },
-    async look(from, signal) {
-      const { holders, index } = await read(from, signal);
+    async checkHeld(afterIndex, signal) {
+      const { holders, index } = await read(afterIndex, signal);
       return { held: holders.includes(session), index };
     },
-    async leave() {
+    async release() {
       for (let attempt = 0; attempt < releaseAttemptsMax; attempt++) {
         const { holders, version } = await read('0');
         if (!holders.includes(session)) throw new Error('Semaphore not held');
@@ -301,7 +301,7 @@ class Session {
 }
 
 /** Returns the parameters of a blocking query after `index`, or of a non-blocking query for "0". */
-function waitFor(index: string): ClientQuery {
+function blockingQuery(index: string): ClientQuery {
   return index === '0' ? {} : { index, wait: `${waitMs}ms` };
 }
 
@@ -310,12 +310,12 @@ async function readKeys(
   key: string,
   query: ClientQuery,
   signal: AbortSignal | undefined,
-): Promise<Read> {
+): Promise<KvReadResult> {
   const { status, headers, body } = await client.request('GET', `/v1/kv/${key}`, { query, signal });
   const index = String(headers['x-consul-index'] ?? '0');
   if (status === 404) return { entries: [], index };
   if (status !== 200) throw new UnexpectedResponseError(status, body.toString('utf8'));
-  return { entries: parseGoJson(body) as readonly Entry[], index };
+  return { entries: parseGoJson(body) as readonly KvEntry[], index };
 }
 
 async function writeKey(
@@ -325,6 +325,6 @@ async function writeKey(
   query: ClientQuery,
   body = '',
 ): Promise<boolean> {
-  const answer = await client.ok(method, `/v1/kv/${key}`, { query, body });
-  return answer.body.toString('utf8').trim() === 'true';
+  const response = await client.ok(method, `/v1/kv/${key}`, { query, body });
+  return response.body.toString('utf8').trim() === 'true';
 }

@@ -10,7 +10,7 @@ import {
   type ServiceDefinition,
   serviceMaintenanceCheckPrefix,
 } from '../model/index.ts';
-import type { HeldService, RegistrationBackend } from '../registrator/index.ts';
+import type { RegisteredService, RegistrationBackend } from '../registrator/index.ts';
 import { type AgentClient, AgentConnectionError, type ClientRequest, UnexpectedResponseError } from './agent-client.ts';
 import { serviceRegistrationBody } from './service-registration.ts';
 
@@ -26,7 +26,7 @@ const gatewayStatuses: ReadonlySet<number> = new Set([502, 503, 504]);
 const filterTermsMax = 8;
 
 /** The agent rejected the request. The message is the agent's response body. */
-export class RegistrationRefusedError extends Error {
+export class RegistrationRejectedError extends Error {
   readonly statusCode: number;
 
   constructor(statusCode: number, text: string, options?: { cause?: unknown }) {
@@ -44,24 +44,29 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
       try {
         return await send(options);
       } catch (error) {
-        if (!(error instanceof AgentConnectionError) || !diedWithConnection(error) || signal?.aborted) throw error;
+        if (!(error instanceof AgentConnectionError) || !isConnectionReset(error) || signal?.aborted) throw error;
         return await send(options);
       }
     } catch (error) {
       if (!(error instanceof UnexpectedResponseError) || gatewayStatuses.has(error.status)) throw error;
-      throw new RegistrationRefusedError(error.status, error.text, { cause: error });
+      throw new RegistrationRejectedError(error.status, error.text, { cause: error });
     }
   };
-  const put = async (path: string, signal: AbortSignal | undefined, more: ClientRequest = {}): Promise<void> => {
-    await call(signal, (options) => client.ok('PUT', path, { ...options, ...more }));
+  const put = async (
+    path: string,
+    signal: AbortSignal | undefined,
+    extraOptions: ClientRequest = {},
+  ): Promise<void> => {
+    await call(signal, (options) => client.ok('PUT', path, { ...options, ...extraOptions }));
   };
   const read = async <T>(
     path: string,
     signal: AbortSignal | undefined,
-    more: ClientRequest = {},
+    extraOptions: ClientRequest = {},
   ): Promise<Record<string, T>> =>
-    (await call(signal, (options) => client.json<Record<string, T> | null>('GET', path, { ...options, ...more }))) ??
-    {};
+    (await call(signal, (options) =>
+      client.json<Record<string, T> | null>('GET', path, { ...options, ...extraOptions }),
+    )) ?? {};
   return {
     name: client.endpoint,
 
@@ -70,7 +75,7 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
         read<NodeService>('/v1/agent/services', signal),
         read<HealthCheck>('/v1/agent/checks', signal),
       ]);
-      return heldServices(services, Object.values(checks));
+      return registeredServices(services, Object.values(checks));
     },
 
     async holders(serviceId, checkIds, signal) {
@@ -81,7 +86,7 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
       ]);
       const checks = Object.values(checksById);
       return {
-        service: heldServices(services, checks).get(serviceId),
+        service: registeredServices(services, checks).get(serviceId),
         checks: new Map(checks.map((check) => [check.CheckID, check.ServiceID])),
       };
     },
@@ -119,49 +124,52 @@ function filterFor(terms: readonly (readonly [field: string, value: string])[]):
   return { query: { filter: terms.map(([field, value]) => `${field} == "${value}"`).join(' or ') } };
 }
 
-function heldServices(
+function registeredServices(
   services: Readonly<Record<string, NodeService>>,
   checks: readonly HealthCheck[],
-): ReadonlyMap<string, HeldService> {
+): ReadonlyMap<string, RegisteredService> {
   const byService = new Map<string, HealthCheck[]>();
   for (const check of checks) {
     const list = byService.get(check.ServiceID);
     if (list === undefined) byService.set(check.ServiceID, [check]);
     else list.push(check);
   }
-  const held = new Map<string, HeldService>();
+  const registered = new Map<string, RegisteredService>();
   for (const [id, service] of Object.entries(services)) {
-    const own = byService.get(id) ?? [];
+    const serviceChecks = byService.get(id) ?? [];
     const isMaintenance = (check: HealthCheck): boolean => check.CheckID.startsWith(serviceMaintenanceCheckPrefix);
-    held.set(id, {
+    registered.set(id, {
       id,
       name: service.Service,
       address: service.Address,
       port: service.Port,
-      ...besides(service),
+      ...secondaryAddress(service),
       tags: service.Tags ?? [],
       // Decoded objects have no prototype. The copy is a plain object, so that deep comparisons work as expected.
       meta: { ...service.Meta },
       checks: new Map(
-        own
+        serviceChecks
           .filter((check) => !isMaintenance(check))
           .map((check) => [check.CheckID, { status: check.Status, output: check.Output, type: check.Type ?? '' }]),
       ),
     });
   }
-  return held;
+  return registered;
 }
 
 /**
  * Returns the service's additional IPv6 address. Consul copies the main address into the tagged addresses of its
  * family, so that copy is ignored.
  */
-function besides({ Address: address, TaggedAddresses: tagged }: NodeService): Pick<HeldService, 'besides'> {
-  const six = tagged?.lan_ipv6?.Address;
-  return six === undefined || six === address ? {} : { besides: six };
+function secondaryAddress({
+  Address: address,
+  TaggedAddresses: tagged,
+}: NodeService): Pick<RegisteredService, 'besides'> {
+  const ipv6 = tagged?.lan_ipv6?.Address;
+  return ipv6 === undefined || ipv6 === address ? {} : { besides: ipv6 };
 }
 
-function diedWithConnection(error: AgentConnectionError): boolean {
+function isConnectionReset(error: AgentConnectionError): boolean {
   const { cause } = error;
   return cause instanceof Error && 'code' in cause && (cause.code === 'ECONNRESET' || cause.code === 'EPIPE');
 }

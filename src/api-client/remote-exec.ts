@@ -29,12 +29,12 @@ export interface RemoteFilters {
   readonly tag: string;
 }
 
-export type RemoteNews =
+export type RemoteExecEvent =
   | { readonly kind: 'acknowledged' | 'alive'; readonly node: string }
   | { readonly kind: 'output'; readonly node: string; readonly output: Buffer }
   | { readonly kind: 'exit'; readonly node: string; readonly code: number };
 
-const newsOrder: Readonly<Record<RemoteNews['kind'], number>> = { acknowledged: 0, alive: 1, output: 1, exit: 2 };
+const eventOrder: Readonly<Record<RemoteExecEvent['kind'], number>> = { acknowledged: 0, alive: 1, output: 1, exit: 2 };
 
 /** One remote execution, consisting of a session and its KV folder. */
 export class RemoteExecution {
@@ -63,17 +63,17 @@ export class RemoteExecution {
     via: { readonly node: string; readonly datacenter: string } | undefined,
   ): Promise<RemoteExecution> {
     const common = { Behavior: 'delete', TTL: `${sessionTtlMs / 1000}s` };
-    const wanted =
+    const sessionFields =
       via === undefined
         ? { Name: 'Remote Exec', ...common }
         : {
             Name: `Remote Exec via ${via.node}@${via.datacenter}`,
-            Node: await aServer(agent),
+            Node: await findHealthyServer(agent),
             NodeChecks: [],
             ...common,
           };
     const { ID } = await agent.json<{ readonly ID: string }>('PUT', '/v1/session/create', {
-      body: JSON.stringify(wanted),
+      body: JSON.stringify(sessionFields),
     });
     const execution = new RemoteExecution(agent, prefix, ID);
     void execution.#renew(clock);
@@ -101,8 +101,8 @@ export class RemoteExecution {
       Wait: waitMs * 1e6,
     });
     const query = { acquire: this.session };
-    const { body: answer } = await this.#agent.ok('PUT', `/v1/kv/${this.#folder}/job`, { query, body });
-    if (answer.toString('utf8').trim() !== 'true') throw new Error('failed to acquire key');
+    const { body: responseBody } = await this.#agent.ok('PUT', `/v1/kv/${this.#folder}/job`, { query, body });
+    if (responseBody.toString('utf8').trim() !== 'true') throw new Error('failed to acquire key');
   }
 
   /**
@@ -125,33 +125,33 @@ export class RemoteExecution {
     index: string,
     waitMs: number,
     signal: AbortSignal,
-  ): Promise<{ readonly news: readonly RemoteNews[]; readonly index: string }> {
+  ): Promise<{ readonly events: readonly RemoteExecEvent[]; readonly index: string }> {
     const folder = `${this.#folder}/`;
     const { status, headers, body } = await this.#agent.request('GET', `/v1/kv/${folder}`, {
       query: { keys: true, wait: `${waitMs}ms`, ...(index !== '' && { index }) },
       signal,
     });
     if (status !== 200 && status !== 404) throw new UnexpectedResponseError(status, body.toString('utf8'));
-    const news: RemoteNews[] = [];
+    const events: RemoteExecEvent[] = [];
     const keys = status === 404 ? [] : (parseGoJson(body) as readonly string[]);
     for (const key of keys) {
       if (this.#seen.has(key)) continue;
       this.#seen.add(key);
-      const one = await this.#read(key, key.slice(folder.length));
-      if (one !== undefined) news.push(one);
+      const event = await this.#read(key, key.slice(folder.length));
+      if (event !== undefined) events.push(event);
     }
     // Keys are listed alphabetically, but a command's output must precede its exit code.
-    news.sort((a, b) => newsOrder[a.kind] - newsOrder[b.kind]);
-    return { news, index: String(headers['x-consul-index'] ?? '') };
+    events.sort((a, b) => eventOrder[a.kind] - eventOrder[b.kind]);
+    return { events, index: String(headers['x-consul-index'] ?? '') };
   }
 
-  async #read(key: string, name: string): Promise<RemoteNews | undefined> {
-    const [, node, what] = /^(.+)\/(ack|exit|out\/[\da-f]+)$/.exec(name) ?? [];
-    if (node === undefined || what === undefined) return undefined;
-    if (what === 'ack') return { kind: 'acknowledged', node };
+  async #read(key: string, name: string): Promise<RemoteExecEvent | undefined> {
+    const [, node, kind] = /^(.+)\/(ack|exit|out\/[\da-f]+)$/.exec(name) ?? [];
+    if (node === undefined || kind === undefined) return undefined;
+    if (kind === 'ack') return { kind: 'acknowledged', node };
     const { status, body } = await this.#agent.request('GET', `/v1/kv/${key}`, { query: { raw: true } });
     if (status !== 200) return undefined;
-    if (what === 'exit') return { kind: 'exit', node, code: Number(body.toString('utf8')) };
+    if (kind === 'exit') return { kind: 'exit', node, code: Number(body.toString('utf8')) };
     return body.length === 0 ? { kind: 'alive', node } : { kind: 'output', node, output: body };
   }
 
@@ -164,7 +164,7 @@ export class RemoteExecution {
 }
 
 /** Returns the node name of a healthy server in the target datacenter. */
-async function aServer(agent: AgentClient): Promise<string> {
+async function findHealthyServer(agent: AgentClient): Promise<string> {
   try {
     const servers = await agent.json<readonly { readonly Node: { readonly Node: string } }[]>(
       'GET',

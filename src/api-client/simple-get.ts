@@ -5,9 +5,9 @@
  * HTTP client, which also produces the error messages.
  */
 
-type Where = { readonly host: string; readonly port: number } | { readonly path: string };
+type Destination = { readonly host: string; readonly port: number } | { readonly path: string };
 
-export interface LoneAnswer {
+export interface SimpleResponse {
   readonly status: number;
   /** The header names are lowercase. */
   readonly headers: Readonly<Record<string, string>>;
@@ -15,25 +15,25 @@ export interface LoneAnswer {
 }
 
 /** The maximum response size, in bytes. This module is only meant for small responses. */
-const answerBytesMax = 1024 * 1024;
+const responseBytesMax = 1024 * 1024;
 /** Matches characters that are invalid in a request line or header. */
-const notInLine = /[^\t\u0020-\u007e\u0080-\u00ff]/;
+const invalidHeaderCharacter = /[^\t\u0020-\u007e\u0080-\u00ff]/;
 
 /**
  * @param target The encoded path and query.
  * @param timeoutMs The timeout for the whole response.
  * @returns undefined unless a complete, unencoded response arrives in time.
  */
-export async function loneGet(
-  where: Where,
+export async function simpleGet(
+  destination: Destination,
   target: string,
   headers: Readonly<Record<string, string>>,
   timeoutMs: number,
-): Promise<LoneAnswer | undefined> {
+): Promise<SimpleResponse | undefined> {
   const lines = [`GET ${target} HTTP/1.0`, 'Connection: close'];
   for (const [name, value] of Object.entries(headers)) lines.push(`${name}: ${value}`);
-  if (lines.some((line) => notInLine.test(line))) return undefined;
-  const socket = process.getBuiltinModule('node:net').connect(where);
+  if (lines.some((line) => invalidHeaderCharacter.test(line))) return undefined;
+  const socket = process.getBuiltinModule('node:net').connect(destination);
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   const chunks: Buffer[] = [];
   let size = 0;
@@ -41,7 +41,7 @@ export async function loneGet(
     socket
       .on('data', (chunk: Buffer) => {
         size += chunk.length;
-        if (size > answerBytesMax) socket.destroy();
+        if (size > responseBytesMax) socket.destroy();
         else chunks.push(chunk);
       })
       .on('end', () => resolve(true))
@@ -51,12 +51,12 @@ export async function loneGet(
   });
   clearTimeout(timer);
   socket.destroy();
-  return isComplete ? readAnswer(Buffer.concat(chunks)) : undefined;
+  return isComplete ? parseResponse(Buffer.concat(chunks)) : undefined;
 }
 
-function readAnswer(answer: Buffer): LoneAnswer | undefined {
-  const end = answer.indexOf('\r\n\r\n');
-  const [first = '', ...fields] = answer.toString('latin1', 0, Math.max(end, 0)).split('\r\n');
+function parseResponse(response: Buffer): SimpleResponse | undefined {
+  const end = response.indexOf('\r\n\r\n');
+  const [first = '', ...fields] = response.toString('latin1', 0, Math.max(end, 0)).split('\r\n');
   const status = /^HTTP\/1\.[01] ([2-5]\d\d)(?: |$)/.exec(first)?.[1];
   if (status === undefined) return undefined;
   const headers: Record<string, string> = {};
@@ -64,12 +64,13 @@ function readAnswer(answer: Buffer): LoneAnswer | undefined {
     const colon = field.indexOf(':');
     headers[field.slice(0, colon).toLowerCase()] = field.slice(colon + 1).trim();
   }
-  const body = answer.subarray(end + 4);
+  const body = response.subarray(end + 4);
   const {
     'content-length': length = String(body.length),
-    'content-encoding': packed,
-    'transfer-encoding': cut,
+    'content-encoding': contentEncoding,
+    'transfer-encoding': transferEncoding,
   } = headers;
-  const isWhole = packed === undefined && cut === undefined && length === String(body.length);
-  return isWhole ? { status: Number(status), headers, body } : undefined;
+  const isPlainAndComplete =
+    contentEncoding === undefined && transferEncoding === undefined && length === String(body.length);
+  return isPlainAndComplete ? { status: Number(status), headers, body } : undefined;
 }

@@ -5,7 +5,7 @@
  */
 import { encodeGoJson, parseGoJson } from '../codec/index.ts';
 import { type Clock, sleep } from '../interfaces/index.ts';
-import { shownEmptyCheckDefinition } from '../model/index.ts';
+import { apiEmptyCheckDefinition } from '../model/index.ts';
 import type { AgentClient, ClientQuery } from './agent-client.ts';
 
 /** The initial and the maximum retry delay, in ms. The delay grows with the square of the number of failures. */
@@ -13,7 +13,7 @@ const retryMs = 5000;
 const retryMsMax = 180_000;
 
 /** The parameters of a watch. An unset parameter is "" or an empty array. */
-export interface WatchSubject {
+export interface WatchParams {
   readonly type: string;
   readonly key: string;
   readonly prefix: string;
@@ -28,37 +28,37 @@ export interface WatchSubject {
 export interface WatchPlan {
   readonly path: string;
   readonly query: ClientQuery;
-  readonly pick: (answer: unknown) => unknown;
+  readonly extract: (result: unknown) => unknown;
 }
 
-export interface WatchAnswer {
+export interface WatchResult {
   /** The result, which is null while a watched key does not exist. */
   readonly data: unknown;
   /** The `X-Consul-Index` header, or "" if the response has none. */
   readonly index: string;
 }
 
-const asItIs = (answer: unknown): unknown => answer;
+const identity = (result: unknown): unknown => result;
 
 /** @throws Error for an unknown type or a missing parameter. */
-export function watchPlan({ type, key, prefix, service, tags, passingOnly, state, name }: WatchSubject): WatchPlan {
+export function watchPlan({ type, key, prefix, service, tags, passingOnly, state, name }: WatchParams): WatchPlan {
   switch (type) {
     case 'key':
       if (key === '') throw new Error('Must specify a single key to watch');
-      return { path: `/v1/kv/${key}`, query: {}, pick: (entries) => pairs(entries)[0] ?? null };
+      return { path: `/v1/kv/${key}`, query: {}, extract: (entries) => pairs(entries)[0] ?? null };
     case 'keyprefix':
       if (prefix === '') throw new Error('Must specify a single prefix to watch');
-      return { path: `/v1/kv/${prefix}`, query: { recurse: true }, pick: pairs };
+      return { path: `/v1/kv/${prefix}`, query: { recurse: true }, extract: pairs };
     case 'services':
-      return { path: '/v1/catalog/services', query: {}, pick: asItIs };
+      return { path: '/v1/catalog/services', query: {}, extract: identity };
     case 'nodes':
-      return { path: '/v1/catalog/nodes', query: {}, pick: asItIs };
+      return { path: '/v1/catalog/nodes', query: {}, extract: identity };
     case 'service':
       if (service === '') throw new Error('Must specify a single service to watch');
       return {
         path: `/v1/health/service/${service}`,
         query: { ...(tags.length > 0 && { tag: tags }), ...(passingOnly && { passing: '1' }) },
-        pick: (entries) =>
+        extract: (entries) =>
           ((entries ?? []) as readonly { readonly Checks: unknown }[]).map((entry) => ({
             ...entry,
             Checks: checks(entry.Checks),
@@ -69,10 +69,10 @@ export function watchPlan({ type, key, prefix, service, tags, passingOnly, state
       return {
         path: service === '' ? `/v1/health/state/${state || 'any'}` : `/v1/health/checks/${service}`,
         query: {},
-        pick: checks,
+        extract: checks,
       };
     case 'event':
-      return { path: '/v1/event/list', query: { ...(name !== '' && { name }) }, pick: asItIs };
+      return { path: '/v1/event/list', query: { ...(name !== '' && { name }) }, extract: identity };
     default:
       throw new Error(`Unsupported watch type: ${type}`);
   }
@@ -81,7 +81,7 @@ export function watchPlan({ type, key, prefix, service, tags, passingOnly, state
 function checks(found: unknown): readonly unknown[] {
   return ((found ?? []) as readonly { readonly Definition?: object }[]).map((check) => ({
     ...check,
-    Definition: { ...shownEmptyCheckDefinition, ...check.Definition },
+    Definition: { ...apiEmptyCheckDefinition, ...check.Definition },
   }));
 }
 
@@ -114,18 +114,18 @@ function pairs(entries: unknown): readonly Pair[] {
  * Runs the watch's query once.
  * @throws Error for an error response, or AgentConnectionError.
  */
-export async function askWatch(
+export async function queryWatch(
   agent: AgentClient,
-  { path, query, pick }: WatchPlan,
-  how: ClientQuery,
+  { path, query, extract }: WatchPlan,
+  extraQuery: ClientQuery,
   signal?: AbortSignal,
-): Promise<WatchAnswer> {
-  const { status, headers, body } = await agent.request('GET', path, { query: { ...query, ...how }, signal });
+): Promise<WatchResult> {
+  const { status, headers, body } = await agent.request('GET', path, { query: { ...query, ...extraQuery }, signal });
   const index = String(headers['x-consul-index'] ?? '');
   // A missing key is a valid result.
   if (status === 404 && path.startsWith('/v1/kv/')) return { data: null, index };
   if (status !== 200) throw new Error(`Unexpected response code: ${status} (${body.toString('utf8')})`);
-  return { data: pick(parseGoJson(body)), index };
+  return { data: extract(parseGoJson(body)), index };
 }
 
 export interface WatchEvents {
@@ -139,7 +139,7 @@ export interface WatchEvents {
 }
 
 /** Repeats the query until `signal` is aborted or {@link WatchEvents.onChange} throws. */
-export async function followWatch(
+export async function runWatch(
   agent: AgentClient,
   clock: Clock,
   plan: WatchPlan,
@@ -148,12 +148,12 @@ export async function followWatch(
   signal: AbortSignal,
 ): Promise<void> {
   let index = '';
-  let shown: string | undefined;
+  let previousJson: string | undefined;
   let failures = 0;
   while (!signal.aborted) {
-    let answer: WatchAnswer;
+    let result: WatchResult;
     try {
-      answer = await askWatch(agent, plan, { stale, ...(index !== '' && { index }) }, signal);
+      result = await queryWatch(agent, plan, { stale, ...(index !== '' && { index }) }, signal);
       failures = 0;
     } catch (error) {
       if (signal.aborted) return;
@@ -166,10 +166,10 @@ export async function followWatch(
       continue;
     }
     // The index goes backwards if the servers' state was reset.
-    index = BigInt(answer.index || 0) < BigInt(index || 0) ? '' : answer.index;
-    const json = encodeGoJson(answer.data);
-    if (json === shown) continue;
-    shown = json;
-    await events.onChange(json, answer.index);
+    index = BigInt(result.index || 0) < BigInt(index || 0) ? '' : result.index;
+    const json = encodeGoJson(result.data);
+    if (json === previousJson) continue;
+    previousJson = json;
+    await events.onChange(json, result.index);
   }
 }

@@ -1,14 +1,14 @@
-import type { Clock, Timer } from '../interfaces/index.ts';
 /**
  * An alias check mirrors the health of another service. It evaluates that service's checks and the node-level checks of
  * its node: the first critical check wins, otherwise the last warning. It is evaluated on every change and once a
  * minute. An alias ignores itself, and a node-level alias ignores all node-level aliases. In Consul, such a check sees
  * its own initial critical status and never recovers.
  */
+import type { Clock, Timer } from '../interfaces/index.ts';
 import type { CheckStatus, HealthCheck } from '../model/index.ts';
 
 /** The evaluation interval while nothing changes, in ms. */
-const lookAgainMs = 60_000;
+const reevaluateMs = 60_000;
 
 export type AliasedCheck = Pick<HealthCheck, 'CheckID' | 'Name' | 'Status' | 'Output' | 'ServiceID' | 'Type'>;
 
@@ -43,7 +43,7 @@ export interface AliasTarget {
 }
 
 /** Computes the status of an alias check. */
-export function judgeAlias(target: AliasTarget, view: AliasView | null): { status: CheckStatus; output: string } {
+export function evaluateAlias(target: AliasTarget, view: AliasView | null): { status: CheckStatus; output: string } {
   const { serviceId, node } = target;
   if (view === null) return { status: 'critical', output: `Node ${node} could not be found in the catalog` };
   if (serviceId !== '' && !view.hasService(serviceId)) {
@@ -73,7 +73,7 @@ export class AliasCheck {
   readonly #onStatus: (status: CheckStatus, output: string) => void;
   readonly #stopWatching: () => void;
   #timer: Timer | undefined;
-  #soon: Timer | undefined;
+  #pendingEvaluation: Timer | undefined;
   #view: AliasView | null | undefined;
   #last: { readonly status: CheckStatus; readonly output: string } | undefined;
 
@@ -91,12 +91,12 @@ export class AliasCheck {
     this.#onStatus = options.onStatus;
     if (target.node === '') {
       this.#view = source.local();
-      this.#stopWatching = source.onLocalChange(target.serviceId, () => this.#lookSoon());
-      this.#lookSoon();
+      this.#stopWatching = source.onLocalChange(target.serviceId, () => this.#scheduleEvaluation());
+      this.#scheduleEvaluation();
     } else {
       this.#stopWatching = source.watchNode(target.node, (view) => {
         this.#view = view;
-        this.#lookSoon();
+        this.#scheduleEvaluation();
       });
     }
   }
@@ -104,24 +104,24 @@ export class AliasCheck {
   stop(): void {
     this.#stopWatching();
     this.#timer?.cancel();
-    this.#soon?.cancel();
+    this.#pendingEvaluation?.cancel();
   }
 
   /** Defers the evaluation, because changes come in bursts and the check's own result is a local change too. */
-  #lookSoon(): void {
-    this.#soon ??= this.#clock.after(0, () => {
-      this.#soon = undefined;
-      this.#look();
+  #scheduleEvaluation(): void {
+    this.#pendingEvaluation ??= this.#clock.after(0, () => {
+      this.#pendingEvaluation = undefined;
+      this.#evaluate();
     });
   }
 
-  #look(): void {
+  #evaluate(): void {
     this.#timer?.cancel();
-    this.#timer = this.#clock.after(lookAgainMs, () => this.#look());
+    this.#timer = this.#clock.after(reevaluateMs, () => this.#evaluate());
     if (this.#view === undefined) return;
-    const { status, output: whole } = judgeAlias(this.#target, this.#view);
+    const { status, output: fullOutput } = evaluateAlias(this.#target, this.#view);
     // Two checks that alias each other quote each other's output, which would grow without this limit.
-    const output = Buffer.from(whole, 'utf8').subarray(0, this.#outputBytesMax).toString('utf8');
+    const output = Buffer.from(fullOutput, 'utf8').subarray(0, this.#outputBytesMax).toString('utf8');
     if (this.#last?.status === status && this.#last.output === output) return;
     this.#last = { status, output };
     this.#onStatus(status, output);

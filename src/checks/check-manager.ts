@@ -76,7 +76,7 @@ export interface InitialState {
    */
   readonly restored?: boolean;
   /** Whether the check runs immediately instead of after a random part of its interval. */
-  readonly isAwaited?: boolean;
+  readonly runsEagerly?: boolean;
 }
 
 export interface Checks {
@@ -103,19 +103,19 @@ export class CheckTypeError extends Error {
   }
 }
 
-type Running =
+type RunningCheck =
   | { readonly kind: 'ttl'; readonly check: TtlCheck }
   | { readonly kind: 'alias'; readonly check: AliasCheck }
   | { readonly kind: 'interval'; readonly check: IntervalCheck }
   | { readonly kind: 'none' };
 
 export function createChecks(deps: ChecksDeps): Checks {
-  return new CheckSet(deps);
+  return new CheckManager(deps);
 }
 
-class CheckSet implements Checks {
+class CheckManager implements Checks {
   readonly #deps: ChecksDeps;
-  readonly #checks = new Map<string, { readonly definition: CheckDefinition; readonly running: Running }>();
+  readonly #checks = new Map<string, { readonly definition: CheckDefinition; readonly running: RunningCheck }>();
   readonly #limiters = new Map<string, Limiter>();
   readonly #tls: CheckTls;
   /** The unfinished runs of removed checks. */
@@ -128,7 +128,8 @@ class CheckSet implements Checks {
 
   add(checkId: string, definition: CheckDefinition, initial: InitialState): void {
     const known = this.#checks.get(checkId);
-    if (known !== undefined && isDeepStrictEqual(meaningOf(known.definition), meaningOf(definition))) return;
+    if (known !== undefined && isDeepStrictEqual(runtimeFieldsOf(known.definition), runtimeFieldsOf(definition)))
+      return;
     this.remove(checkId);
     this.#checks.set(checkId, { definition, running: this.#start(checkId, definition, initial) });
   }
@@ -173,30 +174,30 @@ class CheckSet implements Checks {
     });
   }
 
-  #start(checkId: string, definition: CheckDefinition, initial: InitialState): Running {
+  #start(checkId: string, definition: CheckDefinition, initial: InitialState): RunningCheck {
     const { clock, random, metrics, options = {} } = this.#deps;
     const logger = this.#deps.logger;
     const type = checkTypeOf(definition);
     const outputBytesMax = outputLimit(options.outputMaxSize ?? outputBytesDefault, definition.outputMaxSize);
     const log = new StatusLog(logger, checkId, initial.restored === true ? initial.status : undefined);
-    const take = (status: CheckStatus, whole: string, isEarly: boolean): void => {
-      const output = options.discardOutput === true ? '' : redactUrlPasswords(whole);
-      log.tell(status, output, isEarly);
+    const report = (status: CheckStatus, rawOutput: string, isEarly: boolean): void => {
+      const output = options.discardOutput === true ? '' : redactUrlPasswords(rawOutput);
+      log.record(status, output, isEarly);
       this.#deps.onStatus(checkId, status, output);
     };
-    const onStatus = (status: CheckStatus, output: string): void => take(status, output, false);
+    const onStatus = (status: CheckStatus, output: string): void => report(status, output, false);
     if (type === 'ttl') {
       const { ttlExpiresAtMs, output: lastOutput } = initial;
       const restored = ttlExpiresAtMs === undefined ? {} : { expiresAtWallMs: ttlExpiresAtMs };
       const ttlMs = definition.ttlMs ?? 0;
       // The first report for a newly started container usually means only that it is not ready yet.
-      let isEarly = initial.isAwaited === true;
+      let isEarly = initial.runsEagerly === true;
       const onReport = (status: CheckStatus, output: string): void => {
-        take(status, output, isEarly);
+        report(status, output, isEarly);
         isEarly = false;
       };
-      const parts = { clock, ttlMs, outputBytesMax, lastOutput, onStatus: onReport };
-      return { kind: 'ttl', check: new TtlCheck({ ...parts, ...restored }) };
+      const deps = { clock, ttlMs, outputBytesMax, lastOutput, onStatus: onReport };
+      return { kind: 'ttl', check: new TtlCheck({ ...deps, ...restored }) };
     }
     if (type === 'alias') {
       const target = {
@@ -211,9 +212,9 @@ class CheckSet implements Checks {
     const timeoutMs = timeoutMsOf(type, definition);
     const runner = this.#runner(type, definition, timeoutMs, outputBytesMax);
     if (runner === undefined) return { kind: 'none' };
-    const asked = definition.intervalMs ?? 0;
-    const intervalMs = effectiveIntervalMs(asked);
-    if (asked < intervalMs) {
+    const configuredMs = definition.intervalMs ?? 0;
+    const intervalMs = effectiveIntervalMs(configuredMs);
+    if (configuredMs < intervalMs) {
       logger.warn('check has interval below minimum', { check: checkId, minimum_interval: `${intervalMsMin / 1000}s` });
     }
     const thresholds = new Thresholds({
@@ -222,13 +223,13 @@ class CheckSet implements Checks {
       failuresBeforeWarning: definition.failuresBeforeWarning ?? 0,
       ...(initial.restored === true ? { settled: initial.status as CheckStatus } : {}),
     });
-    const isAwaited = initial.restored === true || initial.isAwaited === true;
-    const schedule = new Schedule({ intervalMs, isAwaited, random });
+    const runsEagerly = initial.restored === true || initial.runsEagerly === true;
+    const schedule = new Schedule({ intervalMs, runsEagerly, random });
     const limiter = this.#limiter(type);
-    const parts = { checkId, type, schedule, runner, timeoutMs, thresholds, limiter, clock, logger, metrics };
+    const deps = { checkId, type, schedule, runner, timeoutMs, thresholds, limiter, clock, logger, metrics };
     const check = new IntervalCheck({
-      ...parts,
-      onStatus: (status, output) => take(status, output, schedule.isEager),
+      ...deps,
+      onStatus: (status, output) => report(status, output, schedule.isEager),
     });
     return { kind: 'interval', check };
   }
@@ -318,7 +319,7 @@ function timeoutMsOf(type: string, { timeoutMs = 0 }: CheckDefinition): number {
 }
 
 /** Returns the fields that affect how a check runs. Undefined fields are dropped, so that they equal absent ones. */
-function meaningOf(definition: CheckDefinition): Record<string, unknown> {
+function runtimeFieldsOf(definition: CheckDefinition): Record<string, unknown> {
   const { name: _name, notes: _notes, token: _token, status: _status, ...rest } = definition;
   return Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
 }

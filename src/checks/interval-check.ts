@@ -1,5 +1,5 @@
-import type { Clock, Logger, Metrics, Timer } from '../interfaces/index.ts';
 /** Runs a check periodically within the concurrency limit, applies the thresholds and reports the status. */
+import type { Clock, Logger, Metrics, Timer } from '../interfaces/index.ts';
 import type { CheckStatus } from '../model/index.ts';
 import type { Limiter } from './concurrency-limiter.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
@@ -12,7 +12,7 @@ export const slotHoldMsMax = 30_000;
 /** The next run waits at most this long for the process of a run that timed out to exit, in ms. */
 export const cleanupWaitMsMax = 60_000;
 
-export interface IntervalCheckParts {
+export interface IntervalCheckDeps {
   readonly checkId: string;
   readonly type: string;
   readonly schedule: Schedule;
@@ -27,13 +27,13 @@ export interface IntervalCheckParts {
 }
 
 export class IntervalCheck {
-  readonly #options: IntervalCheckParts;
+  readonly #options: IntervalCheckDeps;
   readonly #abort = new AbortController();
   #timer: Timer;
   #running: Promise<void> = Promise.resolve();
   #passed = false;
 
-  constructor(options: IntervalCheckParts) {
+  constructor(options: IntervalCheckDeps) {
     this.#options = options;
     this.#timer = this.#schedule(options.schedule.next({ passed: false, tookMs: 0 }));
   }
@@ -85,20 +85,20 @@ export class IntervalCheck {
     const { thresholds, logger, checkId, onStatus } = this.#options;
     this.#passed = result.status !== 'critical';
     let { status } = result;
-    if (result.atOnce !== true) {
-      const verdict = thresholds.judge(result.status);
-      if (!verdict.counts) {
+    if (result.bypassesThresholds !== true) {
+      const decision = thresholds.evaluate(result.status);
+      if (!decision.counts) {
         const failed = result.status === 'critical';
         const kind = failed ? 'failure' : 'success';
         logger.warn(`Check ${failed ? 'failed' : 'passed'} but has not reached ${kind} threshold`, {
           check: checkId,
           status: result.status,
-          [`${kind}_count`]: verdict.inARow,
-          [`${kind}_threshold`]: verdict.needed,
+          [`${kind}_count`]: decision.consecutive,
+          [`${kind}_threshold`]: decision.needed,
         });
         return;
       }
-      if (verdict.isWarning) status = 'warning';
+      if (decision.isWarning) status = 'warning';
     }
     onStatus(status, result.output);
   }

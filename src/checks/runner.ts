@@ -5,7 +5,7 @@ export interface CheckResult {
   readonly status: CheckStatus;
   readonly output: string;
   /** Bypasses the thresholds. Script timeouts and start failures use this. */
-  readonly atOnce?: boolean;
+  readonly bypassesThresholds?: boolean;
 }
 
 export interface CheckRunner {

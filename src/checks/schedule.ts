@@ -10,7 +10,7 @@ import type { Random } from '../interfaces/index.ts';
 /** The minimum interval, in ms. Shorter intervals are raised to it. */
 export const intervalMsMin = 1000;
 /** The minimum pause between two runs, as a fraction of the interval. */
-const restMin = 0.5;
+const pauseFractionMin = 0.5;
 /**
  * The delays of an eager check until it passes, in ms. Many programs listen right after their container starts, and
  * most within a few seconds. Delays that are not shorter than the interval are skipped.
@@ -25,12 +25,12 @@ export class Schedule {
   readonly #intervalMs: number;
   readonly #random: Random;
   #eagerWaits: readonly number[];
-  #isSpread = false;
+  #isStaggered = false;
 
-  constructor(options: { readonly intervalMs: number; readonly isAwaited: boolean; readonly random: Random }) {
+  constructor(options: { readonly intervalMs: number; readonly runsEagerly: boolean; readonly random: Random }) {
     this.#intervalMs = options.intervalMs;
     this.#random = options.random;
-    this.#eagerWaits = options.isAwaited ? eagerWaitsMs.filter((waitMs) => waitMs < options.intervalMs) : [];
+    this.#eagerWaits = options.runsEagerly ? eagerWaitsMs.filter((waitMs) => waitMs < options.intervalMs) : [];
   }
 
   /** Whether a quick retry follows if the current run fails. */
@@ -43,8 +43,8 @@ export class Schedule {
     const [eagerMs, ...rest] = passed ? [] : this.#eagerWaits;
     this.#eagerWaits = rest;
     if (eagerMs !== undefined) return eagerMs;
-    if (this.#isSpread) return Math.max(this.#intervalMs - tookMs, this.#intervalMs * restMin);
-    this.#isSpread = true;
+    if (this.#isStaggered) return Math.max(this.#intervalMs - tookMs, this.#intervalMs * pauseFractionMin);
+    this.#isStaggered = true;
     return this.#random.next() * this.#intervalMs;
   }
 }

@@ -1,5 +1,5 @@
-import type { Logger } from '../interfaces/index.ts';
 /** Logs the status changes of a check with their reason. */
+import type { Logger } from '../interfaces/index.ts';
 import type { CheckStatus } from '../model/index.ts';
 
 /** Only the first line of the output is logged, up to this many characters. */
@@ -18,7 +18,7 @@ export class StatusLog {
   }
 
   /** @param isEarly the program may not be listening yet, so an initial failure is not logged. */
-  tell(status: CheckStatus, output: string, isEarly: boolean): void {
+  record(status: CheckStatus, output: string, isEarly: boolean): void {
     const before = this.#last;
     if (status === before || (isEarly && before === undefined && status === 'critical')) return;
     this.#last = status;

@@ -6,12 +6,12 @@
  */
 import type { CheckStatus } from '../model/index.ts';
 
-export interface Verdict {
+export interface ThresholdDecision {
   readonly counts: boolean;
   /** Whether the failures have reached the warning threshold but not the critical one. */
   readonly isWarning: boolean;
   /** The number of consecutive results of this kind, and the number required. */
-  readonly inARow: number;
+  readonly consecutive: number;
   readonly needed: number;
 }
 
@@ -37,20 +37,20 @@ export class Thresholds {
     this.#failures = settled === undefined || settled === 'critical' ? this.#failuresNeeded : 0;
   }
 
-  judge(status: CheckStatus): Verdict {
+  evaluate(status: CheckStatus): ThresholdDecision {
     if (status === 'critical') {
       this.#successes = 0;
       this.#failures++;
       const isCritical = this.#failures >= this.#failuresNeeded;
       const isWarning = !isCritical && this.#failures >= this.#failuresForWarning;
-      return { counts: isCritical || isWarning, isWarning, inARow: this.#failures, needed: this.#failuresNeeded };
+      return { counts: isCritical || isWarning, isWarning, consecutive: this.#failures, needed: this.#failuresNeeded };
     }
     this.#failures = 0;
     this.#successes++;
     return {
       counts: this.#successes >= this.#successNeeded,
       isWarning: false,
-      inARow: this.#successes,
+      consecutive: this.#successes,
       needed: this.#successNeeded,
     };
   }

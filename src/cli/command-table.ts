@@ -205,7 +205,7 @@ const groups: Readonly<Record<string, { readonly summary: string; readonly descr
   },
 };
 
-export type Found =
+export type CommandLookup =
   | { readonly kind: 'command'; readonly command: Command; readonly argv: readonly string[] }
   | { readonly kind: 'group'; readonly help: string; readonly hint: string }
   | { readonly kind: 'unknown'; readonly hint: string };
@@ -214,7 +214,7 @@ export type Found =
 const nameWordsMax = 3;
 
 /** Finds the command or group that a command line refers to. */
-export function findCommand(argv: readonly string[]): Found {
+export function findCommand(argv: readonly string[]): CommandLookup {
   for (let words = Math.min(nameWordsMax, argv.length); words > 0; words--) {
     const name = argv.slice(0, words).join(' ');
     const command = commands.find((one) => one.name === name);
@@ -227,11 +227,11 @@ export function findCommand(argv: readonly string[]): Found {
 /** Returns a "Did you mean" hint for the unknown word after `group`, or "" if no subcommand is similar. */
 function hintFor(group: string, word: string | undefined): string {
   if (word === undefined || word.startsWith('-')) return '';
-  const meant = suggestion(
+  const suggested = suggestion(
     word,
     subcommands(group).map(([name]) => name),
   );
-  return meant === undefined ? '' : `\nDid you mean "portolan ${group === '' ? '' : `${group} `}${meant}"?\n`;
+  return suggested === undefined ? '' : `\nDid you mean "portolan ${group === '' ? '' : `${group} `}${suggested}"?\n`;
 }
 
 /** Returns the subcommands and flags of each command and group, for shell completion. */

@@ -127,7 +127,7 @@ export interface Command {
  * A lightweight clock for request timeouts, which need not be exact. The agent's clock and `performance` would each
  * load another Node.js module.
  */
-const limitClock: Clock = {
+const timeoutClock: Clock = {
   monotonicMs: () => process.uptime() * 1_000,
   wallMs: () => Date.now(),
   after(delayMs, callback) {
@@ -145,7 +145,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
   const table = Object.fromEntries(Object.entries(flags).map(([flag, { kind }]) => [flag, kind])) satisfies FlagTable;
   // The help is built lazily, because most invocations do not need it.
   let text: string | undefined;
-  const help = (): string => (text ??= helpOf(definition));
+  const help = (): string => (text ??= formatHelp(definition));
   return {
     name,
     summary,
@@ -156,13 +156,13 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
       .sort()
       .map((flag) => ({ name: flag, help: flags[flag]!.help })),
     async execute(argv, io, dependencies) {
-      if (asksForHelp(argv)) {
+      if (hasHelpFlag(argv)) {
         io.stdout.write(`${help()}\n`);
         return 0;
       }
       let client: AgentClient | undefined;
       // The system clock's timers are unreferenced, so this interval keeps the process alive while a command waits.
-      const alive = setInterval(() => undefined, keepAliveMs);
+      const keepAliveTimer = setInterval(() => undefined, keepAliveMs);
       try {
         const { values, args } = parseFlags(table, argv);
         return await definition.run({
@@ -180,14 +180,14 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
         });
       } catch (error) {
         if (error instanceof FlagError) {
-          io.stderr.write(wrongFlagText(error, help(), Object.keys(flags)));
+          io.stderr.write(formatFlagError(error, help(), Object.keys(flags)));
           return usageExitCode;
         }
         if (!(error instanceof CliError)) throw error;
         io.stderr.write(`${error.message}\n${error.usage ? `\n${help()}\n` : ''}`);
         return error.exitCode;
       } finally {
-        clearInterval(alive);
+        clearInterval(keepAliveTimer);
         client?.close();
       }
     },
@@ -195,7 +195,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
 }
 
 /** Like Consul, accepts a help flag anywhere before `--`. */
-export function asksForHelp(argv: readonly string[]): boolean {
+export function hasHelpFlag(argv: readonly string[]): boolean {
   const end = argv.indexOf('--');
   return (end === -1 ? argv : argv.slice(0, end)).some((word) => ['-h', '-help', '--help'].includes(word));
 }
@@ -214,7 +214,7 @@ function openClient(env: NodeJS.ProcessEnv, values: Readonly<Record<string, stri
       datacenter: values.datacenter,
       namespace: values.namespace,
     });
-    return new AgentClient(options, limitClock);
+    return new AgentClient(options, timeoutClock);
   } catch (error) {
     throw new CliError(`Error connecting to Consul agent: ${(error as Error).message}`, { cause: error });
   }
@@ -230,7 +230,7 @@ export async function attempt<T>(prefix: string, work: Promise<T>): Promise<T> {
 }
 
 /** Returns the result of `read` and converts an exception into a {@link CliError} with the same message. */
-export function settle<T>(read: () => T): T {
+export function orCliError<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
@@ -248,15 +248,15 @@ export function expectNoArgs(args: readonly string[]): void {
 const shortHelpLinesMax = 60;
 
 /** Formats a flag error as Go's message, followed by the usage and a "Did you mean" hint. */
-export function wrongFlagText(error: FlagError, help: string, flags: readonly string[]): string {
+export function formatFlagError(error: FlagError, help: string, flags: readonly string[]): string {
   const lines = help.replace('Usage:', ' ').split('\n');
   const name = /^flag provided but not defined: -(.+)$/.exec(error.message)?.[1];
-  const meant = name === undefined ? undefined : suggestion(name, flags);
+  const suggested = name === undefined ? undefined : suggestion(name, flags);
   const isLong = lines.length > shortHelpLinesMax;
   const more = isLong ? `\n"${lines[0]!.trim().replace(/ \[options\].*/, '')} -h" explains all options.\n` : '';
   return (
     `${error.message}\nUsage:\n${isLong ? lines[0] : lines.join('\n')}\n${more}` +
-    (meant === undefined ? '' : `\nThere is no -${name}. Did you mean -${meant}?\n`)
+    (suggested === undefined ? '' : `\nThere is no -${name}. Did you mean -${suggested}?\n`)
   );
 }
 
@@ -264,7 +264,7 @@ export function wrongFlagText(error: FlagError, help: string, flags: readonly st
  * Builds a command's help from its definition, with an example, the command's own flags and then the connection flags.
  * @param first The most commonly used flags, which are listed before the others.
  */
-export function helpOf(
+export function formatHelp(
   { name, operands, description, flags }: Omit<CommandDefinition<FlagSpecs>, 'run'>,
   first: readonly string[] = [],
 ): string {
@@ -285,9 +285,9 @@ export function helpOf(
   const others = Object.keys(flags)
     .filter((flag) => !first.includes(flag))
     .sort();
-  const own = others.filter((flag) => flags[flag]!.isForConnection !== true);
-  list('Options:', first.length > 0 ? first : own);
-  if (first.length > 0) list('More options:', own);
+  const commandFlags = others.filter((flag) => flags[flag]!.isForConnection !== true);
+  list('Options:', first.length > 0 ? first : commandFlags);
+  if (first.length > 0) list('More options:', commandFlags);
   list(
     'To reach the agent:',
     others.filter((flag) => flags[flag]!.isForConnection === true),

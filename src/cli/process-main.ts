@@ -1,7 +1,7 @@
 // Connects the CLI to the process: its arguments, streams, signals and exit code.
 import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/index.ts';
 import { type LogOutput, openLogOutput } from '../platform/log/output.ts';
-import { followLoad, type HeapAim, isGcTuningEnabled } from '../platform/runtime/gc-tuning.ts';
+import { startGcTuning, type HeapGoal, isGcTuningEnabled } from '../platform/runtime/gc-tuning.ts';
 import { withSourcePositions } from '../platform/runtime/stack-trace.ts';
 import { StandardOutput } from '../platform/runtime/standard-output.ts';
 import { processTerminal } from '../platform/terminal.ts';
@@ -13,14 +13,14 @@ const sigpipeExitCode = 141;
 /** A command that runs longer than this, in ms, is treated as long-running. */
 const longRunMs = 1_000;
 /** The time that a started agent needs to inspect its containers and serve its first requests, in ms. */
-const firstWorkMs = 1_000;
+const warmUpMs = 1_000;
 /** An agent whose startup takes longer than this, in ms, is assumed to be waiting for other agents. */
 const startLimitMs = 30_000;
 /** The maximum delay of a Node.js timer, in ms. */
 const timerDelayMsMax = 2 ** 31 - 1;
 
 // Exits silently, like other Unix tools, when the reader closes the pipe (`portolan members | head -1`).
-function endWithReader(stream: NodeJS.WriteStream): NodeJS.WriteStream {
+function exitOnBrokenPipe(stream: NodeJS.WriteStream): NodeJS.WriteStream {
   return stream.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(sigpipeExitCode);
     throw error;
@@ -34,7 +34,7 @@ function endWithReader(stream: NodeJS.WriteStream): NodeJS.WriteStream {
 export type RunProcess = (keepCompiled: () => void) => Promise<void>;
 
 /** @param commandsAtHand Commands that are found without loading the command table. */
-export function processOf(commandsAtHand: readonly Command[]): RunProcess {
+export function createEntryPoint(commandsAtHand: readonly Command[]): RunProcess {
   return (keepCompiled) => runProcess(commandsAtHand, keepCompiled);
 }
 
@@ -48,18 +48,18 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
   let logOutput: LogOutput | undefined;
   let errorOutput: LogOutput | undefined;
   const openLog = (): LogOutput => (logOutput ??= openLogOutput(process.stdout));
-  const stdout = new StandardOutput(1, () => endWithReader(process.stdout));
-  const stderr = new StandardOutput(2, () => endWithReader(process.stderr));
-  let aim: HeapAim = 'little memory';
+  const stdout = new StandardOutput(1, () => exitOnBrokenPipe(process.stdout));
+  const stderr = new StandardOutput(2, () => exitOnBrokenPipe(process.stderr));
+  let gcGoal: HeapGoal = 'little memory';
   // Ends the startup phase. The code cache is saved before the V8 flags for a long-running process are set.
-  const settleIn = (): void => {
+  const finishStartup = (): void => {
     keepCompiled();
-    if (isGcTuningEnabled(process.versions.node, process.env)) followLoad(aim);
+    if (isGcTuningEnabled(process.versions.node, process.env)) startGcTuning(gcGoal);
   };
-  let settling = setTimeout(settleIn, longRunMs).unref();
-  const settleInAfter = (delayMs: number): void => {
-    clearTimeout(settling);
-    settling = setTimeout(settleIn, delayMs).unref();
+  let startupTimer = setTimeout(finishStartup, longRunMs).unref();
+  const finishStartupAfter = (delayMs: number): void => {
+    clearTimeout(startupTimer);
+    startupTimer = setTimeout(finishStartup, delayMs).unref();
   };
   const code = await runCli(
     process.argv.slice(2),
@@ -84,7 +84,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
     },
     {
       async runAgent(argv, io) {
-        settleInAfter(startLimitMs);
+        finishStartupAfter(startLimitMs);
         const { runAgent } = await import('../agent/index.ts');
         // The agent's timers are unreferenced, and it may wait for servers long before one of its sockets keeps the
         // process alive.
@@ -92,8 +92,8 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
         errorOutput = openLogOutput(process.stderr);
         const agentIo = { stdout: openLog(), stderr: errorOutput, env: io.env, isTTY: io.isTTY };
         return runAgent(argv, agentIo, ({ copiesPrimary }) => {
-          if (copiesPrimary) aim = 'short pauses';
-          settleInAfter(firstWorkMs);
+          if (copiesPrimary) gcGoal = 'short pauses';
+          finishStartupAfter(warmUpMs);
         });
       },
       version: { version: portolanVersion, revision: portolanRevision, consul: compatibleVersion },

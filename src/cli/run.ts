@@ -2,7 +2,7 @@
  * Finds the command for a command line, runs it and returns the exit code. Help goes to stdout with exit code 0.
  * Without a command, the command list goes to stderr with exit code 127, as scripts expect.
  */
-import { asksForHelp, type CliDependencies, type CliIo, type Command } from './command.ts';
+import { hasHelpFlag, type CliDependencies, type CliIo, type Command } from './command.ts';
 import { writeVersion } from './commands/version.ts';
 
 const noCommandExitCode = 127;
@@ -22,8 +22,8 @@ export async function runCli(
     writeVersion(io, dependencies.version);
     return 0;
   }
-  const atHand = commandsAtHand.find(({ name }) => name.split(' ').every((word, i) => word === argv[i]));
-  if (atHand !== undefined) return atHand.execute(argv.slice(atHand.name.split(' ').length), io, dependencies);
+  const preloaded = commandsAtHand.find(({ name }) => name.split(' ').every((word, i) => word === argv[i]));
+  if (preloaded !== undefined) return preloaded.execute(argv.slice(preloaded.name.split(' ').length), io, dependencies);
   const { completionNodes, findCommand, overview } = await import('./command-table.ts');
   const found = findCommand(argv);
   if (found.kind === 'command') return found.command.execute(found.argv, io, dependencies);
@@ -32,7 +32,7 @@ export async function runCli(
     return setUpCompletion(io, first === '-autocomplete-install', completionNodes());
   }
   const help = found.kind === 'group' ? found.help : overview();
-  if (asksForHelp(argv)) {
+  if (hasHelpFlag(argv)) {
     io.stdout.write(`${help}\n`);
     return 0;
   }

@@ -25,7 +25,7 @@ export {
   type JsonFileOptions,
   parseGoJson,
   parseJsonFile,
-  parsingJsonFile,
+  parseJsonFileSliced,
 } from './go/json.ts';
 export {
   compileGoRegexp,
@@ -44,11 +44,11 @@ export {
   isJsonInHcl,
   parseHcl,
   parseHclOrJson,
-  parsingHclOrJson,
+  parseHclOrJsonSliced,
 } from './text/hcl.ts';
 export { decodeText, TextError } from './text/decode-text.ts';
-export { describeOddCharacter, findOddCharacter, isOddlyQuoted } from './text/lookalike-characters.ts';
-export { parseYamlFile, parsingYamlFile, YamlFileError } from './text/yaml-file.ts';
-export { TextPlaces, type TextPlace, type RepeatedKey } from './text/source-positions.ts';
+export { describeLookalike, findLookalike, hasTypographicQuotes } from './text/lookalike-characters.ts';
+export { parseYamlFile, parseYamlFileSliced, YamlFileError } from './text/yaml-file.ts';
+export { SourcePositions, type SourcePosition, type RepeatedKey } from './text/source-positions.ts';
 export * from './msgpack/index.ts';
 export { TarError, type TarEvents, type TarFile, tarEnd, tarHeader, tarPadding, TarReader, writeTar } from './tar.ts';

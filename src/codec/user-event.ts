@@ -40,9 +40,9 @@ const fixMap = 0x80;
 const fixStr = 0xa0;
 const fixStrMax = 31;
 
-function header(mark: number, text: string): Buffer {
+function header(marker: number, text: string): Buffer {
   const bytes = Buffer.from(text, 'utf8');
-  if (bytes.length <= fixStrMax) return Buffer.concat([Buffer.from([mark | bytes.length]), bytes]);
+  if (bytes.length <= fixStrMax) return Buffer.concat([Buffer.from([marker | bytes.length]), bytes]);
   return sized(0xd9, bytes);
 }
 
@@ -103,26 +103,26 @@ class Reader {
   }
 
   mapSize(): number {
-    const mark = this.#uint(1);
-    if (mark >= fixMap && mark < 0x90) return mark & 0x0f;
-    if (mark === 0xde) return this.#uint(2);
+    const marker = this.#uint(1);
+    if (marker >= fixMap && marker < 0x90) return marker & 0x0f;
+    if (marker === 0xde) return this.#uint(2);
     throw new UserEventError('it does not begin with a map');
   }
 
   scalar(): Scalar {
-    const mark = this.#uint(1);
-    if (mark < 0x80) return mark;
-    if (mark >= fixStr && mark < 0xc0) return this.#take(mark & 0x1f);
-    switch (mark) {
+    const marker = this.#uint(1);
+    if (marker < 0x80) return marker;
+    if (marker >= fixStr && marker < 0xc0) return this.#take(marker & 0x1f);
+    switch (marker) {
       case 0xc0:
         return null;
       case 0xc2:
       case 0xc3:
-        return mark === 0xc3;
+        return marker === 0xc3;
       case 0xcc:
       case 0xcd:
       case 0xce:
-        return this.#uint(2 ** (mark - 0xcc));
+        return this.#uint(2 ** (marker - 0xcc));
       case 0xc4:
       case 0xd9:
         return this.#take(this.#uint(1));
@@ -133,7 +133,7 @@ class Reader {
       case 0xdb:
         return this.#take(this.#uint(4));
       default:
-        throw new UserEventError(`mark 0x${mark.toString(16)} where a text, bytes or a number was expected`);
+        throw new UserEventError(`mark 0x${marker.toString(16)} where a text, bytes or a number was expected`);
     }
   }
 

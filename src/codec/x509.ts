@@ -38,7 +38,7 @@ export interface AlternativeNames {
   readonly ipAddresses?: readonly string[];
 }
 
-export interface CertificateParts extends AlternativeNames {
+export interface CertificateOptions extends AlternativeNames {
   readonly serial: bigint;
   readonly commonName: string;
   /** The issuing CA's certificate in PEM. Without it, the certificate is self-signed. */
@@ -64,15 +64,15 @@ export function x509KeyId(key: KeyObject): Uint8Array {
 }
 
 /** @returns the certificate, PEM. @throws CertificateError */
-export async function makeCertificate(parts: CertificateParts): Promise<string> {
+export async function makeCertificate(options: CertificateOptions): Promise<string> {
   const x509 = await load();
-  const { signingKey, isAuthority, purposes = ['client', 'server'], permittedDomains = [] } = parts;
+  const { signingKey, isAuthority, purposes = ['client', 'server'], permittedDomains = [] } = options;
   const { KeyUsageFlags: flag, ExtendedKeyUsage } = x509;
   const issuer =
-    parts.issuer === undefined ? undefined : read('certificate', () => new x509.X509Certificate(parts.issuer!));
-  const subject = new x509.Name([{ CN: [{ utf8String: parts.commonName }] }]);
+    options.issuer === undefined ? undefined : read('certificate', () => new x509.X509Certificate(options.issuer!));
+  const subject = new x509.Name([{ CN: [{ utf8String: options.commonName }] }]);
   const issuerKeyId = issuer === undefined ? undefined : keyIdIn(issuer);
-  const names = alternativeNames(parts);
+  const names = alternativeNames(options);
   const extensions: Extension[] = [
     new x509.KeyUsagesExtension(
       // oxlint-disable-next-line no-unsafe-enum-assignment -- the library takes a set of bits and has no type for one
@@ -90,19 +90,19 @@ export async function makeCertificate(parts: CertificateParts): Promise<string> 
             ),
           ),
         ]),
-    new x509.BasicConstraintsExtension(isAuthority, parts.authoritiesBelow, true),
-    new x509.SubjectKeyIdentifierExtension(hex(x509KeyId(parts.publicKey))),
+    new x509.BasicConstraintsExtension(isAuthority, options.authoritiesBelow, true),
+    new x509.SubjectKeyIdentifierExtension(hex(x509KeyId(options.publicKey))),
     new x509.AuthorityKeyIdentifierExtension(issuerKeyId ?? hex(x509KeyId(createPublicKey(signingKey)))),
     ...(names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : []),
     ...(permittedDomains.length > 0 ? [await constraintTo(permittedDomains)] : []),
   ];
   const certificate = await x509.X509CertificateGenerator.create({
-    serialNumber: parts.serial.toString(16),
+    serialNumber: options.serial.toString(16),
     subject,
     issuer: issuer?.subjectName ?? subject,
-    notBefore: wholeSecond(parts.notBeforeMs),
-    notAfter: wholeSecond(parts.notAfterMs),
-    publicKey: publicDer(parts.publicKey),
+    notBefore: wholeSecond(options.notBeforeMs),
+    notAfter: wholeSecond(options.notAfterMs),
+    publicKey: publicDer(options.publicKey),
     signingKey: await webKey(signingKey),
     signingAlgorithm: algorithmOf(signingKey),
     extensions,
@@ -117,22 +117,22 @@ export async function makeCertificate(parts: CertificateParts): Promise<string> 
  */
 export async function crossSign(
   certificate: string,
-  by: Pick<CertificateParts, 'serial' | 'notBeforeMs' | 'notAfterMs' | 'signingKey'> & { readonly issuer: string },
+  by: Pick<CertificateOptions, 'serial' | 'notBeforeMs' | 'notAfterMs' | 'signingKey'> & { readonly issuer: string },
 ): Promise<string> {
   const x509 = await load();
-  const own = read('certificate', () => new x509.X509Certificate(certificate));
+  const original = read('certificate', () => new x509.X509Certificate(certificate));
   const issuer = read('certificate', () => new x509.X509Certificate(by.issuer));
   const signed = await x509.X509CertificateGenerator.create({
     serialNumber: by.serial.toString(16),
-    subject: own.subjectName,
+    subject: original.subjectName,
     issuer: issuer.subjectName,
     notBefore: wholeSecond(by.notBeforeMs),
     notAfter: wholeSecond(by.notAfterMs),
-    publicKey: own.publicKey,
+    publicKey: original.publicKey,
     signingKey: await webKey(by.signingKey),
     signingAlgorithm: algorithmOf(by.signingKey),
     extensions: [
-      ...own.extensions.filter(({ type }) => type !== authorityKeyId),
+      ...original.extensions.filter(({ type }) => type !== authorityKeyId),
       new x509.AuthorityKeyIdentifierExtension(keyIdIn(issuer) ?? hex(x509KeyId(createPublicKey(by.signingKey)))),
     ],
   });
@@ -171,15 +171,15 @@ export async function readCertificateRequest(pem: string): Promise<CertificateRe
     throw new CertificateError('no PEM-encoded data found');
   const x509 = await load();
   const request = read('certificate request', () => new x509.Pkcs10CertificateRequest(pem));
-  const isGenuine = await request.verify().catch((error: unknown) => {
+  const isVerified = await request.verify().catch((error: unknown) => {
     throw new CertificateError('x509: malformed public key', { cause: error });
   });
-  if (!isGenuine) throw new CertificateError('x509: verification failure of the certificate request');
+  if (!isVerified) throw new CertificateError('x509: verification failure of the certificate request');
   return read('certificate request', () => {
     const found = request.getExtension(subjectAltName) as SubjectAlternativeNameExtension | null;
     const names = found?.names.toJSON() ?? [];
-    const texts = (wanted: string): readonly string[] =>
-      names.filter(({ type }) => type === wanted).map(({ value }) => value);
+    const texts = (nameType: string): readonly string[] =>
+      names.filter(({ type }) => type === nameType).map(({ value }) => value);
     return {
       publicKey: createPublicKey({ key: Buffer.from(request.publicKey.rawData), format: 'der', type: 'spki' }),
       uris: texts('url'),

@@ -31,15 +31,15 @@ export interface TemplateHost {
  */
 export function expandTemplate(text: string, host: TemplateHost): string {
   if (!text.includes('{{')) return text.trim();
-  const wrong = (reason: string): TemplateError =>
+  const fail = (reason: string): TemplateError =>
     new TemplateError(
       `error parsing ${JSON.stringify(text)}: unable to parse template ${JSON.stringify(text)}: ${reason}`,
     );
-  if (text.length > templateMax) throw wrong(`longer than ${templateMax} characters`);
+  if (text.length > templateMax) throw fail(`longer than ${templateMax} characters`);
   const parts = text.split(/\{\{-?|-?\}\}/);
-  if (parts.length % 2 === 0) throw wrong('unclosed action');
+  if (parts.length % 2 === 0) throw fail('unclosed action');
   return parts
-    .map((part, index) => (index % 2 === 0 ? part : evaluate(part, host, wrong)))
+    .map((part, index) => (index % 2 === 0 ? part : evaluate(part, host, fail)))
     .join('')
     .trim();
 }
@@ -49,51 +49,51 @@ type Value = Addresses | string;
 type Fail = (reason: string) => TemplateError;
 type Argument = string | number;
 
-function evaluate(pipeline: string, host: TemplateHost, wrong: Fail): string {
+function evaluate(pipeline: string, host: TemplateHost, fail: Fail): string {
   let value: Value | undefined;
-  for (const command of commands(pipeline, wrong)) value = call(command, value, host, wrong);
-  if (value === undefined) throw wrong('missing value for command');
+  for (const command of commands(pipeline, fail)) value = call(command, value, host, fail);
+  if (value === undefined) throw fail('missing value for command');
   return typeof value === 'string' ? value : value.map((entry) => entry.address).join(' ');
 }
 
 /** Splits at `|` outside of strings, and each command into words. */
-function commands(pipeline: string, wrong: Fail): Argument[][] {
+function commands(pipeline: string, fail: Fail): Argument[][] {
   const result: Argument[][] = [[]];
   const token = /\s+|\||"(?:[^"\\]|\\.)*"|`[^`]*`|[+-]?\d+(?![\w.])|[A-Za-z]\w*/y;
   while (token.lastIndex < pipeline.length) {
     const at = token.lastIndex;
     const found = token.exec(pipeline)?.[0];
-    if (found === undefined) throw wrong(`unexpected ${JSON.stringify(pipeline.slice(at, at + 16))}`);
+    if (found === undefined) throw fail(`unexpected ${JSON.stringify(pipeline.slice(at, at + 16))}`);
     if (found === '|') result.push([]);
     else if (found.startsWith('`')) result.at(-1)!.push(found.slice(1, -1));
-    else if (found.startsWith('"')) result.at(-1)!.push(unquote(found, wrong));
+    else if (found.startsWith('"')) result.at(-1)!.push(unquote(found, fail));
     else if (found.trim() !== '') result.at(-1)!.push(/^[+-]?\d/.test(found) ? Number(found) : found);
   }
-  if (result.some((command) => command.length === 0)) throw wrong('missing value for command');
+  if (result.some((command) => command.length === 0)) throw fail('missing value for command');
   return result;
 }
 
-function unquote(literal: string, wrong: Fail): string {
+function unquote(literal: string, fail: Fail): string {
   try {
     return JSON.parse(literal) as string;
   } catch {
-    throw wrong(`bad string ${literal}`);
+    throw fail(`bad string ${literal}`);
   }
 }
 
-function call([name, ...args]: readonly Argument[], piped: Value | undefined, host: TemplateHost, wrong: Fail): Value {
+function call([name, ...args]: readonly Argument[], piped: Value | undefined, host: TemplateHost, fail: Fail): Value {
   const text = (index: number): string => {
     const argument = args[index];
-    if (argument === undefined) throw wrong(`wrong number of args for ${name}`);
+    if (argument === undefined) throw fail(`wrong number of args for ${name}`);
     return String(argument);
   };
   const list = (): Addresses => {
-    if (piped === undefined || typeof piped === 'string') throw wrong(`${name} needs a list of addresses before it`);
+    if (piped === undefined || typeof piped === 'string') throw fail(`${name} needs a list of addresses before it`);
     return piped;
   };
   const count = (): number => {
     const value = Number(text(0));
-    if (!Number.isSafeInteger(value)) throw wrong(`${name} needs a whole number`);
+    if (!Number.isSafeInteger(value)) throw fail(`${name} needs a whole number`);
     return value;
   };
   switch (name) {
@@ -119,14 +119,14 @@ function call([name, ...args]: readonly Argument[], piped: Value | undefined, ho
       return addressesOf(named(host, text(0)));
     case 'include':
     case 'exclude': {
-      const keep = selector(text(0), text(1), wrong);
+      const keep = selector(text(0), text(1), fail);
       return list().filter((entry) => keep(entry) === (name === 'include'));
     }
     case 'sort':
-      return sorted(list(), text(0), host, wrong);
+      return sorted(list(), text(0), host, fail);
     case 'unique': {
       const key = text(0);
-      if (key !== 'address' && key !== 'name') throw wrong(`unsupported unique selector: ${JSON.stringify(key)}`);
+      if (key !== 'address' && key !== 'name') throw fail(`unsupported unique selector: ${JSON.stringify(key)}`);
       return list().filter((entry, index, all) => all.findIndex((other) => other[key] === entry[key]) === index);
     }
     case 'limit':
@@ -136,21 +136,21 @@ function call([name, ...args]: readonly Argument[], piped: Value | undefined, ho
     case 'math': {
       const operation = text(0);
       const operand = text(1);
-      return list().map((entry) => calculated(entry, operation, operand, wrong));
+      return list().map((entry) => calculated(entry, operation, operand, fail));
     }
     case 'attr': {
       const attribute = text(0);
       const [first] = list();
-      return first === undefined ? '' : attributeOf(first, attribute, wrong);
+      return first === undefined ? '' : attributeOf(first, attribute, fail);
     }
     case 'join': {
       const attribute = text(0);
       return list()
-        .map((entry) => attributeOf(entry, attribute, wrong))
+        .map((entry) => attributeOf(entry, attribute, fail))
         .join(text(1));
     }
     default:
-      throw wrong(`function ${JSON.stringify(String(name))} not defined`);
+      throw fail(`function ${JSON.stringify(String(name))} not defined`);
   }
 }
 
@@ -212,7 +212,7 @@ const flagTests: Readonly<Record<string, (entry: InterfaceAddress) => boolean>> 
 
 const typeFamilies: Readonly<Record<string, readonly number[]>> = { ipv4: [4], ipv6: [6], ip: [4, 6], unix: [] };
 
-function selector(kind: string, parameter: string, wrong: Fail): (entry: InterfaceAddress) => boolean {
+function selector(kind: string, parameter: string, fail: Fail): (entry: InterfaceAddress) => boolean {
   switch (kind) {
     case 'name':
     case 'address':
@@ -220,13 +220,13 @@ function selector(kind: string, parameter: string, wrong: Fail): (entry: Interfa
         const matches = compileGoRegexp(parameter);
         return (entry) => matches(entry[kind]);
       } catch (error) {
-        if (error instanceof GoRegexpError) throw wrong(error.message);
+        if (error instanceof GoRegexpError) throw fail(error.message);
         throw error;
       }
     case 'network': {
       const blocks = parameter.split('|').map((text) => {
         const block = parseCidr(text.trim());
-        if (block === undefined) throw wrong(`${JSON.stringify(text)} is no network, expected address/bits`);
+        if (block === undefined) throw fail(`${JSON.stringify(text)} is no network, expected address/bits`);
         return block;
       });
       return (entry) => within(entry, blocks);
@@ -234,43 +234,43 @@ function selector(kind: string, parameter: string, wrong: Fail): (entry: Interfa
     case 'rfc': {
       const blocks = parameter.split('|').flatMap((number) => {
         const known = Object.hasOwn(rfcBlocks, number.trim()) ? rfcBlocks[number.trim()]! : undefined;
-        if (known === undefined) throw wrong(`unsupported RFC ${JSON.stringify(number)}`);
+        if (known === undefined) throw fail(`unsupported RFC ${JSON.stringify(number)}`);
         return cidrs(known);
       });
       return (entry) => within(entry, blocks);
     }
     case 'type': {
       const families = typeFamilies[parameter.toLowerCase()];
-      if (families === undefined) throw wrong(`unsupported type ${JSON.stringify(parameter)}`);
+      if (families === undefined) throw fail(`unsupported type ${JSON.stringify(parameter)}`);
       return (entry) => families.includes(entry.family);
     }
     case 'flag':
     case 'flags': {
       const tests = parameter.split('|').map((flag) => {
         const test = Object.hasOwn(flagTests, flag.trim()) ? flagTests[flag.trim()]! : undefined;
-        if (test === undefined) throw wrong(`unsupported flag ${JSON.stringify(flag)}`);
+        if (test === undefined) throw fail(`unsupported flag ${JSON.stringify(flag)}`);
         return test;
       });
       return (entry) => tests.every((test) => test(entry));
     }
     case 'size': {
       const bits = Number(/^\/?(\d+)$/.exec(parameter)?.[1] ?? Number.NaN);
-      if (Number.isNaN(bits)) throw wrong(`bad size ${JSON.stringify(parameter)}, expected a number of bits`);
+      if (Number.isNaN(bits)) throw fail(`bad size ${JSON.stringify(parameter)}, expected a number of bits`);
       return (entry) => entry.prefixLength === bits;
     }
     case 'port':
       // Interface addresses have no port.
       return () => false;
     default:
-      throw wrong(`unknown selector ${JSON.stringify(kind)}`);
+      throw fail(`unknown selector ${JSON.stringify(kind)}`);
   }
 }
 
-function sorted(entries: Addresses, keys: string, host: TemplateHost, wrong: Fail): InterfaceAddress[] {
+function sorted(entries: Addresses, keys: string, host: TemplateHost, fail: Fail): InterfaceAddress[] {
   const orders = keys.split(',').map((key) => {
     const [, sign, name = ''] = /^([+-]?)(.*)$/.exec(key.trim())!;
     const rank = sortRanks(name, host);
-    if (rank === undefined) throw wrong(`unknown sort key ${JSON.stringify(name)}`);
+    if (rank === undefined) throw fail(`unknown sort key ${JSON.stringify(name)}`);
     return { rank, direction: sign === '-' ? -1 : 1 };
   });
   return entries.toSorted((a, b) => {
@@ -304,10 +304,10 @@ function sortRanks(key: string, host: TemplateHost): ((entry: InterfaceAddress) 
   }
 }
 
-function calculated(entry: InterfaceAddress, operation: string, operand: string, wrong: Fail): InterfaceAddress {
+function calculated(entry: InterfaceAddress, operation: string, operand: string, fail: Fail): InterfaceAddress {
   const amount = Number(operand);
   const ip = parseIp(entry.address);
-  if (ip === undefined || !Number.isSafeInteger(amount)) throw wrong(`bad operand ${JSON.stringify(operand)} for math`);
+  if (ip === undefined || !Number.isSafeInteger(amount)) throw fail(`bad operand ${JSON.stringify(operand)} for math`);
   const size = 1n << BigInt(ipBits(entry.family));
   const shifted = (from: bigint): InterfaceAddress => ({
     ...entry,
@@ -323,15 +323,15 @@ function calculated(entry: InterfaceAddress, operation: string, operand: string,
       return shifted(amount < 0 ? network + addresses : network);
     }
     case 'mask': {
-      if (amount < 0 || amount > ipBits(entry.family)) throw wrong(`bad mask ${JSON.stringify(operand)}`);
+      if (amount < 0 || amount > ipBits(entry.family)) throw fail(`bad mask ${JSON.stringify(operand)}`);
       return { ...entry, address: formatIp(networkOf(ip, amount)), prefixLength: amount };
     }
     default:
-      throw wrong(`unsupported math operation ${JSON.stringify(operation)}`);
+      throw fail(`unsupported math operation ${JSON.stringify(operation)}`);
   }
 }
 
-function attributeOf(entry: InterfaceAddress, attribute: string, wrong: Fail): string {
+function attributeOf(entry: InterfaceAddress, attribute: string, fail: Fail): string {
   const ip = parseIp(entry.address);
   switch (attribute) {
     case 'address':
@@ -351,6 +351,6 @@ function attributeOf(entry: InterfaceAddress, attribute: string, wrong: Fail): s
     case 'flags':
       return [entry.up ? 'up' : 'down', ...(entry.loopback ? ['loopback'] : [])].join('|');
     default:
-      throw wrong(`unsupported attribute ${JSON.stringify(attribute)}`);
+      throw fail(`unsupported attribute ${JSON.stringify(attribute)}`);
   }
 }

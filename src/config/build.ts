@@ -1,9 +1,9 @@
-import { mapping } from '../interfaces/index.ts';
 /**
  * Validates the merged settings and builds the {@link Config}. It checks the address rules first, then the collected
  * conversion errors, then the services. This is Consul's order, which matters because only the first failure is
  * reported.
  */
+import { mapSliced } from '../interfaces/index.ts';
 import { frozenList, invariant } from '../lib/index.ts';
 import { metaProblem } from '../model/index.ts';
 import { buildAddresses, joinAddresses } from './addresses.ts';
@@ -21,16 +21,16 @@ import {
   serverHealthIntervalMs,
   soaDefaults,
 } from './schema/defaults.ts';
-import { warnOfEnterprise, withDeprecated } from './schema/deprecated.ts';
+import { warnAboutEnterprise, withDeprecated } from './schema/deprecated.ts';
 import type { RawConfig } from './schema/keys.ts';
-import { refuseUnsafe, withTlsBlock } from './schema/newer-keys.ts';
+import { rejectUnsafeSettings, withTlsBlock } from './schema/newer-keys.ts';
 import { ConfigError, type Warn } from './schema/schema.ts';
-import { warnOfIdle } from './schema/unsupported.ts';
+import { warnAboutUnsupported } from './schema/unsupported.ts';
 import {
   checkDefinition,
-  requiringSoundDefinitions,
+  validateDefinitionsSliced,
   serviceDefinition,
-  warningOfKinds,
+  warnAboutKindsSliced,
   watchDefinition,
 } from './service-definitions.ts';
 import type { Origins } from './sources/source-locations.ts';
@@ -38,11 +38,11 @@ import {
   cipherSuitesOf,
   type ConfigHost,
   requireBase64,
-  requireSoundAddresses,
-  requireSoundLimits,
-  refuseGatewayFederation,
-  requireSoundNames,
-  warnOfRisks,
+  validateAddresses,
+  validateLimits,
+  rejectGatewayFederation,
+  validateNames,
+  warnAboutRisks,
 } from './validate.ts';
 
 export interface BuildInput {
@@ -58,12 +58,19 @@ export interface BuildInput {
 }
 
 /** Builds the config, yielding after each service or check definition. @throws ConfigError */
-export function* buildingConfig({ given, merged, devMode, host, origins, warn }: BuildInput): Generator<void, Config> {
+export function* buildConfigSliced({
+  given,
+  merged,
+  devMode,
+  host,
+  origins,
+  warn,
+}: BuildInput): Generator<void, Config> {
   invariant(merged.datacenter !== undefined, 'the defaults are part of the merged settings');
   const c = withTlsBlock(withDeprecated(merged as FilledConfig, warn));
-  warnOfEnterprise(c, warn);
-  refuseUnsafe(c);
-  warnOfIdle(given, c, warn);
+  warnAboutEnterprise(c, warn);
+  rejectUnsafeSettings(c);
+  warnAboutUnsupported(given, c, warn);
   const problems = new Problems(host, given, origins);
   const ms = (key: string, text: string): number => problems.durationMs(key, text);
 
@@ -100,11 +107,11 @@ export function* buildingConfig({ given, merged, devMode, host, origins, warn }:
   if (host.isOtherThanDirectory?.(dataDir) === true) {
     throw new ConfigError(`data_dir ${JSON.stringify(dataDir)} is not a directory`, 'data_dir');
   }
-  requireSoundLimits(c, devMode, host);
+  validateLimits(c, devMode, host);
   if (nodeName === '') throw new ConfigError('node_name cannot be empty', 'node_name');
-  requireSoundAddresses(addresses, ports, recursors);
-  requireSoundNames(c, datacenter);
-  refuseGatewayFederation(c);
+  validateAddresses(addresses, ports, recursors);
+  validateNames(c, datacenter);
+  rejectGatewayFederation(c);
   const nodeMeta = c.node_meta ?? {};
   const metaText = metaProblem(nodeMeta);
   if (metaText !== null) throw new ConfigError(`node_meta invalid: ${metaText}`, 'node_meta');
@@ -113,8 +120,8 @@ export function* buildingConfig({ given, merged, devMode, host, origins, warn }:
   if (c.auto_encrypt?.tls === true && c.server) {
     throw new ConfigError('auto_encrypt.tls can only be used on a client.', 'auto_encrypt.tls');
   }
-  warnOfRisks(c, nodeName, warn);
-  yield* warningOfKinds(c.services ?? [], warn);
+  warnAboutRisks(c, nodeName, warn);
+  yield* warnAboutKindsSliced(c.services ?? [], warn);
 
   const gossip = (name: 'gossip_lan' | 'gossip_wan'): GossipConfig => ({
     gossipIntervalMs: ms(`${name}.gossip_interval`, c[name].gossip_interval),
@@ -317,8 +324,8 @@ export function* buildingConfig({ given, merged, devMode, host, origins, warn }:
       caConfig: caSettings(c),
       meshGatewayWanFederation: c.connect?.enable_mesh_gateway_wan_federation ?? false,
     },
-    services: yield* mapping(c.services ?? [], (service) => deepFreeze(serviceDefinition(service, problems))),
-    checks: yield* mapping(c.checks ?? [], (check) => deepFreeze(checkDefinition(check, problems))),
+    services: yield* mapSliced(c.services ?? [], (service) => deepFreeze(serviceDefinition(service, problems))),
+    checks: yield* mapSliced(c.checks ?? [], (check) => deepFreeze(checkDefinition(check, problems))),
     watches: (c.watches ?? []).map((watch) => watchDefinition(watch, problems)),
     enableRemoteScriptChecks: c.enable_script_checks,
     enableLocalScriptChecks: c.enable_local_script_checks ?? c.enable_script_checks,
@@ -354,7 +361,7 @@ export function* buildingConfig({ given, merged, devMode, host, origins, warn }:
     },
   };
   problems.throwIfAny();
-  yield* requiringSoundDefinitions(config.services, config.checks);
+  yield* validateDefinitionsSliced(config.services, config.checks);
   return deepFreeze(config);
 }
 

@@ -18,16 +18,18 @@ const names = [
 const nameOf = (key: string): string | undefined =>
   names.find((name) => name.toLowerCase() === key.replaceAll('_', '').toLowerCase());
 
-const isOwn = ({ connect }: FilledConfig): boolean => ['', 'consul'].includes(connect?.ca_provider ?? '');
+const usesBuiltinProvider = ({ connect }: FilledConfig): boolean => ['', 'consul'].includes(connect?.ca_provider ?? '');
 
 /** Returns the supported settings under their API names. */
 export function caSettings(c: FilledConfig): Readonly<Record<string, unknown>> {
-  if (!isOwn(c)) return {};
+  if (!usesBuiltinProvider(c)) return {};
   const entries = Object.entries(c.connect?.ca_config ?? {});
   return Object.fromEntries(entries.flatMap(([key, value]) => [[nameOf(key) ?? '', value]]).filter(([key]) => key));
 }
 
 /** Returns the unsupported settings. Another provider gets its own warning, so its settings are not listed. */
-export function idleCaSettings(c: FilledConfig): readonly string[] {
-  return isOwn(c) ? Object.keys(c.connect?.ca_config ?? {}).filter((key) => nameOf(key) === undefined) : [];
+export function unsupportedCaSettings(c: FilledConfig): readonly string[] {
+  return usesBuiltinProvider(c)
+    ? Object.keys(c.connect?.ca_config ?? {}).filter((key) => nameOf(key) === undefined)
+    : [];
 }

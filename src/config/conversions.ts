@@ -13,7 +13,7 @@ import type { Origins } from './sources/source-locations.ts';
 const portMax = 65_535;
 
 export interface SettingAt {
-  readonly holder?: object;
+  readonly container?: object;
   readonly key?: string;
 }
 
@@ -32,13 +32,13 @@ export class Problems {
 
   /** @param at the affected setting, as a path or as a key in its containing block. */
   add(problem: string, at: SettingAt = {}): void {
-    const { holder, key } = at;
+    const { container, key } = at;
     const text =
       key === undefined
         ? ''
-        : holder === undefined
+        : container === undefined
           ? this.#origins.at(this.#given, key)
-          : this.#origins.of(holder, key);
+          : this.#origins.of(container, key);
     this.#found.push(text === '' ? problem : `${problem}\n\t  ${text}`);
   }
 

@@ -3,12 +3,12 @@
  * tools can read it. Only `HTTPAllowedOrigins` and `Registrator` are specific to Portolan.
  */
 import { formatGoDuration } from '../codec/index.ts';
-import { mapping } from '../interfaces/index.ts';
+import { mapSliced } from '../interfaces/index.ts';
 import { hostPort, redactUrlPasswords } from '../lib/index.ts';
 import type { Config, GossipConfig } from './config.ts';
 
 /** The values that the agent detects at run time if they are not configured. */
-export interface KnownAddresses {
+export interface DetectedAddresses {
   readonly nodeId: string;
   readonly advertise: string;
   readonly advertiseWan: string;
@@ -21,30 +21,30 @@ const secret = /token|secret|password|authorization|accesskey|privatekey/i;
 const nsPerMs = 1e6;
 
 /** Builds the debug config, yielding after each definition. Empty secrets stay empty, to show that they are unset. */
-export function* debuggingConfig(
+export function* debugConfigSliced(
   config: Config,
-  known: KnownAddresses,
+  detected: DetectedAddresses,
 ): Generator<void, Readonly<Record<string, unknown>>> {
   const { acl, addresses, autoEncrypt, autopilot, connect, dns, gossip, http, join, limits } = config;
   const { log, ports, raft, server, telemetry, tls, unixSockets } = config;
   const view = {
-    ACLAgentMasterToken: concealed(acl.tokens.agentMaster),
-    ACLAgentToken: concealed(acl.tokens.agent),
+    ACLAgentMasterToken: redacted(acl.tokens.agentMaster),
+    ACLAgentToken: redacted(acl.tokens.agent),
     ACLDatacenter: config.primaryDatacenter,
     ACLDefaultPolicy: acl.defaultPolicy,
     ACLDownPolicy: acl.downPolicy,
     ACLEnableKeyListPolicy: acl.enableKeyListPolicy,
     ACLEnableTokenPersistence: acl.enableTokenPersistence,
-    ACLMasterToken: concealed(acl.tokens.master),
+    ACLMasterToken: redacted(acl.tokens.master),
     ACLPolicyTTL: duration(acl.policyTtlMs),
-    ACLReplicationToken: concealed(acl.tokens.replication),
+    ACLReplicationToken: redacted(acl.tokens.replication),
     ACLRoleTTL: duration(acl.roleTtlMs),
-    ACLToken: concealed(acl.tokens.default),
+    ACLToken: redacted(acl.tokens.default),
     ACLTokenReplication: acl.enableTokenReplication,
     ACLTokenTTL: duration(acl.tokenTtlMs),
     ACLsEnabled: acl.enabled,
-    AdvertiseAddrLAN: known.advertise,
-    AdvertiseAddrWAN: known.advertiseWan,
+    AdvertiseAddrLAN: detected.advertise,
+    AdvertiseAddrWAN: detected.advertiseWan,
     AllowWriteHTTPFrom: http.allowWriteFrom,
     AutoEncryptAllowTLS: autoEncrypt.allowTls,
     AutoEncryptDNSSAN: autoEncrypt.dnsSan,
@@ -63,7 +63,7 @@ export function* debuggingConfig(
     CertFile: tls.certFile,
     CheckOutputMaxSize: config.checkOutputMaxSize,
     CheckUpdateInterval: duration(config.checkUpdateIntervalMs),
-    Checks: yield* mapping(config.checks, ({ id, name }) => ({ ID: id ?? '', Name: name })),
+    Checks: yield* mapSliced(config.checks, ({ id, name }) => ({ ID: id ?? '', Name: name })),
     ClientAddrs: addresses.client,
     ConnectCAProvider: connect.caProvider,
     ConnectEnabled: connect.enabled,
@@ -107,7 +107,7 @@ export function* debuggingConfig(
     EnableLocalScriptChecks: config.enableLocalScriptChecks,
     EnableRemoteScriptChecks: config.enableRemoteScriptChecks,
     EnableUI: config.ui.enabled,
-    EncryptKey: concealed(gossip.encrypt),
+    EncryptKey: redacted(gossip.encrypt),
     EncryptVerifyIncoming: gossip.verifyIncoming,
     EncryptVerifyOutgoing: gossip.verifyOutgoing,
     ExposeMaxPort: ports.exposeMax,
@@ -127,7 +127,7 @@ export function* debuggingConfig(
     HTTPSPort: ports.https,
     HTTPUseCache: http.useCache,
     KVMaxValueSize: limits.kvMaxValueBytes,
-    KeyFile: concealed(tls.keyFile),
+    KeyFile: redacted(tls.keyFile),
     LeaveDrainTime: duration(config.performance.leaveDrainTimeMs),
     LeaveOnTerm: config.leaveOnTerminate,
     Logging: {
@@ -141,14 +141,14 @@ export function* debuggingConfig(
       SyslogFacility: log.syslogFacility,
     },
     MaxQueryTime: duration(config.maxQueryTimeMs),
-    NodeID: known.nodeId,
+    NodeID: detected.nodeId,
     NodeMeta: sanitized(config.nodeMeta),
     NodeName: config.nodeName,
     PidFile: config.pidFile,
     PrimaryDatacenter: config.primaryDatacenter,
     PrimaryGateways: sanitized(join.primaryGateways),
     PrimaryGatewaysInterval: duration(join.primaryGatewaysIntervalMs),
-    RPCAdvertiseAddr: at(known.advertise, ports.server),
+    RPCAdvertiseAddr: at(detected.advertise, ports.server),
     RPCBindAddr: at(addresses.bind, ports.server),
     RPCHandshakeTimeout: duration(limits.rpcHandshakeTimeoutMs),
     RPCHoldTimeout: duration(config.performance.rpcHoldTimeoutMs),
@@ -170,8 +170,8 @@ export function* debuggingConfig(
     RetryJoinMaxAttemptsLAN: join.retryMax,
     RetryJoinMaxAttemptsWAN: join.retryMaxWan,
     RetryJoinWAN: sanitized(join.retryWan),
-    SerfAdvertiseAddrLAN: at(known.advertise, ports.serfLan),
-    SerfAdvertiseAddrWAN: ports.serfWan > 0 ? at(known.advertiseWan, ports.serfWan) : '',
+    SerfAdvertiseAddrLAN: at(detected.advertise, ports.serfLan),
+    SerfAdvertiseAddrWAN: ports.serfWan > 0 ? at(detected.advertiseWan, ports.serfWan) : '',
     SerfAllowedCIDRsLAN: addresses.serfLanAllowedCidrs,
     SerfAllowedCIDRsWAN: addresses.serfWanAllowedCidrs,
     SerfBindAddrLAN: at(addresses.serfLan, ports.serfLan),
@@ -181,7 +181,7 @@ export function* debuggingConfig(
     ServerMode: server.enabled,
     ServerName: tls.serverName,
     ServerPort: ports.server,
-    Services: yield* mapping(config.services, (service) => ({
+    Services: yield* mapSliced(config.services, (service) => ({
       Address: service.address ?? '',
       ID: service.id ?? '',
       Name: service.name,
@@ -195,7 +195,7 @@ export function* debuggingConfig(
     TLSCipherSuites: tls.cipherSuites,
     TLSMinVersion: tls.minVersion,
     TLSPreferServerCipherSuites: tls.preferServerCipherSuites,
-    TaggedAddresses: known.tagged,
+    TaggedAddresses: detected.tagged,
     Telemetry: {
       AllowedPrefixes: telemetry.allowedPrefixes,
       BlockedPrefixes: telemetry.blockedPrefixes,
@@ -250,7 +250,7 @@ function listeners(hosts: readonly string[], port: number): readonly string[] {
   return hosts.map((host) => (host.startsWith('unix:') ? host : at(host, port)));
 }
 
-function concealed(value: string): string {
+function redacted(value: string): string {
   return value === '' ? '' : hidden;
 }
 

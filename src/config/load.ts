@@ -1,16 +1,16 @@
-import { atOnce } from '../interfaces/index.ts';
-import { buildingConfig } from './build.ts';
-import type { Config } from './config.ts';
-import { defaults, devDefaults } from './schema/defaults.ts';
-import { agentKeys, type RawConfig } from './schema/keys.ts';
-import { ConfigError, merge } from './schema/schema.ts';
 /**
  * Merges all sources into one configuration. From lowest to highest precedence they are: defaults, dev defaults, list
  * flags, files in order, scalar and map flags, `-hcl` fragments and `-hcl-env` fragments. The caller reads the files,
  * so this module does no I/O.
  */
+import { runSync } from '../interfaces/index.ts';
+import { buildConfigSliced } from './build.ts';
+import type { Config } from './config.ts';
+import { defaults, devDefaults } from './schema/defaults.ts';
+import { agentKeys, type RawConfig } from './schema/keys.ts';
+import { ConfigError, merge } from './schema/schema.ts';
 import { type AgentFlags, settingsOfFlags } from './sources/agent-flags.ts';
-import { type ConfigFile, type ConfigFormat, parsingConfigFile } from './sources/files.ts';
+import { type ConfigFile, type ConfigFormat, parseConfigFileSliced } from './sources/files.ts';
 import { Origins } from './sources/source-locations.ts';
 import type { ConfigHost } from './validate.ts';
 
@@ -28,16 +28,16 @@ export interface LoadedConfig {
   /** Warnings for the log, or for the stderr of `validate`. */
   readonly warnings: readonly string[];
   /** Returns the source location of a setting path such as `services[2]`, or "" if no file sets it. */
-  readonly placeOf: (key: string) => string;
+  readonly locationOf: (key: string) => string;
 }
 
 /** @throws ConfigError with a message for the user. */
 export function loadConfig(input: ConfigInput): LoadedConfig {
-  return atOnce(loadingConfig(input));
+  return runSync(loadConfigSliced(input));
 }
 
 /** The time-sliced form of {@link loadConfig}, because loading thousands of services would block the event loop. */
-export function* loadingConfig({
+export function* loadConfigSliced({
   flags,
   files,
   environmentFragments = [],
@@ -48,39 +48,39 @@ export function* loadingConfig({
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const { lists, scalars } = settingsOfFlags(flags);
-  const ofFiles: RawConfig[] = [];
+  const fromFiles: RawConfig[] = [];
   for (const file of files) {
-    ofFiles.push(yield* parsingConfigFile(file, file.format, origins, warn));
+    fromFiles.push(yield* parseConfigFileSliced(file, file.format, origins, warn));
     yield;
   }
-  const ofFragments: RawConfig[] = [];
+  const fromFragments: RawConfig[] = [];
   for (const fragment of [...(flags.hcl ?? []).map((text) => ({ path: '-hcl', text })), ...environmentFragments]) {
-    ofFragments.push(yield* parsingConfigFile(fragment, 'hcl', origins, warn));
+    fromFragments.push(yield* parseConfigFileSliced(fragment, 'hcl', origins, warn));
   }
-  const given = merge(agentKeys, [lists, ...ofFiles, scalars, ...ofFragments], origins);
+  const given = merge(agentKeys, [lists, ...fromFiles, scalars, ...fromFragments], origins);
   yield;
   const merged = merge(agentKeys, [defaults, ...(devMode ? [devDefaults] : []), given], origins);
-  const placeOf = (key: string): string => origins.at(given, key);
+  const locationOf = (key: string): string => origins.at(given, key);
   try {
-    const config = yield* buildingConfig({
+    const config = yield* buildConfigSliced({
       given,
       merged,
       devMode,
       host,
       origins,
       warn: (text, key) => {
-        const place = key === undefined ? '' : placeOf(key);
-        warn(place === '' ? text : `${text} (${place})`);
+        const location = key === undefined ? '' : locationOf(key);
+        warn(location === '' ? text : `${text} (${location})`);
       },
     });
-    return { config, warnings, placeOf };
+    return { config, warnings, locationOf };
   } catch (error) {
-    throw error instanceof ConfigError ? withPlace(error, placeOf) : error;
+    throw error instanceof ConfigError ? withLocation(error, locationOf) : error;
   }
 }
 
 /** Returns the error with the source location of its setting appended. */
-export function withPlace(error: ConfigError, placeOf: LoadedConfig['placeOf']): ConfigError {
-  const place = error.key === undefined ? '' : placeOf(error.key);
-  return place === '' ? error : new ConfigError(`${error.message}\n  ${place}`);
+export function withLocation(error: ConfigError, locationOf: LoadedConfig['locationOf']): ConfigError {
+  const location = error.key === undefined ? '' : locationOf(error.key);
+  return location === '' ? error : new ConfigError(`${error.message}\n  ${location}`);
 }

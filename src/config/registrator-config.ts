@@ -105,8 +105,8 @@ export function registratorConfig(
   };
 }
 
-function oneOf<const T extends string>(key: string, value: string | undefined, allowed: readonly T[], other: T): T {
-  if (value === undefined) return other;
+function oneOf<const T extends string>(key: string, value: string | undefined, allowed: readonly T[], fallback: T): T {
+  if (value === undefined) return fallback;
   const found = allowed.find((word) => word === value);
   if (found === undefined) {
     const path = `registrator.${key}`;

@@ -62,7 +62,7 @@ export function checkDefinition(raw: RawCheck, problems: Problems): CheckDefinit
   const ms = (key: keyof RawCheck, text: string | undefined): number | undefined =>
     text === undefined
       ? undefined
-      : problems.durationMs(`check[${raw.id ?? raw.name ?? ''}].${key}`, text, { holder: raw, key });
+      : problems.durationMs(`check[${raw.id ?? raw.name ?? ''}].${key}`, text, { container: raw, key });
   return compact<CheckDefinition>({
     id: raw.id,
     name: raw.name,
@@ -102,7 +102,7 @@ export function checkDefinition(raw: RawCheck, problems: Problems): CheckDefinit
 }
 
 /** Warns about unknown kinds. Consul treats them as a typical service, which is rarely intended. */
-export function* warningOfKinds(services: readonly RawService[], warn: Warn): Generator<void, void> {
+export function* warnAboutKindsSliced(services: readonly RawService[], warn: Warn): Generator<void, void> {
   for (const [index, { kind = '', name = '' }] of services.entries()) {
     yield;
     if (kind === '' || serviceKinds.has(kind)) continue;
@@ -131,11 +131,12 @@ export function serviceDefinition(raw: RawService, problems: Problems): ServiceD
   const weights = definition.weights === undefined ? null : weightsProblem(definition.weights);
   if (weights !== null)
     problems.add(`Invalid weight definition for service ${definition.name}: ${weights}`, {
-      holder: raw,
+      container: raw,
       key: 'weights',
     });
   const meta = metaProblem(definition.meta ?? {});
-  if (meta !== null) problems.add(`invalid meta for service ${definition.name}: ${meta}`, { holder: raw, key: 'meta' });
+  if (meta !== null)
+    problems.add(`invalid meta for service ${definition.name}: ${meta}`, { container: raw, key: 'meta' });
   return definition;
 }
 
@@ -216,7 +217,7 @@ function proxyDefinition(raw: RawProxy): ConnectProxyConfig {
  * As in Consul, invalid checks are reported only at registration.
  * @throws ConfigError
  */
-export function* requiringSoundDefinitions(
+export function* validateDefinitionsSliced(
   services: readonly ServiceDefinition[],
   checks: readonly CheckDefinition[],
 ): Generator<void, void> {
@@ -227,11 +228,11 @@ export function* requiringSoundDefinitions(
     }
     yield;
   }
-  yield* requiringDistinct('service', idsOf(services));
-  yield* requiringDistinct('check', idsOfChecks(services, checks));
+  yield* requireUniqueIdsSliced('service', idsOf(services));
+  yield* requireUniqueIdsSliced('check', idsOfChecks(services, checks));
 }
 
-function* requiringDistinct(kind: 'service' | 'check', ids: Iterable<string>): Generator<void, void> {
+function* requireUniqueIdsSliced(kind: 'service' | 'check', ids: Iterable<string>): Generator<void, void> {
   const seen = new Set<string>();
   for (const id of ids) {
     if (seen.has(id)) {
@@ -251,9 +252,9 @@ function* idsOf(services: readonly ServiceDefinition[]): Generator<string> {
 
 function* idsOfChecks(services: readonly ServiceDefinition[], checks: readonly CheckDefinition[]): Generator<string> {
   for (const { id, name } of checks) yield id ?? name ?? '';
-  for (const { id, name, checks: own = [] } of services) {
-    for (const [index, check] of own.entries()) {
-      yield check.id ?? `service:${id ?? name}${own.length > 1 ? `:${index + 1}` : ''}`;
+  for (const { id, name, checks: serviceChecks = [] } of services) {
+    for (const [index, check] of serviceChecks.entries()) {
+      yield check.id ?? `service:${id ?? name}${serviceChecks.length > 1 ? `:${index + 1}` : ''}`;
     }
   }
 }
@@ -293,7 +294,7 @@ function watchHandler(raw: RawWatch, problems: Problems): WatchHandler {
       url: http.path,
       method: http.method ?? 'POST',
       timeoutMs: problems.durationMs('watches.http_handler_config.timeout', http.timeout ?? watchHttpTimeoutDefault, {
-        holder: http,
+        container: http,
         key: 'timeout',
       }),
       header: http.header ?? {},

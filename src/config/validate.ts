@@ -32,36 +32,36 @@ const cipherSuites = new Set(
   ].flatMap((line) => line.split(' ')),
 );
 
-export function requireSoundLimits(c: FilledConfig, devMode: boolean, host: ConfigHost): void {
+export function validateLimits(c: FilledConfig, devMode: boolean, host: ConfigHost): void {
   const { server } = c;
   // One expected server is the same as bootstrap.
   const bootstrap = c.bootstrap || c.bootstrap_expect === 1;
   const expect = c.bootstrap_expect === 1 ? 0 : c.bootstrap_expect;
-  const refuse = (text: string, key: string): never => {
+  const reject = (text: string, key: string): never => {
     throw new ConfigError(text, key);
   };
-  if (bootstrap && !server) refuse("'bootstrap = true' requires 'server = true'", 'bootstrap');
+  if (bootstrap && !server) reject("'bootstrap = true' requires 'server = true'", 'bootstrap');
   if (expect < 0)
-    refuse(`bootstrap_expect cannot be ${expect}. Must be greater than or equal to zero`, 'bootstrap_expect');
-  if (expect > 0 && !server) refuse("'bootstrap_expect > 0' requires 'server = true'", 'bootstrap_expect');
-  if (expect > 0 && devMode) refuse("'bootstrap_expect > 0' not allowed in dev mode", 'bootstrap_expect');
+    reject(`bootstrap_expect cannot be ${expect}. Must be greater than or equal to zero`, 'bootstrap_expect');
+  if (expect > 0 && !server) reject("'bootstrap_expect > 0' requires 'server = true'", 'bootstrap_expect');
+  if (expect > 0 && devMode) reject("'bootstrap_expect > 0' not allowed in dev mode", 'bootstrap_expect');
   if (expect > 0 && bootstrap)
-    refuse("'bootstrap_expect > 0' and 'bootstrap = true' are mutually exclusive", 'bootstrap_expect');
+    reject("'bootstrap_expect > 0' and 'bootstrap = true' are mutually exclusive", 'bootstrap_expect');
   for (const key of ['udp_answer_limit', 'a_record_limit'] as const) {
     const value = c.dns_config[key];
     if (value < 0) {
-      refuse(`dns_config.${key} cannot be ${value}. Must be greater than or equal to zero`, `dns_config.${key}`);
+      reject(`dns_config.${key} cannot be ${value}. Must be greater than or equal to zero`, `dns_config.${key}`);
     }
   }
   const multiplier = c.performance.raft_multiplier;
   if (multiplier < 1 || multiplier > 10) {
-    refuse(
+    reject(
       `performance.raft_multiplier cannot be ${multiplier}. Must be between 1 and 10`,
       'performance.raft_multiplier',
     );
   }
   if (c.check_output_max_size < 1) {
-    refuse(
+    reject(
       'check_output_max_size must be positive, to discard check output use the discard_check_output flag',
       'check_output_max_size',
     );
@@ -69,7 +69,7 @@ export function requireSoundLimits(c: FilledConfig, devMode: boolean, host: Conf
   const connections = c.limits.http_max_conns_per_client;
   const needed = connections + fileDescriptorsReserved;
   if (host.fileDescriptorMax !== undefined && needed > host.fileDescriptorMax) {
-    refuse(
+    reject(
       `system allows a max of ${host.fileDescriptorMax} file descriptors, ` +
         `but limits.http_max_conns_per_client: ${connections} needs at least ${needed}`,
       'limits.http_max_conns_per_client',
@@ -77,7 +77,7 @@ export function requireSoundLimits(c: FilledConfig, devMode: boolean, host: Conf
   }
 }
 
-export function requireSoundAddresses(
+export function validateAddresses(
   addresses: Config['addresses'],
   ports: Config['ports'],
   recursors: readonly string[],
@@ -129,7 +129,7 @@ export function requireSoundAddresses(
   claim('gRPC', addresses.grpc, ports.grpc);
 }
 
-export function requireSoundNames(c: FilledConfig, datacenter: string): void {
+export function validateNames(c: FilledConfig, datacenter: string): void {
   const alt = (c.alt_domain ?? '').toLowerCase();
   const reserved = ['service', 'connect', 'node', 'query', 'addr', datacenter];
   if (alt !== '' && reserved.some((label) => alt === label || alt.startsWith(`${label}.`))) {
@@ -148,7 +148,7 @@ export function requireSoundNames(c: FilledConfig, datacenter: string): void {
 }
 
 /** Rejects federation through mesh gateways. The server would silently fail to reach any other datacenter. */
-export function refuseGatewayFederation({ server, connect }: FilledConfig): void {
+export function rejectGatewayFederation({ server, connect }: FilledConfig): void {
   if (!server || connect?.enable_mesh_gateway_wan_federation !== true) return;
   throw new ConfigError(
     'connect.enable_mesh_gateway_wan_federation: servers reach those of other datacenters directly here, not through mesh ' +
@@ -164,7 +164,7 @@ export function requireBase64(key: string): void {
   if (bad >= 0) throw new ConfigError(`encrypt has invalid key: illegal base64 data at input byte ${bad}`, 'encrypt');
 }
 
-export function warnOfRisks(c: FilledConfig, nodeName: string, warn: Warn): void {
+export function warnAboutRisks(c: FilledConfig, nodeName: string, warn: Warn): void {
   const problem = nodeNameDnsProblem(nodeName);
   if (problem !== undefined) {
     warn(`Node name ${JSON.stringify(nodeName)} will not be discoverable via DNS: ${problem}`, 'node_name');
@@ -189,8 +189,8 @@ export function warnOfRisks(c: FilledConfig, nodeName: string, warn: Warn): void
       'enable_script_checks',
     );
   }
-  const { agent_master: recovery = '', default: usual, master } = c.acl.tokens ?? {};
-  if (recovery !== '' && (recovery === master || recovery === usual)) {
+  const { agent_master: recovery = '', default: defaultToken, master } = c.acl.tokens ?? {};
+  if (recovery !== '' && (recovery === master || recovery === defaultToken)) {
     warn(
       `acl.tokens.agent_master is the same token as acl.tokens.${recovery === master ? 'master' : 'default'}. At this agent it ` +
         'may then only read nodes and manage the agent, and not register services. Give it a value of its own',

@@ -57,7 +57,7 @@ export function lookupLabels(name: Name): string[] {
 }
 
 export function zoneOf(labels: readonly string[], domains: Domains): Zone {
-  if (ownSuffixLength(labels, domains) > 0) return 'own';
+  if (domainSuffixLength(labels, domains) > 0) return 'own';
   return endsWith(labels, arpa) ? 'reverse' : 'other';
 }
 
@@ -67,7 +67,7 @@ function endsWith(labels: readonly string[], suffix: readonly string[]): boolean
 }
 
 /** Returns the label count of the longest configured domain that contains the name, or 0 if none does. */
-function ownSuffixLength(labels: readonly string[], { primaryLabels, altLabels }: Domains): number {
+function domainSuffixLength(labels: readonly string[], { primaryLabels, altLabels }: Domains): number {
   const primary = endsWith(labels, primaryLabels) ? primaryLabels.length : 0;
   const alt = endsWith(labels, altLabels) ? altLabels.length : 0;
   return Math.max(primary, alt);
@@ -75,7 +75,7 @@ function ownSuffixLength(labels: readonly string[], { primaryLabels, altLabels }
 
 /** Parses a name in the Consul zone into a lookup. */
 export function lookupOf(labels: readonly string[], type: number, domains: Domains): Lookup {
-  const inner = labels.slice(0, labels.length - ownSuffixLength(labels, domains));
+  const inner = labels.slice(0, labels.length - domainSuffixLength(labels, domains));
   for (let i = inner.length - 1; i >= 0; i--) {
     const label = inner[i]!;
     if (keywords.has(label)) return lookupOfKind(label, inner.slice(0, i), inner.slice(i + 1), domains);
@@ -94,7 +94,7 @@ function branch(suffix: readonly string[]): Lookup {
 
 /** Whether the name is the domain itself. */
 export function isApex(labels: readonly string[], domains: Domains): boolean {
-  return ownSuffixLength(labels, domains) === labels.length;
+  return domainSuffixLength(labels, domains) === labels.length;
 }
 
 function lookupOfKind(kind: string, parts: readonly string[], suffix: readonly string[], domains: Domains): Lookup {

@@ -8,8 +8,8 @@ import type { DnsOptions } from './options.ts';
 import { type Domains, domainsOf, lookupLabels, zoneOf } from './parse-query-name.ts';
 import { Forwarder, type ForwarderDependencies } from './recursion/forwarder.ts';
 import type { Recursor } from './recursion/recursor.ts';
-import { RememberedReplies, type RememberedRepliesDependencies } from './response-cache.ts';
-import { type Answer, emptyAnswer } from './response.ts';
+import { DnsResponseCache, type DnsResponseCacheDependencies } from './response-cache.ts';
+import { type DnsResponse, emptyResponse } from './response.ts';
 import { isReverseBranch } from './wire/address.ts';
 import { optRecord, replyFlags, writeMessage } from './wire/message-writer.ts';
 import { type Edns, type Query, receive, recordType, type ResourceRecord, responseCode } from './wire/message.ts';
@@ -17,21 +17,21 @@ import { isAddress } from './wire/records.ts';
 import type { Transport } from './wire/truncate.ts';
 import { Authority } from './zones/authority.ts';
 import { Catalog, type CatalogDependencies } from './zones/catalog.ts';
-import { OwnZone } from './zones/consul-zone.ts';
-import { suitResolvers } from './zones/resolver-compat.ts';
+import { ConsulZone } from './zones/consul-zone.ts';
+import { adaptForResolvers } from './zones/resolver-compat.ts';
 import { ReverseZone } from './zones/reverse-zone.ts';
 
-export type ResponderDependencies = CatalogDependencies & ForwarderDependencies & RememberedRepliesDependencies;
+export type ResponderDependencies = CatalogDependencies & ForwarderDependencies & DnsResponseCacheDependencies;
 
-const ownMetric: readonly string[] = ['dns', 'domain_query'];
+const domainQueryMetric: readonly string[] = ['dns', 'domain_query'];
 const isSoa = ({ type }: ResourceRecord): boolean => type === recordType.SOA;
 
 export class Responder {
   readonly #forwarder: Forwarder;
   readonly #authority: Authority;
-  readonly #ownZone: OwnZone;
+  readonly #consulZone: ConsulZone;
   readonly #reverseZone: ReverseZone;
-  readonly #remembered: RememberedReplies;
+  readonly #cache: DnsResponseCache;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #metrics: Metrics;
@@ -47,9 +47,9 @@ export class Responder {
     const authority = new Authority(dependencies, options, catalog, domains);
     this.#forwarder = forwarder;
     this.#authority = authority;
-    this.#ownZone = new OwnZone({ clock, random, logger, catalog, authority, forwarder }, options, domains);
+    this.#consulZone = new ConsulZone({ clock, random, logger, catalog, authority, forwarder }, options, domains);
     this.#reverseZone = new ReverseZone(logger, options, catalog, domains.primary);
-    this.#remembered = new RememberedReplies(dependencies, options);
+    this.#cache = new DnsResponseCache(dependencies, options);
     this.#clock = clock;
     this.#logger = logger;
     this.#metrics = metrics;
@@ -59,13 +59,13 @@ export class Responder {
   }
 
   /** Returns a cached UDP response. The caller reports it with {@link countCached} after sending it. */
-  remembered(packet: Buffer): Buffer | undefined {
-    return this.#remembered.find(packet);
+  cached(packet: Buffer): Buffer | undefined {
+    return this.#cache.find(packet);
   }
 
   /** Records metrics for cached responses. @param latencyMs the latency of each response. */
-  countRemembered(replies: number, latencyMs: number): void {
-    for (let i = 0; i < replies; i++) this.#metrics.sample(ownMetric, latencyMs, this.#metricLabels);
+  countCached(replies: number, latencyMs: number): void {
+    for (let i = 0; i < replies; i++) this.#metrics.sample(domainQueryMetric, latencyMs, this.#metricLabels);
   }
 
   /** Returns the response to `packet`, or null if none is to be sent. Never rejects. */
@@ -79,13 +79,13 @@ export class Responder {
       const labels = lookupLabels(query.name);
       switch (zoneOf(labels, this.#domains)) {
         case 'own':
-          return await this.#respondOwn(query, labels, transport, client);
+          return await this.#respondConsul(query, labels, transport, client);
         case 'reverse':
           return await this.#respondReverse(query, labels, transport, client);
         case 'other':
           return this.#forwarder.available
             ? await this.#forward(query, transport, client)
-            : this.#write(query, emptyAnswer(responseCode.REFUSED), {
+            : this.#write(query, emptyResponse(responseCode.REFUSED), {
                 authoritative: false,
                 recursionAvailable: false,
                 edns: null,
@@ -95,25 +95,25 @@ export class Responder {
       this.#logger.warn('failed to respond', { error: String(error) });
       if (query === undefined) return null;
       const header = { authoritative: false, recursionAvailable: this.#forwarder.available, edns: query.edns };
-      return this.#write(query, emptyAnswer(responseCode.SERVFAIL), header);
+      return this.#write(query, emptyResponse(responseCode.SERVFAIL), header);
     }
   }
 
-  async #respondOwn(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<Buffer> {
+  async #respondConsul(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<Buffer> {
     const startedMs = this.#clock.monotonicMs();
-    const since = transport === 'udp' ? this.#remembered.begin() : undefined;
-    const answer = await this.#ownZone.answer(query, labels, transport, client);
-    const reply = this.#write(query, answer, {
+    const since = transport === 'udp' ? this.#cache.begin() : undefined;
+    const response = await this.#consulZone.answer(query, labels, transport, client);
+    const reply = this.#write(query, response, {
       authoritative: true,
       recursionAvailable: this.#forwarder.available,
       edns: query.edns,
     });
-    if (since !== undefined && answer.isOfState) {
-      const hasChoice = answer.answer.length + answer.additional.length > 0;
-      this.#remembered.keep(query.packet, reply, { since, hasChoice, tellsTime: answer.authority.some(isSoa) });
+    if (since !== undefined && response.isCacheable) {
+      const hasVariants = response.answer.length + response.additional.length > 0;
+      this.#cache.store(query.packet, reply, { since, hasVariants, hasTimestamp: response.authority.some(isSoa) });
     }
     const latencyMs = this.#clock.monotonicMs() - startedMs;
-    this.#metrics.sample(ownMetric, latencyMs, this.#metricLabels);
+    this.#metrics.sample(domainQueryMetric, latencyMs, this.#metricLabels);
     this.#logger.debug('request served from client', {
       name: query.name.text,
       type: query.type,
@@ -134,12 +134,12 @@ export class Responder {
     const startedMs = this.#clock.monotonicMs();
     const target = await this.#reverseZone.record(labels);
     // Resolvers with QNAME minimization need an empty response to continue, and a recursor might return NXDOMAIN.
-    const isStep = query.edns !== null && isAddress(query.type) && isReverseBranch(labels);
-    if (target === null && !isStep) return await this.#forward(query, transport, client);
-    const answer = emptyAnswer(responseCode.NOERROR);
-    if (target !== null) answer.answer = [target];
-    if (query.type === recordType.SOA) answer.authority = [this.#authority.soa()];
-    const reply = this.#write(query, answer, {
+    const isPartialName = query.edns !== null && isAddress(query.type) && isReverseBranch(labels);
+    if (target === null && !isPartialName) return await this.#forward(query, transport, client);
+    const response = emptyResponse(responseCode.NOERROR);
+    if (target !== null) response.answer = [target];
+    if (query.type === recordType.SOA) response.authority = [this.#authority.soa()];
+    const reply = this.#write(query, response, {
       authoritative: true,
       recursionAvailable: this.#forwarder.available,
       edns: query.edns,
@@ -174,22 +174,23 @@ export class Responder {
       client_network: transport,
     });
     const failed = { authoritative: false, recursionAvailable: true, edns: query.edns };
-    return reply ?? this.#write(query, emptyAnswer(responseCode.SERVFAIL), failed);
+    return reply ?? this.#write(query, emptyResponse(responseCode.SERVFAIL), failed);
   }
 
   #write(
     query: Query,
-    answer: Answer,
+    response: DnsResponse,
     header: { readonly authoritative: boolean; readonly recursionAvailable: boolean; readonly edns: Edns | null },
   ): Buffer {
-    if (header.authoritative && header.edns !== null) suitResolvers(answer, query.type, () => this.#authority.soa());
+    if (header.authoritative && header.edns !== null)
+      adaptForResolvers(response, query.type, () => this.#authority.soa());
     const flags = replyFlags(query, {
-      code: answer.code,
+      code: response.code,
       authoritative: header.authoritative,
       recursionAvailable: header.recursionAvailable,
-      truncated: answer.truncated,
+      truncated: response.truncated,
     });
-    const opt = header.edns === null ? null : optRecord(header.edns, answer.dependsOnClient ?? false);
-    return writeMessage(query.id, flags, query, answer, { compress: this.#compress, opt });
+    const opt = header.edns === null ? null : optRecord(header.edns, response.dependsOnClient ?? false);
+    return writeMessage(query.id, flags, query, response, { compress: this.#compress, opt });
   }
 }

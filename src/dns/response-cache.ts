@@ -1,4 +1,3 @@
-import type { Clock, Logger, Random } from '../interfaces/index.ts';
 /**
  * Caches encoded responses by the bytes of their query, so that a repeated query costs little more than sending.
  * lib/cache-generation.ts determines how long a response is valid, and the zone marks which responses are cacheable
@@ -7,15 +6,16 @@ import type { Clock, Logger, Random } from '../interfaces/index.ts';
  * Clients balance load through the random order of records. The cache therefore holds several independently built
  * responses per query. It picks one at random and replaces each after a number of uses.
  */
-import type { Validity } from '../lib/index.ts';
+import type { Clock, Logger, Random } from '../interfaces/index.ts';
+import type { CacheGeneration } from '../lib/index.ts';
 import { type DnsOptions, defaultDnsOptions } from './options.ts';
 
 /** The number of responses cached for a query whose response has records. */
-const repliesPerQuestion = 16;
+const repliesPerQuery = 16;
 /** How often each of those responses is used before it is replaced. */
 const usesMax = 64;
 /** The maximum number of cached queries. The oldest is evicted first. */
-const questionsMax = 4096;
+const queriesMax = 4096;
 /** The longest query whose response is cached: the longest name with EDNS cookie, subnet and padding (bytes). */
 const queryBytesMax = 512;
 /** The total size limit of all cached queries and responses, in bytes. */
@@ -23,48 +23,48 @@ const bytesMax = 16 * 1024 * 1024;
 /** The size of the query ID, which each client chooses, in bytes. */
 const idBytes = 2;
 
-interface Reply {
+interface CachedReply {
   /** The response with one character per byte. A Buffer would retain its shared pool or need its own allocation. */
   readonly text: string;
   usesLeft: number;
 }
 
-interface Remembered {
-  readonly replies: Reply[];
+interface CacheEntry {
+  readonly replies: CachedReply[];
   /** The number of responses that must be cached before any is served. */
-  readonly wanted: number;
+  readonly targetCount: number;
   /** The Unix second in which the responses are valid if they contain a timestamp, otherwise null. */
   readonly second: number | null;
 }
 
 /** The cache generation and time, captured before a response is built. */
-export interface Moment {
-  readonly edition: number;
+export interface CacheStamp {
+  readonly generation: number;
   readonly second: number;
 }
 
-export interface RememberedRepliesDependencies {
+export interface DnsResponseCacheDependencies {
   /** If this is omitted, caching is disabled. */
-  readonly validity?: Pick<Validity, 'ofCluster'>;
+  readonly validity?: Pick<CacheGeneration, 'ofCluster'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
 }
 
-export class RememberedReplies {
-  readonly #validity: Pick<Validity, 'ofCluster'> | undefined;
+export class DnsResponseCache {
+  readonly #cacheGeneration: Pick<CacheGeneration, 'ofCluster'> | undefined;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #logger: Logger;
   readonly #allowStale: boolean;
-  readonly #byQuestion = new Map<string, Remembered>();
+  readonly #byQuery = new Map<string, CacheEntry>();
   /** The generation of all cached entries. */
-  #edition = -1;
+  #generation = -1;
   #size = 0;
 
-  constructor(dependencies: RememberedRepliesDependencies, options: DnsOptions) {
+  constructor(dependencies: DnsResponseCacheDependencies, options: DnsOptions) {
     // The agent's cache has its own expiry, which the generation does not track.
-    this.#validity = options.useCache ? undefined : dependencies.validity;
+    this.#cacheGeneration = options.useCache ? undefined : dependencies.validity;
     this.#clock = dependencies.clock;
     this.#random = dependencies.random;
     this.#logger = dependencies.logger;
@@ -73,12 +73,12 @@ export class RememberedReplies {
   }
 
   /** Returns a cached response with the query's ID, or undefined on a miss. */
-  find(question: Buffer): Buffer | undefined {
-    if (question.length > queryBytesMax) return undefined;
-    if (this.#byQuestion.size === 0 || this.#editionNow() !== this.#edition) return undefined;
-    const found = this.#byQuestion.get(keyOf(question));
-    if (found === undefined || found.replies.length < found.wanted) return undefined;
-    if (found.second !== null && found.second !== this.#secondNow()) return undefined;
+  find(query: Buffer): Buffer | undefined {
+    if (query.length > queryBytesMax) return undefined;
+    if (this.#byQuery.size === 0 || this.#currentGeneration() !== this.#generation) return undefined;
+    const found = this.#byQuery.get(keyOf(query));
+    if (found === undefined || found.replies.length < found.targetCount) return undefined;
+    if (found.second !== null && found.second !== this.#currentSecond()) return undefined;
     const { replies } = found;
     const at = Math.floor(this.#random.next() * replies.length);
     const reply = replies[at]!;
@@ -90,15 +90,15 @@ export class RememberedReplies {
     }
     reply.usesLeft--;
     const bytes = Buffer.from(reply.text, 'latin1');
-    bytes[0] = question[0]!;
-    bytes[1] = question[1]!;
+    bytes[0] = query[0]!;
+    bytes[1] = query[1]!;
     return bytes;
   }
 
   /** Call this before reading any data for a response. Returns undefined if the response will not be cached. */
-  begin(): Moment | undefined {
-    const edition = this.#editionNow();
-    return edition === undefined ? undefined : { edition, second: this.#secondNow() };
+  begin(): CacheStamp | undefined {
+    const generation = this.#currentGeneration();
+    return generation === undefined ? undefined : { generation, second: this.#currentSecond() };
   }
 
   /**
@@ -107,59 +107,59 @@ export class RememberedReplies {
    * @param details.hasVariants whether another response to the same query may differ.
    * @param details.hasTimestamp whether the response is valid only in the second in which it was built.
    */
-  keep(
-    question: Buffer,
+  store(
+    query: Buffer,
     reply: Buffer,
-    made: { readonly since: Moment; readonly hasChoice: boolean; readonly tellsTime: boolean },
+    details: { readonly since: CacheStamp; readonly hasVariants: boolean; readonly hasTimestamp: boolean },
   ): void {
-    if (question.length > queryBytesMax) return;
-    const { edition, second } = made.since;
-    if (edition !== this.#editionNow() || (made.tellsTime && second !== this.#secondNow())) return;
-    if (edition !== this.#edition) {
-      this.#byQuestion.clear();
+    if (query.length > queryBytesMax) return;
+    const { generation, second } = details.since;
+    if (generation !== this.#currentGeneration() || (details.hasTimestamp && second !== this.#currentSecond())) return;
+    if (generation !== this.#generation) {
+      this.#byQuery.clear();
       this.#size = 0;
-      this.#edition = edition;
+      this.#generation = generation;
     }
-    const key = keyOf(question);
-    let kept = this.#byQuestion.get(key);
-    if (kept === undefined || (kept.second !== null && kept.second !== second)) {
+    const key = keyOf(query);
+    let entry = this.#byQuery.get(key);
+    if (entry === undefined || (entry.second !== null && entry.second !== second)) {
       this.#remove(key);
-      const wanted = made.hasChoice ? repliesPerQuestion : 1;
-      kept = { replies: [], wanted, second: made.tellsTime ? second : null };
-      this.#byQuestion.set(key, kept);
+      const targetCount = details.hasVariants ? repliesPerQuery : 1;
+      entry = { replies: [], targetCount, second: details.hasTimestamp ? second : null };
+      this.#byQuery.set(key, entry);
       this.#size += key.length;
     }
     // Several responses may have been built concurrently.
-    if (kept.replies.length >= kept.wanted) return;
-    kept.replies.push({ text: reply.toString('latin1'), usesLeft: made.hasChoice ? usesMax : Infinity });
+    if (entry.replies.length >= entry.targetCount) return;
+    entry.replies.push({ text: reply.toString('latin1'), usesLeft: details.hasVariants ? usesMax : Infinity });
     this.#size += reply.length;
-    while (this.#size > bytesMax || this.#byQuestion.size > questionsMax) {
-      const [oldest = ''] = this.#byQuestion.keys();
+    while (this.#size > bytesMax || this.#byQuery.size > queriesMax) {
+      const [oldest = ''] = this.#byQuery.keys();
       this.#remove(oldest);
     }
   }
 
   /** Returns undefined while caching is disabled, for example when debug logging must record every query. */
-  #editionNow(): number | undefined {
-    return this.#validity === undefined || this.#logger.wants?.('debug') !== false
+  #currentGeneration(): number | undefined {
+    return this.#cacheGeneration === undefined || this.#logger.wants?.('debug') !== false
       ? undefined
-      : this.#validity.ofCluster(this.#allowStale);
+      : this.#cacheGeneration.ofCluster(this.#allowStale);
   }
 
-  #secondNow(): number {
+  #currentSecond(): number {
     return Math.floor(this.#clock.wallMs() / 1000);
   }
 
   #remove(key: string): void {
-    const kept = this.#byQuestion.get(key);
-    if (kept === undefined) return;
+    const entry = this.#byQuery.get(key);
+    if (entry === undefined) return;
     this.#size -= key.length;
-    for (const { text } of kept.replies) this.#size -= text.length;
-    this.#byQuestion.delete(key);
+    for (const { text } of entry.replies) this.#size -= text.length;
+    this.#byQuery.delete(key);
   }
 }
 
 /** The key is the query without its ID. It includes the flags, the name in its exact case, the type and EDNS. */
-function keyOf(question: Buffer): string {
-  return question.toString('latin1', idBytes);
+function keyOf(query: Buffer): string {
+  return query.toString('latin1', idBytes);
 }

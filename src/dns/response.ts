@@ -7,10 +7,10 @@ export interface MutableSections {
   authority: ResourceRecord[];
   additional: ResourceRecord[];
   /** Whether the response depends on a resolved host name or on another datacenter's state. */
-  asksOthers?: boolean;
+  usesExternalData?: boolean;
 }
 
-export interface Answer extends MutableSections {
+export interface DnsResponse extends MutableSections {
   code: number;
   truncated: boolean;
   /** Whether the response varies by client. The scope of the EDNS client subnet option reports this. */
@@ -18,9 +18,9 @@ export interface Answer extends MutableSections {
   /**
    * Whether the response depends only on this datacenter's replicated state, so it can be cached until that changes.
    */
-  isOfState?: boolean;
+  isCacheable?: boolean;
 }
 
-export function emptyAnswer(code: number): Answer {
+export function emptyResponse(code: number): DnsResponse {
   return { code, truncated: false, answer: [], authority: [], additional: [] };
 }

@@ -1,7 +1,7 @@
 /** The DNS server, which manages the listeners and the responder for the current options. */
 import { isIPv4 } from 'node:net';
 import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
-import type { Validity } from '../lib/index.ts';
+import type { CacheGeneration } from '../lib/index.ts';
 import type { DnsOptions } from './options.ts';
 import { messageOf } from './recursion/forwarder.ts';
 import { type Recursor, RecursorClient, resolveRecursors } from './recursion/recursor.ts';
@@ -20,7 +20,7 @@ export interface DnsAddress {
 export interface DnsServerDependencies extends CatalogDependencies {
   readonly options: DnsOptions;
   /** Determines how long cached responses are valid. If it is omitted, caching is disabled. */
-  readonly validity?: Pick<Validity, 'ofCluster'>;
+  readonly validity?: Pick<CacheGeneration, 'ofCluster'>;
   readonly clock: Clock;
   readonly random: Random;
   /** Named `agent.dns`. */
@@ -71,23 +71,23 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
     stop,
     async start(addresses) {
       apply(options, await resolveRecursors(options.recursors));
-      const forListeners: ListenerDependencies = {
+      const listenerDeps: ListenerDependencies = {
         clock,
         logger,
         metrics,
         respond: (packet, transport, client) => responder.respond(packet, transport, client),
-        memory: () => responder,
+        cache: () => responder,
       };
       const bound: DnsAddress[] = [];
       try {
         for (const { host, port } of addresses) {
-          const opened = await listen(host, port, forListeners);
+          const opened = await listen(host, port, listenerDeps);
           listeners.push(...opened);
           bound.push({ host, port: opened[0].port });
           // `::` includes IPv4, unless the list contains specific IPv4 addresses.
           if (host !== '::' || addresses.some((other) => isIPv4(other.host))) continue;
           try {
-            listeners.push(...(await listen('0.0.0.0', opened[0].port, forListeners)));
+            listeners.push(...(await listen('0.0.0.0', opened[0].port, listenerDeps)));
           } catch (error) {
             logger.warn('DNS answers over IPv6 only', { error: messageOf(error) });
           }

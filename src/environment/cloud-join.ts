@@ -3,17 +3,17 @@
  * addresses of all machines with that tag. It is resolved on every attempt, so the server list stays current.
  */
 import type { Logger } from '../interfaces/index.ts';
-import { type AwsClient, type AwsPorts, endpointOf } from './aws/api.ts';
+import { type AwsClient, type AwsDeps, endpointOf } from './aws/api.ts';
 import { findCredentials, findRegion, type FoundCredentials } from './aws/credentials.ts';
 import { type AddressType, discoverInstances } from './aws/ec2-discover.ts';
 import { discoverTasks } from './aws/ecs-discover.ts';
 
-export interface JoinPorts extends AwsPorts {
+export interface JoinDeps extends AwsDeps {
   readonly logger: Logger;
 }
 
 /** The timeout for all requests of one lookup, in ms. It must not exceed the retry interval. */
-const lookupMs = 30_000;
+const lookupTimeoutMs = 30_000;
 
 const addressTypes: readonly AddressType[] = ['private_v4', 'public_v4', 'public_v6'];
 const supported =
@@ -70,7 +70,7 @@ export function parseProviderString(entry: string): ReadonlyMap<string, string> 
  */
 export async function resolveJoinAddresses(
   entry: string,
-  ports: JoinPorts,
+  deps: JoinDeps,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<readonly string[]> {
   if (!isProviderString(entry)) return [entry];
@@ -79,9 +79,11 @@ export async function resolveJoinAddresses(
   if (provider !== 'aws') throw new Error(`discover: unknown provider ${provider ?? 'none'}; ${supported}`);
 
   const limit = new AbortController();
-  const timer = ports.clock.after(lookupMs, () => limit.abort(new Error(`no answer within ${lookupMs} ms`)));
+  const timer = deps.clock.after(lookupTimeoutMs, () =>
+    limit.abort(new Error(`no answer within ${lookupTimeoutMs} ms`)),
+  );
   try {
-    return await askAws(values, ports, AbortSignal.any([signal, limit.signal]));
+    return await discoverAws(values, deps, AbortSignal.any([signal, limit.signal]));
   } catch (error) {
     throw new Error(`discover-aws: ${(error as Error).message}`, { cause: error });
   } finally {
@@ -89,9 +91,9 @@ export async function resolveJoinAddresses(
   }
 }
 
-async function askAws(
+async function discoverAws(
   values: ReadonlyMap<string, string>,
-  ports: JoinPorts,
+  deps: JoinDeps,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const unknown = [...values.keys()].filter((key) => !awsKeys.has(key));
@@ -104,21 +106,21 @@ async function askAws(
   const service = value('service') ?? 'ec2';
   if (service !== 'ec2' && service !== 'ecs') throw new Error(`service=${service} is not known; use ec2 or ecs`);
 
-  const region = value('region') ?? (await findRegion(ports, signal));
-  const { credentials, source } = givenCredentials(values) ?? (await findCredentials(ports, region, signal));
-  const endpoint = value('endpoint') ?? endpointOf(service, region, ports.variables);
-  ports.logger.debug('Asking for addresses', { service, region, endpoint, tag: `${tagKey}=${tagValue}`, source });
-  const client: AwsClient = { ports, service, region, endpoint, credentials, signal };
+  const region = value('region') ?? (await findRegion(deps, signal));
+  const { credentials, source } = givenCredentials(values) ?? (await findCredentials(deps, region, signal));
+  const endpoint = value('endpoint') ?? endpointOf(service, region, deps.variables);
+  deps.logger.debug('Asking for addresses', { service, region, endpoint, tag: `${tagKey}=${tagValue}`, source });
+  const client: AwsClient = { ports: deps, service, region, endpoint, credentials, signal };
   const addresses =
     service === 'ec2'
-      ? await discoverInstances(client, { tagKey, tagValue }, addressType(value('addr_type'), ports.logger))
+      ? await discoverInstances(client, { tagKey, tagValue }, addressType(value('addr_type'), deps.logger))
       : await discoverTasks(client, {
           tagKey,
           tagValue,
           cluster: value('ecs_cluster'),
           family: value('ecs_family'),
         });
-  ports.logger.debug('Discovered', { addresses });
+  deps.logger.debug('Discovered', { addresses });
   return addresses;
 }
 

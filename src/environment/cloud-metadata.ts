@@ -5,7 +5,7 @@
 import { isIP } from 'node:net';
 import { openEc2Metadata } from './aws/ec2-metadata.ts';
 import { absent, type CloudFacts, type CloudHint, type Finding, found } from './environment-facts.ts';
-import { type HttpRequest, type ProbePorts, within } from './probe-deps.ts';
+import { type HttpRequest, type ProbeDeps, within } from './probe-deps.ts';
 
 const base = 'http://169.254.169.254';
 /**
@@ -16,7 +16,7 @@ const exchangeMs = 700;
 
 /** Detects the machine's vendor from `/sys/class/dmi/id/*` (Nitro, GCE, Azure) and `/sys/hypervisor/uuid` (Xen). */
 export async function cloudHints(
-  readFile: ProbePorts['readFile'],
+  readFile: ProbeDeps['readFile'],
   variables: Readonly<Record<string, string>>,
 ): Promise<readonly CloudHint[]> {
   const [vendor = '', bios = '', hypervisor = ''] = await Promise.all(
@@ -32,44 +32,44 @@ export async function cloudHints(
   return hints;
 }
 
-export interface CloudAnswer {
+export interface CloudProbeResult {
   readonly cloud: Finding<CloudFacts>;
   readonly tokenTimedOut: boolean;
 }
 
 /** Queries all `providers` in parallel and returns the first address in the order aws, gce, azure. */
-export async function askClouds(
-  ports: ProbePorts,
+export async function probeClouds(
+  deps: ProbeDeps,
   providers: readonly CloudHint[],
   signal: AbortSignal,
-): Promise<CloudAnswer> {
+): Promise<CloudProbeResult> {
   let tokenTimedOut = false;
   const reasons: string[] = [];
-  const askers: Readonly<Record<CloudHint, () => Promise<CloudFacts>>> = {
-    aws: () => askEc2(ports, signal, () => (tokenTimedOut = true)),
-    gce: () => askGce(ports, signal),
-    azure: () => askAzure(ports, signal),
+  const probes: Readonly<Record<CloudHint, () => Promise<CloudFacts>>> = {
+    aws: () => probeEc2(deps, signal, () => (tokenTimedOut = true)),
+    gce: () => probeGce(deps, signal),
+    azure: () => probeAzure(deps, signal),
   };
-  const answers = await Promise.all(
+  const results = await Promise.all(
     providers.map((provider) =>
-      askers[provider]().catch((error: unknown) => {
+      probes[provider]().catch((error: unknown) => {
         reasons.push(`${provider}: ${(error as Error).message}`);
         return undefined;
       }),
     ),
   );
-  const answer = answers.find((each) => each !== undefined);
-  return { cloud: answer ? found(answer) : absent(reasons.join('; ')), tokenTimedOut };
+  const response = results.find((each) => each !== undefined);
+  return { cloud: response ? found(response) : absent(reasons.join('; ')), tokenTimedOut };
 }
 
-function exchange(
-  ports: ProbePorts,
+function getMetadata(
+  deps: ProbeDeps,
   outer: AbortSignal,
   path: string,
   headers: Readonly<Record<string, string>>,
 ): ReturnType<HttpRequest> {
-  return within(ports.clock, exchangeMs, outer, (signal) =>
-    ports.http({ method: 'GET', url: `${base}${path}`, headers, signal }),
+  return within(deps.clock, exchangeMs, outer, (signal) =>
+    deps.http({ method: 'GET', url: `${base}${path}`, headers, signal }),
   );
 }
 
@@ -84,26 +84,26 @@ function addressOf({ status, body }: { readonly status: number; readonly body: s
   return address;
 }
 
-async function askEc2(ports: ProbePorts, signal: AbortSignal, onTokenTimeout: () => void): Promise<CloudFacts> {
-  const metadata = await openEc2Metadata(ports, signal, { exchangeMs, onTokenTimeout });
+async function probeEc2(deps: ProbeDeps, signal: AbortSignal, onTokenTimeout: () => void): Promise<CloudFacts> {
+  const metadata = await openEc2Metadata(deps, signal, { exchangeMs, onTokenTimeout });
   const address = addressOf(await metadata.get('/latest/meta-data/local-ipv4'));
   return { provider: 'aws', address, via: `EC2 instance metadata v${metadata.version}` };
 }
 
-async function askGce(ports: ProbePorts, signal: AbortSignal): Promise<CloudFacts> {
-  const answer = await exchange(ports, signal, '/computeMetadata/v1/instance/network-interfaces/0/ip', {
+async function probeGce(deps: ProbeDeps, signal: AbortSignal): Promise<CloudFacts> {
+  const response = await getMetadata(deps, signal, '/computeMetadata/v1/instance/network-interfaces/0/ip', {
     'Metadata-Flavor': 'Google',
   });
-  if (answer.headers['metadata-flavor'] !== 'Google') throw new Error('the answer is not from Google');
-  return { provider: 'gce', address: addressOf(answer), via: 'GCE instance metadata' };
+  if (response.headers['metadata-flavor'] !== 'Google') throw new Error('the answer is not from Google');
+  return { provider: 'gce', address: addressOf(response), via: 'GCE instance metadata' };
 }
 
-async function askAzure(ports: ProbePorts, signal: AbortSignal): Promise<CloudFacts> {
-  const answer = await exchange(
-    ports,
+async function probeAzure(deps: ProbeDeps, signal: AbortSignal): Promise<CloudFacts> {
+  const response = await getMetadata(
+    deps,
     signal,
     '/metadata/instance/network/interface/0/ipv4/ipAddress/0/privateIpAddress?api-version=2021-02-01&format=text',
     { Metadata: 'true' },
   );
-  return { provider: 'azure', address: addressOf(answer), via: 'Azure instance metadata' };
+  return { provider: 'azure', address: addressOf(response), via: 'Azure instance metadata' };
 }

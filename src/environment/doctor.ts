@@ -3,7 +3,7 @@
  * It uses the same probes and decisions as agent startup, so the report matches the agent's behaviour.
  */
 import { type AdvertiseDecision, type AdvertiseSettings, decideAdvertise } from './address/advertise.ts';
-import type { Rung } from './address/candidates.ts';
+import type { AddressCandidate } from './address/candidates.ts';
 import { decideHostAddress, type HostAddressDecision } from './address/host-address.ts';
 import {
   checkPublishedPorts,
@@ -14,11 +14,11 @@ import {
 import { onOtherHosts, poolReachWarning } from './address/reachability.ts';
 import type { EnvironmentFacts, Finding } from './environment-facts.ts';
 import { detectNetworkMode, isBehindNat, type NetworkModeVerdict } from './network-mode.ts';
-import type { ProbePorts } from './probe-deps.ts';
+import type { ProbeDeps } from './probe-deps.ts';
 import { collectFacts } from './probes.ts';
 
 /** Below this many file descriptors a busy agent (connections, log, pipes of checks) may run out. */
-const fileDescriptorsWanted = 4096;
+const recommendedFileDescriptors = 4096;
 
 export interface DoctorSettings {
   readonly advertise: AdvertiseSettings;
@@ -47,18 +47,18 @@ export interface DoctorReport {
 }
 
 /** Runs every probe, with a timeout long enough for a busy engine. Never rejects. */
-export async function collectDoctorReport(ports: ProbePorts, settings: DoctorSettings): Promise<DoctorReport> {
+export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSettings): Promise<DoctorReport> {
   const [facts, cgroup, resolvConf, limits] = await Promise.all([
-    collectFacts(ports, {
+    collectFacts(deps, {
       decided: false,
       metadata: settings.metadata,
       thorough: true,
       patient: true,
       gossipPort: settings.advertise.ports.serfLan,
     }),
-    readCgroup(ports.readFile),
-    ports.readFile('/etc/resolv.conf'),
-    ports.readFile('/proc/self/limits'),
+    readCgroup(deps.readFile),
+    deps.readFile('/etc/resolv.conf'),
+    deps.readFile('/proc/self/limits'),
   ]);
   const network = detectNetworkMode(facts);
   const published = isBehindNat(network.mode) ? publishedPorts(facts) : null;
@@ -82,7 +82,9 @@ export async function collectDoctorReport(ports: ProbePorts, settings: DoctorSet
     fileDescriptors,
     warnings: [
       ...(reach === undefined ? [] : [reach]),
-      ...(isAlone(settings.pool, facts) ? advertise.warnings.filter((each) => !each.forOthers) : advertise.warnings),
+      ...(isSingleHostPool(settings.pool, facts)
+        ? advertise.warnings.filter((each) => !each.forOthers)
+        : advertise.warnings),
       ...(advertise.error === null ? [] : [{ text: advertise.error, fix: 'set -advertise, or -bind to one address' }]),
       ...missingWarnings(hostAddress),
       ...engineWarnings(facts),
@@ -93,11 +95,11 @@ export async function collectDoctorReport(ports: ProbePorts, settings: DoctorSet
 }
 
 /** Returns whether a local agent responds and all members of its pool are on this host. */
-function isAlone(pool: DoctorSettings['pool'], facts: EnvironmentFacts): boolean {
+function isSingleHostPool(pool: DoctorSettings['pool'], facts: EnvironmentFacts): boolean {
   return pool !== undefined && onOtherHosts(pool.members, facts).length === 0;
 }
 
-async function readCgroup(readFile: ProbePorts['readFile']): Promise<DoctorReport['cgroup']> {
+async function readCgroup(readFile: ProbeDeps['readFile']): Promise<DoctorReport['cgroup']> {
   const [v2, max, v1Limit] = await Promise.all(
     [
       '/sys/fs/cgroup/cgroup.controllers',
@@ -153,7 +155,7 @@ function dnsWarnings(nameservers: readonly string[], { mode }: NetworkModeVerdic
 }
 
 function descriptorWarnings(soft: number | null): EnvironmentWarning[] {
-  if (soft === null || soft >= fileDescriptorsWanted) return [];
+  if (soft === null || soft >= recommendedFileDescriptors) return [];
   return [
     {
       text: `at most ${soft} open files: connections may be refused under load`,
@@ -216,19 +218,19 @@ export function formatDoctor(
   ]);
 
   const marks = { chosen: paint('32', '->'), possible: ' +', refused: paint('33', ' !'), absent: '  ', skipped: '  ' };
-  const rungTable = (rungs: readonly Rung[]): string[] =>
+  const candidateTable = (candidates: readonly AddressCandidate[]): string[] =>
     table(
-      rungs.map(({ source, verdict, address, detail }) => [source, address ?? '-', verdict, detail]),
-      rungs.map(({ verdict }) => marks[verdict]),
+      candidates.map(({ source, verdict, address, detail }) => [source, address ?? '-', verdict, detail]),
+      candidates.map(({ verdict }) => marks[verdict]),
     );
-  blocks.push([title(`Advertise address: ${advertise.address ?? 'none'}`), ...rungTable(advertise.rungs)]);
+  blocks.push([title(`Advertise address: ${advertise.address ?? 'none'}`), ...candidateTable(advertise.rungs)]);
 
   const { hostAddress } = report;
   const published = hostAddress.ipv4 ?? hostAddress.ipv6 ?? 'none';
   // On a host, or with -advertise, both addresses are the same.
   if (published !== advertise.address) {
     const inside = hostAddress.reach === 'this-host' ? ' (for this host and its containers)' : '';
-    blocks.push([title(`Address of published ports: ${published}${inside}`), ...rungTable(hostAddress.rungs)]);
+    blocks.push([title(`Address of published ports: ${published}${inside}`), ...candidateTable(hostAddress.rungs)]);
   }
 
   if (report.ports !== null) {

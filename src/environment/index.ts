@@ -17,10 +17,10 @@ export {
   describeHostAddress,
   type HostAddressDecision,
   type HostAddressSettings,
-  isHostAddressGiven,
+  isHostAddressConfigured,
 } from './address/host-address.ts';
 export { HostAddressWatch } from './address/host-address-watch.ts';
-export type { Rung } from './address/candidates.ts';
+export type { AddressCandidate } from './address/candidates.ts';
 export { detectNetworkMode, type NetworkModeVerdict } from './network-mode.ts';
 export { onOtherHosts, poolReachWarning } from './address/reachability.ts';
 export {
@@ -30,6 +30,6 @@ export {
   type PortCheck,
 } from './address/published-ports.ts';
 export { collectFacts, type CollectOptions, defaultRouteInterface, probesTotalMs } from './probes.ts';
-export type { HttpRequest, ProbePorts } from './probe-deps.ts';
+export type { HttpRequest, ProbeDeps } from './probe-deps.ts';
 export { collectDoctorReport, type DoctorReport, type DoctorSettings, formatDoctor } from './doctor.ts';
-export { type JoinPorts, resolveJoinAddresses } from './cloud-join.ts';
+export { type JoinDeps, resolveJoinAddresses } from './cloud-join.ts';

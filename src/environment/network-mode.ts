@@ -34,7 +34,7 @@ const hostOnlyInterface =
 /**
  * Returns whether the interface name indicates a link that connects a host only to its containers or virtual machines.
  */
-export const isInward = (name: string): boolean => hostOnlyInterface.test(name);
+export const isHostOnlyInterface = (name: string): boolean => hostOnlyInterface.test(name);
 
 export function detectNetworkMode(facts: EnvironmentFacts): NetworkModeVerdict {
   const ecsModes = [
@@ -69,17 +69,17 @@ export function detectNetworkMode(facts: EnvironmentFacts): NetworkModeVerdict {
 
   if (ecsModes.includes('host')) return { mode: 'host', why: 'ECS metadata says host' };
   if (ecsModes.includes('bridge')) return { mode: 'bridge', why: 'ECS metadata says bridge' };
-  const bridge = facts.interfaceNames.find(isInward);
+  const bridge = facts.interfaceNames.find(isHostOnlyInterface);
   if (bridge !== undefined) return { mode: 'host', why: `interface ${bridge} exists only on a host` };
   if (facts.variables['KUBERNETES_SERVICE_HOST'] !== undefined) {
     return { mode: 'pod', why: 'KUBERNETES_SERVICE_HOST is set' };
   }
-  const own = facts.interfaces.filter(({ loopback, family }) => !loopback && family === 4);
-  if (own.length === 0 && !facts.interfaces.some(({ loopback }) => !loopback)) {
+  const addresses = facts.interfaces.filter(({ loopback, family }) => !loopback && family === 4);
+  if (addresses.length === 0 && !facts.interfaces.some(({ loopback }) => !loopback)) {
     return { mode: 'none', why: 'there is no interface but loopback' };
   }
-  const pooled = own.find(looksLikeBridge);
-  if (pooled !== undefined && own.every(looksLikeBridge)) {
+  const pooled = addresses.find(looksLikeBridge);
+  if (pooled !== undefined && addresses.every(looksLikeBridge)) {
     return { mode: 'bridge', why: `${pooled.address} on ${pooled.name} is an address of a container bridge` };
   }
   return { mode: 'unknown', why: 'no Docker socket, and the interfaces do not tell' };

@@ -1,5 +1,5 @@
-import { type Clock, type DockerEngine, sleep } from '../interfaces/index.ts';
 /** Defines the dependencies of the probes and their shared timeout helper. */
+import { type Clock, type DockerEngine, sleep } from '../interfaces/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 
 /** Sends one HTTP request without a proxy. Rejects if there is no response or `signal` aborts. */
@@ -16,7 +16,7 @@ export type HttpRequest = (request: {
   readonly body: string;
 }>;
 
-export interface ProbePorts {
+export interface ProbeDeps {
   readonly clock: Clock;
   /** Returns the text of a file, or undefined if it is missing or unreadable. */
   readonly readFile: (path: string) => Promise<string | undefined>;
@@ -31,7 +31,7 @@ export interface ProbePorts {
 }
 
 /** A probe timed out. A retry may succeed. */
-export class NoAnswerError extends Error {}
+export class ProbeTimeoutError extends Error {}
 
 /**
  * Runs `work` with a signal that aborts after `limitMs` or when `outer` aborts. Rejects at that point even if `work`
@@ -47,7 +47,7 @@ export async function within<T>(
   const limit = new AbortController();
   const signal = AbortSignal.any([outer, limit.signal]);
   const expired = sleep(clock, limitMs, AbortSignal.any([outer, done.signal])).then(() => {
-    const error = new NoAnswerError(`no answer within ${limitMs} ms`);
+    const error = new ProbeTimeoutError(`no answer within ${limitMs} ms`);
     limit.abort(error);
     throw error;
   });

@@ -7,10 +7,10 @@
  */
 import { type ContainerInspect, type DockerEngine, EngineError } from '../interfaces/index.ts';
 import { findIsolatedBridges } from './address/container-bridges.ts';
-import { decideHostAddress, type HostAddressSettings, isHostAddressGiven } from './address/host-address.ts';
+import { decideHostAddress, type HostAddressSettings, isHostAddressConfigured } from './address/host-address.ts';
 import { publishedPorts } from './address/published-ports.ts';
 import { readEcsFile, readEcsTask } from './aws/ecs-metadata.ts';
-import { askClouds, cloudHints } from './cloud-metadata.ts';
+import { probeClouds, cloudHints } from './cloud-metadata.ts';
 import { identifyContainer } from './container-identity.ts';
 import {
   absent,
@@ -25,7 +25,7 @@ import {
   skipped,
 } from './environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from './network-mode.ts';
-import { NoAnswerError, type ProbePorts, within } from './probe-deps.ts';
+import { ProbeTimeoutError, type ProbeDeps, within } from './probe-deps.ts';
 
 export interface CollectOptions {
   /** The advertise address is already configured, so no external source is queried for it. */
@@ -47,59 +47,59 @@ export const probesTotalMs = 1500;
  * The engine timeout, in ms. The engine responds from memory over a local socket, so a slower engine is busy or stuck
  * and startup continues without it.
  */
-const dockerMs = 800;
+const dockerTimeoutMs = 800;
 /**
  * The engine timeout with `patient`, in ms. An engine that was starting fifty containers took several seconds to
  * respond.
  */
-const patientMs = 10_000;
+const patientTimeoutMs = 10_000;
 
 /**
  * Collects the facts within `probesTotalMs`, unless `patient` is set. Never rejects: a failed source becomes an
  * `absent` finding with the reason.
  */
-export async function collectFacts(ports: ProbePorts, options: CollectOptions): Promise<EnvironmentFacts> {
+export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
-  const limitMs = options.patient === true ? patientMs + probesTotalMs : probesTotalMs;
-  const timer = ports.clock.after(limitMs, () => total.abort(new Error(`no answer within ${limitMs} ms`)));
+  const limitMs = options.patient === true ? patientTimeoutMs + probesTotalMs : probesTotalMs;
+  const timer = deps.clock.after(limitMs, () => total.abort(new Error(`no answer within ${limitMs} ms`)));
   try {
-    return await collect(ports, options, total);
+    return await collect(deps, options, total);
   } finally {
     timer.cancel();
     total.abort(new Error('no longer needed'));
   }
 }
 
-async function collect(ports: ProbePorts, options: CollectOptions, total: AbortController): Promise<EnvironmentFacts> {
-  const variables = pickVariables(ports.variables);
+async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortController): Promise<EnvironmentFacts> {
+  const variables = pickVariables(deps.variables);
   // The interfaces are read first. Otherwise, a bridge created in between could have an address here without being
   // recognized as a bridge below.
-  const interfaces = ports.interfaces();
+  const interfaces = deps.interfaces();
   const [container, interfaceNames, defaultInterface, hints] = await Promise.all([
-    findContainer(ports, variables),
-    ports.readFile('/proc/net/dev').then((text) => interfaceNamesOf(text ?? '')),
-    ports.readFile('/proc/net/route').then((text) => defaultRouteInterface(text ?? '')),
-    cloudHints(ports.readFile, variables),
+    findContainer(deps, variables),
+    deps.readFile('/proc/net/dev').then((text) => interfaceNamesOf(text ?? '')),
+    deps.readFile('/proc/net/route').then((text) => defaultRouteInterface(text ?? '')),
+    cloudHints(deps.readFile, variables),
   ]);
-  const unasked = skipped('the address does not depend on it');
+  const notQueried = skipped('the address does not depend on it');
   let facts: EnvironmentFacts = {
     interfaces,
     interfaceNames,
-    isolatedBridges: await findIsolatedBridges(ports, interfaceNames),
+    isolatedBridges: await findIsolatedBridges(deps, interfaceNames),
     defaultInterface,
     variables,
     container,
     cloudHints: hints,
-    docker: unasked,
-    ecsFile: unasked,
-    ecsTask: unasked,
-    cloud: unasked,
+    docker: notQueried,
+    ecsFile: notQueried,
+    ecsTask: notQueried,
+    cloud: notQueried,
     metadataTokenTimedOut: false,
   };
-  const isOpen =
+  const isUndecided =
     !options.decided ||
-    (options.hostAddress !== undefined && !isHostAddressGiven(decideHostAddress(facts, options.hostAddress)));
-  if (options.thorough !== true && (!isOpen || !container.inContainer)) return facts;
+    (options.hostAddress !== undefined && !isHostAddressConfigured(decideHostAddress(facts, options.hostAddress)));
+  if (options.thorough !== true && (!isUndecided || !container.inContainer)) return facts;
 
   // Cloud metadata is queried in parallel with the engine and ECS, and the query is aborted if their results are
   // sufficient.
@@ -108,13 +108,13 @@ async function collect(ports: ProbePorts, options: CollectOptions, total: AbortC
   const clouds =
     options.metadata === 'never' || (options.metadata === 'auto' && hints.length === 0)
       ? undefined
-      : askClouds(ports, options.metadata === 'always' ? ['aws', 'gce', 'azure'] : hints, cloudSignal);
+      : probeClouds(deps, options.metadata === 'always' ? ['aws', 'gce', 'azure'] : hints, cloudSignal);
 
-  const ecsFile = readEcsFile(ports, variables, total.signal);
+  const ecsFile = readEcsFile(deps, variables, total.signal);
   const [docker, file, ecsTask] = await Promise.all([
-    askDocker(ports, container, ecsFile, options.patient === true ? patientMs : dockerMs, total.signal),
+    probeDocker(deps, container, ecsFile, options.patient === true ? patientTimeoutMs : dockerTimeoutMs, total.signal),
     ecsFile,
-    readEcsTask(ports, variables, total.signal),
+    readEcsTask(deps, variables, total.signal),
   ]);
   facts = { ...facts, docker, ecsFile: file, ecsTask };
 
@@ -125,7 +125,7 @@ async function collect(ports: ProbePorts, options: CollectOptions, total: AbortC
   }
   if (options.thorough !== true && !cloudCanMatter(facts, options)) {
     cloudAbort.abort(new Error('no longer needed'));
-    return { ...facts, cloud: unasked };
+    return { ...facts, cloud: notQueried };
   }
   const { cloud, tokenTimedOut } = await clouds;
   return { ...facts, cloud, metadataTokenTimedOut: tokenTimedOut };
@@ -154,18 +154,18 @@ function pickVariables(all: Readonly<Record<string, string | undefined>>): Reado
   return picked;
 }
 
-async function findContainer(ports: ProbePorts, variables: Readonly<Record<string, string>>): Promise<ContainerFacts> {
+async function findContainer(deps: ProbeDeps, variables: Readonly<Record<string, string>>): Promise<ContainerFacts> {
   const [dockerenvExists, containerenvExists, cgroup, mountinfo, hostnameFile] = await Promise.all([
-    ports.fileExists('/.dockerenv'),
-    ports.fileExists('/run/.containerenv'),
-    ports.readFile('/proc/self/cgroup'),
-    ports.readFile('/proc/self/mountinfo'),
-    ports.readFile('/etc/hostname'),
+    deps.fileExists('/.dockerenv'),
+    deps.fileExists('/run/.containerenv'),
+    deps.readFile('/proc/self/cgroup'),
+    deps.readFile('/proc/self/mountinfo'),
+    deps.readFile('/etc/hostname'),
   ]);
   return identifyContainer(
     { dockerenvExists, containerenvExists, cgroup, mountinfo, hostnameFile },
     variables,
-    ports.hostname(),
+    deps.hostname(),
   );
 }
 
@@ -190,14 +190,14 @@ export function defaultRouteInterface(text: string): string | null {
   return routes[0]?.name ?? null;
 }
 
-async function askDocker(
-  ports: ProbePorts,
+async function probeDocker(
+  deps: ProbeDeps,
   container: ContainerFacts,
   ecsFile: Promise<Finding<EcsFileFacts>>,
   limitMs: number,
   signal: AbortSignal,
 ): Promise<Finding<DockerFacts>> {
-  const { docker, clock } = ports;
+  const { docker, clock } = deps;
   if (docker === null) return skipped('no Docker engine is configured');
   try {
     return await within(clock, limitMs, signal, async (signal) => {
@@ -223,7 +223,7 @@ async function askDocker(
   } catch (error) {
     const { message } = error as Error;
     const why = message.includes(docker.endpoint) ? message : `${docker.endpoint}: ${message}`;
-    return error instanceof NoAnswerError ? { state: 'absent', why, silent: true } : absent(why);
+    return error instanceof ProbeTimeoutError ? { state: 'absent', why, silent: true } : absent(why);
   }
 }
 

@@ -19,13 +19,13 @@ export interface LanIdentity {
 }
 
 /** Returns the reason why these members cannot join the LAN pool, or null if they can. */
-export function lanMergeProblem(own: LanIdentity, members: readonly Member[]): string | null {
+export function validateLanMerge(local: LanIdentity, members: readonly Member[]): string | null {
   const names = new Map<string, string>();
   for (const member of members) {
     const { Name, Tags } = member;
     const id = Tags['id'] ?? '';
     if (id !== '' && member.Status !== memberStatus.left) {
-      if (id === own.nodeId && Name !== own.nodeName) {
+      if (id === local.nodeId && Name !== local.nodeName) {
         return `Member '${Name}' has conflicting node ID '${id}' with this agent's ID`;
       }
       if (hasUniqueId(member)) {
@@ -35,27 +35,28 @@ export function lanMergeProblem(own: LanIdentity, members: readonly Member[]): s
       }
     }
     const datacenter = Tags['dc'] ?? '';
-    const isOurs = Tags['role'] === clientRole || parseConsulServer(member) !== null;
-    if (isOurs && datacenter !== own.datacenter) return `Member '${Name}' part of wrong datacenter '${datacenter}'`;
+    const isConsulAgent = Tags['role'] === clientRole || parseConsulServer(member) !== null;
+    if (isConsulAgent && datacenter !== local.datacenter)
+      return `Member '${Name}' part of wrong datacenter '${datacenter}'`;
     const segment = Tags['segment'] ?? '';
-    if (segment !== own.segment) {
-      return `Member '${Name}' part of wrong segment '${segment}' (expected '${own.segment}')`;
+    if (segment !== local.segment) {
+      return `Member '${Name}' part of wrong segment '${segment}' (expected '${local.segment}')`;
     }
   }
   return null;
 }
 
 /** Returns the reason why these members cannot join the WAN pool, or null if they can. */
-export function wanMergeProblem(members: readonly Member[]): string | null {
-  const stranger = members.find((member) => parseConsulServer(member) === null);
-  return stranger === undefined ? null : `Member '${stranger.Name}' is not a server`;
+export function validateWanMerge(members: readonly Member[]): string | null {
+  const nonServer = members.find((member) => parseConsulServer(member) === null);
+  return nonServer === undefined ? null : `Member '${nonServer.Name}' is not a server`;
 }
 
 function hasUniqueId({ Tags }: Member): boolean {
   const build = consulBuild(Tags)?.split('.').map(Number);
   if (build === undefined) return false;
-  for (const [i, least] of uniqueIdBuild.entries()) {
-    if (build[i] !== least) return build[i]! > least;
+  for (const [i, minimum] of uniqueIdBuild.entries()) {
+    if (build[i] !== minimum) return build[i]! > minimum;
   }
   return true;
 }

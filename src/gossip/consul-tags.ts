@@ -15,7 +15,7 @@ export type AclMode = (typeof aclModes)[keyof typeof aclModes];
 export const serverRole = 'consul';
 export const clientRole = 'node';
 
-export interface ClientTagFacts {
+export interface ClientTagOptions {
   readonly datacenter: string;
   /** UUID. */
   readonly nodeId: string;
@@ -25,7 +25,7 @@ export interface ClientTagFacts {
   readonly aclMode: AclMode;
 }
 
-export interface ServerTagFacts extends ClientTagFacts {
+export interface ServerTagOptions extends ClientTagOptions {
   /** Port for server RPC. */
   readonly port: number;
   /** Port of the WAN pool; undefined when there is none. */
@@ -42,33 +42,33 @@ type Tags = Readonly<Record<string, string>>;
 /**
  * Replaces Consul's revision in the `build` tag, so that operators and Portolan servers can identify Portolan agents.
  */
-export const ownRevision = 'portolan';
+export const portolanRevision = 'portolan';
 /** The number of revision characters in the `build` tag. */
 const revisionLength = 8;
 
-export function consulClientTags(facts: ClientTagFacts): Tags {
-  return { role: clientRole, ...commonTags(facts) };
+export function consulClientTags(options: ClientTagOptions): Tags {
+  return { role: clientRole, ...commonTags(options) };
 }
 
 /** @param pool The `wan_join_port` tag is set only in the LAN pool. */
-export function consulServerTags(facts: ServerTagFacts, pool: 'lan' | 'wan'): Tags {
+export function consulServerTags(options: ServerTagOptions, pool: 'lan' | 'wan'): Tags {
   // `bootstrap_expect = 1` is equivalent to `bootstrap`.
-  const bootstrap = facts.bootstrap || facts.bootstrapExpect === 1;
+  const bootstrap = options.bootstrap || options.bootstrapExpect === 1;
   return {
     role: serverRole,
-    ...commonTags(facts),
-    port: String(facts.port),
+    ...commonTags(options),
+    port: String(options.port),
     raft_vsn: String(raftProtocol),
     ft_fs: '1',
-    ...(pool === 'lan' && facts.wanPort !== undefined ? { wan_join_port: String(facts.wanPort) } : {}),
+    ...(pool === 'lan' && options.wanPort !== undefined ? { wan_join_port: String(options.wanPort) } : {}),
     ...(bootstrap ? { bootstrap: '1' } : {}),
-    ...(facts.bootstrapExpect > 1 ? { expect: String(facts.bootstrapExpect) } : {}),
-    ...(facts.nonVoter ? { nonvoter: '1' } : {}),
-    ...(facts.useTls ? { use_tls: '1' } : {}),
+    ...(options.bootstrapExpect > 1 ? { expect: String(options.bootstrapExpect) } : {}),
+    ...(options.nonVoter ? { nonvoter: '1' } : {}),
+    ...(options.useTls ? { use_tls: '1' } : {}),
   };
 }
 
-function commonTags({ datacenter, nodeId, version, revision, aclMode }: ClientTagFacts): Tags {
+function commonTags({ datacenter, nodeId, version, revision, aclMode }: ClientTagOptions): Tags {
   return {
     dc: datacenter,
     segment: '',
@@ -146,7 +146,7 @@ export function parseConsulServer(member: Member): ConsulServer | null {
     nonVoter: 'nonvoter' in Tags,
     useTls: 'use_tls' in Tags,
     build,
-    isPortolan: Tags['build']?.endsWith(`:${ownRevision}`) ?? false,
+    isPortolan: Tags['build']?.endsWith(`:${portolanRevision}`) ?? false,
     version,
     raftVersion,
     acls: Tags['acls'] ?? aclModeUnknown,

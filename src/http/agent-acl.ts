@@ -4,7 +4,7 @@
  */
 import type { HealthCheck } from '../model/index.ts';
 import type { Authorizer } from '../server/index.ts';
-import type { Api } from './endpoint-context.ts';
+import type { EndpointContext } from './endpoint-context.ts';
 import type { Endpoint } from './endpoint.ts';
 import type { ApiRequest } from './request.ts';
 import { HttpError } from './response.ts';
@@ -13,22 +13,22 @@ import { HttpError } from './response.ts';
  * Resolves the caller's permissions. Null means that everything is allowed.
  * @throws CallError `ACL not found`.
  */
-export async function authorize(api: Api, request: ApiRequest): Promise<Authorizer | null> {
+export async function authorize(api: EndpointContext, request: ApiRequest): Promise<Authorizer | null> {
   const { acl } = api.agent;
   return acl?.enabled === true ? await acl.resolve(request.token) : null;
 }
 
-export function denied(missing?: string): HttpError {
+export function permissionDenied(missing?: string): HttpError {
   return new HttpError(403, missing === undefined ? 'Permission denied' : `Permission denied: Missing ${missing}`);
 }
 
-type Guard = (api: Api, authorizer: Authorizer, request: ApiRequest) => void;
+type Guard = (api: EndpointContext, authorizer: Authorizer, request: ApiRequest) => void;
 
 const agentRead: Guard = (api, authorizer) => {
-  if (!authorizer.may('agent:read', api.agent.nodeName)) throw denied();
+  if (!authorizer.may('agent:read', api.agent.nodeName)) throw permissionDenied();
 };
 const agentWrite: Guard = (api, authorizer) => {
-  if (!authorizer.may('agent:write', api.agent.nodeName)) throw denied();
+  if (!authorizer.may('agent:write', api.agent.nodeName)) throw permissionDenied();
 };
 const changesService: Guard = (api, authorizer, { name }) => {
   if (name === '') return;
@@ -45,24 +45,24 @@ const changesCheck: Guard = (api, authorizer, { name }) => {
   requireCheck(api, authorizer, api.agent.services().get(check.ServiceID)?.Service ?? '');
 };
 const readsService: Guard = (_, authorizer, { name }) => {
-  if (!authorizer.may('service:read', name)) throw denied();
+  if (!authorizer.may('service:read', name)) throw permissionDenied();
 };
 const readsServiceById: Guard = (api, authorizer, { name }) => {
   const service = api.agent.services().get(name);
-  if (service !== undefined && !authorizer.may('service:read', service.Service)) throw denied();
+  if (service !== undefined && !authorizer.may('service:read', service.Service)) throw permissionDenied();
 };
 
 /** Handlers filter lists. The agent authorizes a change to a service or check in full when it applies the change. */
 const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/self': agentRead,
   '/v1/agent/host': (_, authorizer) => {
-    if (!authorizer.maySingle('operator:read')) throw denied();
+    if (!authorizer.maySingle('operator:read')) throw permissionDenied();
   },
   '/v1/operator/usage': (_, authorizer) => {
-    if (!authorizer.maySingle('operator:read')) throw denied('operator:read');
+    if (!authorizer.maySingle('operator:read')) throw permissionDenied('operator:read');
     // The counts would be wrong if they covered only some nodes or services.
     for (const right of ['node:read', 'service:read'] as const) {
-      if (!authorizer.mayAll(right)) throw denied(`${right} on all names`);
+      if (!authorizer.mayAll(right)) throw permissionDenied(`${right} on all names`);
     }
   },
   '/v1/agent/metrics': agentRead,
@@ -74,11 +74,11 @@ const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/join/': agentWrite,
   '/v1/agent/leave': agentWrite,
   '/v1/agent/force-leave/': (_, authorizer) => {
-    if (!authorizer.maySingle('operator:write')) throw denied();
+    if (!authorizer.maySingle('operator:write')) throw permissionDenied();
   },
   '/v1/agent/reload': agentWrite,
   '/v1/agent/maintenance': (api, authorizer) => {
-    if (!authorizer.may('node:write', api.agent.nodeName)) throw denied();
+    if (!authorizer.may('node:write', api.agent.nodeName)) throw permissionDenied();
   },
   '/v1/agent/token/': agentWrite,
   '/v1/agent/service/': readsServiceById,
@@ -97,7 +97,10 @@ const guards: Readonly<Record<string, Guard>> = {
  * Returns the guard of an endpoint, or undefined if it has none or ACLs are disabled. The guard throws HttpError or
  * CallError.
  */
-export function guardOf(api: Api, { pattern }: Endpoint): ((request: ApiRequest) => Promise<void>) | undefined {
+export function guardOf(
+  api: EndpointContext,
+  { pattern }: Endpoint,
+): ((request: ApiRequest) => Promise<void>) | undefined {
   const guard = Object.hasOwn(guards, pattern) ? guards[pattern] : undefined;
   if (guard === undefined || api.agent.acl?.enabled !== true) return undefined;
   return async (request) => {
@@ -106,17 +109,18 @@ export function guardOf(api: Api, { pattern }: Endpoint): ((request: ApiRequest)
   };
 }
 
-export function seesLocalCheck(authorizer: Authorizer, check: HealthCheck): boolean {
+export function mayReadLocalCheck(authorizer: Authorizer, check: HealthCheck): boolean {
   return check.ServiceName === ''
     ? authorizer.may('node:read', check.Node)
     : authorizer.may('service:read', check.ServiceName);
 }
 
 function requireService(authorizer: Authorizer, service: string): void {
-  if (!authorizer.may('service:write', service)) throw denied(`service:write on ${service}`);
+  if (!authorizer.may('service:write', service)) throw permissionDenied(`service:write on ${service}`);
 }
 
-function requireCheck(api: Api, authorizer: Authorizer, service: string): void {
+function requireCheck(api: EndpointContext, authorizer: Authorizer, service: string): void {
   if (service !== '') requireService(authorizer, service);
-  else if (!authorizer.may('node:write', api.agent.nodeName)) throw denied(`node:write on ${api.agent.nodeName}`);
+  else if (!authorizer.may('node:write', api.agent.nodeName))
+    throw permissionDenied(`node:write on ${api.agent.nodeName}`);
 }

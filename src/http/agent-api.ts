@@ -69,7 +69,7 @@ export interface MetricAggregate {
 }
 
 /** User events of this agent. */
-export interface EventDoor {
+export interface EventApi {
   /** The most recent events that matched this agent, newest last. */
   readonly events: readonly UserEvent[];
   /** Calls `callback` after each new event. Returns a function that unsubscribes. */
@@ -108,7 +108,7 @@ export interface AgentAcl {
 }
 
 /** Access to the agent's container registrators. */
-export interface RegistratorDoor {
+export interface RegistratorApi {
   /** The `registrator` block of the current configuration. */
   readonly settings: RegistratorConfig;
   readonly hostAddress: () => HostAddress;
@@ -117,7 +117,7 @@ export interface RegistratorDoor {
 }
 
 /** The event history of this host. */
-export interface TimelineDoor extends Indexed {
+export interface TimelineApi extends Indexed {
   read(filter: { readonly since: number; readonly container: string }): readonly TimelineEvent[];
 }
 
@@ -136,14 +136,14 @@ export interface Requester {
   readonly authorizer: Authorizer | null;
 }
 
-export interface AgentDoor {
+export interface AgentApi {
   readonly nodeName: string;
   readonly datacenter: string;
-  readonly events: EventDoor;
+  readonly events: EventApi;
   /** Undefined means that ACLs are disabled. */
   readonly acl?: AgentAcl | undefined;
-  readonly registrator?: RegistratorDoor | undefined;
-  readonly timeline?: TimelineDoor | undefined;
+  readonly registrator?: RegistratorApi | undefined;
+  readonly timeline?: TimelineApi | undefined;
   readonly isServer: boolean;
   self(): Promise<AgentSelf>;
   members(options: { readonly wan: boolean }): readonly Member[];

@@ -1,23 +1,23 @@
-import { BlockList, isIP } from 'node:net';
-import type { TLSSocket } from 'node:tls';
 /**
  * Applies the checks that are common to all endpoints, in Consul's order: query string, blocked endpoints, method and
  * write restriction. The hooks of the endpoint's plugin and its handler run afterwards.
  */
+import { BlockList, isIP } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteHandlerMethod } from 'fastify';
 import type { Clock, Logger } from '../interfaces/index.ts';
 import { type ByteString, byteStringToUtf8, SharedBudget } from '../lib/index.ts';
 import type { FastPath } from './cache/fast-path-interface.ts';
 import type { Endpoint } from './endpoint.ts';
-import { refusalOf } from './error-response.ts';
+import { errorResponseOf } from './error-response.ts';
 import type { Exchange } from './exchange.ts';
-import { methodOf, pathOf, patternAt, routeOf, treeMethod, urlOf } from './go-routing.ts';
+import { methodOf, pathOf, patternAt, routeOf, routingMethod, urlOf } from './go-routing.ts';
 import type { HttpOptions } from './options.ts';
-import { Origins, type Verdict } from './origin-policy.ts';
+import { OriginPolicy, type OriginDecision } from './origin-policy.ts';
 import { Query } from './query-string.ts';
 import { ApiRequest, type RequestContext } from './request.ts';
-import type { ReplyWriter } from './response-writer.ts';
-import { type Answer, badRequest, empty, type Header, text } from './response.ts';
+import type { ResponseWriter } from './response-writer.ts';
+import { type HttpResponse, badRequest, empty, type Header, text } from './response.ts';
 import { bodyLimitOf, unfinishedBytesMax } from './transport/body-limits.ts';
 import { type Connections, hangUp } from './transport/connections.ts';
 
@@ -29,50 +29,50 @@ declare module 'fastify' {
   }
 }
 
-export class Dispatch {
+export class Dispatcher {
   readonly #options: () => HttpOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #connections: Connections;
-  readonly #replies: ReplyWriter;
+  readonly #writer: ResponseWriter;
   readonly #fastPath: FastPath;
   readonly #context: Omit<RequestContext, 'bodyLimit'>;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #nodeName: string;
-  #writers: BlockList | null;
-  #origins: Origins;
+  #allowedWriters: BlockList | null;
+  #originPolicy: OriginPolicy;
 
-  constructor(parts: {
+  constructor(deps: {
     readonly options: () => HttpOptions;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly connections: Connections;
-    readonly replies: ReplyWriter;
+    readonly writer: ResponseWriter;
     readonly fastPath: FastPath;
     /** The agent's default token, for requests that carry none. */
     readonly defaultToken: () => string;
     readonly nodeName: string;
   }) {
-    this.#options = parts.options;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#connections = parts.connections;
-    this.#replies = parts.replies;
-    this.#fastPath = parts.fastPath;
+    this.#options = deps.options;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#connections = deps.connections;
+    this.#writer = deps.writer;
+    this.#fastPath = deps.fastPath;
     this.#context = {
-      clock: parts.clock,
-      onGone: parts.connections.onGone,
-      defaultToken: parts.defaultToken,
-      unfinishedBodies: new SharedBudget(() => unfinishedBytesMax(parts.options())),
+      clock: deps.clock,
+      onDisconnect: deps.connections.onDisconnect,
+      defaultToken: deps.defaultToken,
+      unfinishedBodies: new SharedBudget(() => unfinishedBytesMax(deps.options())),
     };
-    this.#nodeName = parts.nodeName;
-    this.#writers = blockListOf(parts.options().allowWriteHttpFrom);
-    this.#origins = new Origins({ ...parts.options(), nodeName: parts.nodeName });
+    this.#nodeName = deps.nodeName;
+    this.#allowedWriters = blockListOf(deps.options().allowWriteHttpFrom);
+    this.#originPolicy = new OriginPolicy({ ...deps.options(), nodeName: deps.nodeName });
   }
 
   reload(options: HttpOptions): void {
-    this.#writers = blockListOf(options.allowWriteHttpFrom);
-    this.#origins = new Origins({ ...options, nodeName: this.#nodeName });
+    this.#allowedWriters = blockListOf(options.allowWriteHttpFrom);
+    this.#originPolicy = new OriginPolicy({ ...options, nodeName: this.#nodeName });
   }
 
   /** @param guard throws if the client is not authorized. */
@@ -82,15 +82,15 @@ export class Dispatch {
     const context = { ...this.#context, bodyLimit: () => bodyLimitOf(pattern, this.#options()) };
     this.#endpoints.set(pattern, endpoint);
     app.route({
-      method: treeMethod,
+      method: routingMethod,
       url: routeOf(endpoint),
       onRequest: (request, reply, done) => {
         const query = request.query as Query | null;
         const { raw } = request;
-        if (endpoint.isFor?.(raw.headers) === false) {
+        if (endpoint.matchesHeaders?.(raw.headers) === false) {
           return this.#send(this.#begin(request, reply, null), reply, empty(404));
         }
-        const verdict = this.#origins.judge(
+        const verdict = this.#originPolicy.check(
           methodOf(raw),
           raw.headers,
           (raw.socket as Partial<TLSSocket>).encrypted === true,
@@ -108,16 +108,16 @@ export class Dispatch {
           context,
         );
         request.apiRequest = apiRequest;
-        const refusal = query === null ? empty(500) : (refusalIn(verdict) ?? this.#admit(endpoint, apiRequest));
-        if (refusal !== null) return this.#send(exchange, reply, refusal);
+        const rejection = query === null ? empty(500) : (rejectionOf(verdict) ?? this.#precheck(endpoint, apiRequest));
+        if (rejection !== null) return this.#send(exchange, reply, rejection);
         exchange.observer = this.#fastPath.onRequest(exchange, apiRequest);
         done();
       },
       ...(guard === undefined ? {} : { preHandler: ({ apiRequest }) => guard(apiRequest) }),
       handler: ({ exchange, apiRequest }, reply) => {
-        const answer = (endpoint.anyMethod ?? endpoint.methods[exchange.method]!)(apiRequest);
-        if (answer instanceof Promise) return answer.then((later) => this.#send(exchange, reply, later));
-        this.#send(exchange, reply, answer);
+        const result = (endpoint.anyMethod ?? endpoint.methods[exchange.method]!)(apiRequest);
+        if (result instanceof Promise) return result.then((later) => this.#send(exchange, reply, later));
+        this.#send(exchange, reply, result);
       },
     });
   }
@@ -126,10 +126,10 @@ export class Dispatch {
    * Creates a handler for paths that belong to no endpoint. Its responses omit the headers that endpoint responses
    * have.
    */
-  outside(answer: (exchange: Exchange) => Answer): RouteHandlerMethod {
+  nonEndpointHandler(result: (exchange: Exchange) => HttpResponse): RouteHandlerMethod {
     return (request, reply) => {
       const exchange = this.#begin(request, reply, null);
-      this.#send(exchange, reply, answer(exchange));
+      this.#send(exchange, reply, result(exchange));
     };
   }
 
@@ -143,7 +143,7 @@ export class Dispatch {
     request: FastifyRequest,
     { raw: response }: FastifyReply,
     endpoint: Endpoint | null,
-    verdict: Verdict = null,
+    verdict: OriginDecision = null,
   ): Exchange {
     const incoming = request.raw;
     const exchange: Exchange = {
@@ -152,8 +152,8 @@ export class Dispatch {
       socket: incoming.socket,
       method: methodOf(incoming),
       url: urlOf(incoming),
-      granted: verdict !== null && 'granted' in verdict ? verdict.granted : '',
-      began: this.#clock.monotonicMs(),
+      allowedOrigin: verdict !== null && 'allowedOrigin' in verdict ? verdict.allowedOrigin : '',
+      startedMs: this.#clock.monotonicMs(),
       endpoint,
       observer: null,
     };
@@ -162,21 +162,21 @@ export class Dispatch {
   }
 
   /** Writes the response directly, because fastify would process every header again. */
-  #send(exchange: Exchange, reply: FastifyReply, answer: Answer): void {
-    this.#replies.finish(exchange, answer);
+  #send(exchange: Exchange, reply: FastifyReply, result: HttpResponse): void {
+    this.#writer.finish(exchange, result);
     reply.hijack();
   }
 
   /** The error handler for all routes. */
-  readonly refuse = (error: unknown, { exchange }: FastifyRequest, reply: FastifyReply): void => {
-    const answer = refusalOf(error, exchange, { logger: this.#logger, isStopping: this.#connections.ended });
-    if (answer !== null && !exchange.response.headersSent) return this.#send(exchange, reply, answer);
+  readonly onError = (error: unknown, { exchange }: FastifyRequest, reply: FastifyReply): void => {
+    const result = errorResponseOf(error, exchange, { logger: this.#logger, isStopping: this.#connections.ended });
+    if (result !== null && !exchange.response.headersSent) return this.#send(exchange, reply, result);
     hangUp(exchange.response);
     reply.hijack();
   };
 
   /** Returns an early response (a rejection, or the response to OPTIONS), or null if the handler should run. */
-  #admit(endpoint: Endpoint, apiRequest: ApiRequest): Answer | null {
+  #precheck(endpoint: Endpoint, apiRequest: ApiRequest): HttpResponse | null {
     const { method } = apiRequest;
     const { blockEndpoints } = this.#options();
     if (blockEndpoints.length > 0) {
@@ -191,18 +191,18 @@ export class Dispatch {
     }
     if (method !== 'GET' && method !== 'OPTIONS' && !this.#mayWrite(apiRequest))
       return text(403, 'Access is restricted');
-    if (endpoint.ignoresNamespace !== true) refuseNamespace(apiRequest);
+    if (endpoint.ignoresNamespace !== true) rejectNamespace(apiRequest);
     return null;
   }
 
   #mayWrite({ remoteAddress }: ApiRequest): boolean {
-    if (this.#writers === null) return true;
+    if (this.#allowedWriters === null) return true;
     const family = isIP(remoteAddress);
-    return family !== 0 && this.#writers.check(remoteAddress, family === 6 ? 'ipv6' : 'ipv4');
+    return family !== 0 && this.#allowedWriters.check(remoteAddress, family === 6 ? 'ipv6' : 'ipv4');
   }
 }
 
-function refusalIn(verdict: Verdict): Answer | null {
+function rejectionOf(verdict: OriginDecision): HttpResponse | null {
   return verdict !== null && 'refusal' in verdict ? text(403, verdict.refusal) : null;
 }
 
@@ -221,11 +221,11 @@ function allowHeader(endpoint: Endpoint): Header {
   return ['Allow', ['OPTIONS', ...Object.keys(endpoint.methods)].join(',')];
 }
 
-export function notAllowed(endpoint: Endpoint, method: string): Answer {
+export function notAllowed(endpoint: Endpoint, method: string): HttpResponse {
   return text(405, `method ${method} not allowed`, [allowHeader(endpoint)]);
 }
 
-function refuseNamespace(request: ApiRequest): void {
+function rejectNamespace(request: ApiRequest): void {
   const feature = 'Namespaces are a Consul Enterprise feature';
   if (request.header('x-consul-namespace') !== '') {
     throw badRequest(`Invalid header: "X-Consul-Namespace" - ${feature}`);

@@ -1,14 +1,14 @@
-import type { Clock, Logger, Random } from '../interfaces/index.ts';
 /** The dependencies of the endpoints. Each endpoint group is a function of this object. */
+import type { Clock, Logger, Random } from '../interfaces/index.ts';
 import type { CachedCaller, NamedCaller } from '../model/index.ts';
-import type { AgentDoor } from './agent-api.ts';
+import type { AgentApi } from './agent-api.ts';
 import type { HttpOptions } from './options.ts';
 
-export interface Api {
+export interface EndpointContext {
   readonly caller: NamedCaller;
   /** The agent cache, for reads with `?cached`. */
   readonly cache: CachedCaller;
-  readonly agent: AgentDoor;
+  readonly agent: AgentApi;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -1,10 +1,10 @@
 /** Declares an endpoint as data, from which its route, `Allow` header and metric name are derived. */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { ApiRequest } from './request.ts';
-import type { Answer } from './response.ts';
+import type { HttpResponse } from './response.ts';
 import type { HttpMethod, RoutePattern, routePermissions, RouteWith } from './route-permissions.ts';
 
-export type Handler = (request: ApiRequest) => Answer | Promise<Answer>;
+export type Handler = (request: ApiRequest) => HttpResponse | Promise<HttpResponse>;
 
 /** Handlers for the methods that `P` declares a permission for. */
 export type HandlersOf<P extends RoutePattern> = { readonly [M in keyof (typeof routePermissions)[P]]: Handler };
@@ -30,9 +30,9 @@ interface EndpointFields {
    * Makes GET responses cacheable (response-cache.ts). The value names the only state that they depend on: the
    * replicated state, or the agent's local registrations.
    */
-  readonly remembered?: 'cluster' | 'agent';
+  readonly cacheScope?: 'cluster' | 'agent';
   /** Restricts the endpoint to requests with matching headers. Other requests get a 404. */
-  readonly isFor?: (headers: IncomingHttpHeaders) => boolean;
+  readonly matchesHeaders?: (headers: IncomingHttpHeaders) => boolean;
   /** Whether `ns` and `X-Consul-Namespace` are ignored instead of rejected. */
   readonly ignoresNamespace?: boolean;
 }

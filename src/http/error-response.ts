@@ -1,14 +1,14 @@
-import type { Logger } from '../interfaces/index.ts';
 /** Converts an error into an HTTP response and decides whether to log it. */
+import type { Logger } from '../interfaces/index.ts';
 import { byteStringToUtf8 } from '../lib/index.ts';
 import { CallError, fieldLimitExceeded, leaderTooBusy, rpcRateLimitExceeded, serverTooBusy } from '../model/index.ts';
 import { AgentRequestError } from './agent-api.ts';
 import type { Exchange } from './exchange.ts';
 import { pathOf } from './go-routing.ts';
 import { FailedRead } from './read-options.ts';
-import { ClientGone } from './request.ts';
-import { type Answer, empty, HttpError, text } from './response.ts';
-import { endOf } from './transport/connections.ts';
+import { ClientDisconnectedError } from './request.ts';
+import { type HttpResponse, empty, HttpError, text } from './response.ts';
+import { remoteEndpointOf } from './transport/connections.ts';
 
 /**
  * Permission errors, size errors and server errors are logged. Other errors concern only the client, which gets the
@@ -19,18 +19,18 @@ function isLogged(status: number): boolean {
 }
 
 /** @returns null if the client has disconnected or the server is stopping. */
-export function refusalOf(
+export function errorResponseOf(
   error: unknown,
   exchange: Exchange,
   agent: { readonly logger: Logger; readonly isStopping: boolean },
-): Answer | null {
+): HttpResponse | null {
   const headers = error instanceof FailedRead ? error.headers : [];
   const cause = error instanceof FailedRead ? error.cause : error;
   const log = (what: string): void =>
     agent.logger.error(what, {
       method: exchange.method,
       url: byteStringToUtf8(pathOf(exchange.url) ?? ''),
-      from: endOf(exchange.socket),
+      from: remoteEndpointOf(exchange.socket),
       error: cause,
     });
   if (cause instanceof HttpError) {
@@ -41,7 +41,12 @@ export function refusalOf(
     if (isLogged(cause.statusCode)) log('Request error');
     return text(cause.statusCode, cause.message);
   }
-  if (agent.isStopping || exchange.response.destroyed || exchange.socket.destroyed || cause instanceof ClientGone)
+  if (
+    agent.isStopping ||
+    exchange.response.destroyed ||
+    exchange.socket.destroyed ||
+    cause instanceof ClientDisconnectedError
+  )
     return null;
   const message = cause instanceof Error ? cause.message : String(cause);
   // The agent's own rate limit is reported with a status and no body.

@@ -7,9 +7,9 @@ export interface Exchange extends HttpMessages {
   /** The URL as the client sent it. */
   readonly url: string;
   /** The value of `Access-Control-Allow-Origin` for an allowed cross-origin request, or "". */
-  readonly granted: string;
+  readonly allowedOrigin: string;
   /** The arrival time on the monotonic clock (ms). */
-  readonly began: number;
+  readonly startedMs: number;
   /** Null if no endpoint serves the path. Such responses omit the common headers. */
   readonly endpoint: Endpoint | null;
   /** Set if the fast path needs the response. */

@@ -1,4 +1,3 @@
-import type { IncomingMessage } from 'node:http';
 /**
  * Applies Go's routing rules for paths, methods and bytes where fastify's rules differ.
  *
@@ -12,14 +11,15 @@ import type { IncomingMessage } from 'node:http';
  *   size.
  * - Paths that are not clean or lack their trailing slash are redirected. Unknown paths get a 404 without a body.
  */
+import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance } from 'fastify';
 import { type ByteString, byteStringToUtf8 } from '../lib/index.ts';
 import type { Endpoint } from './endpoint.ts';
 import { percentDecode } from './query-string.ts';
-import { type Answer, Body, empty, type Header, text } from './response.ts';
+import { type HttpResponse, Body, empty, type Header, text } from './response.ts';
 
 /** The method under which all routes are registered. */
-export const treeMethod = 'GET';
+export const routingMethod = 'GET';
 
 /** A request whose method and URL were rewritten for routing. */
 interface Routed extends IncomingMessage {
@@ -29,31 +29,31 @@ interface Routed extends IncomingMessage {
 }
 
 /** Replaces characters that are special to the router. No valid path contains it. */
-const other = '\u007f';
+const placeholder = '\u007f';
 /** A path that matches no route. */
-const nowhere = `/${other}`;
+const unroutablePath = `/${placeholder}`;
 /** Matches URLs that need no rewriting: printable ASCII without escapes and without empty, `.` or `..` segments. */
 const plainUrl = /^(?:\/(?!\.{0,2}\/|\.{1,2}(?:\?|$))[!-"$&-)+-.0->@-~]*)+(?:\?|$)/;
 
 /** Implements fastify's `rewriteUrl`. Returns the URL under which the router looks up the request. */
-export function lookedUpAt(incoming: IncomingMessage, mayBeUnprintable: boolean): string {
+export function rewriteForRouting(incoming: IncomingMessage, mayBeUnprintable: boolean): string {
   const { method = '', url = '' } = incoming;
   (incoming as Routed).originalMethod = method;
-  incoming.method = treeMethod;
+  incoming.method = routingMethod;
   if (plainUrl.test(url)) return url;
   const { path, search } = targetOf(url);
-  if (path === null || cleanPath(path) !== path || !(mayBeUnprintable || isPrintable(path))) return nowhere;
-  return search === '' ? treePath(path) : `${treePath(path)}?${search}`;
+  if (path === null || cleanPath(path) !== path || !(mayBeUnprintable || isPrintable(path))) return unroutablePath;
+  return search === '' ? routerPath(path) : `${routerPath(path)}?${search}`;
 }
 
 /** Returns the fastify route of an endpoint. */
 export function routeOf({ pattern }: Endpoint): string {
-  const path = treePath(pattern).replaceAll(':', '::');
+  const path = routerPath(pattern).replaceAll(':', '::');
   return path.endsWith('/') ? `${path}*` : path;
 }
 
-function treePath(path: ByteString): string {
-  return path.replaceAll(/[%?#*]/g, other);
+function routerPath(path: ByteString): string {
+  return path.replaceAll(/[%?#*]/g, placeholder);
 }
 
 /** Returns the method as the client sent it. */
@@ -82,7 +82,12 @@ function targetOf(url: string): { readonly path: ByteString | null; readonly sea
 }
 
 /** Returns the response for a path that no endpoint serves. */
-export function strayAnswer(app: FastifyInstance, method: string, url: string, mayBeUnprintable: boolean): Answer {
+export function unmatchedResponse(
+  app: FastifyInstance,
+  method: string,
+  url: string,
+  mayBeUnprintable: boolean,
+): HttpResponse {
   const { path, search } = targetOf(url);
   if (path === null) return { ...text(400, '400 Bad Request'), close: true };
   if (!(mayBeUnprintable || isPrintable(path))) return empty(400);
@@ -93,13 +98,13 @@ export function strayAnswer(app: FastifyInstance, method: string, url: string, m
 
 /** Returns the pattern of the endpoint that matches a path, or null. */
 export function patternAt(app: FastifyInstance, path: ByteString): string | null {
-  const found = app.findRoute({ method: treeMethod, url: treePath(path) }) as { readonly params: object } | null;
+  const found = app.findRoute({ method: routingMethod, url: routerPath(path) }) as { readonly params: object } | null;
   if (found === null) return null;
   const { '*': rest = '' } = found.params as { readonly '*'?: string };
   return path.slice(0, path.length - rest.length);
 }
 
-export function redirect(method: string, path: ByteString, search: string): Answer {
+export function redirect(method: string, path: ByteString, search: string): HttpResponse {
   const location = encodePath(path) + (search === '' ? '' : `?${search}`);
   const headers: Header[] = [['Location', location]];
   if (method !== 'GET' && method !== 'HEAD') return empty(301, headers);

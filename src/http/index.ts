@@ -1,18 +1,18 @@
 /** The public exports of the HTTP API: the server, its options and the interface that the agent implements. */
 export {
   type AgentAcl,
-  type AgentDoor,
+  type AgentApi,
   AgentRequestError,
   type AgentSelf,
   type AgentTokenName,
   agentTokenNames,
-  type EventDoor,
+  type EventApi,
   type LocalRecords,
   type MetricAggregate,
   type MetricsSnapshot,
   type Requester,
-  type RegistratorDoor,
-  type TimelineDoor,
+  type RegistratorApi,
+  type TimelineApi,
 } from './agent-api.ts';
 export type { EngineView, RegistratorView } from './endpoints/agent-registrator.ts';
 export type { DatacenterView } from './endpoints/datacenters.ts';

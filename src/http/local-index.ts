@@ -1,10 +1,10 @@
-import { sleep } from '../interfaces/index.ts';
 /**
  * Implements blocking queries on state that is local to this agent. The index is not a Raft index. It increases with
  * each change and resets when the process restarts, so a query blocks only while its index equals the current one.
  */
+import { sleep } from '../interfaces/index.ts';
 import type { Indexed } from '../lib/index.ts';
-import type { Api } from './endpoint-context.ts';
+import type { EndpointContext } from './endpoint-context.ts';
 import { parseIndex, parseWaitMs } from './read-options.ts';
 import type { ApiRequest } from './request.ts';
 import type { Header } from './response.ts';
@@ -16,10 +16,14 @@ const waitJitterDivisor = 16;
  * Blocks while the requested index is current and the wait time has not expired.
  * @returns the `X-Consul-Index` header with the current index.
  */
-export async function newIndex(api: Api, request: ApiRequest, sources: readonly Indexed[]): Promise<Header> {
+export async function waitForLocalIndex(
+  api: EndpointContext,
+  request: ApiRequest,
+  sources: readonly Indexed[],
+): Promise<Header> {
   const waitMs = parseWaitMs(request);
   const known = parseIndex(request.query.get('index'));
-  if (known > 0n && known === BigInt(indexOf(sources))) await change(api, request, sources, waitMs);
+  if (known > 0n && known === BigInt(indexOf(sources))) await waitForChange(api, request, sources, waitMs);
   return ['X-Consul-Index', String(indexOf(sources))];
 }
 
@@ -29,8 +33,8 @@ function indexOf(sources: readonly Indexed[]): number {
 }
 
 /** Waits until a source changes or the wait time expires. Rejects if the client disconnects. */
-async function change(
-  { options, clock, random }: Api,
+async function waitForChange(
+  { options, clock, random }: EndpointContext,
   request: ApiRequest,
   sources: readonly Indexed[],
   waitMs: number,

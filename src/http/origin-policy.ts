@@ -21,15 +21,15 @@ export interface OriginSettings {
   readonly responseHeaders: Readonly<Record<string, string>>;
 }
 
-/** `granted` is the origin to return in `Access-Control-Allow-Origin`. Null allows the request without CORS headers. */
-export type Verdict = { readonly refusal: string } | { readonly granted: string } | null;
+/** `allowedOrigin` is the origin to return in `Access-Control-Allow-Origin`. Null allows the request without CORS headers. */
+export type OriginDecision = { readonly refusal: string } | { readonly allowedOrigin: string } | null;
 
 const anyOrigin = '*';
 /** The origin that browsers send for local files and sandboxed pages. */
 const noOrigin = 'null';
 const allowHeader = 'access-control-allow-origin';
 
-export class Origins {
+export class OriginPolicy {
   readonly #nodeName: string;
   readonly #domain: string;
   readonly #allowed: ReadonlySet<string>;
@@ -39,25 +39,25 @@ export class Origins {
   constructor({ nodeName, dnsDomain, allowedOrigins, responseHeaders }: OriginSettings) {
     this.#nodeName = nodeName.toLowerCase();
     this.#domain = dnsDomain.toLowerCase().replaceAll(/^\.|\.$/g, '');
-    this.#allowed = new Set(allowedOrigins.map(normalised));
+    this.#allowed = new Set(allowedOrigins.map(normalized));
     const header = Object.entries(responseHeaders).find(([name]) => name.toLowerCase() === allowHeader);
-    this.#configured = header === undefined ? '' : normalised(header[1]);
+    this.#configured = header === undefined ? '' : normalized(header[1]);
   }
 
   /** @param isEncrypted whether the connection uses TLS, in which case the browser has verified the host name. */
-  judge(method: string, headers: IncomingHttpHeaders, isEncrypted: boolean): Verdict {
+  check(method: string, headers: IncomingHttpHeaders, isEncrypted: boolean): OriginDecision {
     if (!isBrowser(headers)) return null;
     const host = headers.host ?? '';
-    const page = foreignPage(method, headers, host);
+    const page = crossOriginOf(method, headers, host);
     if (page === null) {
-      return isEncrypted || this.#isOurName(host) ? null : { refusal: strangeName(hostnameOf(host)) };
+      return isEncrypted || this.#isTrustedHost(host) ? null : { refusal: hostRejectedMessage(hostnameOf(host)) };
     }
     if (this.#configured === anyOrigin || (page !== '' && this.#configured === page)) return null;
-    if (this.#allows(page)) return headers.origin === undefined ? null : { granted: headers.origin };
-    return { refusal: strangePage(page) };
+    if (this.#allows(page)) return headers.origin === undefined ? null : { allowedOrigin: headers.origin };
+    return { refusal: originRejectedMessage(page) };
   }
 
-  #isOurName(host: string): boolean {
+  #isTrustedHost(host: string): boolean {
     const name = hostnameOf(host);
     if (name === this.#nodeName || /^(?:.*\.)?localhost$/.test(name) || isIP(name) !== 0) return true;
     // An outsider cannot register a name without a dot (`portolan` in a Compose project) or a name in the agent's DNS
@@ -65,7 +65,7 @@ export class Origins {
     if (!name.includes('.') || name.endsWith(`.${this.#domain}`)) return true;
     // Behind a TLS-terminating proxy, the browser's scheme is https.
     return ['http', 'https'].some((scheme) => {
-      const origin = normalised(`${scheme}://${host}`);
+      const origin = normalized(`${scheme}://${host}`);
       return this.#configured === origin || this.#allows(origin);
     });
   }
@@ -89,12 +89,12 @@ export function isBrowser(headers: IncomingHttpHeaders): boolean {
  * Returns the origin of a cross-origin request, "" if that origin is unknown, or null if the request is not
  * cross-origin.
  */
-function foreignPage(method: string, headers: IncomingHttpHeaders, host: string): string | null {
+function crossOriginOf(method: string, headers: IncomingHttpHeaders, host: string): string | null {
   const { origin, referer } = headers;
   const site = headers['sec-fetch-site'];
   // Browsers send `none` for the address bar and bookmarks.
   if (site === 'same-origin' || site === 'none') return null;
-  if (origin !== undefined) return isOriginOf(host, origin) ? null : normalised(origin);
+  if (origin !== undefined) return isOriginOf(host, origin) ? null : normalized(origin);
   if (site === undefined) return null;
   // When a user follows a link, the linking page cannot read the response.
   if (method === 'GET' && headers['sec-fetch-mode'] === 'navigate' && headers['sec-fetch-dest'] === 'document') {
@@ -110,7 +110,7 @@ function isOriginOf(host: string, origin: string): boolean {
 }
 
 /** Lowercases an origin and removes a default port and a trailing slash. Bare host names are not turned into URLs. */
-function normalised(origin: string): string {
+function normalized(origin: string): string {
   const text = origin.trim().toLowerCase().replace(/\/$/, '');
   const url = text.includes('://') ? parsed(text) : null;
   return url === null || url.origin === noOrigin ? text : url.origin;
@@ -126,12 +126,12 @@ function hostnameOf(host: string): string {
   return v6 ?? name.replace(/\.$/, '');
 }
 
-function strangePage(page: string): string {
-  const who = page === '' ? 'another origin' : page === noOrigin ? 'no origin (a file, or a sandbox)' : page;
-  return `A web page of ${who} may not use this agent. To allow it: ${setting(page === '' ? 'https://its-host' : page)}`;
+function originRejectedMessage(page: string): string {
+  const source = page === '' ? 'another origin' : page === noOrigin ? 'no origin (a file, or a sandbox)' : page;
+  return `A web page of ${source} may not use this agent. To allow it: ${setting(page === '' ? 'https://its-host' : page)}`;
 }
 
-function strangeName(name: string): string {
+function hostRejectedMessage(name: string): string {
   return `A browser asked for this agent as ${name}, which is none of its names. Use its address, or allow the name: ${setting(name)}`;
 }
 

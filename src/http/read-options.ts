@@ -15,7 +15,7 @@ import type {
   QuerySource,
   WriteRequest,
 } from '../model/index.ts';
-import type { AgentDoor } from './agent-api.ts';
+import type { AgentApi } from './agent-api.ts';
 import type { HttpOptions } from './options.ts';
 import type { ApiRequest } from './request.ts';
 import { type Header, HttpError } from './response.ts';
@@ -73,7 +73,7 @@ export function parseReadOptions(request: ApiRequest, options: HttpOptions): Rea
   }
   const control = parseCacheControl(cacheControl);
   const wait = parseWaitMs(request);
-  const restMs = request.waitedMs === 0 ? wait : restOf(wait, request.waitedMs, options);
+  const restMs = request.waitedMs === 0 ? wait : remainingWaitMs(wait, request.waitedMs, options);
   // No real index approaches 2^53, so all larger values are equivalent.
   const index = Math.min(Number(parseIndex(query.get('index'))), Number.MAX_SAFE_INTEGER);
   return {
@@ -93,7 +93,11 @@ export function parseReadOptions(request: ApiRequest, options: HttpOptions): Rea
 }
 
 /** Returns the remaining wait time. It is at least 1 ms, because 0 would select the default. */
-function restOf(waitMs: number, waitedMs: number, { defaultQueryTimeMs, maxQueryTimeMs }: HttpOptions): number {
+function remainingWaitMs(
+  waitMs: number,
+  waitedMs: number,
+  { defaultQueryTimeMs, maxQueryTimeMs }: HttpOptions,
+): number {
   return Math.max(1, Math.min(waitMs || defaultQueryTimeMs, maxQueryTimeMs) - waitedMs);
 }
 
@@ -150,7 +154,7 @@ function secondsMs(text: string): number {
 }
 
 /** Converts `near` to the RPC's `Source`. */
-export function parseSource(request: ApiRequest, agent: AgentDoor): { readonly Source?: QuerySource } {
+export function parseSource(request: ApiRequest, agent: AgentApi): { readonly Source?: QuerySource } {
   const near = request.query.get('near');
   if (near === '') return {};
   return { Source: { Datacenter: agent.datacenter, Node: near === '_agent' ? agent.nodeName : near } };
@@ -241,7 +245,7 @@ type CachedRead = { [M in CachedCall]: CachedReply<M>['reply'] extends QueryMeta
  * @returns the reply and the cache status headers, which are empty if the cache was not used.
  * @throws FailedRead that wraps any error from the RPC.
  */
-export async function readPerhapsCached<M extends CachedRead>(
+export async function readMaybeCached<M extends CachedRead>(
   { caller, cache }: { readonly caller: NamedCaller; readonly cache: CachedCaller },
   options: ReadOptions,
   method: M,

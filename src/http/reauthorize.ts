@@ -1,7 +1,7 @@
+/** Repeats a route's guard for responses that are produced long after the request was authorized. */
 import type { Endpoint, Handler } from './endpoint.ts';
 import type { ApiRequest } from './request.ts';
-/** Repeats a route's guard for responses that are produced long after the request was authorized. */
-import type { Answer } from './response.ts';
+import type { HttpResponse } from './response.ts';
 
 /** Rejects if the request's token lacks the route's permission. */
 export type RouteGuard = (request: ApiRequest) => Promise<void>;
@@ -14,18 +14,19 @@ export function reauthorizing(endpoint: Endpoint, guard: RouteGuard): Endpoint {
   const methods: Readonly<Record<string, Handler>> = endpoint.methods;
   const read = methods['GET'];
   if (read === undefined) return endpoint;
-  const GET = async (request: ApiRequest): Promise<Answer> => {
+  const GET = async (request: ApiRequest): Promise<HttpResponse> => {
     const pending = read(request);
-    const answer = await pending;
-    if (answer.stream !== undefined) return { ...answer, stream: guardedStream(answer.stream, () => guard(request)) };
+    const response = await pending;
+    if (response.stream !== undefined)
+      return { ...response, stream: guardedStream(response.stream, () => guard(request)) };
     // A handler that returns synchronously has not waited.
     if (pending instanceof Promise) await guard(request);
-    return answer;
+    return response;
   };
   return Object.assign({}, endpoint, { methods: { ...methods, GET } });
 }
 
-type Stream = NonNullable<Answer['stream']>;
+type Stream = NonNullable<HttpResponse['stream']>;
 
 /** Sends a line only after a check that began after the line was produced. A failed check closes the stream. */
 function guardedStream(stream: Stream, check: () => Promise<void>): Stream {

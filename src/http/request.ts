@@ -5,11 +5,11 @@ import type { Clock } from '../interfaces/index.ts';
 import { type ByteString, byteStringToUtf8, type SharedBudget } from '../lib/index.ts';
 import type { Query } from './query-string.ts';
 import type { BodyLimit } from './transport/body-limits.ts';
-import { addressOf, type OnGone } from './transport/connections.ts';
+import { addressOf, type OnDisconnect } from './transport/connections.ts';
 import { readBody } from './transport/read-body.ts';
 
 /** The client has disconnected or half-closed its connection, or the server is stopping. */
-export class ClientGone extends Error {
+export class ClientDisconnectedError extends Error {
   constructor() {
     super('the client has gone or the HTTP server stops');
     this.name = 'ClientGone';
@@ -29,7 +29,7 @@ export interface HttpMessages {
 /** The dependencies that requests get from the agent and the server. */
 export interface RequestContext {
   readonly clock: Clock;
-  readonly onGone: OnGone;
+  readonly onDisconnect: OnDisconnect;
   /** The agent's default token, for requests that carry none. */
   readonly defaultToken: () => string;
   /** The limit of the route. */
@@ -52,15 +52,15 @@ export class ApiRequest {
 
   constructor(
     messages: HttpMessages,
-    parts: Pick<ApiRequest, 'path' | 'suffix' | 'query' | 'pretty'>,
+    fields: Pick<ApiRequest, 'path' | 'suffix' | 'query' | 'pretty'>,
     context: RequestContext,
   ) {
     this.#messages = messages;
     this.#context = context;
-    this.path = parts.path;
-    this.suffix = parts.suffix;
-    this.query = parts.query;
-    this.pretty = parts.pretty;
+    this.path = fields.path;
+    this.suffix = fields.suffix;
+    this.query = fields.query;
+    this.pretty = fields.pretty;
   }
 
   get method(): string {
@@ -119,11 +119,11 @@ export class ApiRequest {
   get signal(): AbortSignal {
     if (this.#signal === null) {
       const controller = new AbortController();
-      const abort = (): void => controller.abort(new ClientGone());
+      const abort = (): void => controller.abort(new ClientDisconnectedError());
       if (this.abandoned) abort();
-      const forget = this.#context.onGone(this.#messages.socket, abort);
+      const unsubscribe = this.#context.onDisconnect(this.#messages.socket, abort);
       this.#messages.response.once('close', () => {
-        forget();
+        unsubscribe();
         if (!this.#messages.response.writableFinished) abort();
       });
       this.#signal = controller.signal;
@@ -132,7 +132,7 @@ export class ApiRequest {
   }
 
   /** The body as a stream without a size limit. */
-  get pieces(): AsyncIterable<Uint8Array> {
+  get bodyStream(): AsyncIterable<Uint8Array> {
     // A handler that stops reading still has to respond, and destroying the stream would close the connection.
     return { [Symbol.asyncIterator]: () => this.#messages.incoming.iterator({ destroyOnReturn: false }) };
   }
@@ -145,7 +145,7 @@ export class ApiRequest {
     const { bodyLimit, unfinishedBodies } = this.#context;
     const source = { incoming: this.#messages.incoming, contentLength: this.contentLength, client: this.remoteAddress };
     const body = await readBody(source, bodyLimit(), unfinishedBodies);
-    if (body === null) throw new ClientGone();
+    if (body === null) throw new ClientDisconnectedError();
     return body;
   }
 }

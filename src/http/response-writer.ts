@@ -9,9 +9,16 @@ import { type Clock, type Logger, type Metrics, pacer } from '../interfaces/inde
 import type { Endpoint } from './endpoint.ts';
 import type { Exchange } from './exchange.ts';
 import type { HttpOptions } from './options.ts';
-import { type Answer, type Body, bytesAtOnceMax, type Header, headerValue, type Sink } from './response.ts';
-import { endOf, hangUp, type OnGone } from './transport/connections.ts';
-import { answerLast } from './transport/lingering-close.ts';
+import {
+  type HttpResponse,
+  type Body,
+  singleWriteBytesMax,
+  type Header,
+  headerValue,
+  type StreamSink,
+} from './response.ts';
+import { remoteEndpointOf, hangUp, type OnDisconnect } from './transport/connections.ts';
+import { respondAndClose } from './transport/lingering-close.ts';
 import { SlowReaders } from './transport/slow-readers.ts';
 
 /** The unsent bytes of a stream above which further lines are dropped. */
@@ -19,28 +26,28 @@ const streamBacklogBytesMax = 1024 * 1024;
 /** Shorter responses are not watched: Node.js stops reading requests when this many bytes are unsent. */
 const watchedBytesMin = 16 * 1024;
 
-export class ReplyWriter {
+export class ResponseWriter {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #metrics: Metrics;
-  readonly #onGone: OnGone;
+  readonly #onDisconnect: OnDisconnect;
   readonly #slowReaders: SlowReaders;
   #common: readonly Header[];
-  #outbox: (() => void)[] = [];
+  #batch: (() => void)[] = [];
 
-  constructor(parts: {
+  constructor(deps: {
     readonly options: HttpOptions;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly metrics: Metrics;
-    readonly onGone: OnGone;
+    readonly onDisconnect: OnDisconnect;
   }) {
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#metrics = parts.metrics;
-    this.#onGone = parts.onGone;
-    this.#slowReaders = new SlowReaders(parts);
-    this.#common = commonHeaders(parts.options);
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#metrics = deps.metrics;
+    this.#onDisconnect = deps.onDisconnect;
+    this.#slowReaders = new SlowReaders(deps);
+    this.#common = commonHeaders(deps.options);
   }
 
   /** The headers of every endpoint response. */
@@ -56,61 +63,61 @@ export class ReplyWriter {
    * Records the request's metric and writes its response. A buffered response is written at the end of this event loop
    * iteration.
    */
-  finish(exchange: Exchange, answer: Answer): void {
-    const { response, socket, method, url, began, endpoint, observer } = exchange;
+  finish(exchange: Exchange, result: HttpResponse): void {
+    const { response, socket, method, url, startedMs, endpoint, observer } = exchange;
     observer?.onReady();
-    if (endpoint !== null) this.#metrics.sample(metricName(method, endpoint), this.#clock.monotonicMs() - began);
+    if (endpoint !== null) this.#metrics.sample(metricName(method, endpoint), this.#clock.monotonicMs() - startedMs);
     if (response.destroyed || socket.destroyed) return;
-    this.#write(exchange, answer);
+    this.#write(exchange, result);
     if (this.#logger.wants?.('debug') === false) return;
     this.#logger.debug('Request finished', {
       method,
       url: hideTokens(url),
-      from: endOf(socket),
-      latency: `${(this.#clock.monotonicMs() - began).toFixed(3)}ms`,
+      from: remoteEndpointOf(socket),
+      latency: `${(this.#clock.monotonicMs() - startedMs).toFixed(3)}ms`,
     });
   }
 
-  #write(exchange: Exchange, answer: Answer): void {
+  #write(exchange: Exchange, result: HttpResponse): void {
     const { incoming, response, socket, endpoint } = exchange;
     // Node.js writes a flat array of names and values without further processing.
     const headers: string[] = [];
-    if (endpoint !== null) this.#addCommon(headers, answer);
-    if (exchange.granted !== '') grant(headers, exchange);
-    for (const [name, value] of answer.headers) headers.push(name, value);
-    if (answer.close === true) headers.push('Connection', 'close');
-    if (answer.stream !== undefined) {
-      this.#writeStream(socket, response, answer.status, headers, answer.stream);
+    if (endpoint !== null) this.#addCommon(headers, result);
+    if (exchange.allowedOrigin !== '') addCorsHeaders(headers, exchange);
+    for (const [name, value] of result.headers) headers.push(name, value);
+    if (result.close === true) headers.push('Connection', 'close');
+    if (result.stream !== undefined) {
+      this.#writeStream(socket, response, result.status, headers, result.stream);
       return;
     }
-    if (answer.pieces !== undefined) {
-      response.writeHead(answer.status, headers);
+    if (result.chunks !== undefined) {
+      response.writeHead(result.status, headers);
       this.#slowReaders.watch(socket, response, { length: 0 });
-      this.#writePieces(response, answer.pieces);
+      this.#writeChunks(response, result.chunks);
       return;
     }
-    const { body } = answer;
+    const { body } = result;
     if (endpoint !== null && body !== null && body.length > 0 && acceptsGzip(incoming.headers['accept-encoding'])) {
       headers.push('Content-Encoding', 'gzip');
       const gzipped = body.gzipped();
       if (gzipped instanceof Promise) {
         gzipped.then(
-          (compressed) => this.#post(exchange, answer, headers, compressed),
+          (compressed) => this.#enqueue(exchange, result, headers, compressed),
           (error: unknown) => {
             this.#logger.error('An answer could not be compressed', { error });
             hangUp(response);
           },
         );
-      } else this.#post(exchange, answer, headers, gzipped);
+      } else this.#enqueue(exchange, result, headers, gzipped);
       return;
     }
-    this.#post(exchange, answer, headers, body);
+    this.#enqueue(exchange, result, headers, body);
   }
 
   /** Adds the common headers that the handler did not set itself. */
-  #addCommon(headers: string[], answer: Answer): void {
+  #addCommon(headers: string[], result: HttpResponse): void {
     for (const [name, value] of this.#common) {
-      if (!answer.headers.some(([own]) => own === name)) headers.push(name, value);
+      if (!result.headers.some(([own]) => own === name)) headers.push(name, value);
     }
   }
 
@@ -118,42 +125,43 @@ export class ReplyWriter {
    * Queues a response for the end of this event loop iteration. Requests are then processed without a write system call
    * between them, and their clients wake together.
    */
-  #post(exchange: Exchange, answer: Answer, headers: string[], body: Body | null): void {
-    this.#outbox.push(() => this.#writeWhole(exchange, answer, headers, body));
-    if (this.#outbox.length === 1) setImmediate(this.#flush);
+  #enqueue(exchange: Exchange, result: HttpResponse, headers: string[], body: Body | null): void {
+    this.#batch.push(() => this.#writeBuffered(exchange, result, headers, body));
+    if (this.#batch.length === 1) setImmediate(this.#flush);
   }
 
   readonly #flush = (): void => {
-    const ready = this.#outbox;
-    this.#outbox = [];
+    const ready = this.#batch;
+    this.#batch = [];
     for (const write of ready) write();
   };
 
-  #writeWhole(exchange: Exchange, { status, close }: Answer, headers: string[], whole: Body | null): void {
+  #writeBuffered(exchange: Exchange, { status, close }: HttpResponse, headers: string[], fullBody: Body | null): void {
     const { method, incoming, response, socket } = exchange;
     if (response.destroyed) return;
-    headers.push('Content-Length', String(whole?.length ?? 0));
-    const isLong = whole !== null && whole.length > bytesAtOnceMax;
+    headers.push('Content-Length', String(fullBody?.length ?? 0));
+    const isLong = fullBody !== null && fullBody.length > singleWriteBytesMax;
     exchange.observer?.onWritten({
       status,
       headers,
-      body: whole,
+      body: fullBody,
       closesConnection: close === true,
       metric: metricName(method, exchange.endpoint!),
     });
     response.writeHead(status, headers);
-    const body = method === 'HEAD' ? null : whole;
+    const body = method === 'HEAD' ? null : fullBody;
     if (body !== null && body.length >= watchedBytesMin) this.#slowReaders.watch(socket, response, body);
-    if (close === true) return answerLast(exchange, body?.bytes ?? null, { clock: this.#clock, onGone: this.#onGone });
+    if (close === true)
+      return respondAndClose(exchange, body?.bytes ?? null, { clock: this.#clock, onDisconnect: this.#onDisconnect });
     if (body === null) response.end();
-    else if (isLong) this.#writePieces(response, slicesOf(body, this.#clock));
+    else if (isLong) this.#writeChunks(response, slicesOf(body, this.#clock));
     else response.end(body.bytes);
     // Discard the unread rest of the body, so that the next request can be parsed.
     if (!incoming.complete) incoming.resume();
   }
 
-  #writePieces(response: ServerResponse, pieces: AsyncIterable<Uint8Array>): void {
-    pipeline(Readable.from(pieces), response, (error) => {
+  #writeChunks(response: ServerResponse, chunks: AsyncIterable<Uint8Array>): void {
+    pipeline(Readable.from(chunks), response, (error) => {
       if (error && !response.destroyed) this.#logger.error('An answer was cut off', { error });
     });
   }
@@ -163,11 +171,11 @@ export class ReplyWriter {
     response: ServerResponse,
     status: number,
     headers: string[],
-    stream: (sink: Sink) => () => void,
+    stream: (sink: StreamSink) => () => void,
   ): void {
     response.writeHead(status, headers);
     response.flushHeaders();
-    const leave = stream({
+    const stopStream = stream({
       write: (line) => {
         if (response.destroyed) return false;
         if (response.writableLength > streamBacklogBytesMax) {
@@ -183,12 +191,12 @@ export class ReplyWriter {
     const end = (): void => {
       if (!streaming) return;
       streaming = false;
-      leave();
+      stopStream();
       hangUp(response);
     };
-    const forget = this.#onGone(socket, end);
+    const unsubscribe = this.#onDisconnect(socket, end);
     response.once('close', () => {
-      forget();
+      unsubscribe();
       end();
     });
   }
@@ -198,27 +206,27 @@ export class ReplyWriter {
  * Splits a body into time-sliced writes. The kernel copies data synchronously for as long as the client reads it, so
  * one write of tens of megabytes would block the event loop.
  */
-async function* slicesOf({ pieces }: Body, clock: Clock): AsyncGenerator<Uint8Array> {
+async function* slicesOf({ chunks }: Body, clock: Clock): AsyncGenerator<Uint8Array> {
   const pause = pacer(clock);
-  for (const piece of pieces) {
-    for (let at = 0; at < piece.length; at += bytesAtOnceMax) {
-      yield piece.subarray(at, at + bytesAtOnceMax);
+  for (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; at += singleWriteBytesMax) {
+      yield chunk.subarray(at, at + singleWriteBytesMax);
       await pause();
     }
   }
 }
 
 /** Adds the CORS headers that let a cross-origin page read the response and send any header (Fetch standard). */
-function grant(headers: string[], { granted, method, incoming }: Exchange): void {
+function addCorsHeaders(headers: string[], { allowedOrigin, method, incoming }: Exchange): void {
   // A configured header names a different origin, and browsers accept only one.
   for (let at = headers.length - 2; at >= 0; at -= 2) {
     if (headers[at] === 'Access-Control-Allow-Origin') headers.splice(at, 2);
   }
-  headers.push('Access-Control-Allow-Origin', granted, 'Vary', 'Origin', 'Access-Control-Expose-Headers', '*');
+  headers.push('Access-Control-Allow-Origin', allowedOrigin, 'Vary', 'Origin', 'Access-Control-Expose-Headers', '*');
   if (method !== 'OPTIONS') return;
-  const asked = incoming.headers['access-control-request-headers'];
+  const requestedHeaders = incoming.headers['access-control-request-headers'];
   headers.push('Access-Control-Allow-Methods', 'GET, PUT, POST, DELETE');
-  if (asked !== undefined) headers.push('Access-Control-Allow-Headers', headerValue(asked));
+  if (requestedHeaders !== undefined) headers.push('Access-Control-Allow-Headers', headerValue(requestedHeaders));
 }
 
 /** Capitalizes each word of a header name, as Go does. */

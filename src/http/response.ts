@@ -15,7 +15,7 @@ const gzipSyncBytesMax = 16 * 1024;
 const gzipOptions = { level: 1 };
 
 /** The largest single write (bytes), which takes a fraction of a millisecond. */
-export const bytesAtOnceMax = 512 * 1024;
+export const singleWriteBytesMax = 512 * 1024;
 
 /** A response body. Many responses can share one, so its compressed form is cached. */
 export class Body {
@@ -23,25 +23,25 @@ export class Body {
    * A single chunk, unless the body is too large for one write. Concatenating tens of megabytes would block the event
    * loop, and that much external memory triggers garbage collection.
    */
-  readonly pieces: readonly Uint8Array[];
+  readonly chunks: readonly Uint8Array[];
   readonly length: number;
   #gzipped: Body | Promise<Body> | null = null;
 
   constructor(content: string | Uint8Array | readonly Uint8Array[]) {
     if (Array.isArray(content)) {
-      const pieces = content as readonly Uint8Array[];
-      this.length = pieces.reduce((sum, { length }) => sum + length, 0);
-      this.pieces = this.length > bytesAtOnceMax ? pieces : [Buffer.concat(pieces)];
+      const chunks = content as readonly Uint8Array[];
+      this.length = chunks.reduce((sum, { length }) => sum + length, 0);
+      this.chunks = this.length > singleWriteBytesMax ? chunks : [Buffer.concat(chunks)];
     } else {
       const bytes = typeof content === 'string' ? Buffer.from(content, 'utf8') : (content as Uint8Array);
       this.length = bytes.length;
-      this.pieces = [bytes];
+      this.chunks = [bytes];
     }
   }
 
   /** The whole body in one buffer, which is a copy if there are several chunks. */
   get bytes(): Uint8Array {
-    return this.pieces.length === 1 ? this.pieces[0]! : Buffer.concat(this.pieces);
+    return this.chunks.length === 1 ? this.chunks[0]! : Buffer.concat(this.chunks);
   }
 
   gzipped(): Body | Promise<Body> {
@@ -58,9 +58,9 @@ export class Body {
   }
 
   async #gzipping(): Promise<Body> {
-    if (this.pieces.length === 1) return new Body(await promisify(gzip)(this.bytes, gzipOptions));
+    if (this.chunks.length === 1) return new Body(await promisify(gzip)(this.bytes, gzipOptions));
     const compressed: Uint8Array[] = [];
-    await pipeline(this.pieces, createGzip(gzipOptions), async (chunks: AsyncIterable<Uint8Array>) => {
+    await pipeline(this.chunks, createGzip(gzipOptions), async (chunks: AsyncIterable<Uint8Array>) => {
       for await (const chunk of chunks) compressed.push(chunk);
     });
     return new Body(compressed);
@@ -68,14 +68,14 @@ export class Body {
 }
 
 /** The destination of a streamed response. */
-export interface Sink {
+export interface StreamSink {
   /** Returns false if the client reads too slowly, in which case the line is dropped. */
   write(text: string): boolean;
   /** Ends the stream and closes its connection. */
   close(): void;
 }
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: readonly Header[];
   readonly body: Body | null;
@@ -83,9 +83,9 @@ export interface Answer {
    * Replaces `body` with an endless, uncompressed stream whose headers are sent immediately. Returns the cleanup
    * function to call when the client disconnects.
    */
-  readonly stream?: (sink: Sink) => () => void;
+  readonly stream?: (sink: StreamSink) => () => void;
   /** Replaces `body` with an uncompressed stream of any size. The response is truncated if the stream fails. */
-  readonly pieces?: AsyncIterable<Uint8Array>;
+  readonly chunks?: AsyncIterable<Uint8Array>;
   /** Close the connection afterwards, because the rest of the request was not read. */
   readonly close?: boolean;
 }
@@ -104,33 +104,33 @@ export function headerValue(text: string): string {
 }
 
 /** Returns a response without a body. */
-export function empty(status = 200, headers: readonly Header[] = []): Answer {
+export function empty(status = 200, headers: readonly Header[] = []): HttpResponse {
   return { status, headers, body: null };
 }
 
-export function text(status: number, content: string, headers: readonly Header[] = []): Answer {
+export function text(status: number, content: string, headers: readonly Header[] = []): HttpResponse {
   if (content === '') return empty(status, headers);
   return { status, headers: [['Content-Type', textType], ...headers], body: new Body(content) };
 }
 
 /** The JSON formatting that a request selects. */
-export interface WithLayout {
+export interface JsonLayout {
   readonly pretty: boolean;
 }
 
-export function json(layout: WithLayout, value: unknown, headers: readonly Header[] = [], status = 200): Answer {
+export function json(layout: JsonLayout, value: unknown, headers: readonly Header[] = [], status = 200): HttpResponse {
   return jsonBody(new Body(encodeGoJson(value, layout)), headers, status);
 }
 
 /** Like {@link json}, for a body that is already encoded or is still being encoded. */
-export function jsonBody(body: Body, headers?: readonly Header[], status?: number): Answer;
-export function jsonBody(body: Body | Promise<Body>, headers?: readonly Header[]): Answer | Promise<Answer>;
+export function jsonBody(body: Body, headers?: readonly Header[], status?: number): HttpResponse;
+export function jsonBody(body: Body | Promise<Body>, headers?: readonly Header[]): HttpResponse | Promise<HttpResponse>;
 export function jsonBody(
   body: Body | Promise<Body>,
   headers: readonly Header[] = [],
   status = 200,
-): Answer | Promise<Answer> {
-  if (body instanceof Promise) return body.then((made) => jsonBody(made, headers, status));
+): HttpResponse | Promise<HttpResponse> {
+  if (body instanceof Promise) return body.then((built) => jsonBody(built, headers, status));
   return { status, headers: [jsonHeader, ...headers], body };
 }
 

@@ -1,26 +1,26 @@
-import type { Duplex } from 'node:stream';
 /**
  * Assembles the HTTP server from fastify, its plugins and the current options. Fastify routes requests, runs hooks and
  * handlers, catches errors and manages start and stop. The listeners, of which there are several kinds, and the batched
  * writing of responses are implemented outside fastify.
  */
+import type { Duplex } from 'node:stream';
 import { fastify, type FastifyInstance, type InjectOptions, type LightMyRequestResponse } from 'fastify';
 import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
 import type { CachedCaller, NamedCaller } from '../model/index.ts';
 import type { Snapshots } from '../server/index.ts';
-import type { AgentDoor } from './agent-api.ts';
+import type { AgentApi } from './agent-api.ts';
 import { CachingFastPath } from './cache/fast-path.ts';
-import type { HttpValidity } from './cache/response-cache.ts';
-import { Dispatch } from './dispatch.ts';
-import type { Api } from './endpoint-context.ts';
-import { lookedUpAt, strayAnswer } from './go-routing.ts';
+import type { HttpCacheGeneration } from './cache/response-cache.ts';
+import { Dispatcher } from './dispatch.ts';
+import type { EndpointContext } from './endpoint-context.ts';
+import { rewriteForRouting, unmatchedResponse } from './go-routing.ts';
 import type { HttpOptions } from './options.ts';
 import { Query } from './query-string.ts';
-import { ReplyWriter } from './response-writer.ts';
+import { ResponseWriter } from './response-writer.ts';
 import { apiPlugin, profilingPlugin, uiPlugin } from './route-plugins.ts';
-import { refuseUnreadable } from './transport/client-error.ts';
+import { respondToParseError } from './transport/client-error.ts';
 import { Connections } from './transport/connections.ts';
-import { type HttpListener, Listeners, type Unreadable } from './transport/listeners.ts';
+import { type HttpListener, Listeners, type HttpParseError } from './transport/listeners.ts';
 
 export interface HttpServer {
   /**
@@ -39,21 +39,21 @@ export interface HttpServer {
   inject(request: InjectOptions): Promise<LightMyRequestResponse>;
 }
 
-export function createHttpServer(parts: {
+export function createHttpServer(deps: {
   readonly caller: NamedCaller;
   readonly cache: CachedCaller;
   /** If omitted, `/v1/snapshot` is not served. */
   readonly snapshots?: Snapshots;
-  readonly agent: AgentDoor;
+  readonly agent: AgentApi;
   readonly options: HttpOptions;
   /** Determines how long cached responses are valid. If omitted, nothing is cached. */
-  readonly validity?: HttpValidity;
+  readonly validity?: HttpCacheGeneration;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
 }): HttpServer {
-  return new Service(parts);
+  return new FastifyHttpServer(deps);
 }
 
 /** Fastify loads compilers for JSON schemas at every start unless it is given some; no endpoint here has a schema. */
@@ -61,55 +61,55 @@ const noSchemas = (): never => {
   throw new Error('an endpoint with a JSON schema needs a compiler for it');
 };
 
-const noValidity: HttpValidity = { ofCluster: () => undefined, ofAgent: () => undefined };
+const cachingDisabled: HttpCacheGeneration = { ofCluster: () => undefined, ofAgent: () => undefined };
 
-class Service implements HttpServer {
+class FastifyHttpServer implements HttpServer {
   readonly #app: FastifyInstance;
-  readonly #dispatch: Dispatch;
+  readonly #dispatch: Dispatcher;
   readonly #listeners: Listeners;
-  readonly #replies: ReplyWriter;
+  readonly #writer: ResponseWriter;
   readonly #fastPath: CachingFastPath;
   #options: HttpOptions;
 
-  constructor(parts: Parameters<typeof createHttpServer>[0]) {
-    const { clock, logger, agent, snapshots } = parts;
-    this.#options = parts.options;
-    const api: Api = { ...parts, options: () => this.#options };
+  constructor(deps: Parameters<typeof createHttpServer>[0]) {
+    const { clock, logger, agent, snapshots } = deps;
+    this.#options = deps.options;
+    const api: EndpointContext = { ...deps, options: () => this.#options };
     const connections = new Connections({
       perClientMax: () => this.#options.maxConnsPerClient,
       clock,
       logger,
     });
-    const fastPath = new CachingFastPath({ ...parts, validity: parts.validity ?? noValidity, options: api.options });
-    const replies = new ReplyWriter({ ...parts, onGone: connections.onGone });
-    const dispatch = new Dispatch({
+    const fastPath = new CachingFastPath({ ...deps, validity: deps.validity ?? cachingDisabled, options: api.options });
+    const writer = new ResponseWriter({ ...deps, onDisconnect: connections.onDisconnect });
+    const dispatch = new Dispatcher({
       options: api.options,
       clock,
       logger,
       connections,
-      replies,
+      writer,
       fastPath,
       defaultToken: () => agent.acl?.defaultToken() ?? '',
       nodeName: agent.nodeName,
     });
-    const onUnreadable = (error: Unreadable, socket: Duplex): void =>
-      refuseUnreadable(error, socket, {
+    const onParseError = (error: HttpParseError, socket: Duplex): void =>
+      respondToParseError(error, socket, {
         clock,
-        common: replies.common,
+        common: writer.common,
         endpointAt: (path) => dispatch.endpointAt(app, path),
       });
     const listeners = new Listeners({
       connections,
       fastPath,
-      onUnreadable,
+      onParseError,
       tls: () => this.#options.tls,
       clock,
       logger,
     });
     const app = fastify({
       serverFactory: listeners.createFirst,
-      clientErrorHandler: listeners.refuse,
-      rewriteUrl: (incoming) => lookedUpAt(incoming, this.#options.disableUnprintableFilter),
+      clientErrorHandler: listeners.onClientError,
+      rewriteUrl: (incoming) => rewriteForRouting(incoming, this.#options.disableUnprintableFilter),
       routerOptions: { querystringParser: (text) => Query.parse(text) as unknown as Record<string, unknown> },
       schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
       exposeHeadRoutes: false,
@@ -121,9 +121,11 @@ class Service implements HttpServer {
     });
     app.decorateRequest('exchange');
     app.decorateRequest('apiRequest');
-    app.setErrorHandler(dispatch.refuse);
+    app.setErrorHandler(dispatch.onError);
     app.setNotFoundHandler(
-      dispatch.outside(({ method, url }) => strayAnswer(app, method, url, this.#options.disableUnprintableFilter)),
+      dispatch.nonEndpointHandler(({ method, url }) =>
+        unmatchedResponse(app, method, url, this.#options.disableUnprintableFilter),
+      ),
     );
     app.register(apiPlugin, { api, dispatch, snapshots });
     app.register(uiPlugin, { api, dispatch, snapshots });
@@ -137,7 +139,7 @@ class Service implements HttpServer {
     this.#app = app;
     this.#dispatch = dispatch;
     this.#listeners = listeners;
-    this.#replies = replies;
+    this.#writer = writer;
     this.#fastPath = fastPath;
   }
 
@@ -169,7 +171,7 @@ class Service implements HttpServer {
     if (options.tls !== null) this.#listeners.reload(options.tls);
     this.#options = options;
     this.#fastPath.reload();
-    this.#replies.reload(options);
+    this.#writer.reload(options);
     this.#dispatch.reload(options);
   }
 }

@@ -11,6 +11,15 @@ export type { ProcessResult, ProcessRunner } from './process-runner.ts';
 export { type Random, shuffled } from './random.ts';
 export type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from './stream.ts';
 export type { Disk, DiskFile } from './disk.ts';
-export type { TakenTerminal, Terminal, TerminalEvents } from './terminal.ts';
+export type { TerminalSession, Terminal, TerminalEvents } from './terminal.ts';
 export type { TlsClient, TlsServer, TlsStream } from './tls.ts';
-export { atOnce, inTurns, mapping, nextTurn, pacer, pieceMsMax, selecting, visitInTurns } from './time-slice.ts';
+export {
+  runSync,
+  runSliced,
+  mapSliced,
+  yieldToEventLoop,
+  pacer,
+  sliceMsMax,
+  filterSliced,
+  forEachSliced,
+} from './time-slice.ts';

@@ -8,7 +8,7 @@ export interface TerminalEvents {
 }
 
 /** Exclusive use of the terminal's screen and keyboard. */
-export interface TakenTerminal {
+export interface TerminalSession {
   /** Does nothing while another program has the screen, such as after Ctrl-Z. */
   write(text: string): void;
   giveBack(): void;
@@ -22,5 +22,5 @@ export interface Terminal {
    * Acquires the screen and keyboard until they are released. Their state is restored however the process exits. It is
    * undefined without a keyboard, such as when input comes from a pipe.
    */
-  readonly takeOver?: ((events: TerminalEvents) => TakenTerminal) | undefined;
+  readonly takeOver?: ((events: TerminalEvents) => TerminalSession) | undefined;
 }

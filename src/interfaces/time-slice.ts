@@ -3,27 +3,27 @@ import { frozenList } from '../lib/index.ts';
 import type { Clock } from './clock.ts';
 
 /** The time in ms that a slice may block the event loop. A slice always finishes its current step. */
-export const pieceMsMax = 5;
+export const sliceMsMax = 5;
 /** The minimum slice in ms. It is granted even if the tick's budget is spent, so that short tasks never yield. */
-const pieceMsMin = 1;
+const sliceMsMin = 1;
 
 /** For each clock, when the current run of back-to-back slices began and when its last slice ended. */
 const runs = new WeakMap<Clock, { readonly beganMs: number; readonly endedMs: number }>();
 
 /** For each clock, the tasks waiting to resume. One resumes per tick, because their slices would add up. */
-const lines = new WeakMap<Clock, (() => void)[]>();
+const queues = new WeakMap<Clock, (() => void)[]>();
 
 /** Resolves in a later tick of the event loop that is not shared with another sliced task. */
-export function nextTurn(clock: Clock): Promise<void> {
+export function yieldToEventLoop(clock: Clock): Promise<void> {
   return new Promise((resolve) => {
-    const line = lines.get(clock) ?? [];
-    lines.set(clock, line);
-    const goOn = (): void => {
+    const queue = queues.get(clock) ?? [];
+    queues.set(clock, queue);
+    const resumeNext = (): void => {
       runs.delete(clock);
-      line.shift()!();
-      if (line.length > 0) clock.after(0, goOn);
+      queue.shift()!();
+      if (queue.length > 0) clock.after(0, resumeNext);
     };
-    if (line.push(resolve) === 1) clock.after(0, goOn);
+    if (queue.push(resolve) === 1) clock.after(0, resumeNext);
   });
 }
 
@@ -31,33 +31,33 @@ export function nextTurn(clock: Clock): Promise<void> {
  * Runs `work` in time slices. It can be paused wherever it yields, so that the event loop runs.
  * @returns a promise only if the work takes more than one slice, so short work has no overhead.
  */
-export function inTurns<T>(clock: Clock, work: Iterator<void, T>): T | Promise<T> {
-  const step = nextPiece(clock, work);
-  return step.done === true ? step.value : goingOn(clock, work);
+export function runSliced<T>(clock: Clock, work: Iterator<void, T>): T | Promise<T> {
+  const step = runSlice(clock, work);
+  return step.done === true ? step.value : runRemainingSlices(clock, work);
 }
 
 /** Runs `work` to completion without yielding to the event loop. */
-export function atOnce<T>(work: Iterator<void, T>): T {
+export function runSync<T>(work: Iterator<void, T>): T {
   for (;;) {
     const step = work.next();
     if (step.done === true) return step.value;
   }
 }
 
-async function goingOn<T>(clock: Clock, work: Iterator<void, T>): Promise<T> {
+async function runRemainingSlices<T>(clock: Clock, work: Iterator<void, T>): Promise<T> {
   for (;;) {
-    await nextTurn(clock);
-    const step = nextPiece(clock, work);
+    await yieldToEventLoop(clock);
+    const step = runSlice(clock, work);
     if (step.done === true) return step.value;
   }
 }
 
-function nextPiece<T>(clock: Clock, work: Iterator<void, T>): IteratorResult<void, T> {
+function runSlice<T>(clock: Clock, work: Iterator<void, T>): IteratorResult<void, T> {
   const nowMs = clock.monotonicMs();
   const before = runs.get(clock);
   // One response often runs several tasks in the same tick, so consecutive tasks share one budget.
-  const beganMs = before !== undefined && nowMs - before.endedMs < pieceMsMax ? before.beganMs : nowMs;
-  const endMs = Math.max(beganMs + pieceMsMax, nowMs + pieceMsMin);
+  const beganMs = before !== undefined && nowMs - before.endedMs < sliceMsMax ? before.beganMs : nowMs;
+  const endMs = Math.max(beganMs + sliceMsMax, nowMs + sliceMsMin);
   for (;;) {
     const step = work.next();
     const endedMs = clock.monotonicMs();
@@ -68,25 +68,25 @@ function nextPiece<T>(clock: Clock, work: Iterator<void, T>): IteratorResult<voi
 }
 
 /** Calls `visit` for each item, in time slices (see {@link runSliced}). */
-export function visitInTurns<T>(clock: Clock, items: Iterable<T>, visit: (item: T) => void): void | Promise<void> {
-  return inTurns(clock, visiting(items, visit));
+export function forEachSliced<T>(clock: Clock, items: Iterable<T>, visit: (item: T) => void): void | Promise<void> {
+  return runSliced(clock, visitEach(items, visit));
 }
 
 /** A time-sliced `map`, which yields after each item. */
-export function* mapping<T, R>(
+export function* mapSliced<T, R>(
   items: readonly T[],
-  make: (item: T, index: number) => R,
+  transform: (item: T, index: number) => R,
 ): Generator<void, readonly R[]> {
-  const made: R[] = [];
+  const results: R[] = [];
   for (const item of items) {
-    made.push(make(item, made.length));
+    results.push(transform(item, results.length));
     yield;
   }
-  return made;
+  return results;
 }
 
 /** A time-sliced `filter`, which yields after each item. */
-export function* selecting<T>(items: Iterable<T>, keep: (item: T) => boolean): Generator<void, readonly T[]> {
+export function* filterSliced<T>(items: Iterable<T>, keep: (item: T) => boolean): Generator<void, readonly T[]> {
   const selected: T[] = [];
   for (const item of items) {
     if (keep(item)) selected.push(item);
@@ -95,7 +95,7 @@ export function* selecting<T>(items: Iterable<T>, keep: (item: T) => boolean): G
   return frozenList(selected);
 }
 
-function* visiting<T>(items: Iterable<T>, visit: (item: T) => void): Generator<void, void> {
+function* visitEach<T>(items: Iterable<T>, visit: (item: T) => void): Generator<void, void> {
   for (const item of items) {
     visit(item);
     yield;
@@ -107,12 +107,12 @@ function* visiting<T>(items: Iterable<T>, visit: (item: T) => void): Generator<v
  * each step. Loops that belong to one task share a pacer and resume together.
  */
 export function pacer(clock: Clock): () => Promise<void> | undefined {
-  let endMs = clock.monotonicMs() + pieceMsMax;
+  let endMs = clock.monotonicMs() + sliceMsMax;
   let pause: Promise<void> | undefined;
   return () => {
     if (clock.monotonicMs() < endMs) return undefined;
-    return (pause ??= nextTurn(clock).then(() => {
-      endMs = clock.monotonicMs() + pieceMsMax;
+    return (pause ??= yieldToEventLoop(clock).then(() => {
+      endMs = clock.monotonicMs() + sliceMsMax;
       pause = undefined;
     }));
   };

@@ -45,7 +45,7 @@ export interface TlsClient {
     options: {
       readonly serverName: string | null;
       readonly verify?: boolean;
-      readonly endsInside?: boolean;
+      readonly sendCloseNotify?: boolean;
       readonly alpn?: readonly string[];
       readonly timeoutMs: number;
     },

@@ -8,24 +8,24 @@
  * cached, because the generation does not track them. The client's token is part of the cache key, and its permissions
  * are part of the replicated state.
  */
-export class Validity {
-  readonly #isOn: () => boolean;
-  readonly #answersReads: (allowStale: boolean) => boolean;
-  readonly #rights: (() => number | undefined) | undefined;
+export class CacheGeneration {
+  readonly #isEnabled: () => boolean;
+  readonly #canServeReads: (allowStale: boolean) => boolean;
+  readonly #aclGeneration: (() => number | undefined) | undefined;
   #ofCluster = 0;
   #ofAgent = 0;
 
-  constructor(parts: {
+  constructor(deps: {
     /** Whether response caching is enabled. */
-    readonly isOn: () => boolean;
+    readonly isEnabled: () => boolean;
     /** Whether this agent can currently serve a read of the replicated state without an RPC. */
-    readonly answersReads: (allowStale: boolean) => boolean;
+    readonly canServeReads: (allowStale: boolean) => boolean;
     /** With ACLs, a counter that grows when permissions may change. It is undefined while tokens resolve remotely. */
-    readonly rights?: () => number | undefined;
+    readonly aclGeneration?: () => number | undefined;
   }) {
-    this.#isOn = parts.isOn;
-    this.#answersReads = parts.answersReads;
-    this.#rights = parts.rights;
+    this.#isEnabled = deps.isEnabled;
+    this.#canServeReads = deps.canServeReads;
+    this.#aclGeneration = deps.aclGeneration;
   }
 
   /**
@@ -34,20 +34,20 @@ export class Validity {
    * @returns undefined while the cache must be neither read nor written.
    */
   ofCluster(allowStale: boolean): number | undefined {
-    if (!this.#isOn() || !this.#answersReads(allowStale)) return undefined;
-    return this.#withRights(this.#ofCluster);
+    if (!this.#isEnabled() || !this.#canServeReads(allowStale)) return undefined;
+    return this.#withAclGeneration(this.#ofCluster);
   }
 
   /** Returns the generation for responses about this agent's local registrations. */
   ofAgent(): number | undefined {
-    return this.#isOn() ? this.#withRights(this.#ofAgent) : undefined;
+    return this.#isEnabled() ? this.#withAclGeneration(this.#ofAgent) : undefined;
   }
 
   /** Neither counter ever decreases, so their sum is unchanged only while both are. */
-  #withRights(edition: number): number | undefined {
-    if (this.#rights === undefined) return edition;
-    const rights = this.#rights();
-    return rights === undefined ? undefined : edition + rights;
+  #withAclGeneration(generation: number): number | undefined {
+    if (this.#aclGeneration === undefined) return generation;
+    const aclGeneration = this.#aclGeneration();
+    return aclGeneration === undefined ? undefined : generation + aclGeneration;
   }
 
   /** Call this when the replicated state is written or replaced, or the leader changes. */

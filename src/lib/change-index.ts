@@ -6,17 +6,17 @@ export interface Indexed {
 }
 
 /** An index that increases with every change, and that callers can wait on. */
-export class Changes {
+export class ChangeIndex {
   #index = 1;
-  readonly #waiting = new Set<() => void>();
+  readonly #waiters = new Set<() => void>();
 
   get index(): number {
     return this.#index;
   }
 
-  rise(): void {
+  increment(): void {
     this.#index++;
-    for (const wake of [...this.#waiting]) wake();
+    for (const wake of [...this.#waiters]) wake();
   }
 
   /** Resolves as soon as the index differs from `index`. Rejects when `signal` aborts. */
@@ -25,7 +25,7 @@ export class Changes {
     if (this.#index !== index) return;
     await new Promise<void>((resolve, reject) => {
       const settle = (): void => {
-        this.#waiting.delete(wake);
+        this.#waiters.delete(wake);
         signal.removeEventListener('abort', abort);
       };
       const wake = (): void => {
@@ -36,7 +36,7 @@ export class Changes {
         settle();
         reject(signal.reason as Error);
       };
-      this.#waiting.add(wake);
+      this.#waiters.add(wake);
       signal.addEventListener('abort', abort, { once: true });
     });
   }

@@ -4,7 +4,7 @@
  */
 export class PeerBudget {
   readonly #bytesMax: number;
-  readonly #held = new Map<string, number>();
+  readonly #usage = new Map<string, number>();
 
   /** @param bytesMax the limit per peer. */
   constructor(bytesMax: number) {
@@ -17,8 +17,8 @@ export class PeerBudget {
   }
 
   /** Returns the number of bytes buffered for a peer. */
-  held(peer: string): number {
-    return this.#held.get(peer) ?? 0;
+  usage(peer: string): number {
+    return this.#usage.get(peer) ?? 0;
   }
 
   /**
@@ -28,9 +28,9 @@ export class PeerBudget {
    */
   change(peer: string, bytes: number): boolean {
     if (bytes === 0) return true;
-    const held = this.held(peer) + bytes;
-    if (held <= 0) this.#held.delete(peer);
-    else this.#held.set(peer, held);
-    return held <= this.#bytesMax;
+    const usage = this.usage(peer) + bytes;
+    if (usage <= 0) this.#usage.delete(peer);
+    else this.#usage.set(peer, usage);
+    return usage <= this.#bytesMax;
   }
 }

@@ -201,7 +201,7 @@ export interface HealthCheck extends RaftIndex {
 export const emptyCheckDefinition: HealthCheckDefinition = Object.freeze({});
 
 /** An empty check definition as Consul's API client serializes it. These fields are always present. */
-export const shownEmptyCheckDefinition = {
+export const apiEmptyCheckDefinition = {
   Interval: '0s',
   Timeout: '0s',
   DeregisterCriticalServiceAfter: '0s',

@@ -2,7 +2,7 @@
 import type { DCRequest } from './query.ts';
 
 /** The status of one kind of data that is replicated from the primary. */
-export interface CopyState {
+export interface ReplicationState {
   /** A description of the data, such as `config entries`. */
   readonly What: string;
   /** When the data was last in sync, in RFC 3339. It is "" if it has not been since this leader was elected. */
@@ -19,7 +19,7 @@ export interface DatacenterCalls {
       /** The primary datacenter. */
       readonly Primary: string;
       /** Empty in the primary. */
-      readonly Copies: readonly CopyState[];
+      readonly Copies: readonly ReplicationState[];
     };
   };
 }

@@ -30,8 +30,8 @@ export function serviceTagDnsProblem(tag: string): string | undefined {
 function labelProblem(label: string): string | undefined {
   if (label === '') return 'a part of it is empty';
   if (/\s/.test(label)) return 'it has a blank';
-  const odd = escapedCharacters.exec(label)?.[0] ?? /[^\x21-\x7e]/u.exec(label)?.[0];
-  if (odd !== undefined) return `it has the character ${JSON.stringify(odd)}`;
+  const invalid = escapedCharacters.exec(label)?.[0] ?? /[^\x21-\x7e]/u.exec(label)?.[0];
+  if (invalid !== undefined) return `it has the character ${JSON.stringify(invalid)}`;
   const { length } = label;
   return length > labelBytesMax ? `it has ${length} letters, and ${labelBytesMax} are the most` : undefined;
 }

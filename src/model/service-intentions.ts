@@ -2,7 +2,7 @@
  * `service-intentions` is the config entry in which newer Consul versions define the intentions for one destination.
  * Here it is only a view of the stored intentions, because Consul 1.8 servers cannot read the entry.
  */
-import { sorting } from '../lib/index.ts';
+import { sortSliced } from '../lib/index.ts';
 import {
   defaultNamespace,
   type Intention,
@@ -37,7 +37,8 @@ export interface ServiceIntentions {
   readonly Sources?: readonly IntentionSource[];
 }
 
-type Wanted = IntentionEnds & Pick<Intention, 'SourceType' | 'Action' | 'Description'> & { readonly Meta: Meta };
+type DesiredIntention = IntentionEnds &
+  Pick<Intention, 'SourceType' | 'Action' | 'Description'> & { readonly Meta: Meta };
 
 /** Returns the entry's validation error, or null if it is valid. */
 export function serviceIntentionsProblem(entry: ServiceIntentions): string | null {
@@ -45,13 +46,13 @@ export function serviceIntentionsProblem(entry: ServiceIntentions): string | nul
   if (Name === '') return 'Name is required';
   const seen = new Set<string>();
   for (const [i, source] of Sources.entries()) {
-    const place = `Sources[${i}]`;
-    if (!source.Name) return `${place}.Name is required`;
+    const path = `Sources[${i}]`;
+    if (!source.Name) return `${path}.Name is required`;
     if (source.Permissions) {
-      return `${place}.Permissions: only proxies of newer versions decide by path, header or method; give an Action`;
+      return `${path}.Permissions: only proxies of newer versions decide by path, header or method; give an Action`;
     }
     const name = source.Name.toLowerCase();
-    if (seen.has(name)) return `${place} defines ${JSON.stringify(source.Name)} more than once`;
+    if (seen.has(name)) return `${path} defines ${JSON.stringify(source.Name)} more than once`;
     seen.add(name);
   }
   for (const [i, intention] of intentionsOf(entry).entries()) {
@@ -62,7 +63,7 @@ export function serviceIntentionsProblem(entry: ServiceIntentions): string | nul
 }
 
 /** Converts an entry to its intentions. */
-export function intentionsOf({ Name, Meta, Sources = [] }: ServiceIntentions): readonly Wanted[] {
+export function intentionsOf({ Name, Meta, Sources = [] }: ServiceIntentions): readonly DesiredIntention[] {
   return Sources.map((source) => ({
     SourceNS: defaultNamespace,
     SourceName: source.Name ?? '',
@@ -85,7 +86,7 @@ function hasEntry({ SourceNS, DestinationNS }: IntentionEnds): boolean {
 }
 
 /** Groups intentions by destination, in time slices. The groups are sorted by name. */
-export function* groupingIntentions(all: readonly Intention[]): Generator<void, readonly (readonly Intention[])[]> {
+export function* groupIntentionsSliced(all: readonly Intention[]): Generator<void, readonly (readonly Intention[])[]> {
   const groups = new Map<string, Intention[]>();
   for (const one of all) {
     yield;
@@ -95,7 +96,7 @@ export function* groupingIntentions(all: readonly Intention[]): Generator<void, 
     if (group === undefined) groups.set(name, [one]);
     else group.push(one);
   }
-  const names = yield* sorting([...groups.keys()], (a, b) => (a < b ? -1 : 1));
+  const names = yield* sortSliced([...groups.keys()], (a, b) => (a < b ? -1 : 1));
   return names.map((name) => groups.get(name)!);
 }
 
@@ -134,28 +135,31 @@ type Change = Pick<IntentionRequest, 'Op' | 'Intention'>;
  * time, in an order that changes each source from its old to its new permission in one step. Exact sources are written
  * first, then the wildcard, and exact sources are deleted last.
  */
-export function changesTo(standing: readonly Intention[], wanted: readonly Wanted[]): readonly Change[] {
-  const before = new Map(standing.map((one) => [one.SourceName.toLowerCase(), one]));
-  const stays = new Set(wanted.map(({ SourceName }) => SourceName.toLowerCase()));
+export function intentionChanges(
+  current: readonly Intention[],
+  desired: readonly DesiredIntention[],
+): readonly Change[] {
+  const before = new Map(current.map((one) => [one.SourceName.toLowerCase(), one]));
+  const keptSources = new Set(desired.map(({ SourceName }) => SourceName.toLowerCase()));
   const exact: Change[] = [];
   const general: Change[] = [];
-  for (const one of wanted) {
+  for (const one of desired) {
     const old = before.get(one.SourceName.toLowerCase());
-    if (old !== undefined && saysTheSame(old, one)) continue;
+    if (old !== undefined && isUnchanged(old, one)) continue;
     const change: Change =
       old === undefined
         ? { Op: 'create', Intention: one }
         : { Op: 'update', Intention: { ...one, ID: old.ID, SourceName: old.SourceName } };
     (one.SourceName === wildcard ? general : exact).push(change);
   }
-  const gone: Change[] = [];
-  for (const { ID, SourceName } of standing) {
-    if (stays.has(SourceName.toLowerCase())) continue;
-    (SourceName === wildcard ? general : gone).push({ Op: 'delete', Intention: { ID } });
+  const deletions: Change[] = [];
+  for (const { ID, SourceName } of current) {
+    if (keptSources.has(SourceName.toLowerCase())) continue;
+    (SourceName === wildcard ? general : deletions).push({ Op: 'delete', Intention: { ID } });
   }
-  return [...exact, ...general, ...gone];
+  return [...exact, ...general, ...deletions];
 }
 
-function saysTheSame(old: Intention, wanted: Wanted): boolean {
-  return old.Action === wanted.Action && old.Description === wanted.Description && sameMeta(old.Meta, wanted.Meta);
+function isUnchanged(old: Intention, desired: DesiredIntention): boolean {
+  return old.Action === desired.Action && old.Description === desired.Description && sameMeta(old.Meta, desired.Meta);
 }

@@ -2,17 +2,17 @@
  * Summarizes each service and node for datacenter-wide lists. With ten thousand services the full records are a hundred
  * times as large, and the UI fetches the list again after each change.
  */
-import { WideSet } from '../lib/index.ts';
+import { ShardedSet } from '../lib/index.ts';
 import type { CheckServiceNode, HealthCheck, NodeInfo } from './catalog.ts';
 import type { DCSpecificRequest, QueryMeta } from './query.ts';
 
 /** Counts the unhealthy instances of a service or checks of a node. Each counts once, under its worst status. */
-interface Trouble {
+interface UnhealthyCounts {
   readonly Critical: number;
   readonly Warning: number;
 }
 
-export interface ServiceSummary extends Trouble {
+export interface ServiceSummary extends UnhealthyCounts {
   readonly Name: string;
   readonly Instances: number;
   /** The number of nodes that have an instance. */
@@ -21,7 +21,7 @@ export interface ServiceSummary extends Trouble {
   readonly Tags: readonly string[];
 }
 
-export interface NodeSummary extends Trouble {
+export interface NodeSummary extends UnhealthyCounts {
   readonly Node: string;
   readonly Address: string;
   readonly Instances: number;
@@ -42,14 +42,14 @@ export interface SummaryCalls {
 const namesMax = 3;
 
 /** Summarizes a service, yielding after each instance. */
-export function* summarizingService(instances: readonly CheckServiceNode[]): Generator<void, ServiceSummary> {
+export function* summarizeServiceSliced(instances: readonly CheckServiceNode[]): Generator<void, ServiceSummary> {
   const tags = new Set<string>();
-  const nodes = new WideSet<string>();
-  const trouble = { Critical: 0, Warning: 0 };
+  const nodes = new ShardedSet<string>();
+  const unhealthy = { Critical: 0, Warning: 0 };
   for (const { Node, Service, Checks } of instances) {
     for (const tag of Service.Tags ?? []) tags.add(tag);
     nodes.add(Node.Node);
-    note(trouble, Checks);
+    countWorstStatus(unhealthy, Checks);
     yield;
   }
   return Object.freeze({
@@ -57,22 +57,22 @@ export function* summarizingService(instances: readonly CheckServiceNode[]): Gen
     Instances: instances.length,
     Nodes: nodes.size,
     Tags: Object.freeze([...tags].sort()),
-    ...trouble,
+    ...unhealthy,
   });
 }
 
 /** Summarizes a node, yielding after each service and check. */
-export function* summarizingNode({ Node, Address, Services, Checks }: NodeInfo): Generator<void, NodeSummary> {
-  const names = new WideSet<string>();
+export function* summarizeNodeSliced({ Node, Address, Services, Checks }: NodeInfo): Generator<void, NodeSummary> {
+  const names = new ShardedSet<string>();
   const first: string[] = [];
   for (const { Service } of Services ?? []) {
     if (first.length < namesMax && !names.has(Service)) first.push(Service);
     names.add(Service);
     yield;
   }
-  const trouble = { Critical: 0, Warning: 0 };
+  const unhealthy = { Critical: 0, Warning: 0 };
   for (const check of Checks ?? []) {
-    note(trouble, [check]);
+    countWorstStatus(unhealthy, [check]);
     yield;
   }
   return Object.freeze({
@@ -81,11 +81,11 @@ export function* summarizingNode({ Node, Address, Services, Checks }: NodeInfo):
     Instances: (Services ?? []).length,
     Services: Object.freeze(first),
     ServiceCount: names.size,
-    ...trouble,
+    ...unhealthy,
   });
 }
 
-function note(trouble: { Critical: number; Warning: number }, checks: readonly HealthCheck[]): void {
-  if (checks.some(({ Status }) => Status === 'critical')) trouble.Critical++;
-  else if (checks.some(({ Status }) => Status === 'warning')) trouble.Warning++;
+function countWorstStatus(unhealthy: { Critical: number; Warning: number }, checks: readonly HealthCheck[]): void {
+  if (checks.some(({ Status }) => Status === 'critical')) unhealthy.Critical++;
+  else if (checks.some(({ Status }) => Status === 'warning')) unhealthy.Warning++;
 }

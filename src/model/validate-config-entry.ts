@@ -18,7 +18,7 @@ const weightScale = 100;
 const weightSum = 100;
 
 /** Truncates a weight to two decimals. */
-export function normalSplitWeight(weight: number): number {
+export function normalizeSplitWeight(weight: number): number {
   return scaled(weight) / weightScale;
 }
 
@@ -27,20 +27,20 @@ function scaled(weight: number): number {
 }
 
 /** Converts an entry to the canonical form in which it is stored. */
-export function normalConfigEntry<E extends ConfigEntryBody>(entry: E): E;
-export function normalConfigEntry(entry: ConfigEntryBody): ConfigEntryBody {
+export function normalizeConfigEntry<E extends ConfigEntryBody>(entry: E): E;
+export function normalizeConfigEntry(entry: ConfigEntryBody): ConfigEntryBody {
   switch (entry.Kind) {
     case 'service-defaults':
       return entry.Protocol === undefined ? entry : { ...entry, Protocol: entry.Protocol.toLowerCase() };
     case 'proxy-defaults':
       return { ...entry, Name: proxyDefaultsName };
     case 'service-router':
-      return entry.Routes === undefined ? entry : { ...entry, Routes: entry.Routes.map(normalRoute) };
+      return entry.Routes === undefined ? entry : { ...entry, Routes: entry.Routes.map(normalizeRoute) };
     case 'service-splitter':
       if (entry.Splits === undefined) return entry;
       return {
         ...entry,
-        Splits: entry.Splits.map((split) => ({ ...split, Weight: normalSplitWeight(split.Weight ?? 0) })),
+        Splits: entry.Splits.map((split) => ({ ...split, Weight: normalizeSplitWeight(split.Weight ?? 0) })),
       };
     case 'ingress-gateway':
       if (entry.Listeners === undefined) return entry;
@@ -58,7 +58,7 @@ export function normalConfigEntry(entry: ConfigEntryBody): ConfigEntryBody {
 
 type Route = NonNullable<ServiceRouter['Routes']>[number];
 
-function normalRoute(route: Route): Route {
+function normalizeRoute(route: Route): Route {
   const { Match, Destination } = route;
   const methods = Match?.HTTP?.Methods;
   return {
@@ -77,7 +77,7 @@ function normalRoute(route: Route): Route {
 export function configEntryProblem(entry: ConfigEntryBody): string | null {
   switch (entry.Kind) {
     case 'service-router':
-      return nameProblem(entry) ?? first(entry.Routes, routeProblem);
+      return nameProblem(entry) ?? firstProblem(entry.Routes, routeProblem);
     case 'service-splitter':
       return nameProblem(entry) ?? splitterProblem(entry);
     case 'service-resolver':
@@ -100,7 +100,10 @@ function nameProblem({ Name }: ConfigEntryBody, problem = 'Name is required'): s
   return Name === '' ? problem : null;
 }
 
-function first<T>(list: readonly T[] | undefined, problemOf: (item: T, index: number) => string | null): string | null {
+function firstProblem<T>(
+  list: readonly T[] | undefined,
+  problemOf: (item: T, index: number) => string | null,
+): string | null {
   for (const [index, item] of (list ?? []).entries()) {
     const problem = problemOf(item, index);
     if (problem !== null) return problem;
@@ -128,30 +131,34 @@ function matchProblem(http: ServiceRouteHttpMatch, at: string): string | null {
   if (http.PathPrefix && !http.PathPrefix.startsWith('/')) {
     return `${at} PathPrefix doesn't start with '/': ${quoted(http.PathPrefix)}`;
   }
-  if (given(http.PathExact, http.PathPrefix, http.PathRegex) > 1) {
+  if (countSet(http.PathExact, http.PathPrefix, http.PathRegex) > 1) {
     return `${at} should only contain at most one of PathExact, PathPrefix, or PathRegex`;
   }
-  const header = first(http.Header, (one, j) => {
+  const header = firstProblem(http.Header, (one, j) => {
     if (!one.Name) return `${at} Header[${j}] missing required Name field`;
-    return given(one.Present, one.Exact, one.Prefix, one.Suffix, one.Regex) === 1
+    return countSet(one.Present, one.Exact, one.Prefix, one.Suffix, one.Regex) === 1
       ? null
       : `${at} Header[${j}] should only contain one of Present, Exact, Prefix, Suffix, or Regex`;
   });
-  const parameter = first(http.QueryParam, (one, j) => {
+  const parameter = firstProblem(http.QueryParam, (one, j) => {
     if (!one.Name) return `${at} QueryParam[${j}] missing required Name field`;
-    return given(one.Present, one.Exact, one.Regex) === 1
+    return countSet(one.Present, one.Exact, one.Regex) === 1
       ? null
       : `${at} QueryParam[${j}] should only contain one of Present, Exact, or Regex`;
   });
-  const twice = repeated(http.Methods ?? []);
-  return header ?? parameter ?? (twice === undefined ? null : `${at} Methods contains ${quoted(twice)} more than once`);
+  const duplicate = firstDuplicate(http.Methods ?? []);
+  return (
+    header ??
+    parameter ??
+    (duplicate === undefined ? null : `${at} Methods contains ${quoted(duplicate)} more than once`)
+  );
 }
 
-function given(...values: readonly (string | boolean | undefined)[]): number {
+function countSet(...values: readonly (string | boolean | undefined)[]): number {
   return values.filter(Boolean).length;
 }
 
-function repeated(list: readonly string[]): string | undefined {
+function firstDuplicate(list: readonly string[]): string | undefined {
   return list.find((item, i) => list.indexOf(item) < i);
 }
 
@@ -161,8 +168,8 @@ function splitterProblem({ Name, Splits = [] }: Pick<ServiceSplitter, 'Name' | '
     ({ Service, ServiceSubset = '', Namespace = '' }) =>
       `service=${quoted(Service || Name)}, subset=${quoted(ServiceSubset)}, namespace=${quoted(Namespace)}`,
   );
-  const twice = repeated(destinations);
-  if (twice !== undefined) return `split destination occurs more than once: ${twice}`;
+  const duplicate = firstDuplicate(destinations);
+  if (duplicate !== undefined) return `split destination occurs more than once: ${duplicate}`;
   const sum = Splits.reduce((total, split) => total + scaled(split.Weight ?? 0), 0);
   if (sum === weightSum * weightScale) return null;
   return `the sum of all split weights must be ${weightSum}, not ${(sum / weightScale).toFixed(6)}`;
@@ -185,7 +192,7 @@ function subsetProblem(name: string): string | null {
 function resolverProblem(entry: Pick<ServiceResolver, 'Name'> & Partial<ServiceResolver>): string | null {
   const { Name, Subsets = {}, DefaultSubset, Redirect, Failover = {}, ConnectTimeout = 0 } = entry;
   const isSubset = (name: string): boolean => Object.hasOwn(Subsets, name);
-  const badSubset = first(Object.keys(Subsets), subsetProblem);
+  const badSubset = firstProblem(Object.keys(Subsets), subsetProblem);
   if (badSubset !== null) return badSubset;
   if (DefaultSubset && !isSubset(DefaultSubset)) return `DefaultSubset ${quoted(DefaultSubset)} is not a valid subset`;
   if (Redirect !== undefined) {
@@ -216,7 +223,7 @@ function resolverProblem(entry: Pick<ServiceResolver, 'Name'> & Partial<ServiceR
 const listenerProtocols: readonly string[] = ['tcp', 'http', 'http2', 'grpc'];
 
 function ingressProblem({ TLS, Listeners = [] }: Pick<IngressGateway, 'TLS' | 'Listeners'>): string | null {
-  return first(Listeners, (listener, index) => {
+  return firstProblem(Listeners, (listener, index) => {
     const port = listener.Port ?? 0;
     if (Listeners.some((other, i) => i < index && (other.Port ?? 0) === port)) {
       return `port ${port} declared on two listeners`;
@@ -239,7 +246,7 @@ function listenerProblem(
     return `Multiple services per listener are only supported for protocol = 'http' ${where}`;
   }
   const hosts = new Set<string>();
-  return first(Services, ({ Name = '', Hosts = [] }) => {
+  return firstProblem(Services, ({ Name = '', Hosts = [] }) => {
     if (Protocol === 'tcp' && Name === wildcard) {
       return `Wildcard service name is only valid for protocol = 'http' ${where}`;
     }
@@ -250,7 +257,7 @@ function listenerProblem(
     if (Name === wildcard && Hosts.length > 0) {
       return `Associating hosts to a wildcard service is not supported ${where}`;
     }
-    return first(Hosts, (host) => {
+    return firstProblem(Hosts, (host) => {
       if (hosts.has(host)) return `Hosts must be unique within a specific listener ${where}`;
       hosts.add(host);
       return hostProblem(host, tls);
@@ -277,7 +284,7 @@ function hostProblem(host: string, tls: boolean): string | null {
 }
 
 function terminatingProblem({ Services = [] }: Pick<TerminatingGateway, 'Services'>): string | null {
-  return first(Services, ({ Name = '', CAFile, CertFile, KeyFile }, index) => {
+  return firstProblem(Services, ({ Name = '', CAFile, CertFile, KeyFile }, index) => {
     if (Name === '') return 'Service name cannot be blank.';
     if (Services.some((other, i) => i < index && other.Name === Name)) {
       return `Service ${quoted(Name)} was specified more than once within a namespace`;

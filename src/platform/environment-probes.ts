@@ -3,16 +3,16 @@ import { access, readFile } from 'node:fs/promises';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { hostname } from 'node:os';
-import type { ProbePorts } from '../environment/index.ts';
+import type { ProbeDeps } from '../environment/index.ts';
 import type { Clock, DockerEngine, HttpClient } from '../interfaces/index.ts';
-import { wayTo } from './net/egress-proxy.ts';
+import { proxyAgentFor } from './net/egress-proxy.ts';
 import { listInterfaces } from './net/interfaces.ts';
 
 /** The response size limit, in bytes. Metadata documents are small, and a page of cloud instances has a few 100 kB. */
 const bodyBytesMax = 8 * 1024 * 1024;
 
 /** Returns the dependencies of `collectFacts` for this machine. `docker` is null if no engine is configured. */
-export function createProbePorts(clock: Clock, docker: DockerEngine | null): ProbePorts {
+export function createProbeDeps(clock: Clock, docker: DockerEngine | null): ProbeDeps {
   return {
     clock,
     docker,
@@ -31,7 +31,7 @@ export function createProbePorts(clock: Clock, docker: DockerEngine | null): Pro
 
 /** Sends one request on its own connection. Rejects with the system error, which has a `code`, or the abort reason. */
 export const requestOverHttp: HttpClient = async ({ method, url, headers, body, ca, signal }) => {
-  const agent = await wayTo(url);
+  const agent = await proxyAgentFor(url);
   return new Promise((resolve, reject) => {
     const fail = (error: Error): void => reject(signal.aborted ? (signal.reason as Error) : error);
     const request = url.startsWith('https:') ? requestHttps : requestHttp;

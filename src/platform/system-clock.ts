@@ -29,8 +29,8 @@ export class SystemClock implements Clock {
   after(delayMs: number, callback: () => void): Timer {
     // `setTimeout` takes at least 1 ms, which time-sliced work would waste on every yield.
     if (delayMs === 0) {
-      const turn = setImmediate(callback);
-      return { cancel: () => clearImmediate(turn) };
+      const immediate = setImmediate(callback);
+      return { cancel: () => clearImmediate(immediate) };
     }
     const dueMs = performance.now() + delayMs;
     let handle: NodeJS.Timeout;
@@ -41,7 +41,7 @@ export class SystemClock implements Clock {
           if (leftMs > 0) arm(leftMs);
           else callback();
         },
-        Math.min(shared(remainingMs), timerDelayMsMax),
+        Math.min(roundUpDelay(remainingMs), timerDelayMsMax),
       );
       handle.unref();
     };
@@ -55,7 +55,7 @@ export class SystemClock implements Clock {
 }
 
 /** Rounds a delay up, so that many timers share the same value. */
-function shared(delayMs: number): number {
+function roundUpDelay(delayMs: number): number {
   if (delayMs <= 0) return 0;
   return delayMs < longDelayMs ? Math.ceil(delayMs) + earlyMs : Math.ceil(delayMs / grainMs) * grainMs;
 }

@@ -1,12 +1,12 @@
 /** Provides the terminal's size and a full-screen mode for interactive commands. */
-import type { TakenTerminal, Terminal, TerminalEvents } from '../interfaces/index.ts';
+import type { TerminalSession, Terminal, TerminalEvents } from '../interfaces/index.ts';
 
 /** The fallback for terminals that do not report their size. */
-const usualSize = { columns: 80, rows: 24 } as const;
+const defaultSize = { columns: 80, rows: 24 } as const;
 /** Switches to the alternate screen, hides the cursor and disables line wrapping. `leave` restores all three. */
 const enter = '\u001b[?1049h\u001b[?25l\u001b[?7l\u001b[H\u001b[2J';
 const leave = '\u001b[?7h\u001b[?25h\u001b[?1049l';
-const ends = ['SIGINT', 'SIGTERM'] as const;
+const exitSignals = ['SIGINT', 'SIGTERM'] as const;
 /** Ctrl-Z must be handled here, because raw mode disables the terminal's signal keys. */
 const suspendKey = '\u001a';
 
@@ -16,27 +16,27 @@ export function processTerminal(): Terminal | undefined {
   if (!stdout.isTTY) return undefined;
   const { stdin } = process;
   return {
-    size: () => ({ columns: stdout.columns || usualSize.columns, rows: stdout.rows || usualSize.rows }),
+    size: () => ({ columns: stdout.columns || defaultSize.columns, rows: stdout.rows || defaultSize.rows }),
     takeOver: stdin.isTTY ? takeOver : undefined,
   };
 }
 
-function takeOver({ onInput, onRedraw, onEnd }: TerminalEvents): TakenTerminal {
+function takeOver({ onInput, onRedraw, onEnd }: TerminalEvents): TerminalSession {
   const { stdin, stdout } = process;
-  let isOurs = false;
-  const take = (): void => {
-    isOurs = true;
+  let isActive = false;
+  const activate = (): void => {
+    isActive = true;
     stdin.setRawMode(true);
     stdout.write(enter);
   };
   const giveBack = (): void => {
-    if (!isOurs) return;
-    isOurs = false;
+    if (!isActive) return;
+    isActive = false;
     stdout.write(leave);
     stdin.setRawMode(false);
   };
   /** Exits through SIGHUP, because Node.js aborts on a normal exit if it cannot reset a closed terminal. */
-  const onGone = (): void => {
+  const onDisconnect = (): void => {
     giveBack();
     process.removeAllListeners('SIGHUP');
     process.kill(process.pid, 'SIGHUP');
@@ -49,28 +49,32 @@ function takeOver({ onInput, onRedraw, onEnd }: TerminalEvents): TakenTerminal {
     } else onInput(text);
   };
   const onContinue = (): void => {
-    take();
+    activate();
     onRedraw();
   };
   // A multi-byte character can be split across chunks.
   stdin.setEncoding('utf8');
-  stdin.on('data', onData).on('end', onGone).on('error', onGone);
+  stdin.on('data', onData).on('end', onDisconnect).on('error', onDisconnect);
   // This listener must run before others, which would report the error as a failure of the command.
-  stdout.on('resize', onRedraw).prependListener('error', onGone);
-  for (const signal of ends) process.on(signal, onEnd);
+  stdout.on('resize', onRedraw).prependListener('error', onDisconnect);
+  for (const signal of exitSignals) process.on(signal, onEnd);
   // The normal screen is restored before a crash, so that the error stays readable.
-  process.on('SIGHUP', onGone).on('SIGCONT', onContinue).on('uncaughtExceptionMonitor', giveBack).on('exit', giveBack);
-  take();
+  process
+    .on('SIGHUP', onDisconnect)
+    .on('SIGCONT', onContinue)
+    .on('uncaughtExceptionMonitor', giveBack)
+    .on('exit', giveBack);
+  activate();
   return {
     write(text) {
-      if (isOurs) stdout.write(text);
+      if (isActive) stdout.write(text);
     },
     giveBack() {
-      stdin.off('data', onData).off('end', onGone).off('error', onGone).pause();
-      stdout.off('resize', onRedraw).off('error', onGone);
-      for (const signal of ends) process.off(signal, onEnd);
+      stdin.off('data', onData).off('end', onDisconnect).off('error', onDisconnect).pause();
+      stdout.off('resize', onRedraw).off('error', onDisconnect);
+      for (const signal of exitSignals) process.off(signal, onEnd);
       process
-        .off('SIGHUP', onGone)
+        .off('SIGHUP', onDisconnect)
         .off('SIGCONT', onContinue)
         .off('uncaughtExceptionMonitor', giveBack)
         .off('exit', giveBack);

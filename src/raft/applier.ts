@@ -11,7 +11,7 @@ import type { LogStore } from './storage/stores.ts';
 const readBytes = 1024 * 1024;
 
 /** The number of entries applied before yielding to the event loop. */
-const entriesPerTurn = 512;
+const entriesPerSlice = 512;
 
 interface Waiter {
   readonly index: number;
@@ -104,7 +104,7 @@ export class Applier {
 
   async #run(): Promise<void> {
     const { log, clock } = this.#options;
-    let budget = entriesPerTurn;
+    let budget = entriesPerSlice;
     while (this.#stopped === undefined) {
       const job = this.#jobs.shift();
       if (job !== undefined) {
@@ -124,7 +124,7 @@ export class Applier {
       this.#settleWaiters();
       budget -= entries.length;
       if (budget <= 0) {
-        budget = entriesPerTurn;
+        budget = entriesPerSlice;
         await sleep(clock, 0);
       }
     }

@@ -1,5 +1,5 @@
 /** The Raft errors that callers distinguish. Messages match hashicorp/raft where it has an equivalent. */
-import type { Refusal } from './core/actions.ts';
+import type { RejectionReason } from './core/actions.ts';
 
 export type RaftErrorCode =
   | 'not-leader'
@@ -26,7 +26,7 @@ export class RaftError extends Error {
  * Converts a rejection to an error. The command was not appended, except with `leadership-lost`, where its outcome is
  * unknown.
  */
-export function refusalError(reason: Refusal): RaftError {
+export function rejectionError(reason: RejectionReason): RaftError {
   if (typeof reason !== 'string') return new RaftError('invalid', reason.invalid);
   switch (reason) {
     case 'not leader':

@@ -2,27 +2,27 @@
  * Tracks the promises of pending Raft requests. A request is keyed by its ID until it is appended to the log, and then
  * by its log index until it is applied locally.
  */
-import { refusalError } from './errors.ts';
+import { rejectionError } from './errors.ts';
 import type { LogEntry } from './log-entry.ts';
 
 /** The result of a request. */
-export interface Applied {
+export interface ApplyResult {
   readonly index: number;
   /** What the state machine returned. */
   readonly result: unknown;
 }
 
-interface Waiting {
-  readonly resolve: (applied: Applied) => void;
+interface PendingRequest {
+  readonly resolve: (applied: ApplyResult) => void;
   readonly reject: (error: Error) => void;
 }
 
-interface InFlight extends Waiting {
+interface InFlight extends PendingRequest {
   readonly term: number;
 }
 
 export class Futures {
-  readonly #byId = new Map<number, Waiting>();
+  readonly #byId = new Map<number, PendingRequest>();
   readonly #byIndex = new Map<number, InFlight>();
   /** The IDs of requests that resolve as soon as they are accepted. */
   readonly #untilAccepted = new Set<number>();
@@ -32,7 +32,7 @@ export class Futures {
   }
 
   /** Resolves with the result of request `id`. @param untilAccepted Whether to resolve as soon as it is accepted. */
-  wait(id: number, untilAccepted = false): Promise<Applied> {
+  wait(id: number, untilAccepted = false): Promise<ApplyResult> {
     if (untilAccepted) this.#untilAccepted.add(id);
     return new Promise((resolve, reject) => this.#byId.set(id, { resolve, reject }));
   }
@@ -43,11 +43,11 @@ export class Futures {
       this.done(id, index);
       return;
     }
-    const waiting = this.#take(id);
-    if (waiting !== undefined) this.#byIndex.set(index, { ...waiting, term });
+    const pending = this.#take(id);
+    if (pending !== undefined) this.#byIndex.set(index, { ...pending, term });
   }
 
-  refused(id: number, reason: Error): void {
+  rejected(id: number, reason: Error): void {
     this.#take(id)?.reject(reason);
   }
 
@@ -59,11 +59,11 @@ export class Futures {
    * Settles the request at an applied index. If the term differs, another leader has overwritten the request's entry.
    */
   applied(entry: LogEntry, result: unknown): void {
-    const waiting = this.#byIndex.get(entry.Index);
-    if (waiting === undefined) return;
+    const pending = this.#byIndex.get(entry.Index);
+    if (pending === undefined) return;
     this.#byIndex.delete(entry.Index);
-    if (waiting.term === entry.Term) waiting.resolve({ index: entry.Index, result });
-    else waiting.reject(refusalError('leadership lost'));
+    if (pending.term === entry.Term) pending.resolve({ index: entry.Index, result });
+    else pending.reject(rejectionError('leadership lost'));
   }
 
   /** Rejects the requests whose entries have an unknown outcome. */
@@ -76,17 +76,17 @@ export class Futures {
   }
 
   abortAll(reason: Error): void {
-    const waiting = [...this.#byId.values(), ...this.#byIndex.values()];
+    const pending = [...this.#byId.values(), ...this.#byIndex.values()];
     this.#byId.clear();
     this.#byIndex.clear();
     this.#untilAccepted.clear();
-    for (const { reject } of waiting) reject(reason);
+    for (const { reject } of pending) reject(reason);
   }
 
-  #take(id: number): Waiting | undefined {
-    const waiting = this.#byId.get(id);
+  #take(id: number): PendingRequest | undefined {
+    const pending = this.#byId.get(id);
     this.#byId.delete(id);
     this.#untilAccepted.delete(id);
-    return waiting;
+    return pending;
   }
 }

@@ -12,11 +12,11 @@ export {
 export type { IndexedConfiguration } from './core/configuration-history.ts';
 export type { SafetyRules } from './core/core.ts';
 export { RaftError, type RaftErrorCode } from './errors.ts';
-export type { Applied } from './futures.ts';
+export type { ApplyResult } from './futures.ts';
 export { type LogEntry, logTypes } from './log-entry.ts';
 export * from './messages.ts';
 export { type RaftOptions, raftMultiplierDefault, raftOptions } from './options.ts';
-export { brokenRules, type Leadership, RaftNode, type RaftNodeOptions } from './raft-node.ts';
+export { protocolViolationMessage, type Leadership, RaftNode, type RaftNodeOptions } from './raft-node.ts';
 export {
   parsePeers,
   peersFile,
@@ -29,7 +29,7 @@ export { SegmentedLog, type SegmentedLogOptions } from './storage/segmented-log.
 export { NetworkTransport, type NetworkTransportOptions } from './net/network-transport.ts';
 export { DirectorySnapshotStore, parseSnapshotMeta, snapshotMeta } from './storage/snapshot-store.ts';
 export { FileStableStore } from './storage/stable-store.ts';
-export { stateInTurns } from './sliced-restore.ts';
+export { sliceSnapshotStream } from './sliced-restore.ts';
 export type { StateMachine } from './state-machine.ts';
 export {
   type HardState,
@@ -43,7 +43,7 @@ export {
   type StableStore,
 } from './storage/stores.ts';
 export {
-  type RaftAnswer,
+  type RaftReply,
   type RaftPeer,
   type RaftTransport,
   type SnapshotBody,

@@ -114,7 +114,7 @@ export async function recoverCluster(
     index += entries.length;
   }
   const sink = await snapshots.create({ ...last, configuration, configurationIndex: 1 });
-  for await (const piece of stateMachine.snapshot()) await sink.write(piece);
+  for await (const chunk of stateMachine.snapshot()) await sink.write(chunk);
   await sink.commit();
   await log.reset(last.index + 1);
   await peers.disk.remove(`${peers.directory}/${peersFile}`);

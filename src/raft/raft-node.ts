@@ -9,12 +9,12 @@ import { type Configuration, type ConfigurationChange, suffrage, votersOf } from
 import type { Action, RaftEvent, Role } from './core/actions.ts';
 import type { IndexedConfiguration } from './core/configuration-history.ts';
 import { RaftCore, type SafetyRules } from './core/core.ts';
-import { RaftError, refusalError, shutdownError } from './errors.ts';
-import { type Applied, Futures } from './futures.ts';
+import { RaftError, rejectionError, shutdownError } from './errors.ts';
+import { type ApplyResult, Futures } from './futures.ts';
 import { logTypes } from './log-entry.ts';
 import { protocolVersion, type RaftRequest } from './messages.ts';
 import { Sender } from './net/sender.ts';
-import { type RaftAnswer, type RaftTransport, type SnapshotBody } from './net/transport.ts';
+import { type RaftReply, type RaftTransport, type SnapshotBody } from './net/transport.ts';
 import type { RaftOptions } from './options.ts';
 import { Snapshotter, snapshotVersionMax } from './snapshotter.ts';
 import { recover } from './startup.ts';
@@ -22,7 +22,7 @@ import type { StateMachine } from './state-machine.ts';
 import type { LogStore, SnapshotMeta, SnapshotPoint, SnapshotStore, StableStore } from './storage/stores.ts';
 
 /** The maximum number of pending commands. Further ones fail with `queue-full`. */
-const waitingMax = 65_536;
+const pendingCommandsMax = 65_536;
 
 export interface RaftNodeOptions {
   readonly id: string;
@@ -52,7 +52,7 @@ export interface Leadership {
 }
 
 /** The log message for a rejected request that violates the Raft protocol. */
-export const brokenRules = 'refusing what another server sends as leader: it contradicts what is settled';
+export const protocolViolationMessage = 'refusing what another server sends as leader: it contradicts what is settled';
 
 export class RaftNode {
   readonly #options: RaftNodeOptions;
@@ -62,7 +62,7 @@ export class RaftNode {
   readonly #snapshotter: Snapshotter;
   readonly #listeners = new Set<(leadership: Leadership) => void>();
   readonly #futures = new Futures();
-  readonly #replies = new Map<number, (answer: RaftAnswer) => void>();
+  readonly #replies = new Map<number, (raftReply: RaftReply) => void>();
   #ids = 0;
   #proposals: { id: number; type: number; data: Uint8Array | null; extensions: Uint8Array | null }[] = [];
   #flushQueued = false;
@@ -72,7 +72,7 @@ export class RaftNode {
   #stepping = false;
   #timer: Timer | undefined;
   #timerDueMs = Number.POSITIVE_INFINITY;
-  #heardOfLeader = false;
+  #hasSeenLeader = false;
   #stopped: Error | undefined;
   #closing: Promise<void> | undefined;
 
@@ -87,9 +87,9 @@ export class RaftNode {
       onApplied: (entry, result) => this.#futures.applied(entry, result),
       onFailure: (error) => this.#fail(error),
     });
-    const tell = (event: RaftEvent): void => this.#step(event);
-    this.#sender = new Sender({ ...options, tell });
-    this.#snapshotter = new Snapshotter({ ...options, core, applier: this.#applier, futures: this.#futures, tell });
+    const emit = (event: RaftEvent): void => this.#step(event);
+    this.#sender = new Sender({ ...options, emit });
+    this.#snapshotter = new Snapshotter({ ...options, core, applier: this.#applier, futures: this.#futures, emit });
   }
 
   /**
@@ -162,7 +162,7 @@ export class RaftNode {
    */
   get lastContactMs(): number | undefined {
     if (this.#core.role === 'leader') return 0;
-    if (!this.#heardOfLeader) return undefined;
+    if (!this.#hasSeenLeader) return undefined;
     return this.#options.clock.monotonicMs() - this.#core.lastContactMs;
   }
 
@@ -211,7 +211,7 @@ export class RaftNode {
    * @throws RaftError `not-leader` if the command was not appended, or `leadership-lost` if it was appended and may
    * still be committed.
    */
-  propose(data: Uint8Array, extensions: Uint8Array | null = null): Promise<Applied> {
+  propose(data: Uint8Array, extensions: Uint8Array | null = null): Promise<ApplyResult> {
     return this.#enqueue(logTypes.command, data, extensions);
   }
 
@@ -225,7 +225,7 @@ export class RaftNode {
    * are applied. A subsequent read is up to date.
    */
   async verifyLeader(): Promise<void> {
-    const { index } = await this.#ask((id) => ({ kind: 'verify', id }));
+    const { index } = await this.#submit((id) => ({ kind: 'verify', id }));
     await this.#applier.until(index);
   }
 
@@ -247,7 +247,7 @@ export class RaftNode {
    * Transfers leadership to `target`, by default the most up-to-date voter. Resolves when this server has stepped down.
    */
   async transferLeadership(target?: string): Promise<void> {
-    await this.#ask((id) => ({ kind: 'transfer', id, target }));
+    await this.#submit((id) => ({ kind: 'transfer', id, target }));
   }
 
   /**
@@ -255,7 +255,7 @@ export class RaftNode {
    */
   async bootstrap(configuration: Configuration): Promise<void> {
     // The entry commits only after some server has been elected, so this waits only until it is accepted.
-    await this.#ask((id) => ({ kind: 'bootstrap', id, configuration }), true);
+    await this.#submit((id) => ({ kind: 'bootstrap', id, configuration }), true);
   }
 
   /**
@@ -277,21 +277,21 @@ export class RaftNode {
    * @param archive.pieces Returns a new iterator over the whole state on each call.
    */
   async restore(archive: { readonly index: number; pieces(): AsyncIterable<Uint8Array> }): Promise<void> {
-    const { index } = await this.#ask((id) => ({ kind: 'restoreBegin', id, archiveIndex: archive.index }), true);
+    const { index } = await this.#submit((id) => ({ kind: 'restoreBegin', id, archiveIndex: archive.index }), true);
     const { term } = this.#core;
-    const meanwhile = new RaftError('restore-in-progress', 'the state was replaced by a snapshot meanwhile');
-    this.#futures.abort(meanwhile, () => true);
+    const restoreError = new RaftError('restore-in-progress', 'the state was replaced by a snapshot meanwhile');
+    this.#futures.abort(restoreError, () => true);
     let replaced = false;
     try {
       const { configuration, index: configurationIndex } = this.#core.configuration;
       const sink = await this.#options.snapshots.create({ index, term, configuration, configurationIndex });
       try {
-        for await (const piece of archive.pieces()) await sink.write(piece);
+        for await (const chunk of archive.pieces()) await sink.write(chunk);
         await this.#applier.exclusively(async () => {
-          this.#checkLeads(term);
+          this.#assertLeader(term);
           await this.#options.stateMachine.restore(archive.pieces());
           replaced = true;
-          this.#checkLeads(term);
+          this.#assertLeader(term);
           await sink.commit();
           this.#applier.restored(index);
         });
@@ -322,10 +322,10 @@ export class RaftNode {
 
   // --- requests to the core -----------------------------------------------------------------------------------------
 
-  #enqueue(type: number, data: Uint8Array | null, extensions: Uint8Array | null): Promise<Applied> {
+  #enqueue(type: number, data: Uint8Array | null, extensions: Uint8Array | null): Promise<ApplyResult> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
-    if (this.#core.role !== 'leader') return Promise.reject(refusalError('not leader'));
-    if (this.#futures.size >= waitingMax) {
+    if (this.#core.role !== 'leader') return Promise.reject(rejectionError('not leader'));
+    if (this.#futures.size >= pendingCommandsMax) {
       return Promise.reject(
         new RaftError('queue-full', 'timed out enqueuing operation: too many commands are waiting'),
       );
@@ -354,7 +354,7 @@ export class RaftNode {
   }
 
   /** Submits an event that completes with a `done` action, or with `accepted` if `untilAccepted` is set. */
-  #ask(event: (id: number) => RaftEvent, untilAccepted = false): Promise<Applied> {
+  #submit(event: (id: number) => RaftEvent, untilAccepted = false): Promise<ApplyResult> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     const id = ++this.#ids;
     const applied = this.#futures.wait(id, untilAccepted);
@@ -363,11 +363,11 @@ export class RaftNode {
   }
 
   async #change(change: ConfigurationChange, prevIndex: number): Promise<number> {
-    return (await this.#ask((id) => ({ kind: 'change', id, change, prevIndex }))).index;
+    return (await this.#submit((id) => ({ kind: 'change', id, change, prevIndex }))).index;
   }
 
-  #checkLeads(term: number): void {
-    if (this.#core.role !== 'leader' || this.#core.term !== term) throw refusalError('leadership lost');
+  #assertLeader(term: number): void {
+    if (this.#core.role !== 'leader' || this.#core.term !== term) throw rejectionError('leadership lost');
   }
 
   // --- steps --------------------------------------------------------------------------------------------------------
@@ -433,11 +433,12 @@ export class RaftNode {
         this.#sender.send(action.requestId, action.to, action.message);
         break;
       case 'reply':
-        this.#answer(action.replyId, { error: '', message: action.message });
+        this.#sendReply(action.replyId, { error: '', message: action.message });
         break;
       case 'replyError':
-        if (action.message.rpc === 'appendEntries') this.#options.logger.error(brokenRules, { error: action.error });
-        this.#answer(action.replyId, { error: action.error, message: action.message });
+        if (action.message.rpc === 'appendEntries')
+          this.#options.logger.error(protocolViolationMessage, { error: action.error });
+        this.#sendReply(action.replyId, { error: action.error, message: action.message });
         break;
       case 'receiveSnapshot':
         void this.#snapshotter.install(action.replyId);
@@ -452,7 +453,7 @@ export class RaftNode {
         this.#futures.accepted(action.id, action.index, this.#core.term);
         break;
       case 'refused':
-        this.#futures.refused(action.id, refusalError(action.reason));
+        this.#futures.rejected(action.id, rejectionError(action.reason));
         break;
       case 'done':
         this.#futures.done(action.id, action.index);
@@ -471,10 +472,10 @@ export class RaftNode {
   }
 
   #roleChanged(leadership: Leadership): void {
-    if (leadership.leader !== '') this.#heardOfLeader = true;
+    if (leadership.leader !== '') this.#hasSeenLeader = true;
     // Committed entries are still applied after leadership is lost, so their callers keep waiting.
     const { commitIndex } = this.#core;
-    if (leadership.role !== 'leader') this.#futures.abort(refusalError('leadership lost'), (at) => at > commitIndex);
+    if (leadership.role !== 'leader') this.#futures.abort(rejectionError('leadership lost'), (at) => at > commitIndex);
     this.#options.logger.info(`entering ${leadership.role} state`, {
       term: leadership.term,
       leader: leadership.leader,
@@ -502,21 +503,21 @@ export class RaftNode {
 
   // --- incoming requests --------------------------------------------------------------------------------------------
 
-  #serve(request: RaftRequest, body: SnapshotBody | undefined): Promise<RaftAnswer> {
+  #serve(request: RaftRequest, body: SnapshotBody | undefined): Promise<RaftReply> {
     if (this.#stopped !== undefined) return Promise.reject(shutdownError());
     return new Promise((resolve) => {
       const replyId = ++this.#ids;
       this.#replies.set(replyId, resolve);
-      if (request.rpc === 'installSnapshot') this.#snapshotter.offered(replyId, request.request, body);
+      if (request.rpc === 'installSnapshot') this.#snapshotter.registerIncoming(replyId, request.request, body);
       this.#step({ kind: 'request', replyId, message: request });
     });
   }
 
-  #answer(replyId: number, answer: RaftAnswer): void {
-    this.#snapshotter.answered(replyId);
+  #sendReply(replyId: number, raftReply: RaftReply): void {
+    this.#snapshotter.releaseIncoming(replyId);
     const reply = this.#replies.get(replyId);
     this.#replies.delete(replyId);
-    reply?.(answer);
+    reply?.(raftReply);
   }
 }
 

@@ -6,15 +6,15 @@
 import { type Clock, sleep } from '../interfaces/index.ts';
 
 /** The number of bytes per time slice. Processing them takes a few ms, even before the code is JIT-compiled. */
-const turnBytes = 16 * 1024;
+const sliceBytes = 16 * 1024;
 
-export async function* stateInTurns(
-  pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+export async function* sliceSnapshotStream(
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   clock: Clock,
 ): AsyncGenerator<Uint8Array> {
-  for await (const piece of pieces) {
-    for (let at = 0; at < piece.length; at += turnBytes) {
-      yield piece.subarray(at, at + turnBytes);
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length; at += sliceBytes) {
+      yield chunk.subarray(at, at + sliceBytes);
       await sleep(clock, 0);
     }
   }

@@ -2,25 +2,25 @@
  * Takes and installs snapshots. A snapshot is taken after enough new entries, so that the log can be compacted. A
  * snapshot is installed when the leader's log no longer contains the entries that this server needs.
  */
-import { type Clock, inTurns, type Logger, type Random, sleep, type Timer } from '../interfaces/index.ts';
+import { type Clock, runSliced, type Logger, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import type { Applier } from './applier.ts';
 import { decodeConfiguration, decodePeers } from './configuration.ts';
 import type { RaftEvent } from './core/actions.ts';
 import type { RaftCore } from './core/core.ts';
 import { randomTimeout } from './core/random-timeout.ts';
-import { RaftError, refusalError } from './errors.ts';
+import { RaftError, rejectionError } from './errors.ts';
 import type { Futures } from './futures.ts';
 import type { InstallSnapshotRequest } from './messages.ts';
 import type { SnapshotBody } from './net/transport.ts';
 import type { RaftOptions } from './options.ts';
-import { stateInTurns } from './sliced-restore.ts';
+import { sliceSnapshotStream } from './sliced-restore.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './storage/stores.ts';
 
 /** The highest snapshot version that can be installed. */
 export const snapshotVersionMax = 1;
 /** The approximate time slice for writing a snapshot, in ms. */
-const snapshotTurnMs = 2;
+const snapshotSliceMs = 2;
 
 export interface SnapshotterOptions {
   readonly timing: RaftOptions;
@@ -34,13 +34,13 @@ export interface SnapshotterOptions {
   readonly applier: Applier;
   readonly futures: Futures;
   /** Reports taken and installed snapshots to the core. */
-  readonly tell: (event: RaftEvent) => void;
+  readonly emit: (event: RaftEvent) => void;
 }
 
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
   /** Incoming InstallSnapshot requests that have no response yet, by reply ID. */
-  readonly #offered = new Map<number, { request: InstallSnapshotRequest; body: SnapshotBody | undefined }>();
+  readonly #incoming = new Map<number, { request: InstallSnapshotRequest; body: SnapshotBody | undefined }>();
   #timer: Timer | undefined;
   #isTaking = false;
   #isInstalling = false;
@@ -54,8 +54,8 @@ export class Snapshotter {
   start(): void {
     const { clock, random, timing, logger, core } = this.#options;
     this.#timer = clock.after(randomTimeout(timing.snapshotIntervalMs, random), () => {
-      const fresh = core.last.index - core.snapshot.index;
-      if (fresh >= timing.snapshotThreshold && !this.#isTaking) {
+      const newEntries = core.last.index - core.snapshot.index;
+      if (newEntries >= timing.snapshotThreshold && !this.#isTaking) {
         this.take().catch((error: unknown) => {
           if (!this.#isStopped) logger.error('cannot take a snapshot, trying again later', { error });
         });
@@ -74,17 +74,17 @@ export class Snapshotter {
     if (this.#isTaking) throw new RaftError('invalid', 'a snapshot is being taken already');
     this.#isTaking = true;
     try {
-      const { point, pieces } = await this.capture();
+      const { point, pieces: chunks } = await this.capture();
       const sink = await this.#options.snapshots.create(point);
       let meta: SnapshotMeta;
       try {
-        await this.#writeInTurns(pieces, sink);
+        await this.#writeSliced(chunks, sink);
         meta = await sink.commit();
       } catch (error) {
         await sink.abort().catch(() => {});
         throw error;
       }
-      this.#options.tell({ kind: 'snapshotTaken', position: point });
+      this.#options.emit({ kind: 'snapshotTaken', position: point });
       return meta;
     } finally {
       this.#isTaking = false;
@@ -96,31 +96,31 @@ export class Snapshotter {
     const { applier, clock, stateMachine } = this.#options;
     return applier.exclusively(async () => {
       const preparing = stateMachine.preparing?.();
-      if (preparing !== undefined) await inTurns(clock, preparing);
+      if (preparing !== undefined) await runSliced(clock, preparing);
       return this.#capture();
     });
   }
 
   /** Registers an incoming snapshot. The core decides whether to install it. */
-  offered(replyId: number, request: InstallSnapshotRequest, body: SnapshotBody | undefined): void {
-    this.#offered.set(replyId, { request, body });
+  registerIncoming(replyId: number, request: InstallSnapshotRequest, body: SnapshotBody | undefined): void {
+    this.#incoming.set(replyId, { request, body });
   }
 
   /** Releases a request after its response, which invalidates the body. */
-  answered(replyId: number): void {
-    this.#offered.delete(replyId);
+  releaseIncoming(replyId: number): void {
+    this.#incoming.delete(replyId);
   }
 
   /** Installs a snapshot from the leader: it writes it to disk, restores the state machine and then updates the log. */
   async install(replyId: number): Promise<void> {
-    const { request, body } = this.#offered.get(replyId)!;
-    const refuse = (error: string): void => this.#options.tell({ kind: 'snapshotRefused', replyId, error });
+    const { request, body } = this.#incoming.get(replyId)!;
+    const reject = (error: string): void => this.#options.emit({ kind: 'snapshotRefused', replyId, error });
     if (this.#isInstalling) {
-      refuse('another snapshot is being installed');
+      reject('another snapshot is being installed');
       return;
     }
     if (request.SnapshotVersion < 0 || request.SnapshotVersion > snapshotVersionMax) {
-      refuse(`unsupported snapshot version ${request.SnapshotVersion}`);
+      reject(`unsupported snapshot version ${request.SnapshotVersion}`);
       return;
     }
     this.#isInstalling = true;
@@ -135,7 +135,7 @@ export class Snapshotter {
       const sink = await snapshots.create({ ...position, configuration, configurationIndex });
       let meta: SnapshotMeta;
       try {
-        for await (const piece of stateInTurns(body?.pieces ?? [], clock)) await sink.write(piece);
+        for await (const chunk of sliceSnapshotStream(body?.pieces ?? [], clock)) await sink.write(chunk);
         if (sink.size !== request.Size) throw new Error('short read');
         meta = await sink.commit();
       } catch (error) {
@@ -144,15 +144,15 @@ export class Snapshotter {
       }
       await applier.exclusively(async () => {
         if (position.index <= applier.appliedIndex) return;
-        await stateMachine.restore(stateInTurns(snapshots.read(meta), clock));
+        await stateMachine.restore(sliceSnapshotStream(snapshots.read(meta), clock));
         applier.restored(position.index);
         // The outcome of these proposals is unknown: their entries are either in the snapshot or were never committed.
-        futures.abort(refusalError('leadership lost'), (at) => at <= position.index);
+        futures.abort(rejectionError('leadership lost'), (at) => at <= position.index);
       });
       logger.info('installed a snapshot', { index: position.index, bytes: request.Size });
-      this.#options.tell({ kind: 'snapshotInstalled', replyId, position, configuration, configurationIndex });
+      this.#options.emit({ kind: 'snapshotInstalled', replyId, position, configuration, configurationIndex });
     } catch (error) {
-      refuse((error as Error).message);
+      reject((error as Error).message);
     } finally {
       this.#isInstalling = false;
     }
@@ -178,12 +178,12 @@ export class Snapshotter {
   }
 
   /** Yields to the event loop periodically, because writing a large state takes seconds. */
-  async #writeInTurns(pieces: AsyncIterable<Uint8Array>, sink: SnapshotSink): Promise<void> {
+  async #writeSliced(chunks: AsyncIterable<Uint8Array>, sink: SnapshotSink): Promise<void> {
     const { clock } = this.#options;
     let beganMs = clock.monotonicMs();
-    for await (const piece of pieces) {
-      await sink.write(piece);
-      if (clock.monotonicMs() - beganMs < snapshotTurnMs) continue;
+    for await (const chunk of chunks) {
+      await sink.write(chunk);
+      if (clock.monotonicMs() - beganMs < snapshotSliceMs) continue;
       await sleep(clock, 0);
       beganMs = clock.monotonicMs();
     }

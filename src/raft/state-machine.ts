@@ -15,5 +15,5 @@ export interface StateMachine {
    * Replaces the whole state.
    * @throws Error if the input is not a valid snapshot. The state is then unchanged.
    */
-  restore(pieces: AsyncIterable<Uint8Array>): Promise<void>;
+  restore(chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }

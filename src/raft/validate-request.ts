@@ -17,45 +17,45 @@ const snapshotBytesMax = 4 * 1024 ** 3;
 const knownTypes: ReadonlySet<number> = new Set(Object.values(logTypes));
 
 /** @returns A description of the problem, or undefined if the request is valid. */
-export function requestProblem(message: RaftRequest): string | undefined {
+export function validateRequest(message: RaftRequest): string | undefined {
   switch (message.rpc) {
     case 'appendEntries': {
       const { Term, PrevLogEntry, PrevLogTerm, LeaderCommitIndex, Leader } = message.request;
       return (
-        countProblem({ Term, PrevLogEntry, PrevLogTerm, LeaderCommitIndex }) ??
-        addressProblem(Leader) ??
-        entriesProblem(message.request)
+        validateCounters({ Term, PrevLogEntry, PrevLogTerm, LeaderCommitIndex }) ??
+        validateAddress(Leader) ??
+        validateEntries(message.request)
       );
     }
     case 'requestVote': {
       const { Term, LastLogIndex, LastLogTerm, Candidate } = message.request;
-      return countProblem({ Term, LastLogIndex, LastLogTerm }) ?? addressProblem(Candidate);
+      return validateCounters({ Term, LastLogIndex, LastLogTerm }) ?? validateAddress(Candidate);
     }
     case 'requestPreVote': {
       const { Term, LastLogIndex, LastLogTerm, Addr } = message.request;
-      return countProblem({ Term, LastLogIndex, LastLogTerm }) ?? addressProblem(Addr);
+      return validateCounters({ Term, LastLogIndex, LastLogTerm }) ?? validateAddress(Addr);
     }
     case 'installSnapshot': {
       const { Term, LastLogIndex, LastLogTerm, ConfigurationIndex, Leader, Size } = message.request;
       if (!(Size >= 0 && Size <= snapshotBytesMax)) return `a snapshot of ${Size} bytes, not 0 to ${snapshotBytesMax}`;
-      return countProblem({ Term, LastLogIndex, LastLogTerm, ConfigurationIndex }) ?? addressProblem(Leader);
+      return validateCounters({ Term, LastLogIndex, LastLogTerm, ConfigurationIndex }) ?? validateAddress(Leader);
     }
     case 'timeoutNow':
       return undefined;
   }
 }
 
-function countProblem(counts: Readonly<Record<string, number>>): string | undefined {
+function validateCounters(counts: Readonly<Record<string, number>>): string | undefined {
   for (const [name, count] of Object.entries(counts)) if (count > countMax) return `${name} ${count} is too large`;
   return undefined;
 }
 
-function addressProblem(address: string): string | undefined {
+function validateAddress(address: string): string | undefined {
   const bytes = Buffer.byteLength(address);
   return bytes > addressBytesMax ? `an address of ${bytes} bytes` : undefined;
 }
 
-function entriesProblem({ Entries, PrevLogEntry, PrevLogTerm, Term }: AppendEntriesRequest): string | undefined {
+function validateEntries({ Entries, PrevLogEntry, PrevLogTerm, Term }: AppendEntriesRequest): string | undefined {
   let { index, term } = { index: PrevLogEntry, term: PrevLogTerm };
   for (const entry of Entries ?? []) {
     index++;

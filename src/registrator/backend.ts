@@ -5,7 +5,7 @@
 import type { CheckStatus, ServiceDefinition } from '../model/index.ts';
 
 /** A service in the backend, reduced to the fields that can be compared with a desired definition. */
-export interface HeldService {
+export interface RegisteredService {
   readonly id: string;
   readonly name: string;
   readonly address: string;
@@ -24,8 +24,8 @@ export interface HeldService {
 }
 
 /** The current owners of a service ID and of a set of check IDs. */
-export interface Holders {
-  readonly service: HeldService | undefined;
+export interface IdOwners {
+  readonly service: RegisteredService | undefined;
   /** Maps a check ID to the ID of its service, or to "" for a node check. Unused IDs are omitted. */
   readonly checks: ReadonlyMap<string, string>;
 }
@@ -49,9 +49,9 @@ export interface RegistrationBackend {
    * Returns all services of the agent, including those that the registrator does not own. Rejects if the backend is
    * unreachable.
    */
-  list(signal?: AbortSignal): Promise<ReadonlyMap<string, HeldService>>;
+  list(signal?: AbortSignal): Promise<ReadonlyMap<string, RegisteredService>>;
   /** Reads one service and the owners of some checks. It is called before every write, so it must be cheap. */
-  holders(serviceId: string, checkIds: readonly string[], signal?: AbortSignal): Promise<Holders>;
+  holders(serviceId: string, checkIds: readonly string[], signal?: AbortSignal): Promise<IdOwners>;
   /**
    * Creates or replaces a service with exactly these checks and those in `others.keep`; checks with the same ID keep
    * their status.

@@ -5,7 +5,7 @@
  */
 import { type ContainerInspect, type ContainerSummary, EngineError } from '../interfaces/index.ts';
 import { composeLabels, containerName, isRunning, labelsOf, shortId, shortIdLength } from './engine/container-facts.ts';
-import type { EngineReader } from './engine/inspector.ts';
+import type { EngineInspector } from './engine/inspector.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
 import { mapContainer, type Mapping } from './mapping/map-container.ts';
 import type { Settings } from './settings.ts';
@@ -43,7 +43,7 @@ export interface ServiceExplanation {
 }
 
 /** The explanations of the containers that the reconciler has processed. */
-export interface Deeds {
+export interface ReconciledExplanations {
   /** Looks up a container by its full ID. */
   get(id: string): ContainerExplanation | undefined;
   /** Returns all explanations with their full container IDs. */
@@ -57,46 +57,53 @@ export interface Deeds {
  * @throws EngineError if the engine is unreachable or the container does not exist.
  */
 export async function explain(
-  reader: EngineReader,
+  inspector: EngineInspector,
   settings: Settings,
-  deeds: Deeds,
+  reconciled: ReconciledExplanations,
   containerRef: string | undefined,
 ): Promise<Explanation> {
   const containers: ContainerExplanation[] = [];
   if (containerRef === undefined) {
-    const listed = await reader.list({ all: true });
+    const listed = await inspector.list({ all: true });
     for (const summary of listed) {
-      const explained = deeds.get(summary.Id) ?? explainEnded(summary) ?? (await look(reader, settings, summary.Id));
+      const explained =
+        reconciled.get(summary.Id) ??
+        explainStopped(summary) ??
+        (await inspectAndExplain(inspector, settings, summary.Id));
       // The container may have been removed since it was listed.
       if (explained !== undefined) containers.push(explained);
     }
     // The services of a removed container can stay registered for a while.
     const ids = new Set(listed.map(({ Id }) => Id));
-    const left = deeds.all().filter(([id, { services }]) => !ids.has(id) && services.length > 0);
-    containers.push(...left.map(([, explained]) => explained));
+    const removed = reconciled.all().filter(([id, { services }]) => !ids.has(id) && services.length > 0);
+    containers.push(...removed.map(([, explained]) => explained));
   } else {
-    const explained = deeds.find(containerRef) ?? (await look(reader, settings, containerRef));
+    const explained = reconciled.find(containerRef) ?? (await inspectAndExplain(inspector, settings, containerRef));
     if (explained === undefined) throw new EngineError(`No such container: ${containerRef}`, 404);
     containers.push(explained);
   }
   containers.sort((a, b) => (a.name < b.name ? -1 : 1));
-  return { engine: reader.endpoint, containers };
+  return { engine: inspector.endpoint, containers };
 }
 
 /** Returns whether `ref` is the container's name or a prefix of its ID, as the engine accepts them. */
-export function isMeant(ref: string, id: string, name: string): boolean {
+export function matchesContainerRef(ref: string, id: string, name: string): boolean {
   return ref.replace(/^\//, '') === name || (ref.length >= shortIdLength && id.startsWith(ref));
 }
 
 /** Returns whether a container is relevant to users: it has services, or a port was skipped unintentionally. */
-export function isSought({ services, skipped }: ContainerExplanation): boolean {
+export function isRelevant({ services, skipped }: ContainerExplanation): boolean {
   return services.length > 0 || skipped.some(({ meant }) => !meant);
 }
 
-async function look(reader: EngineReader, settings: Settings, id: string): Promise<ContainerExplanation | undefined> {
-  const inspect = await reader.inspect(id);
+async function inspectAndExplain(
+  inspector: EngineInspector,
+  settings: Settings,
+  id: string,
+): Promise<ContainerExplanation | undefined> {
+  const inspect = await inspector.inspect(id);
   if (inspect === undefined) return undefined;
-  const mapping = isRunning(inspect) ? mapContainer(await reader.factsOf(inspect, undefined), settings) : undefined;
+  const mapping = isRunning(inspect) ? mapContainer(await inspector.factsOf(inspect, undefined), settings) : undefined;
   return explainMapping(inspect, mapping, mapping?.notes ?? []);
 }
 
@@ -130,7 +137,7 @@ export function explainMapping(
 }
 
 /** Explains a stopped container from its list entry without inspecting it, because an engine may have thousands. */
-function explainEnded(summary: ContainerSummary): ContainerExplanation | undefined {
+function explainStopped(summary: ContainerSummary): ContainerExplanation | undefined {
   const { Id: id, State: state = '', Status: status = '' } = summary;
   if (!['created', 'exited', 'dead'].includes(state)) return undefined;
   const name = summary.Names?.[0]?.replace(/^\//, '') ?? shortId(id);

@@ -16,7 +16,7 @@ export type NameSource = (typeof nameSources)[number];
 export const checkTargets = ['service', 'container', 'loopback'] as const;
 export type CheckTarget = (typeof checkTargets)[number];
 
-export const healthStartings = ['passing', 'warning', 'critical'] as const;
+export const healthStartingStatuses = ['passing', 'warning', 'critical'] as const;
 
 export const stopReactions = ['none', 'critical', 'deregister'] as const;
 /** What happens to the services between a terminating signal and the container's exit. */
@@ -93,7 +93,7 @@ export interface RegistratorOptions {
   /** Mirrors the container's HEALTHCHECK as a check. */
   readonly healthcheck: boolean;
   /** The status of the mirrored check until the HEALTHCHECK has a result. */
-  readonly healthStarting: (typeof healthStartings)[number];
+  readonly healthStarting: (typeof healthStartingStatuses)[number];
   /** Delays the registration of a container with a HEALTHCHECK until it has been healthy once. */
   readonly delayUntilHealthy: boolean;
   /** Adds the container ID, name, image, image tag and engine host as metadata. */

@@ -3,15 +3,15 @@
  */
 
 /** Whether two values that consist of JSON and Maps are deeply equal. The generator yields after each member. */
-export function* comparingDocuments(a: unknown, b: unknown): Generator<void, boolean> {
+export function* deepEqualSliced(a: unknown, b: unknown): Generator<void, boolean> {
   if (a === b) return true;
-  if (a instanceof Map && b instanceof Map) return yield* comparingDocuments([...a], [...b]);
+  if (a instanceof Map && b instanceof Map) return yield* deepEqualSliced([...a], [...b]);
   if (!isObject(a) || !isObject(b) || Array.isArray(a) !== Array.isArray(b)) return false;
   const keys = Object.keys(a);
   yield;
   if (keys.length !== Object.keys(b).length) return false;
   for (const key of keys) {
-    if (!Object.hasOwn(b, key) || !(yield* comparingDocuments(a[key], b[key]))) return false;
+    if (!Object.hasOwn(b, key) || !(yield* deepEqualSliced(a[key], b[key]))) return false;
     yield;
   }
   return true;

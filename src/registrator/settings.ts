@@ -1,6 +1,6 @@
+/** Validates the registrator's options and parses their templates once for use by the mapping. */
 import { parseTemplate, type Template, TemplateError } from './labels/go-template.ts';
 import { parseSelectorTerm, type SelectorTerm } from './labels/selector.ts';
-/** Validates the registrator's options and parses their templates once for use by the mapping. */
 import { sampleDocument } from './labels/template-context.ts';
 import { isUnusableAddress } from './mapping/ip.ts';
 import type { RegistratorOptions } from './options.ts';

@@ -5,7 +5,7 @@
 import { CallError, type CallName, type CallRequest } from '../model/index.ts';
 import type { ServersCallName } from '../rpc/index.ts';
 
-const problems: { readonly [M in CallName]?: (request: CallRequest<M>) => string | false } = {
+const validators: { readonly [M in CallName]?: (request: CallRequest<M>) => string | false } = {
   'Catalog.Register': ({ Checks }) => hasNull(Checks) && 'Checks must not hold null',
   'Coordinate.Update': ({ Coord }) => isNull(Coord) && 'Coord must be given',
   'PreparedQuery.Apply': ({ Query }) => isNull(Query) && 'Query must be given',
@@ -25,7 +25,7 @@ function hasNull(values: readonly unknown[] | null | undefined): boolean {
 }
 
 /** @throws CallError */
-export function refuseFatal(method: ServersCallName, request: unknown): void {
-  const problem = (problems as Readonly<Record<string, (request: unknown) => string | false>>)[method]?.(request);
+export function rejectCrashingRequest(method: ServersCallName, request: unknown): void {
+  const problem = (validators as Readonly<Record<string, (request: unknown) => string | false>>)[method]?.(request);
   if (typeof problem === 'string') throw new CallError(problem);
 }

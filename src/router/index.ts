@@ -1,2 +1,2 @@
-export { isServersFault } from './retry.ts';
+export { isServerFault } from './retry.ts';
 export { createRouter, type Router, type RouterOptions } from './router.ts';

@@ -8,17 +8,17 @@ import {
   type AnyCallRequest,
   type ServersCaller,
   type ServersCallName,
-  waits,
+  isBlockingRequest,
 } from '../rpc/index.ts';
 
 /**
  * The maximum number of identical requests in flight. Allowing two keeps a second client from being delayed by the
  * first.
  */
-const alikeMax = 2;
+const identicalInFlightMax = 2;
 
 /** The reads that API clients repeat frequently. Their responses depend only on the request. */
-const sharedCalls: ReadonlySet<ServersCallName> = new Set<ServersCallName>([
+const coalescedCalls: ReadonlySet<ServersCallName> = new Set<ServersCallName>([
   'Catalog.ListNodes',
   'Catalog.ListServices',
   'Catalog.NodeServiceList',
@@ -33,26 +33,26 @@ const sharedCalls: ReadonlySet<ServersCallName> = new Set<ServersCallName>([
   'KVS.ListKeys',
 ]);
 
-type Ask = (signal: AbortSignal | undefined) => Promise<unknown>;
+type SendRequest = (signal: AbortSignal | undefined) => Promise<unknown>;
 
-interface Alike {
-  underWay: number;
-  next: Group | undefined;
+interface ReadState {
+  inFlight: number;
+  next: WaiterGroup | undefined;
 }
 
 /** The callers that are waiting for the next request. */
-class Group {
-  readonly #members = new Set<Member>();
+class WaiterGroup {
+  readonly #waiters = new Set<Waiter>();
   readonly #abort = new AbortController();
 
   get isEmpty(): boolean {
-    return this.#members.size === 0;
+    return this.#waiters.size === 0;
   }
 
   join(signal: AbortSignal | undefined): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const leave = (): void => {
-        this.#members.delete(member);
+        this.#waiters.delete(waiter);
         reject(signal?.reason as Error);
         if (this.isEmpty) this.#abort.abort(signal?.reason);
       };
@@ -60,33 +60,33 @@ class Group {
         signal?.removeEventListener('abort', leave);
         then();
       };
-      const member: Member = {
+      const waiter: Waiter = {
         resolve: (reply) => settle(() => resolve(reply)),
         reject: (error) => settle(() => reject(error)),
       };
-      this.#members.add(member);
+      this.#waiters.add(waiter);
       signal?.addEventListener('abort', leave, { once: true });
     });
   }
 
-  async ask(ask: Ask): Promise<void> {
+  async run(send: SendRequest): Promise<void> {
     try {
-      const reply = await ask(this.#abort.signal);
-      for (const member of this.#members) member.resolve(reply);
+      const reply = await send(this.#abort.signal);
+      for (const waiter of this.#waiters) waiter.resolve(reply);
     } catch (error) {
-      for (const member of this.#members) member.reject(error as Error);
+      for (const waiter of this.#waiters) waiter.reject(error as Error);
     }
   }
 }
 
-interface Member {
+interface Waiter {
   resolve(reply: unknown): void;
   reject(error: Error): void;
 }
 
-export class SharedReads {
+export class ReadCoalescer {
   readonly #caller: ServersCaller;
-  readonly #alike = new Map<string, Alike>();
+  readonly #reads = new Map<string, ReadState>();
 
   constructor(caller: ServersCaller) {
     this.#caller = caller;
@@ -97,26 +97,27 @@ export class SharedReads {
     request: AnyCallRequest<M>,
     signal?: AbortSignal,
   ): Promise<AnyCallReply<M>> => {
-    if (!sharedCalls.has(method) || waits(request) || signal?.aborted === true) {
+    if (!coalescedCalls.has(method) || isBlockingRequest(request) || signal?.aborted === true) {
       return this.#caller.call(method, request, signal);
     }
     const key = `${method} ${JSON.stringify(request)}`;
-    const alike = this.#alike.get(key) ?? { underWay: 0, next: undefined };
-    if (alike.underWay === 0) this.#alike.set(key, alike);
-    if (alike.underWay >= alikeMax) return (alike.next ??= new Group()).join(signal) as Promise<AnyCallReply<M>>;
-    const ask: Ask = (by) => this.#caller.call(method, request, by);
-    alike.underWay++;
-    return ask(signal).finally(() => this.#ended(key, alike, ask)) as Promise<AnyCallReply<M>>;
+    const state = this.#reads.get(key) ?? { inFlight: 0, next: undefined };
+    if (state.inFlight === 0) this.#reads.set(key, state);
+    if (state.inFlight >= identicalInFlightMax)
+      return (state.next ??= new WaiterGroup()).join(signal) as Promise<AnyCallReply<M>>;
+    const send: SendRequest = (callSignal) => this.#caller.call(method, request, callSignal);
+    state.inFlight++;
+    return send(signal).finally(() => this.#onCompleted(key, state, send)) as Promise<AnyCallReply<M>>;
   };
 
-  #ended(key: string, alike: Alike, ask: Ask): void {
-    const { next } = alike;
-    alike.next = undefined;
+  #onCompleted(key: string, state: ReadState, send: SendRequest): void {
+    const { next } = state;
+    state.next = undefined;
     if (next !== undefined && !next.isEmpty) {
-      void next.ask(ask).then(() => this.#ended(key, alike, ask));
+      void next.run(send).then(() => this.#onCompleted(key, state, send));
       return;
     }
-    alike.underWay--;
-    if (alike.underWay === 0) this.#alike.delete(key);
+    state.inFlight--;
+    if (state.inFlight === 0) this.#reads.delete(key);
   }
 }

@@ -16,7 +16,7 @@ export function isRead(method: ServersCallName): boolean {
 // that do not come from a forwarded call, are recognized by their text.
 
 /** Errors from a server that could not forward the call or is no longer the leader. The call had no effect. */
-const undone = [
+const notExecutedErrors = [
   'rpc error getting client: ',
   "lead thread didn't get connection",
   'node is not the leader',
@@ -26,16 +26,18 @@ const undone = [
 /**
  * Errors from a server that lost its leader, or the connection to it, during the call. The call may have had an effect.
  */
-const unknown = ['rpc error making call: EOF', 'leadership lost', 'raft is already shutdown'];
+const unknownOutcomeErrors = ['rpc error making call: EOF', 'leadership lost', 'raft is already shutdown'];
 
 /**
  * Returns whether a server rejected the call because of overload. The call had no effect, and retries must back off.
  */
 export function isTooBusy(error: unknown): boolean {
-  return error instanceof RpcError && error.kind === 'server' && busy.some((text) => error.message.includes(text));
+  return (
+    error instanceof RpcError && error.kind === 'server' && overloadErrors.some((text) => error.message.includes(text))
+  );
 }
 
-const busy = [serverTooBusy, leaderTooBusy];
+const overloadErrors = [serverTooBusy, leaderTooBusy];
 
 /**
  * Decides how to retry a failed call:
@@ -43,34 +45,41 @@ const busy = [serverTooBusy, leaderTooBusy];
  * - `later`: on any server after a pause, because the servers are electing a leader.
  * - `never`.
  */
-export function nextTry(error: unknown, read: boolean): 'elsewhere' | 'later' | 'never' {
+export function retryStrategy(error: unknown, read: boolean): 'elsewhere' | 'later' | 'never' {
   if (!(error instanceof RpcError)) return 'never';
-  const answered = error.kind === 'server';
+  const isServerError = error.kind === 'server';
   if (isTooBusy(error)) return error.message.includes(serverTooBusy) ? 'elsewhere' : 'later';
   if (error.behind === 'connect' || error.behind === 'stream') return 'later';
   if (error.behind === 'lost' && read) return 'later';
   // The server has already retried the unreachable datacenter, and most other local servers cannot reach it either.
   if (error.behind === 'away') return 'never';
-  if (answered && undone.some((text) => error.message.includes(text))) return 'later';
+  if (isServerError && notExecutedErrors.some((text) => error.message.includes(text))) return 'later';
   // A match at index 0 is the prefix that this client adds to every error, not the server's report of a forwarded call.
-  if (answered && read && unknown.some((text) => error.message.indexOf(text) > 0)) return 'later';
+  if (isServerError && read && unknownOutcomeErrors.some((text) => error.message.indexOf(text) > 0)) return 'later';
   if (!mayRetry(error, read)) return 'never';
-  return answered ? 'later' : 'elsewhere';
+  return isServerError ? 'later' : 'elsewhere';
 }
 
 /** Errors that are unrelated to the content of the request. */
-const troubles = ['No cluster leader', noKnownServers, rpcRateLimitExceeded, ...busy, ...undone, ...unknown];
+const serverFaultErrors = [
+  'No cluster leader',
+  noKnownServers,
+  rpcRateLimitExceeded,
+  ...overloadErrors,
+  ...notExecutedErrors,
+  ...unknownOutcomeErrors,
+];
 
 /**
  * Returns whether the server rather than the request caused the error, so that the next call should use another server.
  */
-export function isServersFault(error: unknown): boolean {
+export function isServerFault(error: unknown): boolean {
   const cause = error instanceof CallError ? error.cause : error;
   if (!(cause instanceof RpcError)) {
-    return error instanceof CallError && troubles.some((text) => error.message.includes(text));
+    return error instanceof CallError && serverFaultErrors.some((text) => error.message.includes(text));
   }
   if (cause.kind === 'aborted') return false;
   // Other servers may be able to reach that datacenter.
   if (cause.behind === 'away') return true;
-  return cause.kind !== 'server' || nextTry(cause, true) !== 'never';
+  return cause.kind !== 'server' || retryStrategy(cause, true) !== 'never';
 }

@@ -12,7 +12,7 @@ import {
   type AnyCallRequest,
   type Archive,
   type CallServer,
-  patiently,
+  withSlowCallProbe,
   pingTimeoutMs,
   RateLimit,
   requestSnapshot,
@@ -26,17 +26,17 @@ import {
   type ServersCallName,
   snapshotOps,
   type SnapshotReply,
-  waits,
+  isBlockingRequest,
 } from '../rpc/index.ts';
-import { refuseFatal } from './consul-crash-guard.ts';
-import { SharedReads } from './read-coalescer.ts';
-import { isRead, isServersFault, isTooBusy, nextTry } from './retry.ts';
+import { rejectCrashingRequest } from './consul-crash-guard.ts';
+import { ReadCoalescer } from './read-coalescer.ts';
+import { isRead, isServerFault, isTooBusy, retryStrategy } from './retry.ts';
 import { rebalanceDelayMs, ServerList } from './server-list.ts';
 
 /** The maximum random pause between retries, as a fraction of the hold timeout. It doubles with each overload error. */
-const pausePart = 1 / 16;
+const retryPauseFraction = 1 / 16;
 /** The prefix of an error returned by a server. */
-const callFailed = 'rpc error making call: ';
+const callErrorPrefix = 'rpc error making call: ';
 
 export interface RouterOptions {
   readonly clock: Clock;
@@ -98,7 +98,7 @@ class ClientRouter implements Router {
   readonly #list: ServerList;
   readonly #limit: RateLimit;
   /** The servers with a liveness ping in flight. */
-  readonly #asked = new Set<string>();
+  readonly #pinging = new Set<string>();
   readonly #stopped = new AbortController();
   #rebalanceTimer: Timer | undefined;
 
@@ -108,7 +108,7 @@ class ClientRouter implements Router {
     this.#managerLogger = options.logger.named('manager');
     this.#list = new ServerList(options.random);
     this.#limit = new RateLimit(options.clock, options.limits);
-    this.caller = new SharedReads({ call: (method, request, signal) => this.#call(method, request, signal) });
+    this.caller = new ReadCoalescer({ call: (method, request, signal) => this.#call(method, request, signal) });
   }
 
   get servers(): readonly ConsulServer[] {
@@ -118,7 +118,7 @@ class ClientRouter implements Router {
   addServer(server: ConsulServer): void {
     if (server.datacenter !== this.#options.datacenter || this.#stopped.signal.aborted) return;
     const known = this.#list.add(server);
-    if (known !== undefined && samePlace(known, server)) return;
+    if (known !== undefined && sameServer(known, server)) return;
     if (known !== undefined) this.#options.pool.forget(addressOf(known));
     this.#logger.info('adding server', { server: describe(server) });
     this.#options.onServerUp?.();
@@ -152,7 +152,7 @@ class ClientRouter implements Router {
     { archive, signal }: NonNullable<Parameters<Router['snapshot']>[1]> = {},
   ): ReturnType<Router['snapshot']> {
     const { clock, dial } = this.#options;
-    const server = this.#take(new Set());
+    const server = this.#selectServer(new Set());
     try {
       const stream = await dial(addressOf(server), selectors.snapshot, signal).catch((error: unknown) => {
         throw new RpcError('connect', error instanceof Error ? error.message : String(error));
@@ -164,7 +164,7 @@ class ClientRouter implements Router {
       );
     } catch (error) {
       signal?.throwIfAborted();
-      throw this.#failed(server, 'Snapshot', error);
+      throw this.#recordFailure(server, 'Snapshot', error);
     }
   }
 
@@ -173,28 +173,28 @@ class ClientRouter implements Router {
     request: AnyCallRequest<M>,
     signal: AbortSignal | undefined,
   ): Promise<AnyCallReply<M>> {
-    refuseFatal(method, request);
+    rejectCrashingRequest(method, request);
     const { clock, random, rpcHoldTimeoutMs } = this.#options;
     const read = isRead(method);
     const startMs = clock.monotonicMs();
     const tried = new Set<string>();
-    let giveUpMs: number | undefined;
-    let pauseMsMax = rpcHoldTimeoutMs * pausePart;
+    let deadlineMs: number | undefined;
+    let pauseMsMax = rpcHoldTimeoutMs * retryPauseFraction;
     for (;;) {
       this.#stopped.signal.throwIfAborted();
-      const server = this.#take(tried);
+      const server = this.#selectServer(tried);
       let failure: CallError;
       try {
-        const rest = giveUpMs === undefined ? request : withRestOfWait(request, clock.monotonicMs() - startMs);
-        return await this.#try(server, method, rest, signal);
+        const rest = deadlineMs === undefined ? request : withRemainingWait(request, clock.monotonicMs() - startMs);
+        return await this.#attempt(server, method, rest, signal);
       } catch (error) {
         signal?.throwIfAborted();
-        failure = this.#failed(server, method, error);
+        failure = this.#recordFailure(server, method, error);
         // The hold timeout starts at the first failure, so a blocking query that has waited for minutes still gets its
         // retries.
-        giveUpMs ??= clock.monotonicMs() + rpcHoldTimeoutMs;
-        const next = nextTry(error, read);
-        if (next === 'never' || clock.monotonicMs() >= giveUpMs) throw failure;
+        deadlineMs ??= clock.monotonicMs() + rpcHoldTimeoutMs;
+        const next = retryStrategy(error, read);
+        if (next === 'never' || clock.monotonicMs() >= deadlineMs) throw failure;
         tried.add(server.name);
         const busy = isTooBusy(error);
         if (next === 'elsewhere') {
@@ -209,7 +209,7 @@ class ClientRouter implements Router {
   }
 
   /** Selects a server and consumes a rate limit token. @throws CallError */
-  #take(tried: ReadonlySet<string>): ConsulServer {
+  #selectServer(tried: ReadonlySet<string>): ConsulServer {
     const { metrics } = this.#options;
     const server = this.#list.next(tried);
     if (server === undefined) {
@@ -224,28 +224,28 @@ class ClientRouter implements Router {
     return server;
   }
 
-  #try<M extends ServersCallName>(
+  #attempt<M extends ServersCallName>(
     server: ConsulServer,
     method: M,
     request: AnyCallRequest<M>,
     signal: AbortSignal | undefined,
   ): Promise<AnyCallReply<M>> {
     const { callServer, clock } = this.#options;
-    return patiently(
+    return withSlowCallProbe(
       clock,
       request,
       () => callServer(addressOf(server), method, request, signal === undefined ? {} : { signal }),
-      () => void this.#ask(server),
+      () => void this.#probe(server),
     );
   }
 
   /** Counts and logs a failure, and rotates the server list if the server caused it. */
-  #failed(server: ConsulServer, method: string, error: unknown): CallError {
+  #recordFailure(server: ConsulServer, method: string, error: unknown): CallError {
     if (!(error instanceof RpcError)) throw error;
     // A Portolan server has already described the failure of its forwarded call, so the outer prefix is redundant.
-    const message = error.behind === undefined ? error.message : error.message.replace(callFailed, '');
+    const message = error.behind === undefined ? error.message : error.message.replace(callErrorPrefix, '');
     const failure = new CallError(message, { cause: error });
-    const fault = isServersFault(error);
+    const fault = isServerFault(error);
     this.#options.metrics.count(['client', 'rpc', 'failed'], 1, [{ name: 'server', value: server.name }]);
     const fields = { method, server: hostPort(server.address, server.port), error: error.message };
     // A rejected request is logged only at debug level, because the caller reports it.
@@ -256,15 +256,15 @@ class ClientRouter implements Router {
   }
 
   /** Pings a slow server. If the ping fails, its connection is closed so that pending calls stop waiting. */
-  async #ask(server: ConsulServer): Promise<void> {
-    if (this.#asked.has(server.name)) return;
-    this.#asked.add(server.name);
+  async #probe(server: ConsulServer): Promise<void> {
+    if (this.#pinging.has(server.name)) return;
+    this.#pinging.add(server.name);
     try {
       if (await this.#isAlive(server)) return;
       this.#list.failed(server.name);
       this.#options.pool.forget(addressOf(server));
     } finally {
-      this.#asked.delete(server.name);
+      this.#pinging.delete(server.name);
     }
   }
 
@@ -303,7 +303,7 @@ function addressOf({ name, datacenter, address, port }: ConsulServer): RpcServer
   return { name, datacenter, address, port };
 }
 
-function samePlace(a: ConsulServer, b: ConsulServer): boolean {
+function sameServer(a: ConsulServer, b: ConsulServer): boolean {
   return a.address === b.address && a.port === b.port && a.id === b.id;
 }
 
@@ -312,15 +312,15 @@ function describe({ name, address, port, datacenter }: ConsulServer): string {
   return `${name} (Addr: tcp/${hostPort(address, port)}) (DC: ${datacenter})`;
 }
 
-interface Waits {
+interface BlockingQueryFields {
   readonly MinQueryIndex?: number;
   readonly MaxQueryTime?: number;
 }
 
 /** Reduces the wait time of a retried blocking query by the time that it has already waited. */
-function withRestOfWait<R>(request: R, waitedMs: number): R {
-  const { MaxQueryTime = 0 } = (request ?? {}) as Waits;
-  if (MaxQueryTime <= 0 || !waits(request)) return request;
+function withRemainingWait<R>(request: R, waitedMs: number): R {
+  const { MaxQueryTime = 0 } = (request ?? {}) as BlockingQueryFields;
+  if (MaxQueryTime <= 0 || !isBlockingRequest(request)) return request;
   return { ...request, MaxQueryTime: Math.max(shortestWaitNs, MaxQueryTime - Math.round(waitedMs * 1e6)) };
 }
 

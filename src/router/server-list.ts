@@ -66,9 +66,9 @@ export class ServerList {
    * Applies an order from {@link shuffled} with `first` at the front. Servers added or removed in the meantime stay so.
    */
   reorder(order: readonly ConsulServer[], first: string): void {
-    const places = new Map(order.map(({ name }, at) => [name, name === first ? -1 : at]));
-    const place = ({ name }: ConsulServer): number => places.get(name) ?? order.length;
-    this.#servers = this.#servers.toSorted((a, b) => place(a) - place(b));
+    const positions = new Map(order.map(({ name }, at) => [name, name === first ? -1 : at]));
+    const position = ({ name }: ConsulServer): number => positions.get(name) ?? order.length;
+    this.#servers = this.#servers.toSorted((a, b) => position(a) - position(b));
   }
 
   clear(): void {

@@ -3,8 +3,8 @@
  * its handler. As in Consul, connections that are invalid, too slow or over a limit are closed without a response.
  */
 import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../interfaces/index.ts';
-import { HeldStream } from './handover-stream.ts';
-import { alpnCarried, type Carried, selectorMax, selectors } from './protocol-selector.ts';
+import { HandoverStream } from './handover-stream.ts';
+import { alpnProtocols, type Protocol, selectorMax, selectors } from './protocol-selector.ts';
 import { YamuxSession } from './yamux.ts';
 
 /**
@@ -24,7 +24,7 @@ const connectionsMax = 20_000;
 const grpcClientsMax = 10_000;
 
 /** The handler of each protocol. Connections for a protocol without a handler are closed. */
-export interface RpcDoors {
+export interface RpcProtocolHandlers {
   /** net/rpc: connections of selector 0 and every stream of a multiplexed one. */
   readonly rpc: (stream: Stream) => void;
   readonly raft?: (stream: Stream) => void;
@@ -36,7 +36,7 @@ export interface RpcDoors {
 export interface RpcAcceptorOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly doors: RpcDoors;
+  readonly handlers: RpcProtocolHandlers;
   /** Null if there is no certificate, which disables TLS. */
   readonly tls: TlsServer | null;
   /** `verify_incoming`: requires TLS with a client certificate signed by the cluster's CA. */
@@ -83,18 +83,18 @@ export class RpcAcceptor {
     }
     this.#perClient.set(from, count + 1);
     this.#connections.add(connection);
-    const held = new HeldStream(connection, () => {
+    const handover = new HandoverStream(connection, () => {
       this.#connections.delete(connection);
       const left = this.#perClient.get(from)! - 1;
       if (left === 0) this.#perClient.delete(from);
       else this.#perClient.set(from, left);
     });
     const deadline = this.#options.clock.after(this.#handshakeTimeoutMs, () => connection.destroy());
-    this.#select(held)
+    this.#select(handover)
       .catch((error: unknown) => {
         const err = error instanceof Error ? error.message : String(error);
-        if (error instanceof GrpcWanted) this.#refuseGrpc(from);
-        else if (error instanceof RaftRefused) this.#logger.warn('refused a Raft connection', { from, err });
+        if (error instanceof GrpcUnsupportedError) this.#logGrpcRejection(from);
+        else if (error instanceof RaftUnauthorizedError) this.#logger.warn('refused a Raft connection', { from, err });
         else if (err !== 'EOF') this.#logger.warn('failed to read the first byte of a connection', { from, err });
         connection.destroy();
       })
@@ -111,7 +111,7 @@ export class RpcAcceptor {
    * Warns that the agent's blocking and cached health queries will fail. The agent keeps reconnecting, so it warns only
    * once per address.
    */
-  #refuseGrpc(from: string): void {
+  #logGrpcRejection(from: string): void {
     const isKnown = this.#grpcClients.has(from);
     if (this.#grpcClients.size >= grpcClientsMax) this.#grpcClients.clear();
     this.#grpcClients.add(from);
@@ -122,74 +122,76 @@ export class RpcAcceptor {
     });
   }
 
-  async #select(held: HeldStream): Promise<void> {
+  async #select(handover: HandoverStream): Promise<void> {
     const { tls, verifyIncoming } = this.#options;
     const isNativeTls = (byte: number): boolean => byte > selectorMax && tls?.mutual === true;
-    const byte = await held.firstByte(isNativeTls);
-    if (isNativeTls(byte)) return this.#native(held);
-    if (byte === selectors.tls) return this.#insideTls(held);
-    if (byte === selectors.insecure) return this.#insecure(held);
-    if (byte === selectors.grpc) throw new GrpcWanted();
+    const byte = await handover.firstByte(isNativeTls);
+    if (isNativeTls(byte)) return this.#acceptNativeTls(handover);
+    if (byte === selectors.tls) return this.#acceptWrappedTls(handover);
+    if (byte === selectors.insecure) return this.#acceptInsecure(handover);
+    if (byte === selectors.grpc) throw new GrpcUnsupportedError();
     if (verifyIncoming) throw new Error('a connection without TLS while verify_incoming is set');
-    this.#carry(held, carriedBy(byte), null);
+    this.#dispatch(handover, protocolOf(byte), null);
   }
 
-  async #insideTls(held: HeldStream): Promise<void> {
+  async #acceptWrappedTls(handover: HandoverStream): Promise<void> {
     const { tls, verifyIncoming, authorizeRaft } = this.#options;
     if (tls === null) throw new Error('TLS connection attempted, server not configured for TLS');
     // Whether the connection carries Raft is only known after the handshake.
     const unlessRequired = authorizeRaft === undefined ? 'ignored' : 'optional';
-    const stream = await tls.accept(held, {
+    const stream = await tls.accept(handover, {
       clientCertificate: verifyIncoming ? 'required' : unlessRequired,
       timeoutMs: this.#handshakeTimeoutMs,
     });
-    const inner = new HeldStream(stream);
-    this.#carry(inner, carriedBy(await inner.firstByte()), stream);
+    const inner = new HandoverStream(stream);
+    this.#dispatch(inner, protocolOf(await inner.firstByte()), stream);
   }
 
-  async #native(held: HeldStream): Promise<void> {
-    const stream = await this.#options.tls!.accept(held, {
+  async #acceptNativeTls(handover: HandoverStream): Promise<void> {
+    const stream = await this.#options.tls!.accept(handover, {
       clientCertificate: 'required',
-      alpn: Object.keys(alpnCarried),
+      alpn: Object.keys(alpnProtocols),
       timeoutMs: this.#handshakeTimeoutMs,
     });
-    const carried = stream.alpn === null ? undefined : alpnCarried[stream.alpn];
-    if (carried === undefined) throw new Error('a TLS connection without one of our protocols');
-    this.#carry(stream, carried, stream);
+    const protocol = stream.alpn === null ? undefined : alpnProtocols[stream.alpn];
+    if (protocol === undefined) throw new Error('a TLS connection without one of our protocols');
+    this.#dispatch(stream, protocol, stream);
   }
 
-  async #insecure(held: HeldStream): Promise<void> {
-    const { tls, doors } = this.#options;
-    if (tls === null || doors.insecure === undefined) throw new Error('insecure RPC is not set up here');
-    doors.insecure(await tls.accept(held, { clientCertificate: 'ignored', timeoutMs: this.#handshakeTimeoutMs }));
+  async #acceptInsecure(handover: HandoverStream): Promise<void> {
+    const { tls, handlers } = this.#options;
+    if (tls === null || handlers.insecure === undefined) throw new Error('insecure RPC is not set up here');
+    handlers.insecure(
+      await tls.accept(handover, { clientCertificate: 'ignored', timeoutMs: this.#handshakeTimeoutMs }),
+    );
   }
 
-  #carry(stream: Stream, carried: Carried, tls: TlsStream | null): void {
-    const { clock, doors } = this.#options;
-    if (carried === 'raft') this.#authorizeRaft(tls);
-    if (carried === 'multiplex') {
+  #dispatch(stream: Stream, protocol: Protocol, tls: TlsStream | null): void {
+    const { clock, handlers } = this.#options;
+    if (protocol === 'raft') this.#authorizeRaft(tls);
+    if (protocol === 'multiplex') {
       // The connection's event handlers keep the session alive.
-      void new YamuxSession(stream, { clock, role: 'server', onStream: doors.rpc });
+      void new YamuxSession(stream, { clock, role: 'server', onStream: handlers.rpc });
       return;
     }
-    const door = doors[carried];
-    if (door === undefined) throw new Error(`nobody here speaks ${carried}`);
-    door(stream);
+    const handler = handlers[protocol];
+    if (handler === undefined) throw new Error(`nobody here speaks ${protocol}`);
+    handler(stream);
   }
 
   #authorizeRaft(tls: TlsStream | null): void {
     try {
       this.#options.authorizeRaft?.(tls?.peerChain() ?? []);
     } catch (error) {
-      throw new RaftRefused((error as Error).message, { cause: error });
+      throw new RaftUnauthorizedError((error as Error).message, { cause: error });
     }
   }
 }
 
-class GrpcWanted extends Error {}
-class RaftRefused extends Error {}
+class GrpcUnsupportedError extends Error {}
+class RaftUnauthorizedError extends Error {}
 
-function carriedBy(byte: number): Carried {
+function protocolOf(byte: number): Protocol {
   switch (byte) {
     case selectors.rpc:
       return 'rpc';
@@ -200,7 +202,7 @@ function carriedBy(byte: number): Carried {
     case selectors.snapshot:
       return 'snapshot';
     case selectors.grpc:
-      throw new GrpcWanted();
+      throw new GrpcUnsupportedError();
     default:
       throw new Error(`unrecognized RPC byte: ${byte}`);
   }

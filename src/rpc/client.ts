@@ -8,7 +8,7 @@ import { PeerBudget } from '../lib/index.ts';
 import type { RpcServerAddress } from './dial.ts';
 import {
   decodeErrorReply,
-  decodeReplyInTurns,
+  decodeReplySliced,
   encodeRequest,
   headBytesMax,
   type MethodTable,
@@ -23,7 +23,7 @@ export const callTimeoutMsDefault = 60_000;
 const queryTimeMsDefault = 300_000;
 const queryTimeMsMax = 600_000;
 /** A server adds up to this fraction of the wait time as jitter. */
-const jitterPart = 1 / 16;
+const jitterFraction = 1 / 16;
 /**
  * The limit on partially received responses from one server, in bytes. It exceeds the size of a full node and service
  * listing of a large cluster.
@@ -67,7 +67,7 @@ export function createRpcClient<T extends MethodTable>(options: {
       seq += 1n;
       // Encode first, so that an unencodable request does not use up a stream.
       const message = encodeRequest(method, seq, shape.request as Shape<unknown, unknown>, request);
-      const body = await limited(clock, { signal, timeoutMs }, (limits) =>
+      const body = await withDeadline(clock, { signal, timeoutMs }, (limits) =>
         exchange({ pool, to, budget }, message, limits),
       );
       return (await decodeReply(clock, reply ?? shape.reply, method, body)) as ShapeOf<T[typeof method]['reply']>;
@@ -89,10 +89,10 @@ export async function callOnce<R extends Shape<unknown, never>, S extends Shape<
     method.request as Shape<unknown, never> as Shape<unknown, unknown>,
     request,
   );
-  const body = await limited(clock, { signal, timeoutMs }, async (limits) => {
+  const body = await withDeadline(clock, { signal, timeoutMs }, async (limits) => {
     const destroy = (): void => stream.destroy();
     const lease = { stream, release: destroy, end: destroy, destroy, lose: destroy };
-    return ask(lease, message, new PeerBudget(replyBytesMax), limits);
+    return sendRequest(lease, message, new PeerBudget(replyBytesMax), limits);
   });
   return (await decodeReply(clock, method.reply, method.name, body)) as ShapeOf<S>;
 }
@@ -104,8 +104,8 @@ export function callTimeoutMs(request: unknown): number {
     readonly MaxQueryTime?: number;
   };
   if (!(MinQueryIndex > 0)) return callTimeoutMsDefault;
-  const asked = MaxQueryTime > 0 ? MaxQueryTime / 1e6 : queryTimeMsDefault;
-  return Math.min(asked, queryTimeMsMax) * (1 + jitterPart) + callTimeoutMsDefault;
+  const requestedWaitMs = MaxQueryTime > 0 ? MaxQueryTime / 1e6 : queryTimeMsDefault;
+  return Math.min(requestedWaitMs, queryTimeMsMax) * (1 + jitterFraction) + callTimeoutMsDefault;
 }
 
 async function decodeReply(
@@ -115,28 +115,28 @@ async function decodeReply(
   body: readonly Uint8Array[],
 ): Promise<unknown> {
   try {
-    return await decodeReplyInTurns(clock, shape, body);
+    return await decodeReplySliced(clock, shape, body);
   } catch (error) {
     throw new RpcError('lost', `cannot read the answer to ${method}: ${error instanceof Error ? error.message : ''}`);
   }
 }
 
 /** Registers the callback that runs on a timeout or abort. */
-type OnLimit = (giveUp: (error: RpcError) => void) => void;
+type OnCancel = (cancel: (error: RpcError) => void) => void;
 
 /** Runs `work` and rejects immediately when the signal is aborted or the timeout expires. */
-function limited<T>(
+function withDeadline<T>(
   clock: Clock,
   { signal, timeoutMs }: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number },
-  work: (onLimit: OnLimit) => Promise<T>,
+  work: (onCancel: OnCancel) => Promise<T>,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    let reached: RpcError | undefined;
-    let giveUp: ((error: RpcError) => void) | undefined;
+    let cancelled: RpcError | undefined;
+    let cancel: ((error: RpcError) => void) | undefined;
     const stop = (error: RpcError): void => {
-      if (reached !== undefined) return;
-      reached = error;
-      giveUp?.(error);
+      if (cancelled !== undefined) return;
+      cancelled = error;
+      cancel?.(error);
       settle();
       reject(error);
     };
@@ -155,8 +155,8 @@ function limited<T>(
       return;
     }
     work((then) => {
-      giveUp = then;
-      if (reached !== undefined) then(reached);
+      cancel = then;
+      if (cancelled !== undefined) then(cancelled);
     })
       .then(resolve, reject)
       .finally(settle);
@@ -166,21 +166,21 @@ function limited<T>(
 async function exchange(
   { pool, to, budget }: { readonly pool: RpcPool; readonly to: RpcServerAddress; readonly budget: PeerBudget },
   message: Uint8Array,
-  onLimit: OnLimit,
+  onCancel: OnCancel,
 ): Promise<readonly Uint8Array[]> {
-  let reached = false;
-  onLimit(() => (reached = true));
+  let cancelled = false;
+  onCancel(() => (cancelled = true));
   const lease = await pool.lease(to);
-  if (reached) {
+  if (cancelled) {
     // Nothing was written, so the stream is either unannounced or still reusable.
     lease.release();
     throw new RpcError('aborted', 'aborted');
   }
-  return ask(lease, message, budget, onLimit);
+  return sendRequest(lease, message, budget, onCancel);
 }
 
 /** Decodes an error response. The error text is kept even if the body is malformed. */
-function refusalOf(text: string, body: Uint8Array): RpcError {
+function serverErrorOf(text: string, body: Uint8Array): RpcError {
   try {
     return decodeErrorReply(text, body);
   } catch {
@@ -189,7 +189,12 @@ function refusalOf(text: string, body: Uint8Array): RpcError {
 }
 
 /** Writes the request and waits for the response. @returns The body of a successful response, in chunks. */
-function ask(lease: Lease, message: Uint8Array, budget: PeerBudget, onLimit: OnLimit): Promise<readonly Uint8Array[]> {
+function sendRequest(
+  lease: Lease,
+  message: Uint8Array,
+  budget: PeerBudget,
+  onCancel: OnCancel,
+): Promise<readonly Uint8Array[]> {
   const { stream } = lease;
   const peer = stream.remote.address;
   return new Promise((resolve, reject) => {
@@ -197,16 +202,16 @@ function ask(lease: Lease, message: Uint8Array, budget: PeerBudget, onLimit: OnL
     let error: string | undefined;
     let done = false;
     /** The buffered size of this response, as last reported to the budget. */
-    let held = 0;
+    let reservedBytes = 0;
     const finish = (then: () => void): void => {
       if (done) return;
       done = true;
-      budget.change(peer, -held);
+      budget.change(peer, -reservedBytes);
       then();
     };
-    const hold = (): void => {
-      const grown = input.bufferedBytes - held;
-      held += grown;
+    const updateBudget = (): void => {
+      const grown = input.bufferedBytes - reservedBytes;
+      reservedBytes += grown;
       if (!budget.change(peer, grown)) throw new Error(`the answers of this server exceed ${budget.bytesMax} bytes`);
     };
     const lost = (cause: string): void =>
@@ -220,13 +225,13 @@ function ask(lease: Lease, message: Uint8Array, budget: PeerBudget, onLimit: OnL
         if (head === undefined) return;
         error = decodeShape(responseHead, head).Error;
       }
-      const body = input.nextInParts();
+      const body = input.nextChunks();
       if (body === undefined) return;
       const failed = error;
       finish(() => {
         if (failed !== '') {
           lease.end();
-          reject(refusalOf(failed, Buffer.concat(body)));
+          reject(serverErrorOf(failed, Buffer.concat(body)));
           return;
         }
         if (input.bufferedBytes > 0) lease.destroy();
@@ -234,7 +239,7 @@ function ask(lease: Lease, message: Uint8Array, budget: PeerBudget, onLimit: OnL
         resolve(body);
       });
     };
-    onLimit(() => finish(() => lease.destroy()));
+    onCancel(() => finish(() => lease.destroy()));
     if (done) return;
     stream.subscribe({
       onData: (bytes) => {
@@ -242,7 +247,7 @@ function ask(lease: Lease, message: Uint8Array, budget: PeerBudget, onLimit: OnL
         try {
           input.push(bytes);
           read();
-          if (!done) hold();
+          if (!done) updateBudget();
         } catch (problem) {
           lost(problem instanceof Error ? problem.message : String(problem));
         }

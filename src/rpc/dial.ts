@@ -58,7 +58,7 @@ export function createRpcDialer({ network, from, tls }: RpcDialerOptions): RpcDi
       timeoutMs: dialTimeoutMs,
       // A Consul server would close after the archive without reading the TLS close alert, and its kernel would then
       // drop unsent data.
-      endsInside: selector !== selectors.snapshot,
+      sendCloseNotify: selector !== selectors.snapshot,
     });
     // After the insecure selector, calls follow directly. After the TLS selector, a second selector follows inside TLS.
     if (!insecure) stream.write(Uint8Array.of(selector));

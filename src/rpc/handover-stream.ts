@@ -4,10 +4,10 @@
  */
 import type { Endpoint, Stream, StreamEvents } from '../interfaces/index.ts';
 
-export class HeldStream implements Stream {
+export class HandoverStream implements Stream {
   readonly #inner: Stream;
   readonly #onClosed: (() => void) | undefined;
-  readonly #held: Uint8Array[] = [];
+  readonly #buffered: Uint8Array[] = [];
   #events: StreamEvents | undefined;
   #firstByte: { resolve(byte: number): void; reject(error: Error): void } | undefined;
   #paused = false;
@@ -65,7 +65,7 @@ export class HeldStream implements Stream {
         },
         reject,
       };
-      const first = this.#held[0]?.[0];
+      const first = this.#buffered[0]?.[0];
       if (first !== undefined) this.#firstByte.resolve(first);
       else if (this.#closed !== undefined || this.#ended) reject(this.#closed?.error ?? new Error('EOF'));
       else this.#inner.resume();
@@ -103,7 +103,7 @@ export class HeldStream implements Stream {
 
   #onData(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    this.#held.push(bytes);
+    this.#buffered.push(bytes);
     if (this.#firstByte !== undefined) this.#firstByte.resolve(bytes[0]!);
     // Without a subscriber, pause the stream so that the peer sees backpressure until the next reader attaches.
     if (this.#events === undefined) this.#inner.pause();
@@ -111,17 +111,17 @@ export class HeldStream implements Stream {
   }
 
   #dropFirst(): void {
-    const rest = this.#held[0]!.subarray(1);
-    if (rest.length > 0) this.#held[0] = rest;
-    else this.#held.shift();
+    const rest = this.#buffered[0]!.subarray(1);
+    if (rest.length > 0) this.#buffered[0] = rest;
+    else this.#buffered.shift();
   }
 
   #deliver(): void {
     const events = this.#events;
     if (events === undefined || this.#delivering) return;
     this.#delivering = true;
-    while (!this.#paused && this.#closed === undefined && this.#held.length > 0)
-      this.#events?.onData(this.#held.shift()!);
+    while (!this.#paused && this.#closed === undefined && this.#buffered.length > 0)
+      this.#events?.onData(this.#buffered.shift()!);
     if (this.#ended && !this.#endDelivered && !this.#paused && this.#closed === undefined) {
       this.#endDelivered = true;
       this.#events?.onEnd();

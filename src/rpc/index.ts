@@ -4,7 +4,7 @@ export {
   handshakeTimeoutMsDefault,
   RpcAcceptor,
   type RpcAcceptorOptions,
-  type RpcDoors,
+  type RpcProtocolHandlers,
 } from './acceptor.ts';
 export {
   type CallOptions,
@@ -25,9 +25,9 @@ export {
   type RpcPoolOptions,
 } from './pool.ts';
 export {
-  callEnd,
+  rpcErrorKindOf,
   mayRetry,
-  refusalText,
+  originalErrorText,
   RpcError,
   type RpcErrorKind,
   rpcHoldTimeoutMs,
@@ -49,16 +49,16 @@ export {
   type AnyCallName,
   type AnyCallReply,
   type AnyCallRequest,
-  type Asking,
-  type AskingSome,
+  type CallServerOptions,
+  type PartialReplyOptions,
   type CallServer,
   type InsecureCallName,
   type ServersCallName,
   type ServersCaller,
-  callServerBy,
+  toCallServer,
   insecureMethods,
   serverMethods,
 } from './server-methods.ts';
-export { patiently, pingTimeoutMs, waits } from './slow-call-probe.ts';
+export { withSlowCallProbe, pingTimeoutMs, isBlockingRequest } from './slow-call-probe.ts';
 export { callKinds } from './call-kinds.ts';
 export { RateLimit, type RpcLimits } from './rate-limit.ts';

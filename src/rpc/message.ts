@@ -3,7 +3,7 @@
  * length prefix. The requests of one stream are handled sequentially.
  */
 import { decodeShape, MsgpackReader, MsgpackWriter, type Shape, shapes } from '../codec/index.ts';
-import { type Clock, inTurns } from '../interfaces/index.ts';
+import { type Clock, runSliced } from '../interfaces/index.ts';
 import { RpcError, type RpcErrorKind, rpcErrorKinds } from './rpc-error.ts';
 
 const { str, struct, uint64 } = shapes;
@@ -53,7 +53,7 @@ export function encodeReply<In>(method: string, seq: bigint, shape: Shape<unknow
 const longListMin = 1000;
 const longBytesMin = 256 * 1024;
 /** The minimum chunk size when a large response is sent. */
-const pieceBytesMin = 64 * 1024;
+const chunkBytesMin = 64 * 1024;
 /**
  * Extra capacity for the last records of a chunk. Without it, every chunk would be copied into a buffer twice the size.
  */
@@ -75,37 +75,37 @@ export function* encodeLongReply<In>(
   shape: Shape<unknown, In>,
   body: In,
 ): Generator<Uint8Array, void> {
-  const writer = new MsgpackWriter(pieceBytesMin + lastRecordsBytes);
+  const writer = new MsgpackWriter(chunkBytesMin + lastRecordsBytes);
   responseHead.write(writer, { ServiceMethod: method, Seq: seq, Error: '' });
-  if (shape.writing === undefined) shape.write(writer, body);
-  else for (const _ of shape.writing(writer, body)) if (writer.length >= pieceBytesMin) yield writer.take();
+  if (shape.writeSliced === undefined) shape.write(writer, body);
+  else for (const _ of shape.writeSliced(writer, body)) if (writer.length >= chunkBytesMin) yield writer.take();
   yield writer.take();
 }
 
 /** Decodes a response body, in time slices if it is large. @throws MsgpackError */
-export function decodeReplyInTurns<T>(
+export function decodeReplySliced<T>(
   clock: Clock,
   shape: Shape<T, never>,
-  parts: readonly Uint8Array[],
+  chunks: readonly Uint8Array[],
 ): T | Promise<T> {
-  const [first, ...more] = parts;
-  if (more.length > 0 || (first!.length >= longBytesMin && shape.reading !== undefined)) {
-    return inTurns(clock, readingLong(shape, parts));
+  const [first, ...more] = chunks;
+  if (more.length > 0 || (first!.length >= longBytesMin && shape.readSliced !== undefined)) {
+    return runSliced(clock, decodeInSteps(shape, chunks));
   }
   return shape.read(new MsgpackReader(first!));
 }
 
-function* readingLong<T>(shape: Shape<T, never>, parts: readonly Uint8Array[]): Generator<void, T> {
-  const reader = new MsgpackReader(parts.length === 1 ? parts[0]! : yield* joining(parts));
-  return shape.reading === undefined ? shape.read(reader) : yield* shape.reading(reader);
+function* decodeInSteps<T>(shape: Shape<T, never>, chunks: readonly Uint8Array[]): Generator<void, T> {
+  const reader = new MsgpackReader(chunks.length === 1 ? chunks[0]! : yield* concatInSteps(chunks));
+  return shape.readSliced === undefined ? shape.read(reader) : yield* shape.readSliced(reader);
 }
 
-function* joining(parts: readonly Uint8Array[]): Generator<void, Uint8Array> {
-  const whole = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, 0));
+function* concatInSteps(chunks: readonly Uint8Array[]): Generator<void, Uint8Array> {
+  const whole = Buffer.allocUnsafe(chunks.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
+  for (const chunk of chunks) {
+    whole.set(chunk, at);
+    at += chunk.length;
     yield;
   }
   return whole;

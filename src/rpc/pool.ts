@@ -84,9 +84,9 @@ export class RpcPool {
     const key = keyOf(to);
     const known = this.#connections.get(key);
     if (known !== undefined) return known;
-    const made: Connection = new Connection(to, key, this.#options, () => this.#drop(made));
-    this.#connections.set(key, made);
-    return made;
+    const created: Connection = new Connection(to, key, this.#options, () => this.#drop(created));
+    this.#connections.set(key, created);
+    return created;
   }
 
   #drop(connection: Connection): void {
@@ -104,7 +104,7 @@ class Connection {
   readonly #options: RpcPoolOptions;
   readonly #idleMax: number;
   readonly #idleMs: number;
-  readonly #onGone: () => void;
+  readonly #onRetired: () => void;
   readonly #opening: Promise<YamuxSession>;
   readonly #abort = new AbortController();
   #session: YamuxSession | undefined;
@@ -112,42 +112,42 @@ class Connection {
   readonly #idle: IdleStream[] = [];
   /** The calls that are waiting for a stream. Each stream that becomes available wakes one of them. */
   readonly #waiting: (() => void)[] = [];
-  #lent = 0;
+  #leaseCount = 0;
   #idleTimer: Timer | undefined;
-  #gone = false;
+  #retired = false;
 
-  constructor(to: RpcServerAddress, key: string, options: RpcPoolOptions, onGone: () => void) {
+  constructor(to: RpcServerAddress, key: string, options: RpcPoolOptions, onRetired: () => void) {
     this.key = key;
     this.#options = options;
     this.#idleMax = options.idleStreamsMax ?? idleStreamsMaxOfClient;
     this.#idleMs = options.idleConnectionMs ?? idleConnectionMsOfClient;
-    this.#onGone = onGone;
+    this.#onRetired = onRetired;
     this.#opening = this.#open(to);
     // Every caller handles the failure. This prevents an unhandled rejection when no caller is left.
     this.#opening.catch(() => {});
   }
 
   async lease(): Promise<Lease> {
-    this.#lent++;
+    this.#leaseCount++;
     this.#idleTimer?.cancel();
     let stream: Stream;
     try {
       const session = this.#session ?? (await this.#opening);
       while (this.#idle.length === 0 && session.crowded) {
         await new Promise<void>((resolve) => this.#waiting.push(resolve));
-        if (this.#gone) throw new RpcError('stream', 'session shutdown');
+        if (this.#retired) throw new RpcError('stream', 'session shutdown');
       }
       stream = this.#takeIdle() ?? this.#openStream(session);
     } catch (error) {
-      this.#returned();
+      this.#onLeaseEnded();
       throw error;
     }
-    let lent = true;
+    let isLeased = true;
     const once = (then: () => void): void => {
-      if (!lent) return;
-      lent = false;
+      if (!isLeased) return;
+      isLeased = false;
       then();
-      this.#returned();
+      this.#onLeaseEnded();
     };
     return {
       stream,
@@ -161,18 +161,18 @@ class Connection {
       lose: () =>
         once(() => {
           stream.destroy();
-          this.#leave();
+          this.#removeFromPool();
         }),
     };
   }
 
   /** Stops accepting calls, so that later calls open a new connection. */
   retire(): void {
-    this.#leave();
+    this.#removeFromPool();
   }
 
   close(): void {
-    this.#leave();
+    this.#removeFromPool();
     this.#abort.abort(new Error('rpc error: shutdown'));
     this.#session?.close();
   }
@@ -182,16 +182,16 @@ class Connection {
     try {
       stream = await this.#options.dial(to, selectors.multiplex, this.#abort.signal);
     } catch (error) {
-      this.#leave();
+      this.#removeFromPool();
       throw new RpcError('connect', error instanceof Error ? error.message : String(error));
     }
     const session = new YamuxSession(stream, {
       clock: this.#options.clock,
       role: 'client',
-      onRoom: () => this.#waiting.shift()?.(),
-      onClose: () => this.#leave(),
+      onStreamAvailable: () => this.#waiting.shift()?.(),
+      onClose: () => this.#removeFromPool(),
     });
-    if (this.#gone) {
+    if (this.#retired) {
       session.close();
       throw new RpcError('connect', 'rpc error: shutdown');
     }
@@ -212,7 +212,7 @@ class Connection {
   }
 
   #keep(stream: Stream): void {
-    if (this.#idle.length >= this.#idleMax || this.#gone) {
+    if (this.#idle.length >= this.#idleMax || this.#retired) {
       stream.subscribe(ignored);
       stream.end();
       return;
@@ -239,10 +239,10 @@ class Connection {
     });
   }
 
-  #returned(): void {
-    this.#lent--;
-    if (this.#lent > 0) return;
-    if (this.#gone) {
+  #onLeaseEnded(): void {
+    this.#leaseCount--;
+    if (this.#leaseCount > 0) return;
+    if (this.#retired) {
       this.#session?.close();
       return;
     }
@@ -251,13 +251,13 @@ class Connection {
   }
 
   /** Removes the connection from the pool. Calls in flight continue, and the last one closes it. */
-  #leave(): void {
-    if (this.#gone) return;
-    this.#gone = true;
+  #removeFromPool(): void {
+    if (this.#retired) return;
+    this.#retired = true;
     this.#idleTimer?.cancel();
-    this.#onGone();
+    this.#onRetired();
     for (const wake of this.#waiting.splice(0)) wake();
-    if (this.#lent === 0) this.#session?.close();
+    if (this.#leaseCount === 0) this.#session?.close();
   }
 }
 

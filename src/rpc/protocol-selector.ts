@@ -23,10 +23,10 @@ export const selectors = {
 export type Selector = (typeof selectors)[keyof typeof selectors];
 
 /** The protocols that a connection can carry after any TLS handshake. */
-export type Carried = 'rpc' | 'raft' | 'multiplex' | 'snapshot';
+export type Protocol = 'rpc' | 'raft' | 'multiplex' | 'snapshot';
 
 /** The protocol for each ALPN name. */
-export const alpnCarried: Readonly<Record<string, Carried>> = {
+export const alpnProtocols: Readonly<Record<string, Protocol>> = {
   'consul/rpc-single': 'rpc',
   'consul/raft': 'raft',
   'consul/rpc-multi': 'multiplex',

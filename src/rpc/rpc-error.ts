@@ -40,7 +40,7 @@ export class RpcError extends Error {
 }
 
 /** Returns the error kind of the call behind `error` or its cause, or undefined if no call was made. */
-export function callEnd(error: unknown): RpcErrorKind | undefined {
+export function rpcErrorKindOf(error: unknown): RpcErrorKind | undefined {
   const cause = error instanceof RpcError ? error : error instanceof Error ? error.cause : undefined;
   if (!(cause instanceof RpcError)) return undefined;
   return cause.kind === 'server' ? cause.behind : cause.kind;
@@ -57,11 +57,11 @@ const prefixes: Readonly<Record<RpcErrorKind, string>> = {
 };
 
 /** Each hop adds this prefix to an error. There are several if the called server is no longer the leader. */
-const passedOn = /^(?:rpc error making call: )+/;
+const forwardingPrefixes = /^(?:rpc error making call: )+/;
 
 /** Returns the original error text without the forwarding prefixes. */
-export function refusalText(message: string): string {
-  return message.replace(passedOn, '');
+export function originalErrorText(message: string): string {
+  return message.replace(forwardingPrefixes, '');
 }
 
 /** The default of `rpc_hold_timeout`: how long calls are retried while there is no leader. */

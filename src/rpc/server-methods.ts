@@ -35,7 +35,7 @@ export const insecureMethods = {
   'AutoConfig.InitialConfiguration': initialConfiguration,
 };
 
-export interface Asking {
+export interface CallServerOptions {
   readonly signal?: AbortSignal | undefined;
   readonly timeoutMs?: number;
   /** Selects the part of the response to decode and return. The default is all of it. */
@@ -43,7 +43,7 @@ export interface Asking {
 }
 
 /** Options for a call that decodes only a small part of a large response and skips the rest. */
-export interface AskingSome<T> {
+export interface PartialReplyOptions<T> {
   readonly signal?: AbortSignal;
   readonly reply: Shape<T, never>;
 }
@@ -56,7 +56,7 @@ export type CallServer = <M extends Exclude<AnyCallName, InsecureCallName>>(
   to: RpcServerAddress,
   method: M,
   request: AnyCallRequest<M>,
-  options?: Asking,
+  options?: CallServerOptions,
 ) => Promise<AnyCallReply<M>>;
 
 /** All RPC methods except the insecure ones. */
@@ -73,7 +73,7 @@ export interface ServersCaller {
 }
 
 /** Adapts a client of {@link serverMethods} to the `CallServer` type. */
-export function callServerBy(client: RpcClient<typeof serverMethods>): CallServer {
+export function toCallServer(client: RpcClient<typeof serverMethods>): CallServer {
   // Both types derive from the same table, but the compiler cannot prove that for a generic method name.
   const { call } = client as unknown as { readonly call: CallServer };
   return call;

@@ -3,7 +3,7 @@
  * each other.
  */
 import { decodeShape, MsgpackStream, type Shape } from '../codec/index.ts';
-import { type Clock, type Endpoint, type Logger, nextTurn, type Stream } from '../interfaces/index.ts';
+import { type Clock, type Endpoint, type Logger, yieldToEventLoop, type Stream } from '../interfaces/index.ts';
 import { PeerBudget, type Reservation, SharedBudget } from '../lib/index.ts';
 import {
   encodeErrorReply,
@@ -14,7 +14,7 @@ import {
   type MethodTable,
   requestHead,
 } from './message.ts';
-import { callEnd } from './rpc-error.ts';
+import { rpcErrorKindOf } from './rpc-error.ts';
 
 /** The request size limit, in bytes. It is far above real requests: a transaction or KV value has at most 512 KiB. */
 const requestBytesDefault = 8 * 1024 * 1024;
@@ -25,12 +25,12 @@ const unfinishedLargestRequests = 4;
 /** The longest wait for a client to read the part of a response that was written, in ms. */
 const writeDeadlineMs = 60_000;
 /** The number of pipelined request bytes that are buffered before the stream is paused. */
-const aheadBytesMax = 1024 * 1024;
+const readAheadBytesMax = 1024 * 1024;
 /**
  * The memory limit for all streams of one client address, in bytes. It counts pending and partial requests and unread
  * responses. Even many agents behind one address stay far below it.
  */
-const heldBytesMax = 256 * 1024 * 1024;
+const clientBytesMax = 256 * 1024 * 1024;
 
 export interface RpcContext {
   /** The address of the client. */
@@ -60,14 +60,14 @@ export function createRpcServer(options: {
   readonly payloadBytesMax?: number;
 }): RpcServer {
   const services = new Set(Object.keys(options.shapes).map((method) => method.slice(0, method.lastIndexOf('.'))));
-  const budget = new PeerBudget(heldBytesMax);
+  const budget = new PeerBudget(clientBytesMax);
   const requestBytesMax = Math.max(requestBytesDefault, 2 * (options.payloadBytesMax ?? 0));
   const unfinished = new SharedBudget(() => unfinishedLargestRequests * requestBytesMax);
   const shared = { ...options, services, budget, requestBytesMax, unfinished };
-  return { serve: (stream) => void new Conversation(stream, shared) };
+  return { serve: (stream) => void new StreamHandler(stream, shared) };
 }
 
-interface ConversationOptions {
+interface StreamHandlerOptions {
   readonly shapes: MethodTable;
   readonly services: ReadonlySet<string>;
   readonly handler: RpcHandler;
@@ -83,9 +83,9 @@ interface Head {
   readonly Seq: bigint;
 }
 
-class Conversation {
+class StreamHandler {
   readonly #stream: Stream;
-  readonly #options: ConversationOptions;
+  readonly #options: StreamHandlerOptions;
   readonly #input: MsgpackStream;
   readonly #unfinished: Reservation;
   readonly #abort = new AbortController();
@@ -94,15 +94,15 @@ class Conversation {
   /** The size of the request that is being handled. */
   #requestBytes = 0;
   /** The memory use of this stream, as last reported to the budget. */
-  #held = 0;
+  #reservedBytes = 0;
   /** Whether the client has closed its side. */
   #ended = false;
   /** Whether the server has finished with this stream. */
-  #over = false;
+  #finished = false;
   /** Called when the stream drains. The next response to a slow client waits for it. */
   #drained: (() => void) | undefined;
 
-  constructor(stream: Stream, options: ConversationOptions) {
+  constructor(stream: Stream, options: StreamHandlerOptions) {
     this.#stream = stream;
     this.#options = options;
     this.#input = new MsgpackStream(options.requestBytesMax, requestElementsMax);
@@ -111,11 +111,11 @@ class Conversation {
     );
     stream.subscribe({
       onData: (bytes) => {
-        if (this.#over) return;
+        if (this.#finished) return;
         this.#input.push(bytes);
-        if (this.#busy && this.#input.bufferedBytes > aheadBytesMax) stream.pause();
+        if (this.#busy && this.#input.bufferedBytes > readAheadBytesMax) stream.pause();
         this.#next();
-        this.#hold();
+        this.#updateBudget();
       },
       onEnd: () => {
         this.#ended = true;
@@ -123,7 +123,7 @@ class Conversation {
       },
       onDrain: () => this.#drained?.(),
       onClose: () => {
-        this.#over = true;
+        this.#finished = true;
         this.#release();
         this.#drained?.();
         this.#abort.abort(new Error('the caller is gone'));
@@ -133,7 +133,7 @@ class Conversation {
 
   /** Starts the next request if it has been received completely. */
   #next(): void {
-    if (this.#busy || this.#over) return;
+    if (this.#busy || this.#finished) return;
     let body: Uint8Array | undefined;
     try {
       this.#head ??= this.#readHead();
@@ -144,7 +144,7 @@ class Conversation {
       this.#options.logger.debug('closing an RPC stream', { from: this.#stream.remote.address, err: errorText(error) });
       if (this.#head === undefined) this.#finish();
       else
-        this.#refuse(this.#head, `rpc: error reading the request of ${this.#head.ServiceMethod}: ${errorText(error)}`);
+        this.#reject(this.#head, `rpc: error reading the request of ${this.#head.ServiceMethod}: ${errorText(error)}`);
       return;
     }
     if (body === undefined) return;
@@ -152,13 +152,13 @@ class Conversation {
     this.#head = undefined;
     this.#busy = true;
     this.#requestBytes = body.length;
-    void this.#answer(head, body).finally(() => {
+    void this.#handle(head, body).finally(() => {
       this.#busy = false;
       this.#requestBytes = 0;
-      if (this.#over) return;
+      if (this.#finished) return;
       this.#stream.resume();
       this.#next();
-      this.#hold();
+      this.#updateBudget();
       if (this.#ended && !this.#busy) this.#finish();
     });
   }
@@ -168,17 +168,17 @@ class Conversation {
     return bytes === undefined ? undefined : decodeShape(requestHead, bytes);
   }
 
-  async #answer(head: Head, body: Uint8Array): Promise<void> {
+  async #handle(head: Head, body: Uint8Array): Promise<void> {
     const method = head.ServiceMethod;
     const shape = Object.hasOwn(this.#options.shapes, method) ? this.#options.shapes[method] : undefined;
-    if (shape === undefined) return this.#refuse(head, missingText(method, this.#options.services));
+    if (shape === undefined) return this.#reject(head, unknownMethodText(method, this.#options.services));
     let request: unknown;
     try {
       request = decodeShape(shape.request, body);
     } catch (error) {
-      return this.#refuse(head, `rpc: error decoding the request of ${method}: ${errorText(error)}`);
+      return this.#reject(head, `rpc: error decoding the request of ${method}: ${errorText(error)}`);
     }
-    let answer: Uint8Array;
+    let response: Uint8Array;
     try {
       const reply = await this.#options.handler(method, request, {
         remote: this.#stream.remote,
@@ -186,30 +186,30 @@ class Conversation {
       });
       const replyShape = shape.reply as Shape<unknown, unknown>;
       if (isLongReply(reply)) return await this.#send(encodeLongReply(method, head.Seq, replyShape, reply));
-      answer = encodeReply(method, head.Seq, replyShape, reply);
+      response = encodeReply(method, head.Seq, replyShape, reply);
     } catch (error) {
-      answer = encodeErrorReply(method, head.Seq, { text: errorText(error), behind: callEnd(error) });
+      response = encodeErrorReply(method, head.Seq, { text: errorText(error), behind: rpcErrorKindOf(error) });
     }
-    if (this.#over || this.#stream.write(answer)) return;
-    this.#hold();
+    if (this.#finished || this.#stream.write(response)) return;
+    this.#updateBudget();
     await this.#drain();
   }
 
   /** Sends a large response in chunks, respecting backpressure and yielding to the event loop between chunks. */
-  async #send(pieces: Iterator<Uint8Array, void>): Promise<void> {
+  async #send(chunks: Iterator<Uint8Array, void>): Promise<void> {
     // Yield first, because the handler has already used this time slice.
-    await nextTurn(this.#options.clock);
+    await yieldToEventLoop(this.#options.clock);
     // An encoding error in the first chunk becomes an error response. A later one destroys the stream, because a
     // partial response is unusable.
-    let piece = pieces.next();
+    let chunk = chunks.next();
     try {
-      for (; piece.done !== true; piece = pieces.next()) {
-        if (this.#over) return;
-        if (!this.#stream.write(piece.value)) {
-          this.#hold();
+      for (; chunk.done !== true; chunk = chunks.next()) {
+        if (this.#finished) return;
+        if (!this.#stream.write(chunk.value)) {
+          this.#updateBudget();
           await this.#drain();
         }
-        await nextTurn(this.#options.clock);
+        await yieldToEventLoop(this.#options.clock);
       }
     } catch (error) {
       this.#options.logger.error('cannot finish an RPC answer', { error });
@@ -219,13 +219,13 @@ class Conversation {
   }
 
   /** Reports this stream's memory use to the budget, and closes the stream if its client exceeds the limit. */
-  #hold(): void {
-    if (this.#over) return;
+  #updateBudget(): void {
+    if (this.#finished) return;
     const { budget } = this.#options;
     const { remote, queuedBytes } = this.#stream;
     const now = this.#input.bufferedBytes + this.#requestBytes + queuedBytes;
-    const grown = now - this.#held;
-    this.#held = now;
+    const grown = now - this.#reservedBytes;
+    this.#reservedBytes = now;
     if (budget.change(remote.address, grown)) this.#unfinished.resize(this.#input.bufferedBytes);
     else
       this.#abandon('its client asks for more than it takes, or begins more than it ends', {
@@ -235,19 +235,19 @@ class Conversation {
 
   #abandon(reason: string, limit: Readonly<Record<string, number>>): void {
     this.#options.logger.warn(`closing an RPC stream: ${reason}`, { from: this.#stream.remote.address, ...limit });
-    this.#over = true;
+    this.#finished = true;
     this.#release();
     this.#stream.destroy();
   }
 
   #release(): void {
-    this.#options.budget.change(this.#stream.remote.address, -this.#held);
-    this.#held = 0;
+    this.#options.budget.change(this.#stream.remote.address, -this.#reservedBytes);
+    this.#reservedBytes = 0;
     this.#unfinished.resize(0);
   }
 
   #drain(): Promise<void> {
-    if (this.#over) return Promise.resolve();
+    if (this.#finished) return Promise.resolve();
     return new Promise((resolve) => {
       const deadline = this.#options.clock.after(writeDeadlineMs, () =>
         this.#abandon('its client does not read the response', { deadline_ms: writeDeadlineMs }),
@@ -261,15 +261,15 @@ class Conversation {
   }
 
   /** Responds to an invalid call with an error and ends the stream. */
-  #refuse(head: Head, error: string): void {
-    if (this.#over) return;
+  #reject(head: Head, error: string): void {
+    if (this.#finished) return;
     this.#stream.write(encodeErrorReply(head.ServiceMethod, head.Seq, { text: error }));
     this.#finish();
   }
 
   #finish(): void {
-    if (this.#over) return;
-    this.#over = true;
+    if (this.#finished) return;
+    this.#finished = true;
     this.#release();
     this.#stream.end();
     // Resume so that further input is discarded rather than buffered.
@@ -278,7 +278,7 @@ class Conversation {
 }
 
 /** Returns Consul's error text, on which the fallbacks of its clients depend. */
-function missingText(method: string, services: ReadonlySet<string>): string {
+function unknownMethodText(method: string, services: ReadonlySet<string>): string {
   const dot = method.lastIndexOf('.');
   if (dot < 0) return `rpc: service/method request ill-formed: ${method}`;
   return services.has(method.slice(0, dot)) ? `rpc: can't find method ${method}` : `rpc: can't find service ${method}`;

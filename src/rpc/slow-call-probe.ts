@@ -2,26 +2,26 @@
 import type { Clock } from '../interfaces/index.ts';
 
 /** The duration of a non-blocking call after which the server is pinged, in ms. */
-const patienceMs = 5_000;
+const slowCallMs = 5_000;
 /** The timeout of the ping, in ms. */
 export const pingTimeoutMs = 5_000;
 
 /** Runs `call`. @param onSlow Called if the call is slow. It should ping the server and handle a failure. */
-export async function patiently<T>(
+export async function withSlowCallProbe<T>(
   clock: Clock,
   request: unknown,
   call: () => Promise<T>,
-  ask: () => void,
+  onSlow: () => void,
 ): Promise<T> {
-  const patience = waits(request) ? undefined : clock.after(patienceMs, ask);
+  const timer = isBlockingRequest(request) ? undefined : clock.after(slowCallMs, onSlow);
   try {
     return await call();
   } finally {
-    patience?.cancel();
+    timer?.cancel();
   }
 }
 
 /** Returns whether a request is a blocking query. */
-export function waits(request: unknown): boolean {
+export function isBlockingRequest(request: unknown): boolean {
   return ((request as { readonly MinQueryIndex?: number } | null)?.MinQueryIndex ?? 0) > 0;
 }

@@ -52,13 +52,13 @@ export async function requestSnapshot(
 ): Promise<{ readonly reply: SnapshotReply; readonly archive: AsyncIterable<Uint8Array> }> {
   const { clock, archive = [], timeoutMs = snapshotTimeoutMsDefault, signal } = options;
   const bytes = new StreamBytes(stream, clock);
-  let gaveUp: RpcError | undefined;
-  const giveUp = (error: RpcError): void => {
-    gaveUp ??= error;
+  let cancelError: RpcError | undefined;
+  const cancel = (error: RpcError): void => {
+    cancelError ??= error;
     bytes.destroy();
   };
-  const onAbort = (): void => giveUp(new RpcError('aborted', 'aborted'));
-  const timer = clock.after(timeoutMs, () => giveUp(new RpcError('timeout', 'i/o deadline reached')));
+  const onAbort = (): void => cancel(new RpcError('aborted', 'aborted'));
+  const timer = clock.after(timeoutMs, () => cancel(new RpcError('timeout', 'i/o deadline reached')));
   signal?.addEventListener('abort', onAbort, { once: true });
   if (signal?.aborted === true) onAbort();
   try {
@@ -66,13 +66,13 @@ export async function requestSnapshot(
     // A server may reject the request before reading the archive. Its response then takes precedence over the write
     // error.
     const sent = sendArchive(bytes, archive).catch(() => {});
-    const reply = decodeShape(snapshotReply, await readMap(bytes, { patient: true }));
+    const reply = decodeShape(snapshotReply, await readMap(bytes, { noTimeout: true }));
     if (reply.Error !== '') throw new RpcError('server', reply.Error, { prefix: '' });
     await sent;
     return { reply, archive: bytes.restAndClose() };
   } catch (error) {
     bytes.destroy();
-    if (gaveUp !== undefined) throw gaveUp;
+    if (cancelError !== undefined) throw cancelError;
     throw error instanceof RpcError
       ? error
       : new RpcError('lost', error instanceof Error ? error.message : String(error));
@@ -102,13 +102,13 @@ export async function serveSnapshot(
   const bytes = new StreamBytes(stream, options.clock);
   try {
     const request = decodeShape(snapshotRequest, await readMap(bytes));
-    const answer = await handler(request, bytes.rest(), { remote: stream.remote }).catch((error: unknown) => ({
+    const response = await handler(request, bytes.rest(), { remote: stream.remote }).catch((error: unknown) => ({
       reply: { Error: (error instanceof Error ? error.message : String(error)) || 'the snapshot failed' },
       archive: [],
     }));
-    const archive = answer.archive ?? [];
+    const archive = response.archive ?? [];
     try {
-      await bytes.write(encodeShape(snapshotReply, answer.reply));
+      await bytes.write(encodeShape(snapshotReply, response.reply));
     } catch (error) {
       // Starting and abandoning the iterator releases its resources.
       for await (const _ of archive) break;
@@ -125,16 +125,16 @@ export async function serveSnapshot(
 }
 
 async function sendArchive(bytes: StreamBytes, archive: Archive): Promise<void> {
-  for await (const piece of archive) await bytes.write(piece);
+  for await (const chunk of archive) await bytes.write(chunk);
   bytes.end();
 }
 
-async function readMap(bytes: StreamBytes, options: { readonly patient?: boolean } = {}): Promise<Uint8Array> {
+async function readMap(bytes: StreamBytes, options: { readonly noTimeout?: boolean } = {}): Promise<Uint8Array> {
   const input = new MsgpackStream(mapBytesMax);
   for (;;) {
-    const piece = await bytes.next(options);
-    if (piece === null) throw new Error('EOF');
-    input.push(piece);
+    const chunk = await bytes.next(options);
+    if (chunk === null) throw new Error('EOF');
+    input.push(chunk);
     const map = input.next();
     if (map === undefined) continue;
     bytes.unread(input.rest());

@@ -1,9 +1,9 @@
-import type { Clock, Stream, Timer } from '../interfaces/index.ts';
 /** Provides promise-based reads and writes on a stream, for snapshot transfers. */
+import type { Clock, Stream, Timer } from '../interfaces/index.ts';
 import { ByteQueue } from '../lib/index.ts';
 
 /** The number of unread bytes at which the stream is paused. */
-const aheadBytesMax = 1024 * 1024;
+const readAheadBytesMax = 1024 * 1024;
 /** The stream is destroyed if a read or write makes no progress for this long. */
 const stallMs = 60_000;
 /** How long to keep discarding a peer's input after the local side has ended. */
@@ -26,7 +26,7 @@ export class StreamBytes {
     stream.subscribe({
       onData: (bytes) => {
         this.#chunks.push(bytes);
-        if (this.#chunks.bytes > aheadBytesMax) stream.pause();
+        if (this.#chunks.bytes > readAheadBytesMax) stream.pause();
         this.#wake?.();
       },
       onEnd: () => {
@@ -47,16 +47,16 @@ export class StreamBytes {
    * @param options.noTimeout Disables the stall timeout, for when the peer may be busy.
    * @throws Error if the stream has failed.
    */
-  async next(options: { readonly patient?: boolean } = {}): Promise<Uint8Array | null> {
+  async next(options: { readonly noTimeout?: boolean } = {}): Promise<Uint8Array | null> {
     for (;;) {
       const chunk = this.#chunks.shift();
       if (chunk !== undefined) {
-        if (this.#chunks.bytes <= aheadBytesMax) this.#stream.resume();
+        if (this.#chunks.bytes <= readAheadBytesMax) this.#stream.resume();
         return chunk;
       }
       if (this.#ended) return null;
       this.#check();
-      await this.#wait('wake', options.patient === true ? null : stallMs);
+      await this.#wait('wake', options.noTimeout === true ? null : stallMs);
     }
   }
 
@@ -67,7 +67,7 @@ export class StreamBytes {
 
   /** Iterates over the remaining chunks. */
   async *rest(): AsyncGenerator<Uint8Array, void, void> {
-    for (let piece = await this.next(); piece !== null; piece = await this.next()) yield piece;
+    for (let chunk = await this.next(); chunk !== null; chunk = await this.next()) yield chunk;
   }
 
   /** Like `rest`, but destroys the stream when the iteration completes or is abandoned. */
@@ -98,12 +98,12 @@ export class StreamBytes {
    */
   async finish(): Promise<void> {
     this.end();
-    let owed = this.#stream.queuedBytes;
+    let queued = this.#stream.queuedBytes;
     const watch = (): Timer =>
       this.#clock.after(lingerMs, () => {
-        const before = owed;
-        owed = this.#stream.queuedBytes;
-        if (owed >= before) this.#stream.destroy();
+        const before = queued;
+        queued = this.#stream.queuedBytes;
+        if (queued >= before) this.#stream.destroy();
         else timer = watch();
       });
     let timer = watch();

@@ -63,7 +63,7 @@ const unreadBytesMax = 4 * 1024 * 1024;
  * The session is closed if this many bytes are queued for a peer that does not read. Backpressure stops data frames far
  * below it.
  */
-const owedBytesMax = 8 * 1024 * 1024;
+const queuedBytesMax = 8 * 1024 * 1024;
 
 /** A session-level failure. Clients match on these messages. */
 export class YamuxError extends Error {
@@ -80,7 +80,7 @@ export interface YamuxOptions {
   /** Handles a stream that the peer opens. Without a handler, incoming streams are reset. */
   readonly onStream?: (stream: Stream) => void;
   /** Called when a slot for a new stream becomes free (see {@link YamuxSession.crowded}). */
-  readonly onRoom?: () => void;
+  readonly onStreamAvailable?: () => void;
   /**
    * Called when the session and all its streams have closed. @param error The cause, or null after a graceful close.
    */
@@ -103,15 +103,15 @@ export class YamuxSession {
   #unacknowledged = 0;
   #unread = 0;
   /** Whether the peer has sent GoAway and accepts no more streams. */
-  #refused = false;
+  #remoteGoAway = false;
   #closed = false;
   /** Whether the connection is waiting for a drain. */
   #full = false;
   #writeTimer: Timer | undefined;
-  #owedAtTimer = 0;
+  #queuedAtTimer = 0;
   #pingTimer: Timer | undefined;
   #pingValue = 0;
-  #pingAnswered = true;
+  #pingAcked = true;
   /** The nesting depth of `run`. The outermost call flushes. */
   #depth = 0;
   #batch: Uint8Array[] = [];
@@ -149,7 +149,7 @@ export class YamuxSession {
 
   /** Whether {@link open} can succeed, which requires an open session and a peer that still accepts streams. */
   get usable(): boolean {
-    return !this.#closed && !this.#refused && this.#nextId <= lastStreamId;
+    return !this.#closed && !this.#remoteGoAway && this.#nextId <= lastStreamId;
   }
 
   /** Whether the peer has to acknowledge streams before another can be opened. */
@@ -168,7 +168,7 @@ export class YamuxSession {
    */
   open(): Stream {
     if (this.#closed) throw new YamuxError('session shutdown');
-    if (this.#refused) throw new YamuxError('remote end is not accepting connections');
+    if (this.#remoteGoAway) throw new YamuxError('remote end is not accepting connections');
     if (this.#nextId > lastStreamId || this.crowded || this.#streams.size >= yamuxStreamsMax) {
       throw new YamuxError('streams exhausted');
     }
@@ -209,7 +209,7 @@ export class YamuxSession {
   /** @internal Called when an outgoing stream is acknowledged, or closes before that. */
   acknowledged(): void {
     this.#unacknowledged--;
-    this.#options.onRoom?.();
+    this.#options.onStreamAvailable?.();
   }
 
   /** @internal */
@@ -253,10 +253,10 @@ export class YamuxSession {
         return this.#onStreamFrame(head);
       case framePing:
         if ((head.flags & flagSyn) !== 0) this.#send(framePing, flagAck, 0, head.length);
-        else if (head.length === this.#pingValue) this.#pingAnswered = true;
+        else if (head.length === this.#pingValue) this.#pingAcked = true;
         return;
       case frameGoAway:
-        if (head.length === goAwayNormal) this.#refused = true;
+        if (head.length === goAwayNormal) this.#remoteGoAway = true;
         else this.#close(new YamuxError(`the peer went away with code ${head.length}`));
         return;
       default:
@@ -299,12 +299,12 @@ export class YamuxSession {
 
   #ping(): void {
     if (this.#closed) return;
-    if (!this.#pingAnswered) return this.#close(new YamuxError('keepalive timeout'));
-    this.#pingAnswered = false;
+    if (!this.#pingAcked) return this.#close(new YamuxError('keepalive timeout'));
+    this.#pingAcked = false;
     const value = this.#pingValue;
     this.run(() => this.#send(framePing, flagSyn, 0, value));
     this.#pingTimer = this.#options.clock.after(keepaliveTimeoutMs, () => {
-      if (!this.#pingAnswered) return this.#close(new YamuxError('keepalive timeout'));
+      if (!this.#pingAcked) return this.#close(new YamuxError('keepalive timeout'));
       this.#pingValue = (value + 1) >>> 0;
       this.#pingTimer = this.#options.clock.after(keepaliveMs - keepaliveTimeoutMs, () => this.#ping());
     });
@@ -350,7 +350,7 @@ export class YamuxSession {
     this.#batchBytes = 0;
     if (this.#connection.write(batch) || this.#closed) return;
     this.#full = true;
-    if (this.#connection.queuedBytes > owedBytesMax) {
+    if (this.#connection.queuedBytes > queuedBytesMax) {
       this.#close(new YamuxError('the peer asks and does not read the answers'));
       return;
     }
@@ -359,9 +359,9 @@ export class YamuxSession {
 
   /** Closes the session if the write queue does not shrink within the write timeout. */
   #watchWrite(): void {
-    this.#owedAtTimer = this.#connection.queuedBytes;
+    this.#queuedAtTimer = this.#connection.queuedBytes;
     this.#writeTimer = this.#options.clock.after(writeTimeoutMs, () => {
-      if (this.#connection.queuedBytes >= this.#owedAtTimer) this.#close(new YamuxError('connection write timeout'));
+      if (this.#connection.queuedBytes >= this.#queuedAtTimer) this.#close(new YamuxError('connection write timeout'));
       else this.#watchWrite();
     });
   }

@@ -1,4 +1,3 @@
-import type { Clock, Metrics, Random } from '../interfaces/index.ts';
 /**
  * Implements blocking queries. The client sends the index of its last response, and the server waits until the result
  * has a greater index or the timeout expires. It never returns early with the same index, which would make clients
@@ -6,9 +5,10 @@ import type { Clock, Metrics, Random } from '../interfaces/index.ts';
  * A query is evaluated and its watch is registered in the same event loop tick, so no write can happen in between. A
  * non-blocking query needs no timer and no extra tick.
  */
+import type { Clock, Metrics, Random } from '../interfaces/index.ts';
 import { CallError, type QueryMeta, type QueryOptions } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
-import { LongReads, type Need } from './sliced-reads.ts';
+import { SlicedReads, type RequiredView } from './sliced-reads.ts';
 
 /** The wait time if the request specifies none, in ms (`default_query_time`). */
 export const defaultQueryTimeMsDefault = 300_000;
@@ -30,7 +30,7 @@ export class BlockingQueries {
   readonly #metrics: Metrics;
   readonly #defaultQueryTimeMs: number;
   readonly #maxQueryTimeMs: number;
-  readonly #longReads: LongReads;
+  readonly #slicedReads: SlicedReads;
   /** The cancel function of each waiting query. */
   readonly #waiting = new Set<(reason: Error) => void>();
 
@@ -44,7 +44,7 @@ export class BlockingQueries {
   }) {
     this.#store = options.store;
     this.#clock = options.clock;
-    this.#longReads = new LongReads(options.store, options.clock);
+    this.#slicedReads = new SlicedReads(options.store, options.clock);
     this.#random = options.random;
     this.#metrics = options.metrics;
     this.#defaultQueryTimeMs = options.defaultQueryTimeMs;
@@ -59,7 +59,7 @@ export class BlockingQueries {
   /**
    * Returns the result of `evaluate`, immediately or once its index exceeds the request's.
    * @param evaluate adds the watch keys of its result to the array that it receives.
-   * @param need the store view to build in time slices before each evaluation, if it is large.
+   * @param view the store view to build in time slices before each evaluation, if it is large.
    * @throws the error of `evaluate`, the signal's reason, or CallError if the server stops or too many queries are
    * waiting.
    */
@@ -67,19 +67,19 @@ export class BlockingQueries {
     options: QueryOptions,
     evaluate: (watch?: string[]) => R,
     signal: AbortSignal | undefined,
-    need?: Need,
+    view?: RequiredView,
   ): Promise<R> {
     this.#metrics.count(queryCounter);
-    const preparing = need && this.prepare(need);
-    if (preparing === undefined) return this.#answer(options, evaluate, signal, need);
-    return preparing.then(() => this.#answer(options, evaluate, signal, need));
+    const preparing = view && this.prepare(view);
+    if (preparing === undefined) return this.#evaluateOrWait(options, evaluate, signal, view);
+    return preparing.then(() => this.#evaluateOrWait(options, evaluate, signal, view));
   }
 
-  #answer<R extends QueryMeta>(
+  #evaluateOrWait<R extends QueryMeta>(
     options: QueryOptions,
     evaluate: (watch?: string[]) => R,
     signal: AbortSignal | undefined,
-    need: Need | undefined,
+    view: RequiredView | undefined,
   ): Promise<R> {
     const minIndex = options.MinQueryIndex ?? 0;
     if (minIndex <= 0) return Promise.resolve(evaluate());
@@ -92,12 +92,12 @@ export class BlockingQueries {
         new CallError(`too many blocking queries: ${blockingQueriesMax} wait already; ask again without an index`),
       );
     }
-    return this.#wait(minIndex, this.#waitMs(options.MaxQueryTime ?? 0), watch, evaluate, signal, need);
+    return this.#wait(minIndex, this.#waitMs(options.MaxQueryTime ?? 0), watch, evaluate, signal, view);
   }
 
   /** Builds an additional store view that a response needs. See {@link SlicedReads.prepare}. */
-  prepare(need: Need): Promise<void> | undefined {
-    return this.#longReads.prepare(need);
+  prepare(view: RequiredView): Promise<void> | undefined {
+    return this.#slicedReads.prepare(view);
   }
 
   /** Rejects every waiting query with `reason`. */
@@ -111,7 +111,7 @@ export class BlockingQueries {
     firstWatch: readonly string[],
     evaluate: (watch?: string[]) => R,
     signal: AbortSignal | undefined,
-    need: Need | undefined,
+    view: RequiredView | undefined,
   ): Promise<R> {
     return new Promise<R>((resolve, reject) => {
       const settle = (outcome: () => void): void => {
@@ -126,19 +126,19 @@ export class BlockingQueries {
       const end = (reason: Error): void => settle(() => reject(reason));
       const onAbort = (): void => end(signal!.reason as Error);
       const onWake = (): void => {
-        const preparing = need && this.prepare(need);
-        if (preparing === undefined) look();
-        else preparing.then(look, end);
+        const preparing = view && this.prepare(view);
+        if (preparing === undefined) reevaluate();
+        else preparing.then(reevaluate, end);
       };
-      const look = (): void => {
+      const reevaluate = (): void => {
         // The query may have timed out while its view was being built.
         if (!this.#waiting.has(end)) return;
         try {
           const watch: string[] = [];
           const reply = evaluate(watch);
           // A restore makes the client's index meaningless, so the query returns immediately.
-          const isNews = reply.Index > minIndex || this.#store.replacements !== replacements;
-          if (isNews) settle(() => resolve(reply));
+          const hasChanged = reply.Index > minIndex || this.#store.replacements !== replacements;
+          if (hasChanged) settle(() => resolve(reply));
           else cancelWatch = this.#store.watch(watch, onWake);
         } catch (error) {
           end(error as Error);
@@ -161,8 +161,8 @@ export class BlockingQueries {
   }
 
   #waitMs(maxQueryTimeNs: number): number {
-    const wantedMs = maxQueryTimeNs <= 0 ? this.#defaultQueryTimeMs : maxQueryTimeNs / nsPerMs;
-    const waitMs = Math.min(wantedMs, this.#maxQueryTimeMs);
+    const requestedMs = maxQueryTimeNs <= 0 ? this.#defaultQueryTimeMs : maxQueryTimeNs / nsPerMs;
+    const waitMs = Math.min(requestedMs, this.#maxQueryTimeMs);
     return waitMs + this.#random.next() * waitMs * jitterFraction;
   }
 }

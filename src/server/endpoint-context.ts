@@ -1,5 +1,5 @@
-import type { Clock, Metrics } from '../interfaces/index.ts';
 /** The dependencies of all RPC endpoints, and shared helpers for the datacenter check and query metadata. */
+import type { Clock, Metrics } from '../interfaces/index.ts';
 import { CallError, type CallName, type CallReply, type CallRequest, type QueryMeta } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { BlockingQueries } from './blocking-queries.ts';

@@ -1,27 +1,27 @@
-import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 /**
  * Routes an RPC call to this server, the leader or a server in another datacenter. While there is no leader, calls are
  * held and retried. An election takes seconds, so most clients do not notice it.
  */
+import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import { splitHostPort } from '../lib/index.ts';
 import { CallError } from '../model/index.ts';
 import {
   type AnyCallName,
   type AnyCallReply,
   type AnyCallRequest,
-  type Asking,
-  type AskingSome,
+  type CallServerOptions,
+  type PartialReplyOptions,
   callKinds,
   type InsecureCallName,
   mayRetry,
-  patiently,
+  withSlowCallProbe,
   pingTimeoutMs,
   RpcError,
   type RpcServerAddress,
 } from '../rpc/index.ts';
 import type { Cluster } from './cluster.ts';
 import type { LanServers } from './lan-servers.ts';
-import { type Consensus, neverHeardNs } from './log/command-log.ts';
+import { type Consensus, neverContactedNs } from './log/command-log.ts';
 import { noClusterLeader } from './log/raft-log.ts';
 
 /** The delay between retries is random, up to the hold time divided by this number. */
@@ -64,12 +64,12 @@ export class Forwarding {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   /** One callback for each call in flight to the leader, which aborts the call if the leader has changed. */
-  readonly #underWay = new Set<() => void>();
+  readonly #onLeaderChange = new Set<() => void>();
   readonly #unsubscribe: () => void;
   #isLeaving = false;
   #stopped = false;
 
-  constructor(parts: {
+  constructor(deps: {
     readonly datacenter: string;
     readonly log: Consensus;
     readonly lan: LanServers;
@@ -84,53 +84,53 @@ export class Forwarding {
     readonly logger: Logger;
     readonly metrics: Metrics;
   }) {
-    this.#metrics = parts.metrics;
-    this.#datacenter = parts.datacenter;
-    this.#log = parts.log;
-    this.#lan = parts.lan;
-    this.#cluster = parts.cluster;
-    this.#isReady = parts.isReady;
-    this.#isLocalToken = parts.isLocalToken;
-    this.#holdMs = parts.holdMs;
-    this.#clock = parts.clock;
-    this.#random = parts.random;
-    this.#logger = parts.logger;
-    this.#unsubscribe = parts.log.onLeadership(() => {
-      for (const reconsider of this.#underWay) reconsider();
+    this.#metrics = deps.metrics;
+    this.#datacenter = deps.datacenter;
+    this.#log = deps.log;
+    this.#lan = deps.lan;
+    this.#cluster = deps.cluster;
+    this.#isReady = deps.isReady;
+    this.#isLocalToken = deps.isLocalToken;
+    this.#holdMs = deps.holdMs;
+    this.#clock = deps.clock;
+    this.#random = deps.random;
+    this.#logger = deps.logger;
+    this.#unsubscribe = deps.log.onLeadership(() => {
+      for (const onLeaderChange of this.#onLeaderChange) onLeaderChange();
     });
   }
 
   /** Returns whether the call can be served from this server's state without contacting another server. */
-  isHere(method: RoutedName, request: Routed | null): boolean {
+  isLocal(method: RoutedName, request: Routed | null): boolean {
     const kind = callKinds[method];
     if (kind === 'any') return !request?.Datacenter || request.Datacenter === this.#datacenter;
-    if (request === null || addressed(method, request) !== this.#datacenter) return false;
+    if (request === null || targetDatacenter(method, request) !== this.#datacenter) return false;
     if (this.#isReady()) return request.RequireConsistent !== true;
-    return kind === 'read' && request.AllowStale === true && this.#knowsSomething;
+    return kind === 'read' && request.AllowStale === true && this.#hasContactedLeader;
   }
 
   /** Returns whether this server can currently serve reads for its datacenter. */
-  answersReads(allowStale: boolean): boolean {
-    return !this.#stopped && (this.#isReady() || (allowStale && this.#knowsSomething));
+  servesReads(allowStale: boolean): boolean {
+    return !this.#stopped && (this.#isReady() || (allowStale && this.#hasContactedLeader));
   }
 
   /** A server that has never had contact with a leader cannot serve even stale reads. */
-  get #knowsSomething(): boolean {
-    return this.#log.lastContactNs !== neverHeardNs;
+  get #hasContactedLeader(): boolean {
+    return this.#log.lastContactNs !== neverContactedNs;
   }
 
   /**
    * Forwards a call for which {@link isLocal} is false, and retries while there is no leader.
-   * @param answer runs the call locally if this server is or becomes the leader.
+   * @param handleLocally runs the call locally if this server is or becomes the leader.
    * @throws CallError
    */
-  async elsewhere<M extends RoutedName>(
+  async forward<M extends RoutedName>(
     method: M,
     request: AnyCallRequest<M>,
-    answer: () => Promise<AnyCallReply<M>>,
+    handleLocally: () => Promise<AnyCallReply<M>>,
     signal: AbortSignal | undefined,
   ): Promise<AnyCallReply<M>> {
-    const datacenter = addressed(method, request ?? {}) ?? '';
+    const datacenter = targetDatacenter(method, request ?? {}) ?? '';
     if (datacenter !== this.#datacenter) return await this.#toDatacenter(datacenter, method, request, { signal });
     const isRead = callKinds[method] !== 'write';
     const { RequireConsistent } = request as Routed;
@@ -140,7 +140,7 @@ export class Forwarding {
       try {
         if (this.#isReady()) {
           if (RequireConsistent === true) await this.#verify();
-          return await answer();
+          return await handleLocally();
         }
         const leader = this.#leader();
         if (leader !== undefined) return await this.#toLeader(leader, method, request, signal);
@@ -163,13 +163,13 @@ export class Forwarding {
    * Calls another datacenter and decodes only selected fields of the response.
    * @throws CallError
    */
-  async some<M extends RoutedName, T>(
+  async callPartial<M extends RoutedName, T>(
     datacenter: string,
     method: M,
     request: AnyCallRequest<M>,
-    asking: AskingSome<T>,
+    callOptions: PartialReplyOptions<T>,
   ): Promise<T> {
-    return (await this.#toDatacenter(datacenter, method, request, asking)) as unknown as T;
+    return (await this.#toDatacenter(datacenter, method, request, callOptions)) as unknown as T;
   }
 
   /**
@@ -252,19 +252,19 @@ export class Forwarding {
     const isRead = callKinds[method] !== 'write';
     let isDeposed = false;
     let grace: Timer | undefined;
-    const giveUp = (): void => {
+    const abortCall = (): void => {
       isDeposed = true;
       abort.abort(new Error('another server leads now'));
     };
-    const reconsider = (): void => {
+    const onLeaderChange = (): void => {
       const { leaderAddress } = this.#log;
       if (leaderAddress === '' || leaderAddress === address) return;
-      if (isRead) giveUp();
-      else grace ??= this.#clock.after(deposedGraceMs, giveUp);
+      if (isRead) abortCall();
+      else grace ??= this.#clock.after(deposedGraceMs, abortCall);
     };
     const onAbort = (): void => abort.abort(signal?.reason);
     signal?.addEventListener('abort', onAbort, { once: true });
-    this.#underWay.add(reconsider);
+    this.#onLeaderChange.add(onLeaderChange);
     try {
       return await this.#cluster!.callServer(leader, method, request, { signal: abort.signal });
     } catch (error) {
@@ -273,7 +273,7 @@ export class Forwarding {
       // A read can be retried, but the outcome of a write is unknown.
       throw new CallError(isRead ? noClusterLeader : 'leadership lost while committing log', { cause: error });
     } finally {
-      this.#underWay.delete(reconsider);
+      this.#onLeaderChange.delete(onLeaderChange);
       grace?.cancel();
       signal?.removeEventListener('abort', onAbort);
     }
@@ -283,7 +283,7 @@ export class Forwarding {
     datacenter: string,
     method: M,
     request: AnyCallRequest<M>,
-    asking: Asking,
+    callOptions: CallServerOptions,
   ): Promise<AnyCallReply<M>> {
     const { Token } = (request ?? {}) as Routed;
     // A local token is unknown in the other datacenter, so the call is sent anonymously.
@@ -292,7 +292,7 @@ export class Forwarding {
     let failure: unknown;
     for (const server of this.serversOf(datacenter).slice(0, remoteServersMax)) {
       try {
-        return await this.#far(server, method, sent, asking);
+        return await this.#callRemote(server, method, sent, callOptions);
       } catch (error) {
         if (!(error instanceof RpcError) || (error.kind !== 'connect' && error.kind !== 'stream')) {
           throw asCallError(error);
@@ -307,43 +307,44 @@ export class Forwarding {
    * Makes one attempt to call a remote server and aborts it if a ping fails. A partition that drops packets causes no
    * socket error.
    */
-  async #far<M extends RoutedName>(
+  async #callRemote<M extends RoutedName>(
     server: RpcServerAddress,
     method: M,
     request: AnyCallRequest<M>,
-    asking: Asking,
+    callOptions: CallServerOptions,
   ): Promise<AnyCallReply<M>> {
-    const { signal } = asking;
+    const { signal } = callOptions;
     const { callServer } = this.#cluster!;
-    const gone = new AbortController();
-    const ask = (): void => {
-      callServer(server, 'Status.Ping', {}, { timeoutMs: pingTimeoutMs }).catch(() => gone.abort());
+    const pingFailed = new AbortController();
+    const ping = (): void => {
+      callServer(server, 'Status.Ping', {}, { timeoutMs: pingTimeoutMs }).catch(() => pingFailed.abort());
     };
-    const either = signal === undefined ? gone.signal : AbortSignal.any([signal, gone.signal]);
-    const call = (): Promise<AnyCallReply<M>> => callServer(server, method, request, { ...asking, signal: either });
+    const either = signal === undefined ? pingFailed.signal : AbortSignal.any([signal, pingFailed.signal]);
+    const call = (): Promise<AnyCallReply<M>> =>
+      callServer(server, method, request, { ...callOptions, signal: either });
     try {
-      return await patiently(this.#clock, request, call, ask);
+      return await withSlowCallProbe(this.#clock, request, call, ping);
     } catch (error) {
-      if (!gone.signal.aborted || signal?.aborted === true) throw error;
+      if (!pingFailed.signal.aborted || signal?.aborted === true) throw error;
       throw new RpcError('lost', 'the server is silent');
     }
   }
 }
 
 /** Returns whether a cross-datacenter call was never sent because gossip lists no live server there. */
-export function wasSentToNobody(error: unknown): boolean {
+export function isNoRouteError(error: unknown): boolean {
   return error instanceof CallError && (error.message === noPath || error.message === noneReachable);
 }
 
 /** Returns the datacenter that must serve the request. */
-function addressed(method: RoutedName, request: Routed): string | undefined {
+function targetDatacenter(method: RoutedName, request: Routed): string | undefined {
   return method === 'FederationState.Get' ? request.TargetDatacenter : request.Datacenter;
 }
 
 /** Builds the address of a leader that is not yet in the gossip pool. */
 function addressOnly(address: string, datacenter: string): RpcServerAddress | undefined {
-  const parts = splitHostPort(address);
-  return parts && { name: address, datacenter, address: parts.host, port: parts.port };
+  const deps = splitHostPort(address);
+  return deps && { name: address, datacenter, address: deps.host, port: deps.port };
 }
 
 /** Converts an error to a CallError. Messages from other servers are passed on unchanged. */

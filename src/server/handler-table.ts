@@ -2,7 +2,7 @@
 import type { AnyCallReply, AnyCallRequest } from '../rpc/index.ts';
 import type { AclEndpoint } from './acl/endpoint-context.ts';
 import { filterAfterAcl } from './acl/enforcement/filter-after-acl.ts';
-import { aclHandlers, enforced } from './acl/index.ts';
+import { aclHandlers, enforceAcls } from './acl/index.ts';
 import type { ConnectCa } from './ca/connect-ca.ts';
 import type { Wan } from './cluster.ts';
 import { type Handlers, requireDatacenter } from './endpoint-context.ts';
@@ -62,7 +62,7 @@ export function createHandlerTable(options: ServerOptions, deps: HandlerTableDep
   const { resolver, store } = endpoint;
   const limited = withFieldLimits(unguardedHandlers(options, deps));
   return {
-    ...filterAfterAcl(enforced(limited, { resolver, store }), resolver),
+    ...filterAfterAcl(enforceAcls(limited, { resolver, store }), resolver),
     ...serverCallHandlers(endpoint, connectCa),
   };
 }

@@ -3,7 +3,7 @@
  * DNS APIs do not use them and they have no guards, so the handlers check permissions themselves.
  */
 import { formatGoDuration } from '../codec/index.ts';
-import { inTurns } from '../interfaces/index.ts';
+import { runSliced } from '../interfaces/index.ts';
 import {
   type ACLGrants,
   type ACLToken,
@@ -16,15 +16,15 @@ import {
   type ServerStats,
 } from '../model/index.ts';
 import type { InsecureCallName, ServersCaller } from '../rpc/index.ts';
-import type { Answer } from '../state/index.ts';
+import type { IndexedResult } from '../state/index.ts';
 import { type AclEndpoint, requirePrimary } from './acl/endpoint-context.ts';
-import { legacyOf } from './acl/legacy.ts';
+import { toLegacyAcl } from './acl/legacy.ts';
 import { permissionDenied, tokenNotFound } from './acl/resolver.ts';
 import { managementToken } from './acl/tokens.ts';
 import type { ConnectCa } from './ca/connect-ca.ts';
 import { queryMeta, requireDatacenter } from './endpoint-context.ts';
 import { type AutoEncryptSettings, signClientCertificate } from './endpoints/auto-encrypt.ts';
-import { type CommandLog, neverHeardNs } from './log/command-log.ts';
+import { type CommandLog, neverContactedNs } from './log/command-log.ts';
 
 type ServerHandler<M extends ServerCallName> = (
   request: ServerCalls[M]['request'],
@@ -42,7 +42,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     if (!resolver.enabled) throw new CallError('ACL support disabled');
   };
   const require = async (token: string | undefined, right: 'acl:read' | 'operator:write'): Promise<void> => {
-    await resolver.learn(token ?? '');
+    await resolver.prefetch(token ?? '');
     if (resolver.resolve(token ?? '')?.maySingle(right) === false) throw permissionDenied();
   };
   /** Returns the token of the request. */
@@ -56,7 +56,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     (token.Roles ?? []).map(({ ID }) => store.acl.roleRecord(ID)).filter((role) => role !== undefined);
   const batchRead = async <T, R>(
     request: DCRequest,
-    wanted: (watch?: string[]) => Answer<readonly T[]>,
+    requested: (watch?: string[]) => IndexedResult<readonly T[]>,
     reply: (found: readonly T[]) => R,
     signal: AbortSignal | undefined,
   ): Promise<R & QueryMeta> => {
@@ -66,7 +66,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     const response = await queries.run(
       request,
       (watch) => {
-        const { index, result } = wanted(watch);
+        const { index, result } = requested(watch);
         return { ...reply(result), ...queryMeta(endpoint, index) };
       },
       signal,
@@ -80,7 +80,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     'Status.RaftStats': async () => raftStats(log),
     'Catalog.ServiceList': async (request, signal) => {
       requireDatacenter(endpoint, request);
-      await resolver.learn(request.Token ?? '');
+      await resolver.prefetch(request.Token ?? '');
       // An unknown token is rejected before the query blocks.
       resolver.resolve(request.Token ?? '');
       const { names, ...meta } = await queries.run(
@@ -91,7 +91,7 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
         },
         signal,
       );
-      await resolver.learn(request.Token ?? '');
+      await resolver.prefetch(request.Token ?? '');
       const authorizer = resolver.resolve(request.Token ?? '');
       const visible = names.filter((name) => authorizer?.may('service:read', name) !== false);
       return { ...meta, Services: visible.map((Name) => ({ Name })) };
@@ -105,23 +105,23 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
       requireDatacenter(endpoint, request);
       requireAcl();
       requirePrimary(endpoint);
-      const done = store.acl.bootstrapIndex;
-      if (done !== 0) throw new CallError(`ACL bootstrap no longer allowed (reset index: ${done})`);
+      const bootstrapIndex = store.acl.bootstrapIndex;
+      if (bootstrapIndex !== 0) throw new CallError(`ACL bootstrap no longer allowed (reset index: ${bootstrapIndex})`);
       const Token = managementToken(endpoint, endpoint.random.uuid(), 'Bootstrap Token');
       await log.propose({ type: 'ACLBootstrap', request: { Token, ResetIndex: 0 } });
-      return legacyOf(store.acl.tokenRecord(Token.SecretID) ?? Token);
+      return toLegacyAcl(store.acl.tokenRecord(Token.SecretID) ?? Token);
     },
     'ACL.TokenBatchRead': async (request, signal) => {
       requireDatacenter(endpoint, request);
       requireAcl();
       await require(request.Token, 'acl:read');
       const meta = await queries.run(request, (watch) => queryMeta(endpoint, store.acl.tokensIndex(watch)), signal);
-      const wanted = new Set(request.AccessorIDs);
-      const found = await inTurns(endpoint.clock, tokensOf(endpoint, wanted));
+      const requested = new Set(request.AccessorIDs);
+      const found = await runSliced(endpoint.clock, tokensOf(endpoint, requested));
       await require(request.Token, 'acl:read');
       const maySeeSecrets = resolver.resolve(request.Token ?? '')?.maySingle('acl:write') !== false;
       const Tokens = maySeeSecrets ? found : found.map((token) => ({ ...token, SecretID: hiddenSecret }));
-      const Removed = found.length < wanted.size;
+      const Removed = found.length < requested.size;
       return { ...meta, Tokens, Redacted: !maySeeSecrets && found.length > 0, Removed };
     },
     'ACL.PolicyBatchRead': (request, signal) =>
@@ -135,8 +135,8 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     'ACL.PolicyResolve': async (request) => {
       requireDatacenter(endpoint, request);
       const token = callerOf(request.Token);
-      const own = new Set([token, ...rolesOf(token)].flatMap((grants: ACLGrants) => idsOf(grants.Policies)));
-      const Policies = request.PolicyIDs.filter((id) => own.has(id))
+      const linkedIds = new Set([token, ...rolesOf(token)].flatMap((grants: ACLGrants) => idsOf(grants.Policies)));
+      const Policies = request.PolicyIDs.filter((id) => linkedIds.has(id))
         .map((id) => store.acl.policyRecord(id))
         .filter((policy) => policy !== undefined);
       return { ...queryMeta(endpoint, 0), Policies };
@@ -151,10 +151,10 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
     // oxlint-disable-next-line require-await -- async turns a thrown error into a rejection
     'ACL.RoleResolve': async (request) => {
       requireDatacenter(endpoint, request);
-      const wanted = new Set(request.RoleIDs);
+      const requested = new Set(request.RoleIDs);
       return {
         ...queryMeta(endpoint, 0),
-        Roles: rolesOf(callerOf(request.Token)).filter(({ ID }) => wanted.has(ID)),
+        Roles: rolesOf(callerOf(request.Token)).filter(({ ID }) => requested.has(ID)),
       };
     },
     'ACL.GetPolicy': (request) => {
@@ -196,6 +196,6 @@ function idsOf(links: ACLGrants['Policies']): readonly string[] {
 
 /** Returns this server's Raft statistics. */
 export function raftStats({ lastContactNs, lastTerm, lastIndex }: CommandLog): ServerStats {
-  const age = lastContactNs === neverHeardNs ? 'never' : formatGoDuration(lastContactNs);
+  const age = lastContactNs === neverContactedNs ? 'never' : formatGoDuration(lastContactNs);
   return { LastContact: lastContactNs === 0 ? '0' : age, LastTerm: lastTerm, LastIndex: lastIndex };
 }

@@ -1,8 +1,8 @@
-import { type ConsulServer, parseConsulServer } from '../gossip/index.ts';
 /**
  * Indexes the datacenter's servers from the LAN gossip pool by Raft address and ID. The separate index avoids scanning
  * all members for every forwarded call.
  */
+import { type ConsulServer, parseConsulServer } from '../gossip/index.ts';
 import { hostPort } from '../lib/index.ts';
 import { type Member, memberStatus } from '../model/index.ts';
 
@@ -45,7 +45,7 @@ export class LanServers {
 
   /** @returns whether the member is a server of this datacenter. */
   update(member: Member): boolean {
-    this.forget(member.Name);
+    this.remove(member.Name);
     const server = this.serverOf(member);
     if (server === undefined) return false;
     this.#byName.set(server.name, server);
@@ -55,7 +55,7 @@ export class LanServers {
     return true;
   }
 
-  forget(name: string): void {
+  remove(name: string): void {
     const server = this.#byName.get(name);
     if (server === undefined) return;
     this.#byName.delete(name);

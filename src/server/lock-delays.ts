@@ -1,10 +1,10 @@
-import type { Clock } from '../interfaces/index.ts';
 /**
  * Tracks lock delays. When a session ends without releasing its locks, its owner may still act as if it held them, so
  * the keys cannot be locked again until the session's lock delay has passed. Time cannot be part of the replicated
  * state, so every server records the delays as it applies commands, and the leader checks them before it proposes a
  * lock. The delays are lost on restart.
  */
+import type { Clock } from '../interfaces/index.ts';
 import { type ByteString, Heap } from '../lib/index.ts';
 import { lockDelayNsMax } from '../model/index.ts';
 import type { SessionChange, StateStore } from '../state/index.ts';
@@ -16,12 +16,12 @@ export class LockDelays {
   /** The time at which each key can be locked again, in monotonic ms. */
   readonly #untilMs = new Map<ByteString, number>();
   /** The same keys ordered by expiry, for cleanup. A key that was delayed again appears twice. */
-  readonly #ends = new Heap<ByteString>();
+  readonly #expiries = new Heap<ByteString>();
   readonly #unsubscribe: () => void;
 
   constructor(options: { readonly store: StateStore; readonly clock: Clock }) {
     this.#clock = options.clock;
-    this.#unsubscribe = options.store.onSessionChange((change) => this.#note(change));
+    this.#unsubscribe = options.store.onSessionChange((change) => this.#onSessionChange(change));
   }
 
   /** Returns whether the key is still in its lock delay. */
@@ -39,20 +39,20 @@ export class LockDelays {
     this.#unsubscribe();
   }
 
-  #note(change: SessionChange): void {
-    this.#forgetOver();
+  #onSessionChange(change: SessionChange): void {
+    this.#removeExpired();
     if (change.kind !== 'ended' || change.session.LockDelay <= 0) return;
     const untilMs = this.#clock.monotonicMs() + Math.min(change.session.LockDelay, lockDelayNsMax) / nsPerMs;
     for (const key of change.heldKeys) {
       this.#untilMs.set(key, untilMs);
-      this.#ends.push(untilMs, key);
+      this.#expiries.push(untilMs, key);
     }
   }
 
-  #forgetOver(): void {
+  #removeExpired(): void {
     const nowMs = this.#clock.monotonicMs();
-    for (let next = this.#ends.peek(); next !== undefined && next.key <= nowMs; next = this.#ends.peek()) {
-      this.#ends.pop();
+    for (let next = this.#expiries.peek(); next !== undefined && next.key <= nowMs; next = this.#expiries.peek()) {
+      this.#expiries.pop();
       if ((this.#untilMs.get(next.value) ?? Infinity) <= nowMs) this.#untilMs.delete(next.value);
     }
   }

@@ -2,20 +2,20 @@
  * Routes calls to the primary datacenter, where global data is written before the secondaries replicate it. One table
  * lists the methods that the primary serves for all datacenters.
  */
-import type { AnyCallName, AnyCallReply, AnyCallRequest, AskingSome, InsecureCallName } from '../rpc/index.ts';
+import type { AnyCallName, AnyCallReply, AnyCallRequest, PartialReplyOptions, InsecureCallName } from '../rpc/index.ts';
 
 export type SecureCallName = Exclude<AnyCallName, InsecureCallName>;
 
 export interface Primary {
   readonly datacenter: string;
   /** Whether this server's datacenter is the primary. */
-  readonly isHere: boolean;
+  readonly isLocal: boolean;
   /**
    * Whether local tokens are supported. They always are in the primary, and require token replication in a secondary.
    */
   readonly allowsLocalTokens: boolean;
   /** Whether tokens are read from the local store. Reading replicated tokens does not need the replication token. */
-  readonly keepsTokens: boolean;
+  readonly hasTokenStore: boolean;
   /** The token for replication requests (`acl.tokens.replication`). It can change at any time. */
   readonly replicationToken: string;
   /**
@@ -27,7 +27,11 @@ export interface Primary {
    * Like `call`, but decodes only selected fields of the response. Only a secondary can use it.
    * @throws CallError
    */
-  some<M extends SecureCallName, T>(method: M, request: AnyCallRequest<M>, asking: AskingSome<T>): Promise<T>;
+  callPartial<M extends SecureCallName, T>(
+    method: M,
+    request: AnyCallRequest<M>,
+    callOptions: PartialReplyOptions<T>,
+  ): Promise<T>;
 }
 
 export interface PrimarySettings {
@@ -43,39 +47,39 @@ export interface PrimarySettings {
 }
 
 /**
- * @param answer makes a call in the datacenter that the request names.
- * @param some calls another datacenter and decodes only selected fields of the response.
+ * @param dispatch makes a call in the datacenter that the request names.
+ * @param callPartial calls another datacenter and decodes only selected fields of the response.
  */
 export function createPrimary(
   { datacenter, primaryDatacenter = datacenter, replicatesTokens, replicationToken, hasTokens }: PrimarySettings,
-  answer: <M extends SecureCallName>(
+  dispatch: <M extends SecureCallName>(
     method: M,
     request: AnyCallRequest<M>,
     signal?: AbortSignal,
   ) => Promise<AnyCallReply<M>>,
-  some: <M extends SecureCallName, T>(
+  callPartial: <M extends SecureCallName, T>(
     datacenter: string,
     method: M,
     request: AnyCallRequest<M>,
-    asking: AskingSome<T>,
+    callOptions: PartialReplyOptions<T>,
   ) => Promise<T>,
 ): Primary {
-  const isHere = primaryDatacenter === datacenter;
+  const isLocal = primaryDatacenter === datacenter;
   return {
     datacenter: primaryDatacenter,
-    isHere,
+    isLocal,
     get allowsLocalTokens() {
-      return isHere || (replicatesTokens && replicationToken() !== '');
+      return isLocal || (replicatesTokens && replicationToken() !== '');
     },
-    get keepsTokens() {
-      return isHere || (replicatesTokens && hasTokens());
+    get hasTokenStore() {
+      return isLocal || (replicatesTokens && hasTokens());
     },
     get replicationToken() {
       return replicationToken();
     },
-    call: (method, request, signal) => answer(method, { ...request, Datacenter: primaryDatacenter }, signal),
-    some: (method, request, asking) =>
-      some(primaryDatacenter, method, { ...request, Datacenter: primaryDatacenter }, asking),
+    call: (method, request, signal) => dispatch(method, { ...request, Datacenter: primaryDatacenter }, signal),
+    callPartial: (method, request, callOptions) =>
+      callPartial(primaryDatacenter, method, { ...request, Datacenter: primaryDatacenter }, callOptions),
   };
 }
 
@@ -112,21 +116,21 @@ const rules: { readonly [M in SecureCallName]?: Rule } = {
 };
 
 /** Returns the request, readdressed to the primary datacenter if the primary must serve it. */
-export function forPrimary<M extends SecureCallName>(
+export function routeToPrimary<M extends SecureCallName>(
   method: M,
   request: AnyCallRequest<M>,
   settings: { readonly datacenter: string; readonly primary: Primary; readonly hasMesh: boolean },
 ): AnyCallRequest<M> {
   const rule = rules[method];
   const { primary, datacenter, hasMesh } = settings;
-  if (rule === undefined || primary.isHere) return request;
-  const asked = request as { readonly Datacenter?: string; readonly ACLToken?: { readonly Local: boolean } };
+  if (rule === undefined || primary.isLocal) return request;
+  const fields = request as { readonly Datacenter?: string; readonly ACLToken?: { readonly Local: boolean } };
   // The `tokens` rule applies only to requests for this datacenter. Another datacenter decides for itself.
-  const isOurs = asked.Datacenter === datacenter;
-  const goes =
+  const isForLocalDatacenter = fields.Datacenter === datacenter;
+  const routesToPrimary =
     rule === 'always' ||
     (rule === 'mesh' && hasMesh) ||
-    (rule === 'tokens' && isOurs && !primary.keepsTokens) ||
-    (rule === 'global' && asked.ACLToken?.Local !== true);
-  return goes ? { ...request, Datacenter: primary.datacenter } : request;
+    (rule === 'tokens' && isForLocalDatacenter && !primary.hasTokenStore) ||
+    (rule === 'global' && fields.ACLToken?.Local !== true);
+  return routesToPrimary ? { ...request, Datacenter: primary.datacenter } : request;
 }

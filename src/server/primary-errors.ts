@@ -1,29 +1,29 @@
 /** Builds the error messages for calls that were forwarded to the primary datacenter and received no response. */
 import { CallError } from '../model/index.ts';
-import { callEnd, refusalText } from '../rpc/index.ts';
-import { wasSentToNobody } from './forwarding.ts';
+import { rpcErrorKindOf, originalErrorText } from '../rpc/index.ts';
+import { isNoRouteError } from './forwarding.ts';
 
 /** The address is omitted from the reason, because the choice of server is random. */
 const unreachable = /dial tcp \S+:(\d+): (.+)/;
 
 /** Returns why the servers of a datacenter are unreachable, or undefined if `error` has another cause. */
 export function unreachableReason(error: unknown, datacenter: string): string | undefined {
-  const text = refusalText(error instanceof Error ? error.message : String(error));
-  if (wasSentToNobody(error)) {
+  const text = originalErrorText(error instanceof Error ? error.message : String(error));
+  if (isNoRouteError(error)) {
     return `${text}: gossip knows no live server of ${datacenter}; see primary_datacenter, retry_join_wan and port 8302`;
   }
-  const [, port, why] = unreachable.exec(text) ?? [];
-  return port && `port ${port} of the servers of ${datacenter} cannot be reached: ${why}`;
+  const [, port, reason] = unreachable.exec(text) ?? [];
+  return port && `port ${port} of the servers of ${datacenter} cannot be reached: ${reason}`;
 }
 
 /**
  * Rewrites a connection error to name the primary datacenter, because the caller cannot otherwise see that its call was
  * forwarded. Errors that the primary itself returned are unchanged.
  */
-export function failureOfPrimary(error: unknown, primary: string): unknown {
-  const end = callEnd(error);
+export function describePrimaryFailure(error: unknown, primary: string): unknown {
+  const end = rpcErrorKindOf(error);
   const options = { cause: error instanceof CallError ? error.cause : error };
-  if (end === 'away' || wasSentToNobody(error)) {
+  if (end === 'away' || isNoRouteError(error)) {
     return new CallError(
       `the primary datacenter ${primary} is out of reach, and this is kept there: nothing was changed. ` +
         `Try again when "portolan catalog datacenters -detailed" shows that it answers ` +
@@ -34,7 +34,7 @@ export function failureOfPrimary(error: unknown, primary: string): unknown {
   if (end === 'lost' || end === 'timeout') {
     return new CallError(
       `the primary datacenter ${primary} did not answer, and this is kept there: a change may have been made. ` +
-        `Look before you try again (${refusalText((error as Error).message)})`,
+        `Look before you try again (${originalErrorText((error as Error).message)})`,
       options,
     );
   }

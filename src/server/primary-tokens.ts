@@ -1,15 +1,15 @@
-import type { Clock, Logger } from '../interfaces/index.ts';
 /**
  * Resolves tokens through the primary datacenter's servers and caches the results. `acl.down_policy` selects the
  * behaviour when the primary is unreachable.
  */
+import type { Clock, Logger } from '../interfaces/index.ts';
 import { CallError } from '../model/index.ts';
 import type { ServersCaller } from '../rpc/index.ts';
 import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from './acl/index.ts';
 import type { Primary } from './primary-datacenter.ts';
 
 /** The timeout of a request to the primary, in ms. */
-const answerMsMax = 5_000;
+const requestTimeoutMs = 5_000;
 
 /** The RPC methods that agents use to resolve a token. */
 const resolutionMethods: ReadonlySet<string> = new Set(['ACL.TokenRead', 'ACL.PolicyResolve', 'ACL.RoleResolve']);
@@ -25,10 +25,10 @@ export function resolutionFailure(method: string, error: unknown, primary: strin
 }
 
 export interface PrimaryTokens extends RemoteResolver {
-  readonly isAsked: () => boolean;
+  readonly isActive: () => boolean;
 }
 
-export function tokensOfPrimary(
+export function createPrimaryTokenResolver(
   primary: Primary,
   {
     datacenter,
@@ -45,7 +45,7 @@ export function tokensOfPrimary(
   if (acl?.enabled !== true || acl.remote === undefined) return undefined;
   const call: ServersCaller['call'] = async (method, request) => {
     const abort = new AbortController();
-    const timer = clock.after(answerMsMax, () => abort.abort(new Error('the primary datacenter does not answer')));
+    const timer = clock.after(requestTimeoutMs, () => abort.abort(new Error('the primary datacenter does not answer')));
     try {
       const response = await primary.call(method, request, abort.signal);
       // Older servers omit the field, and a local token of the primary must still be rejected here.
@@ -60,7 +60,7 @@ export function tokensOfPrimary(
   };
   const resolver = createRemoteResolver({ caller: { call }, datacenter, settings: acl.remote, clock, logger });
   return {
-    isAsked: () => !primary.keepsTokens,
+    isActive: () => !primary.hasTokenStore,
     resolveToken: (secret) => resolver.resolveToken(secret),
     accessorOf: (secret) => resolver.accessorOf(secret),
   };

@@ -71,7 +71,7 @@ export interface ServerOptions {
   /** The initial CA settings (`connect.ca_config`), with the field names of the HTTP API. */
   readonly connectSettings?: CaSettings;
   /** Whether the root is created on first use instead of by the first leader. This is for standalone servers. */
-  readonly connectRootWhenAsked?: boolean;
+  readonly lazyConnectRoot?: boolean;
   /** The initial autopilot settings. The first leader writes them to the state, where operators can change them. */
   readonly autopilot?: Omit<AutopilotConfig, 'CreateIndex' | 'ModifyIndex'>;
   /** The initial config entries (`config_entries.bootstrap`). The leader writes those that do not exist. */

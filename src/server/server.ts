@@ -24,14 +24,14 @@ import { LeaderDuties } from './leader/duties.ts';
 import { Leadership } from './leader/leadership.ts';
 import { LockDelays } from './lock-delays.ts';
 import { noClusterLeader } from './log/raft-log.ts';
-import { createPrimary, forPrimary, type PrimarySettings, type SecureCallName } from './primary-datacenter.ts';
-import { failureOfPrimary } from './primary-errors.ts';
-import { resolutionFailure, tokensOfPrimary } from './primary-tokens.ts';
+import { createPrimary, routeToPrimary, type PrimarySettings, type SecureCallName } from './primary-datacenter.ts';
+import { describePrimaryFailure } from './primary-errors.ts';
+import { resolutionFailure, createPrimaryTokenResolver } from './primary-tokens.ts';
 import { Replication } from './replication/index.ts';
 import type { ServerRpc } from './rpc-handlers.ts';
 import type { ServerOptions } from './server-options.ts';
 import { ServerSnapshots, type Snapshots } from './snapshots.ts';
-import { aloneMembers } from './standalone.ts';
+import { standaloneMembers } from './standalone.ts';
 
 export type { ServerOptions };
 
@@ -49,11 +49,11 @@ export interface Server {
    * A counter that increases whenever token permissions may have changed. It is undefined while tokens are resolved
    * remotely.
    */
-  readonly rightsEdition: number | undefined;
+  readonly aclGeneration: number | undefined;
   /** The number of waiting blocking queries. */
   readonly blockingQueries: number;
   /** Returns whether reads are currently served from this server's state without forwarding. */
-  answersReads(allowStale: boolean): boolean;
+  servesReads(allowStale: boolean): boolean;
   /** The handlers of the RPC port. */
   readonly rpc: ServerRpc;
   /** Saves and restores snapshot archives. Requests go to the leader unless they are `stale`. */
@@ -97,7 +97,7 @@ export function createServer(options: ServerOptions): Server {
   const self = { id: nodeId, address: raftAddress({ address: options.address, port: options.serverPort }) };
   const wan = cluster?.wan;
   const otherDatacenters = (): readonly string[] => wan?.datacenters().filter((name) => name !== datacenter) ?? [];
-  const members = cluster === undefined ? aloneMembers(options) : () => cluster.members();
+  const members = cluster === undefined ? standaloneMembers(options) : () => cluster.members();
   const callServer: CallServer = (to, method, request, callOptions) =>
     cluster === undefined
       ? Promise.reject(new CallError(noClusterLeader))
@@ -109,31 +109,31 @@ export function createServer(options: ServerOptions): Server {
   const dispatch: Dispatch = (method, original, signal) => {
     if (stopped !== undefined) return Promise.reject(stopped);
     if (!Object.hasOwn(handlers, method)) return Promise.reject(new CallError(`rpc: can't find method ${method}`));
-    const request = primary.isHere ? original : forPrimary(method, original, { datacenter, primary, hasMesh });
+    const request = primary.isLocal ? original : routeToPrimary(method, original, { datacenter, primary, hasMesh });
     const handler = handlers[method] as MethodHandler<typeof method>;
     try {
-      if (forwarding.isHere(method, request)) return handler(request, signal);
+      if (forwarding.isLocal(method, request)) return handler(request, signal);
     } catch (error) {
       return Promise.reject(error);
     }
-    const forwarded = forwarding.elsewhere(method, request, () => handler(request, signal), signal);
+    const forwarded = forwarding.forward(method, request, () => handler(request, signal), signal);
     if (request === original) return forwarded;
     return forwarded.catch((error: unknown) => {
-      const failure = failureOfPrimary(error, primary.datacenter);
+      const failure = describePrimaryFailure(error, primary.datacenter);
       throw resolver.enabled ? resolutionFailure(method, failure, primary.datacenter) : failure;
     });
   };
 
   const primary = createPrimary(primarySettings(options), dispatch, (target, method, request, callOptions) =>
-    forwarding.some(target, method, request, callOptions),
+    forwarding.callPartial(target, method, request, callOptions),
   );
-  const primaryTokens = primary.isHere ? undefined : tokensOfPrimary(primary, { ...options, logger });
+  const primaryTokens = primary.isLocal ? undefined : createPrimaryTokenResolver(primary, { ...options, logger });
   const resolver = new AclResolver({
     settings: options.acl ?? aclSettingsOff,
     datacenter,
     store,
     clock,
-    elsewhere: primaryTokens,
+    remoteTokens: primaryTokens,
   });
   const endpoint: AclEndpoint = {
     ...createEndpoint(options),
@@ -157,7 +157,7 @@ export function createServer(options: ServerOptions): Server {
     primary: primary.datacenter,
     settings: options.connectSettings ?? {},
     logger,
-    lazyRoot: options.connectRootWhenAsked ?? false,
+    lazyRoot: options.lazyConnectRoot ?? false,
     serverNames: () => ({ domain: options.domain ?? 'consul', datacenters: [datacenter, ...otherDatacenters()] }),
   });
   const replication = createReplication(options, endpoint);
@@ -237,17 +237,17 @@ export function createServer(options: ServerOptions): Server {
     get blockingQueries() {
       return endpoint.queries.waiting;
     },
-    answersReads: (allowStale) => forwarding.answersReads(allowStale),
+    servesReads: (allowStale) => forwarding.servesReads(allowStale),
     resolveToken: async (secret) => {
-      await resolver.learn(secret);
+      await resolver.prefetch(secret);
       return resolver.resolve(secret);
     },
     accessorOf: async (secret) =>
-      primaryTokens?.isAsked() === true
+      primaryTokens?.isActive() === true
         ? await primaryTokens.accessorOf(secret)
         : (store.acl.tokenRecord(secret)?.AccessorID ?? ''),
-    get rightsEdition() {
-      return resolver.edition;
+    get aclGeneration() {
+      return resolver.generation;
     },
     stats: () => ({
       consul: {
@@ -267,7 +267,7 @@ export function createServer(options: ServerOptions): Server {
     },
     memberChanged(member, kind = 'changed') {
       const isReaped = kind === 'reaped';
-      if (isReaped) lan.forget(member.Name);
+      if (isReaped) lan.remove(member.Name);
       else if (lan.update(member) && member.Status === memberStatus.alive) void bootstrapper.attempt();
       leadership.enqueue({ member, isReaped });
     },

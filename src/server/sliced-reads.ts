@@ -3,19 +3,19 @@
  * views that it needs are built beforehand in time slices, once for all waiting requests, which leaves only the latest
  * changes to process.
  */
-import { type Clock, inTurns } from '../interfaces/index.ts';
+import { type Clock, runSliced } from '../interfaces/index.ts';
 import type { LongRead, StateStore } from '../state/index.ts';
 
 /** Identifies a potentially large store view that a response needs. */
-export interface Need {
+export interface RequiredView {
   readonly read: LongRead;
   readonly name?: string;
 }
 
-export class LongReads {
+export class SlicedReads {
   readonly #store: StateStore;
   readonly #clock: Clock;
-  readonly #underWay = new Map<string, Promise<void>>();
+  readonly #inFlight = new Map<string, Promise<void>>();
 
   constructor(store: StateStore, clock: Clock) {
     this.#store = store;
@@ -26,16 +26,16 @@ export class LongReads {
    * Builds the view.
    * @returns undefined if it is already complete.
    */
-  prepare({ read, name = '' }: Need): Promise<void> | undefined {
-    const making = this.#store.making(read, name);
-    if (making === undefined) return undefined;
+  prepare({ read, name = '' }: RequiredView): Promise<void> | undefined {
+    const steps = this.#store.prebuild(read, name);
+    if (steps === undefined) return undefined;
     const key = `${read}:${name}`;
-    const underWay = this.#underWay.get(key);
-    if (underWay !== undefined) return underWay;
-    const made = inTurns(this.#clock, making);
-    if (!(made instanceof Promise)) return undefined;
-    const forgotten = made.finally(() => this.#underWay.delete(key));
-    this.#underWay.set(key, forgotten);
-    return forgotten;
+    const pending = this.#inFlight.get(key);
+    if (pending !== undefined) return pending;
+    const result = runSliced(this.#clock, steps);
+    if (!(result instanceof Promise)) return undefined;
+    const tracked = result.finally(() => this.#inFlight.delete(key));
+    this.#inFlight.set(key, tracked);
+    return tracked;
   }
 }

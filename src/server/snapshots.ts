@@ -6,7 +6,7 @@ import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
 import type { Clock, Logger } from '../interfaces/index.ts';
 import { CallError, type QueryMeta } from '../model/index.ts';
-import { type ArchiveContent, readArchive, stateInTurns, writeArchive } from '../raft/index.ts';
+import { type ArchiveContent, readArchive, sliceSnapshotStream, writeArchive } from '../raft/index.ts';
 import { requestSnapshot, type RpcServerAddress, type SnapshotHandler, snapshotOps } from '../rpc/index.ts';
 import type { AclResolver } from './acl/index.ts';
 import { permissionDenied } from './acl/resolver.ts';
@@ -54,7 +54,7 @@ export class ServerSnapshots implements Snapshots {
   /** The total size of the archives that are being unpacked and restored, in bytes. */
   #unpackedBytes = 0;
 
-  constructor(parts: {
+  constructor(deps: {
     readonly log: Consensus;
     readonly forwarding: Forwarding;
     readonly cluster: Cluster | undefined;
@@ -64,39 +64,39 @@ export class ServerSnapshots implements Snapshots {
     /** Called after the state has been replaced. */
     readonly onRestored: () => void;
   }) {
-    this.#log = parts.log;
-    this.#forwarding = parts.forwarding;
-    this.#cluster = parts.cluster;
-    this.#resolver = parts.resolver;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#onRestored = parts.onRestored;
+    this.#log = deps.log;
+    this.#forwarding = deps.forwarding;
+    this.#cluster = deps.cluster;
+    this.#resolver = deps.resolver;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#onRestored = deps.onRestored;
   }
 
   async save(target: SnapshotTarget, signal?: AbortSignal): Promise<SavedSnapshot> {
-    const [elsewhere] = await this.#forwarding.locate(target.datacenter, { stale: target.stale }, signal);
-    if (elsewhere !== undefined) return await this.#ask(elsewhere, 'save', target, [], signal);
-    await this.#requireRights(target.token);
-    const { meta, pieces } = await this.#log.save();
+    const [remoteServer] = await this.#forwarding.locate(target.datacenter, { stale: target.stale }, signal);
+    if (remoteServer !== undefined) return await this.#forward(remoteServer, 'save', target, [], signal);
+    await this.#requireAclWrite(target.token);
+    const { meta, pieces: chunks } = await this.#log.save();
     this.#logger.info('saving a snapshot', { index: meta.Index, bytes: meta.Size });
     const { lastContactNs, leaderAddress } = this.#log;
     return {
       meta: { Index: meta.Index, LastContact: lastContactNs, KnownLeader: leaderAddress !== '' },
-      archive: gzipped(writeArchive(meta, pieces(), this.#clock.wallMs())),
+      archive: gzipped(writeArchive(meta, chunks(), this.#clock.wallMs())),
     };
   }
 
   async restore(target: SnapshotTarget, archive: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<void> {
     if (target.stale) throw new CallError('stale not allowed for restore');
-    const [elsewhere] = await this.#forwarding.locate(target.datacenter, { stale: false }, signal);
-    if (elsewhere !== undefined) {
-      await this.#ask(elsewhere, 'restore', target, archive, signal);
+    const [remoteServer] = await this.#forwarding.locate(target.datacenter, { stale: false }, signal);
+    if (remoteServer !== undefined) {
+      await this.#forward(remoteServer, 'restore', target, archive, signal);
       return;
     }
-    await this.#requireRights(target.token);
+    await this.#requireAclWrite(target.token);
     let bytes = 0;
     try {
-      const { meta, state } = await unpacked(archive, (more) => {
+      const { meta, state } = await unpackArchive(archive, (more) => {
         bytes += more;
         this.#unpackedBytes += more;
         if (this.#unpackedBytes > archiveBytesMax) {
@@ -104,9 +104,9 @@ export class ServerSnapshots implements Snapshots {
         }
       });
       // The token's rights can change during a long upload.
-      await this.#requireRights(target.token);
+      await this.#requireAclWrite(target.token);
       this.#logger.info('restoring a snapshot', { index: meta.Index, bytes: meta.Size });
-      await this.#log.restore({ meta, pieces: () => stateInTurns(state, this.#clock) });
+      await this.#log.restore({ meta, pieces: () => sliceSnapshotStream(state, this.#clock) });
     } finally {
       this.#unpackedBytes -= bytes;
     }
@@ -131,7 +131,7 @@ export class ServerSnapshots implements Snapshots {
     };
   }
 
-  async #ask(
+  async #forward(
     server: RpcServerAddress,
     op: keyof typeof snapshotOps,
     target: SnapshotTarget,
@@ -152,30 +152,33 @@ export class ServerSnapshots implements Snapshots {
     }
   }
 
-  async #requireRights(token: string): Promise<void> {
-    await this.#resolver.learn(token);
+  async #requireAclWrite(token: string): Promise<void> {
+    await this.#resolver.prefetch(token);
     const authorizer = this.#resolver.resolve(token);
     if (authorizer !== null && !authorizer.maySingle('acl:write')) throw permissionDenied();
   }
 }
 
-function gzipped(pieces: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+function gzipped(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
   // The callback ignores errors because the reader of the stream receives them.
-  return pipeline(Readable.from(pieces), createGzip(), () => undefined);
+  return pipeline(Readable.from(chunks), createGzip(), () => undefined);
 }
 
 /**
  * @param count is called with the size of each chunk before it is stored, and can throw to abort.
  * @throws CallError with Consul's message if the archive is invalid, truncated or corrupt.
  */
-async function unpacked(archive: AsyncIterable<Uint8Array>, count: (bytes: number) => void): Promise<ArchiveContent> {
+async function unpackArchive(
+  archive: AsyncIterable<Uint8Array>,
+  count: (bytes: number) => void,
+): Promise<ArchiveContent> {
   const gunzip = pipeline(Readable.from(archive), createGunzip(), () => undefined);
   let bytes = 0;
   const counted = async function* (): AsyncGenerator<Uint8Array> {
-    for await (const piece of gunzip as AsyncIterable<Uint8Array>) {
-      bytes += piece.length;
-      count(piece.length);
-      yield piece;
+    for await (const chunk of gunzip as AsyncIterable<Uint8Array>) {
+      bytes += chunk.length;
+      count(chunk.length);
+      yield chunk;
     }
   };
   try {

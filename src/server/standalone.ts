@@ -1,8 +1,8 @@
 /** Builds the member list of a server without a gossip pool, which contains only that server. */
-import { consulServerTags, ownRevision } from '../gossip/index.ts';
+import { consulServerTags, portolanRevision } from '../gossip/index.ts';
 import { consulMemberProtocol, type Member, memberStatus } from '../model/index.ts';
 
-export function aloneMembers(self: {
+export function standaloneMembers(self: {
   readonly datacenter: string;
   readonly nodeName: string;
   readonly nodeId: string;
@@ -15,7 +15,7 @@ export function aloneMembers(self: {
       datacenter: self.datacenter,
       nodeId: self.nodeId,
       version: self.version,
-      revision: ownRevision,
+      revision: portolanRevision,
       aclMode: '0',
       port: self.serverPort,
       wanPort: undefined,

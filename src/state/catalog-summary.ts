@@ -2,7 +2,7 @@
  * The inputs of the catalog-wide summaries. They are references, so the summaries can be built later in time slices.
  */
 import type { ByName, NodeInfo } from '../model/index.ts';
-import type { Answer } from './indexed-result.ts';
+import type { IndexedResult } from './indexed-result.ts';
 import type { StateStore } from './store.ts';
 import type { ServiceInstances } from './tables/catalog.ts';
 
@@ -14,14 +14,14 @@ export interface SummarySources {
 }
 
 /** The catalog returns the same array until its content changes, so the array can be the cache key. */
-const known = new WeakMap<readonly NodeInfo[], SummarySources>();
+const cache = new WeakMap<readonly NodeInfo[], SummarySources>();
 
 /** Returns the same sources object until the catalog changes. */
-export function summarySources(store: StateStore): Answer<SummarySources> {
+export function summarySources(store: StateStore): IndexedResult<SummarySources> {
   const { index, result: nodes } = store.nodeDump();
-  let sources = known.get(nodes);
+  let sources = cache.get(nodes);
   if (sources === undefined) {
-    known.set(nodes, (sources = { names: store.services().result, services: store.healthOfServices(), nodes }));
+    cache.set(nodes, (sources = { names: store.services().result, services: store.healthOfServices(), nodes }));
   }
   return { index, result: sources };
 }

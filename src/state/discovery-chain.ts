@@ -14,7 +14,7 @@ import {
   type DiscoverySplit,
   type DiscoveryTarget,
   type MeshGatewayConfig,
-  normalSplitWeight,
+  normalizeSplitWeight,
   proxyDefaultsName,
   type ServiceResolver,
 } from '../model/index.ts';
@@ -84,7 +84,7 @@ class Compiler {
   compile(): CompiledChain {
     const { service, datacenter, overrideProtocol } = this.#request;
     const startNode = this.#assemble();
-    this.#refuseCircles(startNode, []);
+    this.#rejectCycles(startNode, []);
     this.#flattenSplitters();
     this.#removeUnused(startNode);
     if (this.#advanced && !httpLike.includes(this.#protocol)) {
@@ -223,7 +223,7 @@ class Compiler {
     if (externalSni) {
       target.SNI = externalSni;
       target.External = true;
-      this.#refuseForExternal(target.Service, resolver);
+      this.#validateExternal(target.Service, resolver);
     }
     target.MeshGateway = this.#meshGateway(target);
     this.#retained.add(target.ID);
@@ -234,7 +234,7 @@ class Compiler {
     };
   }
 
-  #refuseForExternal(service: string, resolver: ServiceResolver | undefined): void {
+  #validateExternal(service: string, resolver: ServiceResolver | undefined): void {
     const what =
       resolver?.Redirect !== undefined
         ? 'redirects'
@@ -318,11 +318,11 @@ class Compiler {
     return key;
   }
 
-  #refuseCircles(key: string, path: readonly string[], free = new Set<string>()): void {
-    if (free.has(key)) return;
+  #rejectCycles(key: string, path: readonly string[], acyclic = new Set<string>()): void {
+    if (acyclic.has(key)) return;
     if (path.includes(key)) throw new CallError(`detected circular reference: [${[...path, key].join(' -> ')}]`);
-    for (const next of nextNodes(this.#nodes.get(key))) this.#refuseCircles(next, [...path, key], free);
-    free.add(key);
+    for (const next of nextNodes(this.#nodes.get(key))) this.#rejectCycles(next, [...path, key], acyclic);
+    acyclic.add(key);
   }
 
   /** Flattens nested splitters into one level. Cycles have already been rejected. */
@@ -340,7 +340,7 @@ class Compiler {
         );
       }
       return splits.map(({ Weight, NextNode }) => ({
-        Weight: normalSplitWeight((split.Weight * Weight) / 100),
+        Weight: normalizeSplitWeight((split.Weight * Weight) / 100),
         NextNode,
       }));
     };
@@ -373,7 +373,7 @@ function nextNodes(node: DiscoveryGraphNode | undefined): readonly string[] {
 /** Returns the protocol of a service from its service-defaults, or else from proxy-defaults. The default is tcp. */
 export function protocolOf(find: FindEntry, service: string): string {
   const own = find('service-defaults', service);
-  const everybodys = find('proxy-defaults', proxyDefaultsName)?.Config?.['protocol'];
-  const protocol = own === undefined ? (typeof everybodys === 'string' ? everybodys : '') : (own.Protocol ?? '');
+  const globalDefault = find('proxy-defaults', proxyDefaultsName)?.Config?.['protocol'];
+  const protocol = own === undefined ? (typeof globalDefault === 'string' ? globalDefault : '') : (own.Protocol ?? '');
   return protocol === '' ? 'tcp' : protocol.toLowerCase();
 }

@@ -4,7 +4,7 @@
  */
 
 /** Fields that are maps with user-defined keys. In these maps, a missing key differs from an empty value. */
-const freeMaps = new Set(['Meta', 'TaggedAddresses', 'Config', 'Header']);
+const userMapFields = new Set(['Meta', 'TaggedAddresses', 'Config', 'Header']);
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -17,20 +17,20 @@ const none: ReadonlySet<string> = new Set();
 
 function sameStruct(a: Fields, b: Fields, ignored: ReadonlySet<string>): boolean {
   for (const key in a) {
-    if (!ignored.has(key) && !sameField(a[key], b[key], freeMaps.has(key))) return false;
+    if (!ignored.has(key) && !sameField(a[key], b[key], userMapFields.has(key))) return false;
   }
   for (const key in b) {
-    if (!(key in a) && !ignored.has(key) && !sameField(undefined, b[key], freeMaps.has(key))) return false;
+    if (!(key in a) && !ignored.has(key) && !sameField(undefined, b[key], userMapFields.has(key))) return false;
   }
   return true;
 }
 
-function sameField(a: unknown, b: unknown, free: boolean): boolean {
+function sameField(a: unknown, b: unknown, isUserMap: boolean): boolean {
   if (a === b) return true;
-  if (a === undefined) return free ? b === null : isZero(b);
-  if (b === undefined) return free ? a === null : isZero(a);
+  if (a === undefined) return isUserMap ? b === null : isZero(b);
+  if (b === undefined) return isUserMap ? a === null : isZero(a);
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
-  if (free) return sameValue(a, b);
+  if (isUserMap) return sameValue(a, b);
   if (Array.isArray(a) || Array.isArray(b)) {
     return (
       Array.isArray(a) &&

@@ -6,7 +6,7 @@ export {
   type AclTables,
   isLegacyToken,
 } from './tables/acl.ts';
-export { type Chunk, ChunkAssembler, ChunkError, chunksOf, type WaitingChunk } from './commands/chunks.ts';
+export { type Chunk, ChunkAssembler, ChunkError, splitCommand, type PendingChunk } from './commands/chunks.ts';
 export { decodeCommand, encodeCommand, prepareCommand, UnknownCommandError } from './commands/command-codec.ts';
 export { CommandFaultError } from './command-failure.ts';
 export {
@@ -17,7 +17,7 @@ export {
   type CommandResult,
 } from './commands/command.ts';
 export type { TombstoneRequest } from './commands/command.ts';
-export { isOfOurSpace, isPoint } from './tables/coordinates.ts';
+export { hasExpectedDimensions, isFiniteCoordinate } from './tables/coordinates.ts';
 export { type ChainRequest, type CompiledChain, compileDiscoveryChain } from './discovery-chain.ts';
 export { gatewayServices, ingressHealth, meshHealth, meshNodes } from './tables/gateways.ts';
 export type { IndexRow } from './storage/index-rows.ts';
@@ -26,8 +26,8 @@ export type { KvTable, Tombstone } from './tables/kv.ts';
 export { type CommandEntry, ReplicatedState } from './replicated-state.ts';
 export { OrderedMap } from './storage/ordered-map.ts';
 export { SnapshotError, SnapshotRestore, writeSnapshot } from './snapshot/index.ts';
-export type { Answer } from './indexed-result.ts';
-export { namingKeys } from './kv-key-listing.ts';
+export type { IndexedResult } from './indexed-result.ts';
+export { listKeyNames } from './kv-key-listing.ts';
 export { type LongRead, StateStore, type StateSnapshot } from './store.ts';
 export type { SessionChange } from './storage/transaction.ts';
 export { type SummarySources, summarySources } from './catalog-summary.ts';

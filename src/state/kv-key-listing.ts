@@ -5,7 +5,7 @@ import type { ByteString } from '../lib/index.ts';
  * With a separator, each key is truncated after the first separator that follows the prefix, and duplicates are
  * removed. The generator yields after each key.
  */
-export function* namingKeys(
+export function* listKeyNames(
   keys: Iterable<ByteString>,
   prefix: ByteString,
   separator: ByteString,

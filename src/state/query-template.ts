@@ -73,11 +73,11 @@ function compileService(service: ServiceQuery): RenderService {
 }
 
 function compileText(text: string, path: string): Render {
-  const render = failing(() => compileHil(text), `Bad format '${text}' in Service${path}`);
-  return (scope) => failing(() => render(scope), `Bad evaluation for '${text}' in Service${path}`);
+  const render = withErrorContext(() => compileHil(text), `Bad format '${text}' in Service${path}`);
+  return (scope) => withErrorContext(() => render(scope), `Bad evaluation for '${text}' in Service${path}`);
 }
 
-function failing<T>(work: () => T, what: string): T {
+function withErrorContext<T>(work: () => T, what: string): T {
   try {
     return work();
   } catch (error) {

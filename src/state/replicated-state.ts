@@ -50,25 +50,25 @@ export class ReplicatedState {
   }
 
   /** Builds the node lists for a snapshot in steps, so that a large state does not block the event loop. */
-  *preparing(): Generator<void, void> {
-    for (const read of ['nodes', 'nodeInfos'] as const) yield* this.#store.making(read) ?? [];
+  *prepareSnapshot(): Generator<void, void> {
+    for (const read of ['nodes', 'nodeInfos'] as const) yield* this.#store.prebuild(read) ?? [];
   }
 
   /** Streams a snapshot of the state at the time of this call. */
   snapshot(): AsyncIterable<Uint8Array> {
-    return inTurns(writeSnapshot(this.#store.snapshot(), this.#chunks.snapshot()));
+    return toAsyncIterable(writeSnapshot(this.#store.snapshot(), this.#chunks.snapshot()));
   }
 
   /** @throws SnapshotError, in which case the current state is unchanged. */
-  async restore(pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  async restore(buffers: AsyncIterable<Uint8Array>): Promise<void> {
     const restore = new SnapshotRestore();
-    for await (const piece of pieces) restore.push(piece);
+    for await (const buffer of buffers) restore.push(buffer);
     const { tables, lastIndex, chunks } = restore.finish();
     this.#chunks = chunks;
     this.#store.replace(tables, lastIndex);
   }
 }
 
-async function* inTurns(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  yield* pieces;
+async function* toAsyncIterable(buffers: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield* buffers;
 }

@@ -35,7 +35,7 @@ import { applyRegister } from './commands/register.ts';
 import { applySession } from './commands/session.ts';
 import { applyTombstone } from './commands/tombstone.ts';
 import { applyTxn, runTxn } from './commands/txn.ts';
-import type { Answer } from './indexed-result.ts';
+import type { IndexedResult } from './indexed-result.ts';
 import { type IndexRows, type IndexRow, serviceLastExtinction, serviceRow } from './storage/index-rows.ts';
 import { noRows } from './storage/list-cache.ts';
 import { type SessionChange, Transaction } from './storage/transaction.ts';
@@ -261,9 +261,9 @@ export class StateStore {
     };
   }
 
-  nodes(watch?: WatchList): Answer<readonly Node[]> {
+  nodes(watch?: WatchList): IndexedResult<readonly Node[]> {
     watch?.push(watchKeys.nodes);
-    return this.#answer(this.#rows.get('nodes'), this.#catalog.nodeList);
+    return this.#indexed(this.#rows.get('nodes'), this.#catalog.nodeList);
   }
 
   /** Returns the node with this name, without an index. */
@@ -287,55 +287,55 @@ export class StateStore {
   }
 
   /** Returns the union of the tags for each service name. */
-  services(watch?: WatchList): Answer<TagsByService> {
+  services(watch?: WatchList): IndexedResult<TagsByService> {
     watch?.push(watchKeys.services);
-    return this.#answer(this.#rows.get('services'), this.#catalog.tagsByService);
+    return this.#indexed(this.#rows.get('services'), this.#catalog.tagsByService);
   }
 
   /** Returns all nodes with their services, for callers that filter services by node. */
-  servicesByNode(watch?: WatchList): Answer<readonly NodeInfo[]> {
+  servicesByNode(watch?: WatchList): IndexedResult<readonly NodeInfo[]> {
     watch?.push(watchKeys.services, watchKeys.nodes);
-    return this.#answer(this.#rows.max('services', 'nodes'), this.#catalog.nodeInfos);
+    return this.#indexed(this.#rows.max('services', 'nodes'), this.#catalog.nodeInfos);
   }
 
   /** Returns the instances of a service in the catalog format. */
-  serviceNodes(name: string, watch?: WatchList): Answer<readonly ServiceNode[]> {
+  serviceNodes(name: string, watch?: WatchList): IndexedResult<readonly ServiceNode[]> {
     watch?.push(watchKeys.service(name));
     const group = this.#catalog.service(name);
     return group === undefined
-      ? this.#answer(this.#absentService(false), noRows)
-      : this.#answer(this.#rows.get(serviceRow(group.name)), group.catalog);
+      ? this.#indexed(this.#absentServiceIndex(false), noRows)
+      : this.#indexed(this.#rows.get(serviceRow(group.name)), group.catalog);
   }
 
   /** Returns the instances of a service with their node checks and service checks. */
-  serviceHealth(name: string, watch?: WatchList): Answer<readonly CheckServiceNode[]> {
+  serviceHealth(name: string, watch?: WatchList): IndexedResult<readonly CheckServiceNode[]> {
     watch?.push(watchKeys.service(name));
     const group = this.#catalog.service(name);
     return group === undefined
-      ? this.#answer(this.#absentService(true), noRows)
-      : this.#answer(this.#rows.get(serviceRow(group.name)), group.health);
+      ? this.#indexed(this.#absentServiceIndex(true), noRows)
+      : this.#indexed(this.#rows.get(serviceRow(group.name)), group.health);
   }
 
   /** Proxies for the service and its Connect-native instances. */
-  connectNodes(name: string, watch?: WatchList): Answer<readonly ServiceNode[]> {
+  connectNodes(name: string, watch?: WatchList): IndexedResult<readonly ServiceNode[]> {
     const group = this.#connectGroup(name, watch);
     return group === undefined
-      ? this.#answer(this.#absentService(false), noRows)
-      : this.#answer(this.#rowOfInstances(group), group.catalog);
+      ? this.#indexed(this.#absentServiceIndex(false), noRows)
+      : this.#indexed(this.#indexOfInstances(group), group.catalog);
   }
 
-  connectHealth(name: string, watch?: WatchList): Answer<readonly CheckServiceNode[]> {
+  connectHealth(name: string, watch?: WatchList): IndexedResult<readonly CheckServiceNode[]> {
     const group = this.#connectGroup(name, watch);
     return group === undefined
-      ? this.#answer(this.#absentService(true), noRows)
-      : this.#answer(this.#rowOfInstances(group), group.health);
+      ? this.#indexed(this.#absentServiceIndex(true), noRows)
+      : this.#indexed(this.#indexOfInstances(group), group.health);
   }
 
   /** Returns the instances at an address. An instance without an address uses that of its node. */
-  servicesAtAddress(address: string, watch?: WatchList): Answer<readonly ServiceNode[]> {
+  servicesAtAddress(address: string, watch?: WatchList): IndexedResult<readonly ServiceNode[]> {
     watch?.push(watchKeys.services, watchKeys.nodes);
     const group = this.#catalog.atAddress(address);
-    return this.#answer(this.#rows.max('nodes', 'services'), group?.catalog ?? noRows);
+    return this.#indexed(this.#rows.max('nodes', 'services'), group?.catalog ?? noRows);
   }
 
   /**
@@ -344,7 +344,7 @@ export class StateStore {
   nodeServices(
     nameOrId: string,
     watch?: WatchList,
-  ): Answer<{ readonly node: Node; readonly map: ByName<NodeService> } | null> {
+  ): IndexedResult<{ readonly node: Node; readonly map: ByName<NodeService> } | null> {
     return this.#onNode(nameOrId, watch, ({ node, serviceMap: map }) => ({ node, map }));
   }
 
@@ -352,46 +352,46 @@ export class StateStore {
   nodeServiceList(
     nameOrId: string,
     watch?: WatchList,
-  ): Answer<{ readonly node: Node; readonly list: readonly NodeService[] } | null> {
+  ): IndexedResult<{ readonly node: Node; readonly list: readonly NodeService[] } | null> {
     return this.#onNode(nameOrId, watch, ({ node, serviceList: list }) => ({ node, list }));
   }
 
-  nodeChecks(name: string, watch?: WatchList): Answer<readonly HealthCheck[]> {
+  nodeChecks(name: string, watch?: WatchList): IndexedResult<readonly HealthCheck[]> {
     watch?.push(watchKeys.checksOfNode(name));
-    return this.#answer(this.#rows.get('checks'), this.#catalog.node(name)?.checks.answer ?? noRows);
+    return this.#indexed(this.#rows.get('checks'), this.#catalog.node(name)?.checks.answer ?? noRows);
   }
 
-  serviceChecks(name: string, watch?: WatchList): Answer<readonly HealthCheck[]> {
+  serviceChecks(name: string, watch?: WatchList): IndexedResult<readonly HealthCheck[]> {
     watch?.push(watchKeys.checksOfService(name));
-    return this.#answer(this.#rows.get('checks'), this.#catalog.checksOfService(name));
+    return this.#indexed(this.#rows.get('checks'), this.#catalog.checksOfService(name));
   }
 
   /** Returns the checks in a state, or all checks for `any`. */
-  checksInState(state: string, watch?: WatchList): Answer<readonly HealthCheck[]> {
+  checksInState(state: string, watch?: WatchList): IndexedResult<readonly HealthCheck[]> {
     watch?.push(state === 'any' ? watchKeys.checks : watchKeys.checksInState(state));
-    return this.#answer(this.#rows.get('checks'), this.#catalog.checksInState(state));
+    return this.#indexed(this.#rows.get('checks'), this.#catalog.checksInState(state));
   }
 
   /** One node with services and checks; an empty list when it is unknown. */
-  nodeInfo(name: string, watch?: WatchList): Answer<readonly NodeInfo[]> {
+  nodeInfo(name: string, watch?: WatchList): IndexedResult<readonly NodeInfo[]> {
     watch?.push(watchKeys.node(name), watchKeys.checksOfNode(name));
     const entry: NodeEntry | undefined = this.#catalog.node(name);
-    return this.#answer(this.#rows.max('nodes', 'services', 'checks'), entry === undefined ? noRows : [entry.info]);
+    return this.#indexed(this.#rows.max('nodes', 'services', 'checks'), entry === undefined ? noRows : [entry.info]);
   }
 
-  nodeDump(watch?: WatchList): Answer<readonly NodeInfo[]> {
-    return this.#answer(this.dumpIndex(watch), this.#catalog.nodeInfos);
+  nodeDump(watch?: WatchList): IndexedResult<readonly NodeInfo[]> {
+    return this.#indexed(this.dumpIndex(watch), this.#catalog.nodeInfos);
   }
 
   /** Returns the combined index of nodes, services and checks in O(1). */
   dumpIndex(watch?: WatchList): number {
     watch?.push(watchKeys.nodes, watchKeys.services, watchKeys.checks);
-    return this.#answer(this.#rows.max('nodes', 'services', 'checks'), null).index;
+    return this.#indexed(this.#rows.max('nodes', 'services', 'checks'), null).index;
   }
 
   /** Proxies or gateways of a kind, with the index of {@link dumpIndex}. */
-  healthOfKind(kind: string, watch?: WatchList): Answer<readonly CheckServiceNode[]> {
-    return this.#answer(this.dumpIndex(watch), this.#catalog.ofKind(kind)?.health ?? noRows);
+  healthOfKind(kind: string, watch?: WatchList): IndexedResult<readonly CheckServiceNode[]> {
+    return this.#indexed(this.dumpIndex(watch), this.#catalog.ofKind(kind)?.health ?? noRows);
   }
 
   /** Instances of each service, by its lower-cased name. */
@@ -400,43 +400,43 @@ export class StateStore {
   }
 
   /** See {@link Catalog.prebuild}. Without this call, a long read builds its lists synchronously. */
-  making(read: LongRead, name = ''): Generator<void, void> | undefined {
-    return read === 'keys' ? this.#kv.making(name) : this.#catalog.making(read, name);
+  prebuild(read: LongRead, name = ''): Generator<void, void> | undefined {
+    return read === 'keys' ? this.#kv.prebuild(name) : this.#catalog.prebuild(read, name);
   }
 
   /** Returns the entry of a key as a one-element list, or null. */
-  kvGet(key: ByteString, watch?: WatchList): Answer<readonly DirEntry[] | null> {
+  kvGet(key: ByteString, watch?: WatchList): IndexedResult<readonly DirEntry[] | null> {
     watch?.push(watchKeys.kv(key));
     const found = this.#kv.answer(key);
-    return found === undefined ? this.#answer(this.#kvTableIndex(), null) : this.#answer(found[0].ModifyIndex, found);
+    return found === undefined ? this.#indexed(this.#kvTableIndex(), null) : this.#indexed(found[0].ModifyIndex, found);
   }
 
   /** Entries under a prefix, ordered by bytes; null when there is none. */
-  kvList(prefix: ByteString, watch?: WatchList): Answer<readonly DirEntry[] | null> {
+  kvList(prefix: ByteString, watch?: WatchList): IndexedResult<readonly DirEntry[] | null> {
     watch?.push(watchKeys.kvPrefix(prefix));
     const entries = this.#kv.listUnder(prefix);
-    return this.#answer(this.#kvPrefixIndex(prefix, entries), entries.length === 0 ? null : entries);
+    return this.#indexed(this.#kvPrefixIndex(prefix, entries), entries.length === 0 ? null : entries);
   }
 
   /**
    * Returns the session as a one-element list, or null.
    * @throws CallError if the ID is not a UUID.
    */
-  session(id: string, watch?: WatchList): Answer<readonly [Session] | null> {
+  session(id: string, watch?: WatchList): IndexedResult<readonly [Session] | null> {
     watch?.push(watchKeys.session(id));
     const found = this.#sessions.get(id);
-    return this.#answer(this.#rows.get('sessions'), found === undefined ? null : [found]);
+    return this.#indexed(this.#rows.get('sessions'), found === undefined ? null : [found]);
   }
 
   /** All sessions, ordered by id. */
-  sessions(watch?: WatchList): Answer<readonly Session[]> {
+  sessions(watch?: WatchList): IndexedResult<readonly Session[]> {
     watch?.push(watchKeys.sessions);
-    return this.#answer(this.#rows.get('sessions'), this.#sessions.list);
+    return this.#indexed(this.#rows.get('sessions'), this.#sessions.list);
   }
 
-  nodeSessions(node: string, watch?: WatchList): Answer<readonly Session[]> {
+  nodeSessions(node: string, watch?: WatchList): IndexedResult<readonly Session[]> {
     watch?.push(watchKeys.sessionsOfNode(node));
-    return this.#answer(this.#rows.get('sessions'), this.#sessions.ofNode(node));
+    return this.#indexed(this.#rows.get('sessions'), this.#sessions.ofNode(node));
   }
 
   /** Runs a read-only transaction. */
@@ -465,13 +465,13 @@ export class StateStore {
    * Returns the index for a service without instances. It is the last index at which any service lost its final
    * instance, so a later registration always has a higher one.
    */
-  #absentService(withChecks: boolean): number {
+  #absentServiceIndex(withChecks: boolean): number {
     const extinction = this.#rows.get(serviceLastExtinction);
     if (extinction !== 0) return extinction;
     return withChecks ? this.#rows.max('nodes', 'services', 'checks') : this.#rows.max('nodes', 'services');
   }
 
-  #onNode<T>(nameOrId: string, watch: WatchList, resultOf: (entry: NodeEntry) => T): Answer<T | null> {
+  #onNode<T>(nameOrId: string, watch: WatchList, resultOf: (entry: NodeEntry) => T): IndexedResult<T | null> {
     let entry = this.#catalog.node(nameOrId);
     if (entry === undefined && idPrefix.test(nameOrId)) {
       // A new node may match the ID prefix or make it ambiguous.
@@ -479,8 +479,8 @@ export class StateStore {
       entry = this.#catalog.nodeByIdPrefix(nameOrId);
     }
     watch?.push(watchKeys.node(entry?.key ?? nameOrId));
-    if (entry === undefined) return this.#answer(0, null);
-    return this.#answer(this.#rows.max('nodes', 'services'), resultOf(entry));
+    if (entry === undefined) return this.#indexed(0, null);
+    return this.#indexed(this.#rows.max('nodes', 'services'), resultOf(entry));
   }
 
   #connectGroup(name: string, watch: WatchList): ServiceGroup | undefined {
@@ -496,13 +496,13 @@ export class StateStore {
     return new Set(group.catalog.map((row) => row.ServiceName));
   }
 
-  #rowOfInstances(group: ServiceGroup): number {
+  #indexOfInstances(group: ServiceGroup): number {
     let index = 0;
     for (const name of this.#namesOf(group)) index = Math.max(index, this.#rows.get(serviceRow(name)));
     return index;
   }
 
-  #answer<T>(index: number, result: T): Answer<T> {
+  #indexed<T>(index: number, result: T): IndexedResult<T> {
     return { index: index < 1 ? 1 : index, result };
   }
 }

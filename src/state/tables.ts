@@ -1,5 +1,5 @@
-import { IndexRows } from './storage/index-rows.ts';
 /** All tables that commands can change. A restore creates a new set. */
+import { IndexRows } from './storage/index-rows.ts';
 import { AclTables } from './tables/acl.ts';
 import { AutopilotRow } from './tables/autopilot.ts';
 import { Catalog } from './tables/catalog.ts';

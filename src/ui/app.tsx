@@ -15,56 +15,61 @@ import { ServicePage } from './pages/service.tsx';
 import { ServicesPage } from './pages/services.tsx';
 import { TimelinePage } from './pages/timeline.tsx';
 import { SettingPage } from './pages/token.tsx';
-import { datacenter, go, parts, rawKey, to } from './router.ts';
+import { datacenter, navigate, pathSegments, rawKey, pageUrl } from './router.ts';
 import { settings } from './settings.ts';
 
 interface Page {
   /** The index in the navigation bar, or -1 for none. */
-  readonly at: number;
+  readonly navIndex: number;
   readonly title: string;
   readonly body: JSX.Element;
 }
 
 function navigation(self: string): readonly (readonly [string, string, string])[] {
   return [
-    ['This host', 'Host', to('nodes', self)],
-    ['Services', 'Services', to('services')],
-    ['Nodes', 'Nodes', to('nodes')],
-    ['Timeline', 'Timeline', to('nodes', self, 'timeline')],
-    ['Key/value', 'Keys', to('kv')],
-    ['Operate', 'Operate', to('operate')],
+    ['This host', 'Host', pageUrl('nodes', self)],
+    ['Services', 'Services', pageUrl('services')],
+    ['Nodes', 'Nodes', pageUrl('nodes')],
+    ['Timeline', 'Timeline', pageUrl('nodes', self, 'timeline')],
+    ['Key/value', 'Keys', pageUrl('kv')],
+    ['Operate', 'Operate', pageUrl('operate')],
   ];
 }
 
 function pageOf(self: string): Page {
-  const [first, section = '', ...rest] = parts.value;
-  if (first === 'setting') return { at: -1, title: 'This tab', body: <SettingPage /> };
+  const [first, section = '', ...rest] = pathSegments.value;
+  if (first === 'setting') return { navIndex: -1, title: 'This tab', body: <SettingPage /> };
   const [name = '', what = '', ...more] = rest;
-  const isHome = datacenter.value === settings.datacenter;
+  const isLocalDatacenter = datacenter.value === settings.datacenter;
   switch (section) {
     case 'services': {
-      if (name === '') return { at: 1, title: 'Services', body: <ServicesPage /> };
+      if (name === '') return { navIndex: 1, title: 'Services', body: <ServicesPage /> };
       const selected = what === 'instances' ? more.join('/') : '';
-      return { at: 1, title: name, body: <ServicePage key={name} name={name} selected={selected} /> };
+      return { navIndex: 1, title: name, body: <ServicePage key={name} name={name} selected={selected} /> };
     }
     case 'nodes': {
-      if (name === '') return { at: 2, title: 'Nodes', body: <NodesPage /> };
-      if (name !== self || !isHome) return { at: 2, title: name, body: <NodePage key={name} name={name} /> };
-      if (what === 'timeline') return { at: 3, title: 'Timeline', body: <TimelinePage node={self} /> };
+      if (name === '') return { navIndex: 2, title: 'Nodes', body: <NodesPage /> };
+      if (name !== self || !isLocalDatacenter)
+        return { navIndex: 2, title: name, body: <NodePage key={name} name={name} /> };
+      if (what === 'timeline') return { navIndex: 3, title: 'Timeline', body: <TimelinePage node={self} /> };
       const selected = what === 'containers' ? more.join('/') : '';
-      return { at: 0, title: selected || self, body: <HostPage node={self} selected={selected} /> };
+      return { navIndex: 0, title: selected || self, body: <HostPage node={self} selected={selected} /> };
     }
     case 'kv':
-      return { at: 4, title: 'Keys', body: <KvPage path={rawKey.value} /> };
+      return { navIndex: 4, title: 'Keys', body: <KvPage path={rawKey.value} /> };
     case '':
-      if (isHome) return { at: 0, title: self, body: <HostPage node={self} selected="" /> };
-      return { at: 1, title: 'Services', body: <ServicesPage /> };
+      if (isLocalDatacenter) return { navIndex: 0, title: self, body: <HostPage node={self} selected="" /> };
+      return { navIndex: 1, title: 'Services', body: <ServicesPage /> };
     default: {
       const path = section === 'acls' ? `acls/${name || 'tokens'}` : section;
       const kind = kinds[path];
-      if (kind === undefined) return { at: 5, title: 'Operate', body: <OperatePage /> };
+      if (kind === undefined) return { navIndex: 5, title: 'Operate', body: <OperatePage /> };
       const selected = (section === 'acls' ? rest.slice(1) : rest).join('/');
-      return { at: 5, title: kind.title, body: <RecordsPage key={path} path={path} kind={kind} selected={selected} /> };
+      return {
+        navIndex: 5,
+        title: kind.title,
+        body: <RecordsPage key={path} path={path} kind={kind} selected={selected} />,
+      };
     }
   }
 }
@@ -72,7 +77,7 @@ function pageOf(self: string): Page {
 export function App(): JSX.Element {
   const self = useLive<AgentSelf>('/v1/agent/self');
   const name = self.data?.Config.NodeName ?? 'this-host';
-  const { at, title, body } = pageOf(name);
+  const { navIndex, title, body } = pageOf(name);
   useEffect(() => {
     document.title = `${title} · Portolan`;
   }, [title]);
@@ -91,7 +96,7 @@ export function App(): JSX.Element {
         </a>
         <nav aria-label="Pages">
           {navigation(name).map(([long, short, target], index) => (
-            <a key={long} href={target} aria-current={index === at ? 'page' : undefined}>
+            <a key={long} href={target} aria-current={index === navIndex ? 'page' : undefined}>
               <span class="long">{long}</span>
               <span class="short">{short}</span>
             </a>
@@ -137,7 +142,7 @@ function Datacenters(): JSX.Element {
     <select
       aria-label="Datacenter"
       value={datacenter.value}
-      onChange={(event) => go(`${settings.contentPath}${encodeURIComponent(event.currentTarget.value)}/services`)}
+      onChange={(event) => navigate(`${settings.contentPath}${encodeURIComponent(event.currentTarget.value)}/services`)}
     >
       {names.map((name) => (
         <option key={name}>{name}</option>

@@ -34,7 +34,7 @@ export function listenToKeys(actions: {
   readonly pages: () => readonly string[];
   readonly go: (target: string) => void;
 }): void {
-  let goingUntil = 0;
+  let chordDeadlineMs = 0;
   addEventListener('keydown', (event) => {
     const { target, key } = event;
     if (!(target instanceof HTMLElement) || document.querySelector('dialog[open]') !== null) return;
@@ -43,8 +43,8 @@ export function listenToKeys(actions: {
       return;
     }
     if (!keysOn.value || event.ctrlKey || event.metaKey || event.altKey) return;
-    if (Date.now() < goingUntil) {
-      goingUntil = 0;
+    if (Date.now() < chordDeadlineMs) {
+      chordDeadlineMs = 0;
       const page = actions.pages()['hsntko'.indexOf(key)];
       if (page !== undefined) actions.go(page);
       return;
@@ -55,7 +55,7 @@ export function listenToKeys(actions: {
       event.preventDefault();
       actions.open('find');
     } else if (key === '?') actions.open('keys');
-    else if (key === 'g') goingUntil = Date.now() + chordMs;
+    else if (key === 'g') chordDeadlineMs = Date.now() + chordMs;
     else if (key === 'j') lines[Math.min(at + 1, lines.length - 1)]?.focus();
     else if (key === 'k') lines[Math.max(at - 1, 0)]?.focus();
     else if (key === 'd' || key === 'c') {

@@ -3,7 +3,7 @@ import { render } from 'preact';
 import { App } from './app.tsx';
 import { openDialog } from './components/dialogs.tsx';
 import { listenToKeys } from './keyboard-shortcuts.ts';
-import { go, whenGone } from './router.ts';
+import { navigate, onNavigate } from './router.ts';
 
 render(<App />, document.body);
 
@@ -12,10 +12,10 @@ listenToKeys({
     openDialog.value = dialog;
   },
   pages: () => [...document.querySelectorAll<HTMLAnchorElement>('.top nav a')].map(({ pathname }) => pathname),
-  go,
+  go: navigate,
 });
 
-whenGone(() => {
+onNavigate(() => {
   scrollTo(0, 0);
   // Focus moves to the content, so that screen readers start there as they do after a page load.
   document.querySelector<HTMLElement>('#page')?.focus({ preventScroll: true });

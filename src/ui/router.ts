@@ -5,18 +5,18 @@
 import { computed, signal } from '@preact/signals';
 import { settings } from './settings.ts';
 
-const here = (): string => location.pathname + location.search;
-const address = signal(here());
+const currentUrl = (): string => location.pathname + location.search;
+const address = signal(currentUrl());
 
 /** Called after navigation to another page, but not when only the filter or the selected row changes. */
-let onGo: () => void = () => undefined;
+let navigationListener: () => void = () => undefined;
 
-export function whenGone(callback: () => void): void {
-  onGo = callback;
+export function onNavigate(callback: () => void): void {
+  navigationListener = callback;
 }
 
 /** The decoded path segments below the content path, such as `['dc1', 'services', 'web']`. */
-export const parts = computed(() => {
+export const pathSegments = computed(() => {
   const path = address.value.split('?')[0]!;
   return path.slice(settings.contentPath.length).split('/').filter(Boolean).map(decodePart);
 });
@@ -31,27 +31,27 @@ export const query = computed(() => new URLSearchParams(address.value.split('?')
 
 /** The selected datacenter. */
 export const datacenter = computed(() => {
-  const [first] = parts.value;
+  const [first] = pathSegments.value;
   return first === undefined || first === 'setting' ? settings.datacenter : first;
 });
 
 /** Builds a page URL in the selected datacenter, as in `to('services', name)`. */
-export function to(...names: readonly string[]): string {
+export function pageUrl(...names: readonly string[]): string {
   return `${settings.contentPath}${[datacenter.value, ...names].map(encodeURIComponent).join('/')}`;
 }
 
-export function go(target: string, options: { readonly replace?: boolean } = {}): void {
-  if (target === here()) return;
+export function navigate(target: string, options: { readonly replace?: boolean } = {}): void {
+  if (target === currentUrl()) return;
   const isSamePage = target.split('?')[0] === location.pathname;
   if (options.replace === true) history.replaceState(null, '', target);
   else history.pushState(null, '', target);
   address.value = target;
-  if (!isSamePage && options.replace !== true) onGo();
+  if (!isSamePage && options.replace !== true) navigationListener();
 }
 
 addEventListener('popstate', () => {
-  address.value = here();
-  onGo();
+  address.value = currentUrl();
+  navigationListener();
 });
 
 addEventListener('click', (event) => {
@@ -62,7 +62,7 @@ addEventListener('click', (event) => {
   const url = new URL(link.href);
   if (url.origin !== location.origin || !url.pathname.startsWith(settings.contentPath) || url.hash !== '') return;
   event.preventDefault();
-  go(url.pathname + url.search);
+  navigate(url.pathname + url.search);
 });
 
 function decodePart(text: string): string {

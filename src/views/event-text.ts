@@ -7,7 +7,7 @@ const beforeMs = 60_000;
 const beforeMax = 2;
 
 /** Describes the event without its subject, such as `started from web:2.3`. */
-export function happened(event: TimelineEvent): string {
+export function describeEvent(event: TimelineEvent): string {
   switch (event.kind) {
     case 'started':
       return `started from ${event.image}`;
@@ -26,22 +26,22 @@ export function happened(event: TimelineEvent): string {
   }
 }
 
-export interface Earlier {
+export interface PrecedingEvent {
   readonly event: TimelineEvent;
   /** The time between the event and the check's state change, in seconds. */
   readonly seconds: number;
 }
 
 /** Returns the host's events shortly before the service's last state change, nearest first. */
-export function justBefore(serviceId: string, events: readonly TimelineEvent[]): readonly Earlier[] {
-  const turn = events.findLast((event) => event.kind === 'turned' && event.serviceId === serviceId);
-  if (turn === undefined) return [];
+export function precedingEvents(serviceId: string, events: readonly TimelineEvent[]): readonly PrecedingEvent[] {
+  const stateChange = events.findLast((event) => event.kind === 'turned' && event.serviceId === serviceId);
+  if (stateChange === undefined) return [];
   return events
     .filter(({ at, kind, serviceId: other }) => {
-      const isNear = at <= turn.at && at > turn.at - beforeMs;
+      const isNear = at <= stateChange.at && at > stateChange.at - beforeMs;
       return isNear && other !== serviceId && (kind === 'started' || kind === 'ended' || kind === 'turned');
     })
     .slice(-beforeMax)
     .reverse()
-    .map((event) => ({ event, seconds: Math.round((turn.at - event.at) / 1000) }));
+    .map((event) => ({ event, seconds: Math.round((stateChange.at - event.at) / 1000) }));
 }

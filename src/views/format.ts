@@ -11,7 +11,7 @@ const units = [
 ] as const;
 
 /** Formats a duration as `36 s`, `4 min`, `2 h` or `6 days`. */
-export function span(ms: number): string {
+export function formatDuration(ms: number): string {
   const whole = Math.max(0, ms);
   const [unitMs, one, many] = units.find(([size]) => whole >= size) ?? units[3];
   const number = Math.floor(whole / unitMs);
@@ -19,7 +19,7 @@ export function span(ms: number): string {
 }
 
 /** Formats a time as `14:41:26`, with the date if it is not today. */
-export function clockOf(ms: number, nowMs: number): string {
+export function formatTime(ms: number, nowMs: number): string {
   const date = new Date(ms);
   const time = date.toLocaleTimeString('en-GB');
   if (date.toDateString() === new Date(nowMs).toDateString()) return time;
@@ -37,12 +37,12 @@ const namesMax = 3;
  * Formats a list as `a`, `a and b` or `a, b, c and 3 more`.
  * @param all The total count, if `names` holds only the first few.
  */
-export function some(names: readonly string[], all = names.length): string {
+export function formatList(names: readonly string[], all = names.length): string {
   if (all > namesMax) return `${names.slice(0, namesMax).join(', ')} and ${all - namesMax} more`;
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 }
 
-export const capital = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
+export const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 
 /** Returns `80` for `80/tcp`, or "" for no port. */
 export function portText(port: string): string {

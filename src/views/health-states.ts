@@ -7,8 +7,8 @@ export function stateOf(status: string): State {
 }
 
 const ranks: Readonly<Record<State, number>> = { critical: 0, none: 1, warning: 2, stopping: 3, passing: 4 };
-export const byTrouble = (a: State, b: State): number => ranks[a] - ranks[b];
+export const bySeverity = (a: State, b: State): number => ranks[a] - ranks[b];
 
 export function worstOf(states: readonly State[]): State {
-  return [...states].sort(byTrouble)[0] ?? 'passing';
+  return [...states].sort(bySeverity)[0] ?? 'passing';
 }

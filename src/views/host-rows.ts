@@ -5,10 +5,10 @@
  */
 import type { HealthCheck, NodeService, TimelineEvent } from '../model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Skipped } from '../registrator/index.ts';
-import { count, portText, some } from './format.ts';
-import { byTrouble, type State, stateOf, worstOf } from './health-states.ts';
+import { count, portText, formatList } from './format.ts';
+import { bySeverity, type State, stateOf, worstOf } from './health-states.ts';
 
-export interface HostLine {
+export interface HostRow {
   /** Identifies the row in URLs, by container and port or by service ID. */
   readonly key: string;
   readonly container?: ContainerExplanation;
@@ -27,7 +27,7 @@ export interface HostLine {
 }
 
 export interface HostView {
-  readonly lines: readonly HostLine[];
+  readonly rows: readonly HostRow[];
   /** The containers that are intentionally not registered. */
   readonly meant: readonly { readonly name: string; readonly reason: string }[];
   /** The number of containers that are not running. */
@@ -45,7 +45,7 @@ export function checksByService(checks: readonly HealthCheck[]): (serviceId: str
   return (serviceId) => known.get(serviceId) ?? [];
 }
 
-export function hostView(parts: {
+export function hostView(input: {
   readonly containers: readonly ContainerExplanation[];
   readonly services: readonly NodeService[];
   readonly checks: readonly HealthCheck[];
@@ -53,17 +53,17 @@ export function hostView(parts: {
   /** The fallback for services without an address, or "" while it is unknown. */
   readonly nodeAddress?: string;
 }): HostView {
-  const { containers, services, events, nodeAddress = '' } = parts;
-  const checksOf = checksByService(parts.checks);
-  const turned = new Map<string, number>();
+  const { containers, services, events, nodeAddress = '' } = input;
+  const checksOf = checksByService(input.checks);
+  const changedAt = new Map<string, number>();
   for (const { kind, serviceId, at } of events)
-    if (kind === 'turned' || kind === 'registered') turned.set(serviceId, at);
-  const lines: HostLine[] = [];
-  const meant: { name: string; reason: string }[] = [];
+    if (kind === 'turned' || kind === 'registered') changedAt.set(serviceId, at);
+  const rows: HostRow[] = [];
+  const excluded: { name: string; reason: string }[] = [];
   let ended = 0;
   const known = new Set<string>();
   const byContainer = containers.map((container) => {
-    const own: HostLine[] = [];
+    const own: HostRow[] = [];
     const startedMs = Date.parse(container.startedAt) || undefined;
     for (const service of container.services) {
       known.add(service.id);
@@ -77,11 +77,11 @@ export function hostView(parts: {
         service,
         checks: found,
         state: worstOf(found.map(({ Status }) => stateOf(Status))),
-        since: turned.get(service.id) ?? startedMs,
+        since: changedAt.get(service.id) ?? startedMs,
       });
     }
-    const missed = container.skipped.filter((each) => !each.meant);
-    for (const skipped of missed) {
+    const unregistered = container.skipped.filter((each) => !each.meant);
+    for (const skipped of unregistered) {
       const port = skipped.port.replace(/\/tcp$/, '');
       own.push({
         key: own.length === 0 ? container.name : `${container.name}/${port}`,
@@ -96,34 +96,34 @@ export function hostView(parts: {
     }
     if (own.length === 0) {
       if (container.startedAt === '') ended++;
-      else meant.push({ name: container.name, reason: container.skipped[0]?.reason ?? '' });
+      else excluded.push({ name: container.name, reason: container.skipped[0]?.reason ?? '' });
     }
     return { own, startedMs: startedMs ?? 0 };
   });
-  const alone = services
+  const withoutContainer = services
     .filter(({ ID, Kind }) => !known.has(ID) && !Kind)
-    .map((service): { own: HostLine[]; startedMs: number } => {
+    .map((service): { own: HostRow[]; startedMs: number } => {
       const own = { ...service, Address: service.Address || nodeAddress };
       const found = checksOf(own.ID);
       const state = worstOf(found.map(({ Status }) => stateOf(Status)));
-      const since = turned.get(own.ID);
+      const since = changedAt.get(own.ID);
       const port = portText(String(own.Port));
       return {
         own: [{ key: `=${own.ID}`, isFirst: true, port, own, checks: found, state, since }],
         startedMs: since ?? 0,
       };
     });
-  const groups = [...byContainer, ...alone].filter(({ own }) => own.length > 0);
+  const groups = [...byContainer, ...withoutContainer].filter(({ own }) => own.length > 0);
   // The rows of a container stay together and are sorted by their worst state.
   const sorted = groups
     .map((group) => ({ ...group, worst: worstOf(group.own.map(({ state }) => state)) }))
-    .sort((a, b) => byTrouble(a.worst, b.worst) || b.startedMs - a.startedMs);
-  for (const { own } of sorted) lines.push(...own);
-  return { lines, meant, ended };
+    .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs);
+  for (const { own } of sorted) rows.push(...own);
+  return { rows, meant: excluded, ended };
 }
 
 /** Returns a short summary of a check's output. */
-export function gist({ Output: output, Type: type }: Pick<HealthCheck, 'Output' | 'Type'>): string {
+export function summarizeOutput({ Output: output, Type: type }: Pick<HealthCheck, 'Output' | 'Type'>): string {
   const http = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/.exec(output)?.[1];
   if (http !== undefined) return http;
   if (/^TCP connect \S+: Success/.test(output)) return 'port answers';
@@ -131,20 +131,18 @@ export function gist({ Output: output, Type: type }: Pick<HealthCheck, 'Output' 
   return first ?? (type === '' ? '' : `${type} check`);
 }
 
-export function countStates({
-  lines,
-}: HostView): Readonly<Record<'critical' | 'warning' | 'none' | 'passing', number>> {
-  const of = (state: State): number => lines.filter((line) => line.state === state).length;
+export function countStates({ rows }: HostView): Readonly<Record<'critical' | 'warning' | 'none' | 'passing', number>> {
+  const of = (state: State): number => rows.filter((line) => line.state === state).length;
   return { critical: of('critical'), warning: of('warning'), none: of('none'), passing: of('passing') };
 }
 
 /** Summarizes the host's health in a sentence. */
-export function sentenceOf(view: HostView, isRegistering: boolean): string {
+export function summarizeHost(view: HostView, isRegistering: boolean): string {
   const { critical, warning, none, passing } = countStates(view);
   if (critical + warning + none + passing === 0) {
     return isRegistering ? 'No container publishes a port yet.' : 'No service is registered here yet.';
   }
-  const trouble = [
+  const problems = [
     ...(critical > 0 ? [`${count(critical, 'service')} ${critical === 1 ? 'is' : 'are'} critical`] : []),
     ...(warning > 0
       ? [
@@ -155,7 +153,7 @@ export function sentenceOf(view: HostView, isRegistering: boolean): string {
       : []),
     ...(none > 0 ? [`${count(none, 'port')} ${none === 1 ? 'is' : 'are'} not registered`] : []),
   ];
-  if (trouble.length === 0) return passing === 1 ? 'Its one service passes.' : `All ${passing} services pass.`;
+  if (problems.length === 0) return passing === 1 ? 'Its one service passes.' : `All ${passing} services pass.`;
   const rest = passing === 0 ? '' : ` The other ${passing === 1 ? 'one passes' : `${passing} pass`}.`;
-  return `${some(trouble)}.${rest}`;
+  return `${formatList(problems)}.${rest}`;
 }

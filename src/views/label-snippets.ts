@@ -11,7 +11,7 @@ function yaml(value: string): string {
 }
 
 /** Quotes a value as one shell word. */
-export function shell(value: string): string {
+export function shellQuote(value: string): string {
   return /^[\w./:=,@%+-]+$/.test(value) ? value : `'${value.replaceAll("'", String.raw`'\''`)}'`;
 }
 
@@ -25,11 +25,11 @@ function configuration(key: string, value: string): string {
 
 export function snippetOf(setting: Setting, container: ContainerExplanation): string {
   const { what, name, value = 'VALUE', key } = setting;
-  if (what === 'flag') return key === undefined ? `${name} ${shell(value)}` : configuration(key, value);
+  if (what === 'flag') return key === undefined ? `${name} ${shellQuote(value)}` : configuration(key, value);
   const port = name.replace(/\/tcp$/, '');
   if (container.compose === undefined || setting.container !== undefined) {
-    if (what === 'label') return `--label ${shell(`${name}=${value}`)}`;
-    return what === 'port' ? `--publish ${value}:${port}` : `--network ${shell(name)}`;
+    if (what === 'label') return `--label ${shellQuote(`${name}=${value}`)}`;
+    return what === 'port' ? `--publish ${value}:${port}` : `--network ${shellQuote(name)}`;
   }
   const line =
     what === 'label'
@@ -41,6 +41,6 @@ export function snippetOf(setting: Setting, container: ContainerExplanation): st
 }
 
 /** Returns the command that applies a changed Compose file. */
-export function applyLine({ compose }: ContainerExplanation): string | undefined {
-  return compose === undefined ? undefined : `docker compose up -d ${shell(compose.service)}`;
+export function composeUpCommand({ compose }: ContainerExplanation): string | undefined {
+  return compose === undefined ? undefined : `docker compose up -d ${shellQuote(compose.service)}`;
 }

@@ -2,7 +2,7 @@
  * Builds `dig` and `curl` commands that query a service. The functions are pure, and the caller passes the agent's
  * address.
  */
-export interface AskedAt {
+export interface QueryTarget {
   /** The host name by which the agent was reached. */
   readonly host: string;
   /** The DNS port, or 0 if DNS is disabled. */
@@ -16,7 +16,7 @@ export interface AskedAt {
 }
 
 /** Returns undefined if DNS is disabled or the name is not a valid DNS label. */
-export function digLine(name: string, { host, dnsPort, domain, datacenter }: AskedAt): string | undefined {
+export function digCommand(name: string, { host, dnsPort, domain, datacenter }: QueryTarget): string | undefined {
   if (dnsPort === 0 || !/^[\w-]+$/.test(name)) return undefined;
   const place = datacenter === undefined ? '' : `.${datacenter}`;
   const port = dnsPort === 53 ? '' : ` -p ${dnsPort}`;
@@ -24,7 +24,7 @@ export function digLine(name: string, { host, dnsPort, domain, datacenter }: Ask
   return `dig @${host.replace(/^\[|\]$/g, '')}${port} ${name}.service${place}.${domain} SRV`;
 }
 
-export function curlLine(name: string, { http, datacenter }: AskedAt): string {
+export function curlCommand(name: string, { http, datacenter }: QueryTarget): string {
   const place = datacenter === undefined ? '' : `&dc=${datacenter}`;
   // `encodeURIComponent` leaves single quotes unescaped, and one would end the shell's quoted string.
   const path = encodeURIComponent(name).replaceAll("'", '%27');

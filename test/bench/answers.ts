@@ -19,7 +19,7 @@ import { portolan, RunningSubject, type SubjectOptions } from './support/subject
 const recordsOfMany = 100_000;
 const quickRecords = 3_000;
 /** The longest time that a response may block the event loop, in ms. */
-const promisedTurnMs = 20;
+const stallLimitMs = 20;
 /** The maximum number of operations that servers accept in one transaction. */
 const operationsMax = 64;
 const tokensOfTeam = 10;
@@ -38,12 +38,12 @@ const acl = `acl = { enabled = true, default_policy = "allow", tokens = { master
 const halfRules =
   'node_prefix "b-" { policy = "deny" } service_prefix "b-" { policy = "deny" } key_prefix "b/" { policy = "deny" }';
 
-interface Turns {
+interface Stalls {
   readonly turnMs: number;
   readonly collectionMs: number;
 }
 
-interface Finding extends Turns {
+interface Finding extends Stalls {
   readonly subject: string;
   readonly question: string;
   readonly tookMs: number;
@@ -51,7 +51,7 @@ interface Finding extends Turns {
 }
 
 /** An agent that reports how long its event loop was blocked. */
-class Watched {
+class MonitoredAgent {
   readonly name: string;
   readonly agent: RunningSubject;
   readonly #file: string;
@@ -67,21 +67,21 @@ class Watched {
   }
 
   /** Returns the longest stalls since the previous call. */
-  async turns(): Promise<Turns> {
+  async stalls(): Promise<Stalls> {
     rmSync(this.#file, { force: true });
     this.agent.signal('SIGUSR2');
     while (!existsSync(this.#file)) await pause(5);
-    return JSON.parse(readFileSync(this.#file, 'utf8')) as Turns;
+    return JSON.parse(readFileSync(this.#file, 'utf8')) as Stalls;
   }
 
   /** Measures one request while another connection sends small requests. */
-  async measure(question: string, ask: () => Promise<void>): Promise<Finding> {
+  async measure(question: string, send: () => Promise<void>): Promise<Finding> {
     await pause(settleMs);
-    await this.turns();
+    await this.stalls();
     let othersMs = 0;
-    const state = { isAnswered: false };
+    const state = { isDone: false };
     const others = (async () => {
-      while (!state.isAnswered) {
+      while (!state.isDone) {
         const startMs = performance.now();
         await this.agent.get('/v1/status/leader');
         othersMs = Math.max(othersMs, performance.now() - startMs);
@@ -89,10 +89,10 @@ class Watched {
       }
     })();
     const startMs = performance.now();
-    await ask().finally(() => (state.isAnswered = true));
+    await send().finally(() => (state.isDone = true));
     const tookMs = performance.now() - startMs;
     await others;
-    return { subject: this.name, question, tookMs, othersMs, ...(await this.turns()) };
+    return { subject: this.name, question, tookMs, othersMs, ...(await this.stalls()) };
   }
 
   /** Reads and discards a response. Parsing it would block this process and distort the other requests' latency. */
@@ -110,24 +110,24 @@ class Watched {
 
   dns(name: string, type: 'A' | 'SRV'): Promise<void> {
     const socket = createSocket('udp4');
-    const asked = encode({ type: 'query', id: 1, flags: 0, questions: [{ type, name }] });
+    const query = encode({ type: 'query', id: 1, flags: 0, questions: [{ type, name }] });
     return new Promise((resolve) => {
       socket.once('message', () => {
         socket.close();
         resolve();
       });
-      socket.send(asked, this.agent.dnsPort, this.agent.address);
+      socket.send(query, this.agent.dnsPort, this.agent.address);
     });
   }
 }
 
 type Measure = (context: Context, folder: string, records: number, findings: Finding[]) => Promise<void>;
 
-export const measureAgentAnswers = (context: Context): Promise<Section> =>
+export const measureAgentResponses = (context: Context): Promise<Section> =>
   measured(context, 'an agent', 'services', measureAgent);
-export const measureCatalogAnswers = (context: Context): Promise<Section> =>
+export const measureCatalogResponses = (context: Context): Promise<Section> =>
   measured(context, 'a catalog', 'services', measureCatalog);
-export const measureAclAnswers = (context: Context): Promise<Section> =>
+export const measureAclResponses = (context: Context): Promise<Section> =>
   measured(context, 'a server', 'tokens', measureAcls);
 
 async function measured(context: Context, of: string, kind: string, measure: Measure): Promise<Section> {
@@ -147,30 +147,30 @@ async function measured(context: Context, of: string, kind: string, measure: Mea
       cells: [
         `${subject}: ${question}`,
         show(turnMs),
-        String(promisedTurnMs),
+        String(stallLimitMs),
         show(collectionMs),
         show(othersMs),
         show(tookMs),
       ],
-      kept: turnMs <= promisedTurnMs,
+      kept: turnMs <= stallLimitMs,
     })),
     data: findings,
   };
 }
 
 /** Measures each request, makes a change, and measures the request again. */
-async function askAll(
-  to: Watched,
-  questions: Readonly<Record<string, () => Promise<void>>>,
+async function measureAll(
+  to: MonitoredAgent,
+  requests: Readonly<Record<string, () => Promise<void>>>,
   change: (at: number) => Promise<unknown>,
   findings: Finding[],
 ): Promise<void> {
   let changes = 0;
-  for (const [question, ask] of Object.entries(questions)) {
-    const first = await to.measure(question, ask);
+  for (const [question, send] of Object.entries(requests)) {
+    const first = await to.measure(question, send);
     await change(changes++);
-    const second = await to.measure(question, ask);
-    const max = (of: keyof Turns | 'othersMs' | 'tookMs'): number => Math.max(first[of], second[of]);
+    const second = await to.measure(question, send);
+    const max = (of: keyof Stalls | 'othersMs' | 'tookMs'): number => Math.max(first[of], second[of]);
     const finding = {
       ...first,
       turnMs: max('turnMs'),
@@ -197,7 +197,11 @@ async function measureAgent(context: Context, folder: string, records: number, f
     check: { ttl: '10h', status: 'passing' },
   }));
   writeFileSync(file, JSON.stringify({ services }));
-  const to = new Watched(context, 'agent', folder, { port, servers: 1, args: [`-hcl=${acl}`, `-config-file=${file}`] });
+  const to = new MonitoredAgent(context, 'agent', folder, {
+    port,
+    servers: 1,
+    args: [`-hcl=${acl}`, `-config-file=${file}`],
+  });
   try {
     await to.agent.started();
     const half = await halfToken(to);
@@ -206,37 +210,37 @@ async function measureAgent(context: Context, folder: string, records: number, f
       if (performance.now() > limitMs) throw new Error(`the services did not arrive\n${to.agent.log}`);
       await pause(1000);
     }
-    const ask = (path: string, token?: string) => (): Promise<void> => to.get(path, token);
+    const send = (path: string, token?: string) => (): Promise<void> => to.get(path, token);
     const filter = (expression: string): string => `?filter=${encodeURIComponent(expression)}`;
-    await askAll(
+    await measureAll(
       to,
       {
-        'agent/services': ask('/v1/agent/services'),
-        'agent/services?filter=': ask(`/v1/agent/services${filter('Service matches "7$"')}`),
-        'agent/services, half token': ask('/v1/agent/services', half),
-        'agent/checks': ask('/v1/agent/checks'),
-        'agent/checks?filter=': ask(`/v1/agent/checks${filter('ServiceName matches "7$"')}`),
-        'agent/metrics': ask('/v1/agent/metrics'),
-        'agent/metrics?format=prometheus': ask('/v1/agent/metrics?format=prometheus'),
-        'catalog/services': ask('/v1/catalog/services'),
-        'catalog/services, half token': ask('/v1/catalog/services', half),
-        'catalog/services?node-meta=': ask('/v1/catalog/services?node-meta=consul-network-segment:'),
-        'catalog/node': ask('/v1/catalog/node/bench'),
-        'catalog/node?filter=': ask(`/v1/catalog/node/bench${filter('Service matches "7$"')}`),
-        'catalog/node, half token': ask('/v1/catalog/node/bench', half),
-        'catalog/node-services': ask('/v1/catalog/node-services/bench'),
-        'health/node': ask('/v1/health/node/bench'),
-        'health/state/any': ask('/v1/health/state/any'),
-        'health/state/any?filter=': ask(`/v1/health/state/any${filter('ServiceName matches "7$"')}`),
-        'health/state/any, half token': ask('/v1/health/state/any', half),
-        'internal/ui/services': ask('/v1/internal/ui/services'),
-        'internal/ui/services, half token': ask('/v1/internal/ui/services', half),
-        'internal/ui/nodes': ask('/v1/internal/ui/nodes'),
-        'internal/ui/node': ask('/v1/internal/ui/node/bench'),
-        'internal/ui/summary': ask('/v1/internal/ui/summary'),
-        'internal/ui/summary, half token': ask('/v1/internal/ui/summary', half),
-        'operator/usage': ask('/v1/operator/usage'),
-        snapshot: ask('/v1/snapshot'),
+        'agent/services': send('/v1/agent/services'),
+        'agent/services?filter=': send(`/v1/agent/services${filter('Service matches "7$"')}`),
+        'agent/services, half token': send('/v1/agent/services', half),
+        'agent/checks': send('/v1/agent/checks'),
+        'agent/checks?filter=': send(`/v1/agent/checks${filter('ServiceName matches "7$"')}`),
+        'agent/metrics': send('/v1/agent/metrics'),
+        'agent/metrics?format=prometheus': send('/v1/agent/metrics?format=prometheus'),
+        'catalog/services': send('/v1/catalog/services'),
+        'catalog/services, half token': send('/v1/catalog/services', half),
+        'catalog/services?node-meta=': send('/v1/catalog/services?node-meta=consul-network-segment:'),
+        'catalog/node': send('/v1/catalog/node/bench'),
+        'catalog/node?filter=': send(`/v1/catalog/node/bench${filter('Service matches "7$"')}`),
+        'catalog/node, half token': send('/v1/catalog/node/bench', half),
+        'catalog/node-services': send('/v1/catalog/node-services/bench'),
+        'health/node': send('/v1/health/node/bench'),
+        'health/state/any': send('/v1/health/state/any'),
+        'health/state/any?filter=': send(`/v1/health/state/any${filter('ServiceName matches "7$"')}`),
+        'health/state/any, half token': send('/v1/health/state/any', half),
+        'internal/ui/services': send('/v1/internal/ui/services'),
+        'internal/ui/services, half token': send('/v1/internal/ui/services', half),
+        'internal/ui/nodes': send('/v1/internal/ui/nodes'),
+        'internal/ui/node': send('/v1/internal/ui/node/bench'),
+        'internal/ui/summary': send('/v1/internal/ui/summary'),
+        'internal/ui/summary, half token': send('/v1/internal/ui/summary', half),
+        'operator/usage': send('/v1/operator/usage'),
+        snapshot: send('/v1/snapshot'),
         'agent/reload, and sending what differs': async () => {
           await to.agent.put(`/v1/agent/reload?token=${master}`);
           await pause(syncMs);
@@ -256,8 +260,8 @@ async function measureAgent(context: Context, folder: string, records: number, f
 async function measureCatalog(context: Context, folder: string, records: number, findings: Finding[]): Promise<void> {
   progress(`a catalog with ${records} instances`);
   const join_ = `-retry-join=127.0.0.1:${port + 3}`;
-  const leader = new Watched(context, 'leader', folder, { port, servers: 1, args: [`-hcl=${acl}`] });
-  const follower = new Watched(context, 'follower', folder, {
+  const leader = new MonitoredAgent(context, 'leader', folder, { port, servers: 1, args: [`-hcl=${acl}`] });
+  const follower = new MonitoredAgent(context, 'follower', folder, {
     port: port + portsEach,
     // This server does not bootstrap, so the other one becomes the leader.
     servers: 0,
@@ -290,44 +294,44 @@ async function measureCatalog(context: Context, folder: string, records: number,
     });
     await leader.agent.post('/v1/query', { Name: 'web', Service: { Service: 'web' } });
     const filter = (expression: string): string => `filter=${encodeURIComponent(expression)}`;
-    const questionsOf = (to: Watched): Record<string, () => Promise<void>> => {
-      const ask = (path: string, token?: string) => (): Promise<void> => to.get(path, token);
+    const requestsOf = (to: MonitoredAgent): Record<string, () => Promise<void>> => {
+      const send = (path: string, token?: string) => (): Promise<void> => to.get(path, token);
       return {
-        'catalog/nodes': ask('/v1/catalog/nodes'),
-        'catalog/nodes?filter=': ask(`/v1/catalog/nodes?${filter('Meta.rack == "7"')}`),
-        'catalog/nodes?near=': ask('/v1/catalog/nodes?near=bench'),
-        'catalog/nodes, half token': ask('/v1/catalog/nodes', half),
-        'catalog/service': ask('/v1/catalog/service/web'),
-        'catalog/service?filter=': ask(`/v1/catalog/service/web?${filter('NodeMeta.rack == "7"')}`),
-        'catalog/service?near=': ask('/v1/catalog/service/web?near=bench'),
-        'catalog/service, half token': ask('/v1/catalog/service/web', half),
-        'health/service': ask('/v1/health/service/web'),
-        'health/service?passing': ask('/v1/health/service/web?passing'),
-        'health/service?filter=': ask(`/v1/health/service/web?${filter('Node.Meta.rack == "7"')}`),
-        'health/service?near=': ask('/v1/health/service/web?near=bench'),
-        'health/service, half token': ask('/v1/health/service/web', half),
-        'health/checks': ask('/v1/health/checks/web'),
-        'health/checks?node-meta=': ask('/v1/health/checks/web?node-meta=rack:7'),
-        'health/state/passing': ask('/v1/health/state/passing'),
-        'kv?recurse': ask('/v1/kv/?recurse'),
-        'kv?recurse, half token': ask('/v1/kv/?recurse', half),
-        'kv/a/?recurse': ask('/v1/kv/a/?recurse'),
-        'kv?keys': ask('/v1/kv/?keys'),
-        'kv?keys&separator=': ask('/v1/kv/?keys&separator=/'),
-        'kv?keys, half token': ask('/v1/kv/?keys', half),
-        'internal/ui/services': ask('/v1/internal/ui/services'),
-        'internal/ui/nodes': ask('/v1/internal/ui/nodes'),
-        'internal/ui/nodes, half token': ask('/v1/internal/ui/nodes', half),
-        'internal/ui/summary': ask('/v1/internal/ui/summary'),
-        snapshot: ask('/v1/snapshot'),
-        'query/execute': ask('/v1/query/web/execute'),
+        'catalog/nodes': send('/v1/catalog/nodes'),
+        'catalog/nodes?filter=': send(`/v1/catalog/nodes?${filter('Meta.rack == "7"')}`),
+        'catalog/nodes?near=': send('/v1/catalog/nodes?near=bench'),
+        'catalog/nodes, half token': send('/v1/catalog/nodes', half),
+        'catalog/service': send('/v1/catalog/service/web'),
+        'catalog/service?filter=': send(`/v1/catalog/service/web?${filter('NodeMeta.rack == "7"')}`),
+        'catalog/service?near=': send('/v1/catalog/service/web?near=bench'),
+        'catalog/service, half token': send('/v1/catalog/service/web', half),
+        'health/service': send('/v1/health/service/web'),
+        'health/service?passing': send('/v1/health/service/web?passing'),
+        'health/service?filter=': send(`/v1/health/service/web?${filter('Node.Meta.rack == "7"')}`),
+        'health/service?near=': send('/v1/health/service/web?near=bench'),
+        'health/service, half token': send('/v1/health/service/web', half),
+        'health/checks': send('/v1/health/checks/web'),
+        'health/checks?node-meta=': send('/v1/health/checks/web?node-meta=rack:7'),
+        'health/state/passing': send('/v1/health/state/passing'),
+        'kv?recurse': send('/v1/kv/?recurse'),
+        'kv?recurse, half token': send('/v1/kv/?recurse', half),
+        'kv/a/?recurse': send('/v1/kv/a/?recurse'),
+        'kv?keys': send('/v1/kv/?keys'),
+        'kv?keys&separator=': send('/v1/kv/?keys&separator=/'),
+        'kv?keys, half token': send('/v1/kv/?keys', half),
+        'internal/ui/services': send('/v1/internal/ui/services'),
+        'internal/ui/nodes': send('/v1/internal/ui/nodes'),
+        'internal/ui/nodes, half token': send('/v1/internal/ui/nodes', half),
+        'internal/ui/summary': send('/v1/internal/ui/summary'),
+        snapshot: send('/v1/snapshot'),
+        'query/execute': send('/v1/query/web/execute'),
         'DNS A': () => to.dns('web.service.consul', 'A'),
         'DNS SRV': () => to.dns('web.service.consul', 'SRV'),
       };
     };
     const change = (at: number): Promise<unknown> => leader.agent.put('/v1/txn', instance(records + at));
-    await askAll(leader, questionsOf(leader), change, findings);
-    await askAll(follower, questionsOf(follower), change, findings);
+    await measureAll(leader, requestsOf(leader), change, findings);
+    await measureAll(follower, requestsOf(follower), change, findings);
   } finally {
     await Promise.all(all.map(({ agent }) => agent.stop()));
   }
@@ -336,7 +340,7 @@ async function measureCatalog(context: Context, folder: string, records: number,
 /** Measures `records` tokens and a tenth as many policies, roles, config entries, intentions and sessions. */
 async function measureAcls(context: Context, folder: string, records: number, findings: Finding[]): Promise<void> {
   progress(`a server with ${records} tokens`);
-  const to = new Watched(context, 'server', folder, { port, servers: 1, args: [`-hcl=${acl}`] });
+  const to = new MonitoredAgent(context, 'server', folder, { port, servers: 1, args: [`-hcl=${acl}`] });
   const put = (path: string, body: object): Promise<unknown> => to.agent.put(`/v1/${path}?token=${master}`, body);
   const team = async (at: number): Promise<void> => {
     const Name = `team-${at}`;
@@ -361,14 +365,14 @@ async function measureAcls(context: Context, folder: string, records: number, fi
     await to.agent.started();
     await halfToken(to);
     await inParallel(records / tokensOfTeam, team);
-    const questions = Object.fromEntries(lists.map((path) => [path, () => to.get(`/v1/${path}`)]));
-    await askAll(to, questions, (at) => team(records + at), findings);
+    const requests = Object.fromEntries(lists.map((path) => [path, () => to.get(`/v1/${path}`)]));
+    await measureAll(to, requests, (at) => team(records + at), findings);
   } finally {
     await to.agent.stop();
   }
 }
 
-async function halfToken({ agent }: Watched): Promise<string> {
+async function halfToken({ agent }: MonitoredAgent): Promise<string> {
   const token = `?token=${master}`;
   // A new leader creates the configured tokens shortly after its election.
   while ((await agent.get(`/v1/acl/token/self${token}`).catch(() => undefined)) === undefined) await pause(50);

@@ -11,10 +11,10 @@ import { loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { engineSkipReason } from '../engine/support/dockerd.ts';
-import { measureAclAnswers, measureAgentAnswers, measureCatalogAnswers } from './answers.ts';
+import { measureAclResponses, measureAgentResponses, measureCatalogResponses } from './answers.ts';
 import { measureChurn } from './churn.ts';
 import { measureMemory } from './memory.ts';
-import { measurePeer } from './peer/main.ts';
+import { compareWithConsul } from './peer/main.ts';
 import { measureRegistration } from './registration.ts';
 import { measureStart } from './start.ts';
 import type { Context } from './support/context.ts';
@@ -30,10 +30,10 @@ const measurements: Readonly<Record<string, Measurement>> = {
   memory: { measure: measureMemory, needsEngine: true },
   churn: { measure: measureChurn, needsEngine: true },
   start: { measure: measureStart, needsEngine: false },
-  'agent-answers': { measure: measureAgentAnswers, needsEngine: false },
-  'catalog-answers': { measure: measureCatalogAnswers, needsEngine: false },
-  'acl-answers': { measure: measureAclAnswers, needsEngine: false },
-  peer: { measure: measurePeer, needsEngine: false },
+  'agent-answers': { measure: measureAgentResponses, needsEngine: false },
+  'catalog-answers': { measure: measureCatalogResponses, needsEngine: false },
+  'acl-answers': { measure: measureAclResponses, needsEngine: false },
+  peer: { measure: compareWithConsul, needsEngine: false },
 };
 
 const { values } = parseArgs({

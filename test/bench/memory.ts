@@ -16,7 +16,7 @@ const limitMb = 120;
 /** The delay from the last registration to the first sample, which allows start-up garbage to be collected (ms). */
 const settleMs = 15_000;
 const watchMs = 30_000;
-const lookMs = 500;
+const sampleIntervalMs = 500;
 
 export async function measureMemory(context: Context): Promise<Section> {
   const [settle, watch] = context.quick ? [3_000, 5_000] : [settleMs, watchMs];
@@ -34,13 +34,13 @@ export async function measureMemory(context: Context): Promise<Section> {
       const agent = await startAgent(node);
       await waitUntil(`${containers} services`, async () => (await instances(agent)) === containers);
       await pause(settle);
-      results.push({ label, ...(await look(agent, watch)) });
+      results.push({ label, ...(await sampleUsage(agent, watch)) });
     }
     return results;
   });
   return {
     title: `An idle agent beside ${containers} containers`,
-    method: `Each a registered service. Resident memory (VmRSS) every ${lookMs} ms for ${watch / 1000} s, ${settle / 1000} s after the last registration.`,
+    method: `Each a registered service. Resident memory (VmRSS) every ${sampleIntervalMs} ms for ${watch / 1000} s, ${settle / 1000} s after the last registration.`,
     columns: ['runtime', 'resident MB', 'highest MB', 'heap in use MB', 'processor %', 'limit'],
     rows: found.map(({ label, residentMb, highestMb, heapMb, processorShare }): Row => ({
       cells: [
@@ -73,15 +73,15 @@ async function instances(agent: RunningSubject): Promise<number> {
   return (await agent.get<unknown[]>('/v1/health/service/one')).length;
 }
 
-async function look(agent: RunningSubject, watchForMs: number): Promise<Figures> {
+async function sampleUsage(agent: RunningSubject, watchForMs: number): Promise<Figures> {
   const resident: number[] = [];
-  const processorMs = agent.processorMs();
+  const cpuMs = agent.cpuMs();
   const startMs = performance.now();
   while (performance.now() - startMs < watchForMs) {
     resident.push(agent.residentBytes() / 1e6);
-    await pause(lookMs);
+    await pause(sampleIntervalMs);
   }
-  const processorShare = (agent.processorMs() - processorMs) / (performance.now() - startMs);
+  const processorShare = (agent.cpuMs() - cpuMs) / (performance.now() - startMs);
   return {
     residentMb: median(resident),
     highestMb: Math.max(...resident),

@@ -22,7 +22,7 @@ const warmUpStarts = 10;
 /** The timeout for one event (ms). */
 const limitMs = 30_000;
 /** The project's target for the median latency (ms). */
-const promisedMedianMs = 50;
+const medianLimitMs = 50;
 
 export async function measureRegistration(context: Context): Promise<Section> {
   const count = context.quick ? quickStarts : starts;
@@ -51,9 +51,9 @@ export async function measureRegistration(context: Context): Promise<Section> {
       what,
       String(sample.length),
       ...[median(sample), quantile(sample, 0.9), quantile(sample, 0.99), Math.max(...sample)].map((ms) => show(ms)),
-      limited ? `median < ${promisedMedianMs}` : '',
+      limited ? `median < ${medianLimitMs}` : '',
     ],
-    ...(limited ? { kept: median(sample) < promisedMedianMs } : {}),
+    ...(limited ? { kept: median(sample) < medianLimitMs } : {}),
   });
   return {
     title: 'From an engine event to an answer',
@@ -114,13 +114,13 @@ class Series {
   async overHttp(): Promise<void> {
     const id = await this.#create();
     calibrate();
-    const answered = this.#watch(1);
+    const responded = this.#watch(1);
     await this.#api.start(id);
     const returnedMs = wallMs();
     const startedMs = await this.#event(`start ${id}`);
-    const answeredMs = await answered;
-    this.samples.startToHttp.push(answeredMs - startedMs);
-    this.samples.returnToHttp.push(answeredMs - returnedMs);
+    const respondedMs = await responded;
+    this.samples.startToHttp.push(respondedMs - startedMs);
+    this.samples.returnToHttp.push(respondedMs - returnedMs);
     calibrate();
     const gone = this.#watch(0);
     await this.#api.kill(id);
@@ -136,9 +136,9 @@ class Series {
     const id = await this.#create();
     calibrate();
     const startedMs = this.#event(`start ${id}`);
-    const answered = startedMs.then(() => this.#askUntilKnown());
+    const responded = startedMs.then(() => this.#queryUntilResolved());
     await this.#api.start(id);
-    this.samples.startToDns.push((await answered) - (await startedMs));
+    this.samples.startToDns.push((await responded) - (await startedMs));
     const gone = this.#watch(0);
     await this.#api.kill(id);
     await gone;
@@ -174,7 +174,7 @@ class Series {
     throw new Error(`never saw ${instances} instances\n${this.#agent.log}`);
   }
 
-  #askUntilKnown(): Promise<number> {
+  #queryUntilResolved(): Promise<number> {
     const question = encode({
       type: 'query',
       id: 1,
@@ -182,12 +182,12 @@ class Series {
       questions: [{ type: 'SRV', name: `${service}.service.consul` }],
     });
     return new Promise((resolve, reject) => {
-      const ask = (): void => this.#socket.send(question, this.#agent.dnsPort, this.#agent.address);
+      const sendQuery = (): void => this.#socket.send(question, this.#agent.dnsPort, this.#agent.address);
       const timer = setTimeout(() => reject(new Error(`DNS never knew\n${this.#agent.log}`)), limitMs);
       const onMessage = (message: Buffer): void => {
         const atMs = wallMs();
         if ((decode(message).answers ?? []).length === 0) {
-          ask();
+          sendQuery();
           return;
         }
         clearTimeout(timer);
@@ -195,7 +195,7 @@ class Series {
         resolve(atMs);
       };
       this.#socket.on('message', onMessage);
-      ask();
+      sendQuery();
     });
   }
 }

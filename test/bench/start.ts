@@ -2,7 +2,7 @@
 import type { Context } from './support/context.ts';
 import { progress, type Section, show } from './support/report.ts';
 import { median, quantile } from './support/stats.ts';
-import { consulOrReason, portolan, type StartTimes, type Subject, takingTurns, timeStart } from './support/subject.ts';
+import { consulOrReason, portolan, type StartTimes, type Subject, alternating, timeStart } from './support/subject.ts';
 
 const rounds = 20;
 const quickRounds = 4;
@@ -15,7 +15,7 @@ export async function measureStart(context: Context): Promise<Section> {
   const subjects: readonly Subject[] = [portolan(context.bundle), ...(typeof peer === 'string' ? [] : [peer])];
   const times = new Map<string, StartTimes[]>(subjects.map(({ name }) => [name, []]));
   const total = context.quick ? quickRounds : rounds;
-  for (const subject of takingTurns(subjects, total)) {
+  for (const subject of alternating(subjects, total)) {
     const made = times.get(subject.name)!.push(await timeStart(subject, port));
     progress(`start: ${subject.name}, ${made} of ${total}`);
   }

@@ -19,7 +19,7 @@ describe.skipIf(skip)('host page with containers', () => {
   let agent: AgentProcess;
   let browser: Browser;
   let page: Page;
-  let complaints: string[];
+  let pageErrors: string[];
   let base: string;
 
   beforeAll(async () => {
@@ -30,7 +30,7 @@ describe.skipIf(skip)('host page with containers', () => {
     await agent.start();
     browser = await openBrowser();
     base = `http://127.0.0.1:${ports.http}/ui/`;
-    ({ page, complaints } = await openPage(browser));
+    ({ page, pageErrors } = await openPage(browser));
     await page.goto(base);
   });
 
@@ -41,7 +41,7 @@ describe.skipIf(skip)('host page with containers', () => {
   });
 
   afterEach(() => {
-    expect(complaints.splice(0)).toEqual([]);
+    expect(pageErrors.splice(0)).toEqual([]);
   });
 
   test('an empty host shows the command that starts a first container', async () => {

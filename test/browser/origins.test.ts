@@ -12,26 +12,26 @@ const rebound = 'rebound.example.com';
 describe.skipIf(browserSkipReason() !== undefined)('a third-party page', () => {
   let agent: AgentProcess;
   let browser: Browser;
-  let stranger: Server;
+  let thirdParty: Server;
   let ports: { http: number; dns: number };
-  let strangerPort: number;
+  let thirdPartyPort: number;
 
   beforeAll(async () => {
     ports = { http: await freePort(), dns: await freePort() };
-    strangerPort = await freePort();
+    thirdPartyPort = await freePort();
     agent = new AgentProcess({ ports });
     await agent.start();
     await agent.request('PUT', '/v1/kv/secret', 'word');
-    stranger = createServer((_, response) => {
+    thirdParty = createServer((_, response) => {
       response.setHeader('Content-Type', 'text/html');
       response.end('<h1>Win a boat</h1>');
     });
-    await new Promise<void>((resolve) => stranger.listen(strangerPort, '127.0.0.1', resolve));
+    await new Promise<void>((resolve) => thirdParty.listen(thirdPartyPort, '127.0.0.1', resolve));
     browser = await openBrowser(rebound);
   });
   afterAll(async () => {
     await browser?.close();
-    await new Promise((resolve) => stranger.close(resolve));
+    await new Promise((resolve) => thirdParty.close(resolve));
     await agent?.close();
   });
 
@@ -57,7 +57,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a third-party page', () => {
 
   test('cannot read or write from another origin', async () => {
     const target = `http://127.0.0.1:${ports.http}`;
-    const got = await tryEverything(`http://127.0.0.1:${strangerPort}/`, target);
+    const got = await tryEverything(`http://127.0.0.1:${thirdPartyPort}/`, target);
     // An opaque no-cors response has status 0 and no body.
     expect(got).toEqual(['failed', [0, false], 'failed', [0, false]]);
     expect((await agent.request('GET', '/v1/kv/written')).status).toBe(404);

@@ -13,13 +13,13 @@ const acl = `acl { enabled = true default_policy = "deny" tokens { master = "${m
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const manyServices = 10_000;
 /** The number of services that fit into one transaction together with their node. */
-const servicesANode = 60;
+const servicesPerNode = 60;
 
 describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
   let agent: AgentProcess;
   let browser: Browser;
   let page: Page;
-  let complaints: string[];
+  let pageErrors: string[];
   let base: string;
   const api = async (method: string, path: string, body?: unknown): Promise<unknown> => {
     const response = await fetch(`${base}${path}`, {
@@ -46,7 +46,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     });
     await agent.start();
     browser = await openBrowser();
-    ({ page, complaints } = await openPage(browser));
+    ({ page, pageErrors } = await openPage(browser));
     await api('PUT', '/v1/kv/config/web/flags.json?flags=18446744073709551615', '{"banner": true}');
   });
 
@@ -56,7 +56,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
   });
 
   afterEach(() => {
-    expect(complaints.splice(0)).toEqual([]);
+    expect(pageErrors.splice(0)).toEqual([]);
   });
 
   test('without a token, the page shows the required ACL rule', async () => {
@@ -100,9 +100,9 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
   });
 
   test(`with ${manyServices} services, the filter finds one and only visible rows are rendered`, async () => {
-    for (let start = 0; start < manyServices; start += servicesANode) {
+    for (let start = 0; start < manyServices; start += servicesPerNode) {
       const Node = start === 0 ? 'far' : `far-${start}`;
-      const services = Array.from({ length: Math.min(servicesANode, manyServices - start) }, (_, index) => {
+      const services = Array.from({ length: Math.min(servicesPerNode, manyServices - start) }, (_, index) => {
         const name = `svc-${start + index}`;
         return { Service: { Verb: 'set', Node, Service: { ID: name, Service: name, Port: 1 } } };
       });
@@ -137,9 +137,9 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await row.getByText('127.0.0.1:4711').waitFor();
     await page.getByText('"http": "http://127.0.0.1:4711/health"').waitFor();
     // Below the last row, the divider extends as far as the left column.
-    const shore = page.locator('.host .row.open > .name');
-    const land = page.locator('.host .row.open > .land');
-    expect((await shore.boundingBox())!.height).toBe((await land.boundingBox())!.height);
+    const rightCell = page.locator('.host .row.open > .name');
+    const leftCell = page.locator('.host .row.open > .land');
+    expect((await rightCell.boundingBox())!.height).toBe((await leftCell.boundingBox())!.height);
     await page.getByRole('link', { name: 'Timeline' }).click();
     await page.getByText(/^In the last hour .*services? registered/).waitFor();
     await api('PUT', '/v1/agent/service/deregister/byhand');
@@ -243,11 +243,11 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
   });
 
   test('each datacenter is listed with its own problem', async () => {
-    const well = { Primary: false, Leader: 'a', Servers: 3, Healthy: 3, Error: '', Copies: [] };
+    const healthy = { Primary: false, Leader: 'a', Servers: 3, Healthy: 3, Error: '', Copies: [] };
     const roles = { What: 'ACL roles', LastSuccess: '2026-03-01T11:58:00Z', Error: 'No path to datacenter' };
     const all = [
-      { ...well, Name: 'dc1', Copies: [roles, { ...roles, What: 'intentions', Error: '' }] },
-      { ...well, Name: 'main', Primary: true, Leader: '', Servers: 0, Error: 'no answer within 2 s' },
+      { ...healthy, Name: 'dc1', Copies: [roles, { ...roles, What: 'intentions', Error: '' }] },
+      { ...healthy, Name: 'main', Primary: true, Leader: '', Servers: 0, Error: 'no answer within 2 s' },
     ];
     // This mock also applies to the following tests.
     await page.route('**/v1/internal/ui/datacenters', (route) => route.fulfill({ json: all }));

@@ -18,7 +18,7 @@ const containers: readonly (readonly [name: string, image: string, port: string,
 const settleMs = 12_000;
 const viewport = { width: 1440, height: 810 };
 /** Debian has no dedicated `system-ui` font. Inter is similar to the fonts of other systems. */
-const face = ':root { --sans: Inter, system-ui, sans-serif }';
+const fontStyle = ':root { --sans: Inter, system-ui, sans-serif }';
 
 const engine = await startEngine();
 const ports = { http: await freePort(), dns: await freePort() };
@@ -40,7 +40,7 @@ try {
   for (const colorScheme of ['light', 'dark'] as const) {
     const page = await browser.newPage({ viewport, colorScheme, deviceScaleFactor: 1.5, bypassCSP: true });
     await page.goto(`http://127.0.0.1:${ports.http}/ui/`);
-    await page.addStyleTag({ content: face });
+    await page.addStyleTag({ content: fontStyle });
     await page.getByRole('link', { name: 'web', exact: true }).click();
     await page.getByRole('complementary').getByText('password authentication failed').first().waitFor();
     await page.waitForTimeout(colorScheme === 'light' ? settleMs : 1_000);

@@ -2,13 +2,13 @@
 import { existsSync } from 'node:fs';
 import { type Browser, chromium, type Page } from 'playwright-core';
 
-const places = [
+const chromiumPaths = [
   process.env['CHROMIUM'] ?? '',
   '/usr/bin/chromium',
   '/usr/bin/chromium-browser',
   '/usr/bin/google-chrome',
 ];
-const executablePath = places.find((path) => path !== '' && existsSync(path));
+const executablePath = chromiumPaths.find((path) => path !== '' && existsSync(path));
 
 /**
  * Returns why browser tests must be skipped, or undefined if they can run. With CI=true it throws instead of skipping.
@@ -43,19 +43,19 @@ export function openBrowser(...names: readonly string[]): Promise<Browser> {
 export async function openPage(
   browser: Browser,
   options: Parameters<Browser['newPage']>[0] = {},
-): Promise<{ readonly page: Page; readonly complaints: string[] }> {
+): Promise<{ readonly page: Page; readonly pageErrors: string[] }> {
   const page = await browser.newPage(options);
-  const complaints: string[] = [];
-  page.on('pageerror', (error) => complaints.push(error.message));
+  const pageErrors: string[] = [];
+  page.on('pageerror', (error) => pageErrors.push(error.message));
   page.on('console', (message) => {
     // The browser logs every error response itself. The page handles those, so they are not failures.
     const isStatus = message.text().startsWith('Failed to load resource');
-    if (message.type() === 'error' && !isStatus) complaints.push(message.text());
+    if (message.type() === 'error' && !isStatus) pageErrors.push(message.text());
   });
   page.on('request', (request) => {
     const { protocol, hostname } = new URL(request.url());
-    const isOwn = hostname === '127.0.0.1' || protocol === 'data:' || protocol === 'blob:';
-    if (!isOwn) complaints.push(`requested ${request.url()}`);
+    const isLocal = hostname === '127.0.0.1' || protocol === 'data:' || protocol === 'blob:';
+    if (!isLocal) pageErrors.push(`requested ${request.url()}`);
   });
-  return { page, complaints };
+  return { page, pageErrors };
 }

@@ -58,11 +58,11 @@ describe('an invalid configuration fails start-up with a helpful error', () => {
 test('`validate` reports the location of an error that otherwise only start-up detects', async () => {
   const file = join(directory, 'loud.hcl');
   writeFileSync(file, 'datacenter = "dc1"\nlog_level = "loud"\n');
-  const said = await new Promise<string>((done) => {
+  const output = await new Promise<string>((done) => {
     execFile(process.execPath, [bundle, 'validate', file], (_error, _stdout, stderr) => done(stderr));
   });
-  expect(said).toContain('Invalid log level: loud');
-  expect(said).toContain('loud.hcl, line 2, column 13');
+  expect(output).toContain('Invalid log level: loud');
+  expect(output).toContain('loud.hcl, line 2, column 13');
 });
 
 test.each(['portolan.js', 'portolan.mjs'])(
@@ -70,10 +70,10 @@ test.each(['portolan.js', 'portolan.mjs'])(
   async (name) => {
     const alone = join(directory, name);
     copyFileSync(bundle, alone);
-    const said = await new Promise((done) => {
+    const output = await new Promise((done) => {
       execFile(process.execPath, [alone, 'version'], (error, _stdout, stderr) => done([error?.code, stderr]));
     });
-    expect(said).toEqual([1, expect.stringMatching(/^\S+ is not whole: copy the folder dist\/parts .*\n$/)]);
+    expect(output).toEqual([1, expect.stringMatching(/^\S+ is not whole: copy the folder dist\/parts .*\n$/)]);
   },
 );
 
@@ -103,7 +103,7 @@ describe('invalid requests', () => {
     });
   }
 
-  async function stillWhole(): Promise<void> {
+  async function expectDataIntact(): Promise<void> {
     expect(Object.keys((await agent.get('/v1/agent/services')).json as object)).toEqual(['kept']);
     expect((await agent.get('/v1/kv/kept?raw')).text).toBe('"value"');
     expect((await agent.dns('kept.service.consul', 'SRV')).length).toBe(1);
@@ -114,7 +114,7 @@ describe('invalid requests', () => {
     expect(status).toBe(413);
     expect(text).toContain('too large, max size: 524288 bytes');
     expect((await agent.get('/v1/kv/big')).status).toBe(404);
-    await stillWhole();
+    await expectDataIntact();
   });
 
   test.each([
@@ -124,15 +124,15 @@ describe('invalid requests', () => {
     ['[]', 'cannot unmarshal'],
     ['', 'EOF'],
   ])('a registration with body %j is rejected', async (body, expected) => {
-    const answer = await raw(
+    const response = await raw(
       ports.http,
       Buffer.from(
         `PUT /v1/agent/service/register HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\nConnection: close\r\n\r\n${body}`,
       ),
     );
-    expect(answer).toMatch(/^HTTP\/1.1 400 /);
-    expect(answer).toContain(expected);
-    await stillWhole();
+    expect(response).toMatch(/^HTTP\/1.1 400 /);
+    expect(response).toContain(expected);
+    await expectDataIntact();
   });
 
   test('a key that is not valid UTF-8 can be written and read', async () => {
@@ -147,7 +147,7 @@ describe('invalid requests', () => {
     );
     expect(got).toMatch(/^HTTP\/1.1 200 [^]*\r\n\r\nv$/);
     await raw(ports.http, Buffer.from('DELETE /v1/kv/%ff%fe HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n'));
-    await stillWhole();
+    await expectDataIntact();
   });
 
   test('DNS survives 1 MB of random bytes over UDP and TCP', async () => {
@@ -160,14 +160,14 @@ describe('invalid requests', () => {
     }
     socket.close();
     await raw(ports.dns, random.bytes(1 << 20));
-    await stillWhole();
+    await expectDataIntact();
   });
 
   test('HTTP survives random bytes and an oversized header', async () => {
     const random = new SeededRandom(seedOr(6));
     await raw(ports.http, random.bytes(100_000));
     await raw(ports.http, Buffer.from(`GET / HTTP/1.1\r\nX: ${'y'.repeat(2 << 20)}`));
-    await stillWhole();
+    await expectDataIntact();
   });
 
   test('a reload with a broken file changes nothing', async () => {

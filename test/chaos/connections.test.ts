@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { expectSound, HeapGauge, residentBytes } from './support/fuzz.ts';
+import { expectHealthy, HeapGauge, residentBytes } from './support/fuzz.ts';
 
 const ports = { http: 21_720, dns: 21_721 } as const;
 const idleConnections = 5_000;
@@ -14,7 +14,7 @@ const idleBytesMax = 40 * 1024;
 /** The tolerated variation in heap size after garbage collection (bytes). */
 const heapNoiseBytes = 4 * 2 ** 20;
 /** The test timeout for slow headers (ms): the server's timeout, its check interval and a margin for a busy machine. */
-const slowHeadLimitMs = 90_000;
+const slowHeadersTimeoutMs = 90_000;
 
 const gauge = new HeapGauge();
 const agent = new AgentProcess({
@@ -58,8 +58,8 @@ function received(socket: Socket): Promise<string> {
   });
 }
 
-async function stillServes(): Promise<void> {
-  expectSound(agent);
+async function expectStillServing(): Promise<void> {
+  expectHealthy(agent);
   expect((await agent.get('/v1/kv/kept?raw')).text).toBe('"value"');
   expect((await agent.dns('kept.service.consul', 'SRV')).length).toBe(1);
 }
@@ -80,10 +80,10 @@ test.each([
     const localAddress = `127.0.1.${1 + Math.floor(at / perAddress)}`;
     sockets.push(...(await Promise.all(Array.from({ length: 100 }, () => connected(port, localAddress)))));
   }
-  await stillServes();
+  await expectStillServing();
   expect((residentBytes(agent) - residentBefore) / idleConnections).toBeLessThan(idleBytesMax);
   await closeAll(sockets);
-  await stillServes();
+  await expectStillServing();
   await waitUntil(
     'the heap to return to its initial size',
     async () => (await gauge.heapBytes(agent)) < heapBefore + heapNoiseBytes,
@@ -95,7 +95,7 @@ test('an address with 200 connections is refused another until one closes', asyn
   const refused = await connected(ports.http, '127.0.2.1');
   refused.write('GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n');
   expect(await received(refused)).toMatch(/^HTTP\/1\.1 429 [^]*Too many connections from 127\.0\.2\.1/);
-  await stillServes();
+  await expectStillServing();
   await closeAll(sockets.slice(0, 1));
   await waitUntil('a connection to be accepted', async () => {
     const socket = await connected(ports.http, '127.0.2.1');
@@ -110,27 +110,27 @@ test(
   'requests with endless headers time out and do not block other clients',
   async () => {
     const sockets = await Promise.all(Array.from({ length: 100 }, () => connected(ports.http)));
-    const answers = sockets.map(received);
+    const responses = sockets.map(received);
     for (const socket of sockets) socket.write('GET /v1/status/leader HTTP/1.1\r\nX-Slow: ');
     const drip = setInterval(() => {
       for (const socket of sockets) if (open.has(socket)) socket.write('x');
     }, 1_000);
     try {
-      await stillServes();
-      for (const answer of await Promise.all(answers)) expect(answer).toMatch(/^HTTP\/1\.1 408 /);
+      await expectStillServing();
+      for (const response of await Promise.all(responses)) expect(response).toMatch(/^HTTP\/1\.1 408 /);
     } finally {
       clearInterval(drip);
     }
-    await stillServes();
+    await expectStillServing();
   },
-  slowHeadLimitMs,
+  slowHeadersTimeoutMs,
 );
 
 test('a client that half-closes after its request gets the response', async () => {
   const socket = await connected(ports.http);
-  const answer = received(socket);
+  const response = received(socket);
   socket.end('GET /v1/kv/kept?raw HTTP/1.1\r\nHost: x\r\n\r\n');
-  expect(await answer).toMatch(/^HTTP\/1\.1 200 [^]*"value"$/);
+  expect(await response).toMatch(/^HTTP\/1\.1 200 [^]*"value"$/);
 });
 
 test('blocking queries are released when their clients disconnect or half-close', async () => {
@@ -143,11 +143,11 @@ test('blocking queries are released when their clients disconnect or half-close'
       if (at % 2 === 0) socket.write(index);
       else socket.end(index);
     }
-    await stillServes();
+    await expectStillServing();
     await closeAll(sockets);
   }
   await agent.request('PUT', '/v1/kv/watched', 'now');
-  await stillServes();
+  await expectStillServing();
   await waitUntil(
     'the heap to return to its initial size',
     async () => (await gauge.heapBytes(agent)) < before + heapNoiseBytes,
@@ -158,7 +158,7 @@ test('pipelined requests are handled in order', async () => {
   // Each iteration sends two requests, and at most 128 may be queued.
   const count = 50;
   const socket = await connected(ports.http);
-  const answer = received(socket);
+  const response = received(socket);
   const requests = Array.from(
     { length: count },
     (_, at) =>
@@ -166,9 +166,9 @@ test('pipelined requests are handled in order', async () => {
       `GET /v1/kv/pipe HTTP/1.1\r\nHost: x\r\n\r\n`,
   );
   socket.write(`${requests.join('')}GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n`);
-  const flags = [...(await answer).matchAll(/"Flags": (\d+)/g)].map(([, number]) => Number(number));
+  const flags = [...(await response).matchAll(/"Flags": (\d+)/g)].map(([, number]) => Number(number));
   expect(flags).toEqual(Array.from({ length: count }, (_, at) => at));
-  await stillServes();
+  await expectStillServing();
 });
 
 test('a client that pipelines requests and never reads uses bounded memory', async () => {
@@ -181,8 +181,8 @@ test('a client that pipelines requests and never reads uses bounded memory', asy
     // The responses total 5 GB.
     socket.write('GET /v1/kv/large HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(1_000));
   }
-  for (let round = 0; round < 20; round++) await stillServes();
+  for (let round = 0; round < 20; round++) await expectStillServing();
   expect(residentBytes(agent) - before).toBeLessThan(300 * 2 ** 20);
   await closeAll(sockets);
-  await stillServes();
+  await expectStillServing();
 });

@@ -7,9 +7,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { fuzzPacket, recordedQueries, registrations } from './support/dns-packets.ts';
 import {
-  Draw,
-  expectLevel,
-  expectSound,
+  FuzzRandom,
+  expectStableHeap,
+  expectHealthy,
   fuzzLimitMs,
   fuzzRequests,
   fuzzSeed,
@@ -26,9 +26,9 @@ const burst = 64;
 /** The number of concurrent bursts. */
 const parallel = 2;
 /** The retry interval of the probe (ms), because the kernel may drop it like any other packet. */
-const askAgainMs = 500;
+const retryMs = 500;
 /** The timeout for the probe's response (ms), with a margin for a busy machine. */
-const answerLimitMs = 20_000;
+const responseTimeoutMs = 20_000;
 const rounds = 10;
 const probeId = 0xbeef;
 
@@ -71,16 +71,19 @@ function droppedPackets(): number {
  */
 function overUdp(socket: UdpSocket, sent: readonly Buffer[]): Promise<number> {
   return new Promise((done, fail) => {
-    let answers = 0;
-    const timer = setTimeout(() => end(() => fail(new Error(`no response in ${answerLimitMs} ms`))), answerLimitMs);
-    const again = setInterval(() => socket.send(probe), askAgainMs);
-    const onMessage = (answer: Buffer): void => {
-      answers++;
-      if (answer.readUInt16BE(0) === probeId && answer.readUInt16BE(6) > 0) end(() => done(answers));
+    let responses = 0;
+    const timer = setTimeout(
+      () => end(() => fail(new Error(`no response in ${responseTimeoutMs} ms`))),
+      responseTimeoutMs,
+    );
+    const retry = setInterval(() => socket.send(probe), retryMs);
+    const onMessage = (response: Buffer): void => {
+      responses++;
+      if (response.readUInt16BE(0) === probeId && response.readUInt16BE(6) > 0) end(() => done(responses));
     };
     const end = (settle: () => void): void => {
       clearTimeout(timer);
-      clearInterval(again);
+      clearInterval(retry);
       socket.off('message', onMessage);
       settle();
     };
@@ -93,11 +96,14 @@ function overUdp(socket: UdpSocket, sent: readonly Buffer[]): Promise<number> {
 function overTcp(sent: readonly Buffer[]): Promise<void> {
   const framed = (packet: Buffer): Buffer =>
     Buffer.concat([Buffer.of(packet.length >> 8, packet.length & 0xff), packet]);
-  const spoken = (bytes: Buffer, until: (received: number) => boolean): Promise<void> =>
+  const exchange = (bytes: Buffer, until: (received: number) => boolean): Promise<void> =>
     new Promise((done, fail) => {
       let received = 0;
       const socket = connect(ports.dns, '127.0.0.1');
-      const timer = setTimeout(() => socket.destroy(new Error(`no response in ${answerLimitMs} ms`)), answerLimitMs);
+      const timer = setTimeout(
+        () => socket.destroy(new Error(`no response in ${responseTimeoutMs} ms`)),
+        responseTimeoutMs,
+      );
       socket.on('data', (chunk: Buffer) => {
         received += chunk.length;
         if (until(received)) socket.destroy();
@@ -113,7 +119,9 @@ function overTcp(sent: readonly Buffer[]): Promise<void> {
       });
       socket.end(bytes);
     });
-  return spoken(Buffer.concat(sent.map(framed)), () => false).then(() => spoken(framed(probe), (bytes) => bytes > 12));
+  return exchange(Buffer.concat(sent.map(framed)), () => false).then(() =>
+    exchange(framed(probe), (bytes) => bytes > 12),
+  );
 }
 
 test(
@@ -123,12 +131,12 @@ test(
       Array.from({ length: parallel }, async (_, at) => {
         const socket = createSocket('udp4');
         await new Promise<void>((done) => socket.connect(ports.dns, '127.0.0.1', done));
-        return { socket, draw: new Draw(fuzzSeed + at) };
+        return { socket, draw: new FuzzRandom(fuzzSeed + at) };
       }),
     );
     const heaps: number[] = [];
     let sent = 0;
-    let answers = 0;
+    let responses = 0;
     const work = async ({ socket, draw }: (typeof workers)[number], until: number): Promise<void> => {
       while (sent < until) {
         const next = Array.from({ length: Math.min(burst, until - sent) }, () => fuzzPacket(draw));
@@ -136,11 +144,11 @@ test(
         try {
           if (draw.integer(tcpShare) === 0) await overTcp(next);
           else {
-            const answered = await overUdp(socket, next);
-            answers += answered;
+            const responseCount = await overUdp(socket, next);
+            responses += responseCount;
           }
         } catch (error) {
-          expectSound(agent);
+          expectHealthy(agent);
           const shown = next.map((packet) => packet.toString('hex')).join('\n');
           throw new Error(`seed ${fuzzSeed}, up to packet ${sent}:\n${shown}`, { cause: error });
         }
@@ -150,21 +158,21 @@ test(
     try {
       for (let round = 1; round <= rounds; round++) {
         await Promise.all(workers.map((worker) => work(worker, Math.floor((packets * round) / rounds))));
-        expectSound(agent);
+        expectHealthy(agent);
         heaps.push(await gauge.heapBytes(agent));
       }
     } finally {
       for (const { socket } of workers) socket.close();
       const seconds = (performance.now() - started) / 1000;
       console.log(
-        `fuzz-dns: seed ${fuzzSeed}, ${sent} packets in ${seconds.toFixed(0)} s, ${answers} responses over UDP, ` +
+        `fuzz-dns: seed ${fuzzSeed}, ${sent} packets in ${seconds.toFixed(0)} s, ${responses} responses over UDP, ` +
           `${droppedPackets()} dropped by the kernel; ` +
           `heap after collection (MB): ${heaps.map((bytes) => (bytes / 2 ** 20).toFixed(1)).join(' ')}; ` +
           `resident ${(residentBytes(agent) / 2 ** 20).toFixed(0)} MB`,
       );
     }
-    expect(answers).toBeGreaterThan(packets / 4);
-    expectLevel(heaps);
+    expect(responses).toBeGreaterThan(packets / 4);
+    expectStableHeap(heaps);
     expect((await agent.dns('web.service.consul', 'SRV')).length).toBeGreaterThan(0);
   },
   fuzzLimitMs,

@@ -23,22 +23,29 @@ import type {
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
 import { silentLogger } from '../helpers/logger.ts';
-import { Draw, expectLevel, fuzzLimitMs, fuzzRequests, fuzzSeed, trippedOver } from './support/fuzz.ts';
+import {
+  FuzzRandom,
+  expectStableHeap,
+  fuzzLimitMs,
+  fuzzRequests,
+  fuzzSeed,
+  internalErrorPattern,
+} from './support/fuzz.ts';
 
 /** The packets of each run. There is one plain run and one encrypted run. */
 const packets = fuzzRequests * 5;
 /** The number of packets that Node.js reads from a socket before it serves timers and other sockets. */
-const packetsPerTurn = 32;
+const packetsPerIteration = 32;
 /** One in this many inputs is a stream. */
 const streamShare = 50;
 /** The maximum CPU time of one event loop iteration (ms). */
-const turnLimitMs = 50;
+const iterationLimitMs = 50;
 /** Runs with at least this many packets print their progress. */
 const longRun = 1_000_000;
 const rounds = 10;
 const key = new Uint8Array(16).fill(5);
 const noBytes = new Uint8Array();
-const own: Endpoint = { address: '10.0.0.1', port: 7946 };
+const memberEndpoint: Endpoint = { address: '10.0.0.1', port: 7946 };
 /** The number of source addresses. */
 const senders = 16;
 const honest: Endpoint = { address: '10.0.9.9', port: 7946 };
@@ -86,18 +93,18 @@ function threadMs(): number {
 }
 
 /** A fake network with one member, into which the test injects packets and streams. */
-class Wire {
+class FakeNetwork {
   onPacket: (packet: Uint8Array, from: Endpoint) => void = () => {};
   onStream: (stream: Stream) => void = () => {};
   /** Receives the packets that the member sends to the well-behaved peer. */
-  onAnswer: (packet: Uint8Array) => void = () => {};
+  onResponse: (packet: Uint8Array) => void = () => {};
   readonly datagrams: DatagramNetwork = {
     bind: async (local, onPacket) => {
       this.onPacket = onPacket;
       return {
         local,
         send: (packet, to) => {
-          if (to.address === honest.address) this.onAnswer(packet);
+          if (to.address === honest.address) this.onResponse(packet);
         },
         close() {},
       };
@@ -121,7 +128,7 @@ class Wire {
       queueMicrotask(() => events?.onClose(null));
     };
     this.onStream({
-      local: own,
+      local: memberEndpoint,
       remote,
       queuedBytes: 0,
       subscribe: (given) => (events = given),
@@ -137,10 +144,10 @@ class Wire {
 }
 
 class Fuzzer {
-  readonly #draw: Draw;
+  readonly #draw: FuzzRandom;
   readonly #keyring: Keyring | undefined;
 
-  constructor(draw: Draw, keyring: Keyring | undefined) {
+  constructor(draw: FuzzRandom, keyring: Keyring | undefined) {
     this.#draw = draw;
     this.#keyring = keyring;
   }
@@ -186,20 +193,25 @@ class Fuzzer {
 }
 
 /** Returns a logger that collects the lines that indicate an internal error. */
-function watchingLogger(tripped: string[]): Logger {
+function watchingLogger(internalErrors: string[]): Logger {
   const watch = (message: string, fields: object = {}): void => {
     const text = `${message} ${Object.values(fields).map(String).join(' ')}`;
-    if (trippedOver.test(text)) tripped.push(text);
+    if (internalErrorPattern.test(text)) internalErrors.push(text);
   };
   const logger: Logger = { ...silentLogger, debug: watch, info: watch, warn: watch, error: watch, named: () => logger };
   return logger;
 }
 
-async function startMember(wire: Wire, keyring: Keyring | undefined, logger: Logger, onUser: (name: string) => void) {
+async function startMember(
+  network: FakeNetwork,
+  keyring: Keyring | undefined,
+  logger: Logger,
+  onUser: (name: string) => void,
+) {
   const serf: Serf = createSerf({
     nodeName: 'subject',
     tags: { role: 'web' },
-    bind: own,
+    bind: memberEndpoint,
     profile: lanProfile,
     ...(keyring === undefined ? {} : { keyring }),
     onEvent: (event) => {
@@ -208,8 +220,8 @@ async function startMember(wire: Wire, keyring: Keyring | undefined, logger: Log
     },
     clock: new SystemClock(),
     random: new SystemRandom(),
-    datagrams: wire.datagrams,
-    streams: wire.streams,
+    datagrams: network.datagrams,
+    streams: network.streams,
     logger,
     metrics: { count() {}, gauge() {}, sample() {} },
   });
@@ -217,7 +229,7 @@ async function startMember(wire: Wire, keyring: Keyring | undefined, logger: Log
   return serf;
 }
 
-const sealedFor = (keyring: Keyring | undefined, packet: Uint8Array, draw: Draw): Uint8Array =>
+const sealedFor = (keyring: Keyring | undefined, packet: Uint8Array, draw: FuzzRandom): Uint8Array =>
   keyring === undefined ? packet : encrypt(1, key, draw.bytes(12), packet, noBytes);
 
 describe.each([
@@ -225,19 +237,19 @@ describe.each([
   ['encrypted', new Keyring([key])],
 ] as const)('a gossip member (%s)', (kind, keyring) => {
   test('survives mutated packets and streams', { timeout: fuzzLimitMs }, async () => {
-    const draw = new Draw(fuzzSeed);
-    const wire = new Wire();
-    const tripped: string[] = [];
-    const serf = await startMember(wire, keyring, watchingLogger(tripped), () => {});
+    const draw = new FuzzRandom(fuzzSeed);
+    const network = new FakeNetwork();
+    const internalErrors: string[] = [];
+    const serf = await startMember(network, keyring, watchingLogger(internalErrors), () => {});
     const fuzzer = new Fuzzer(draw, keyring);
     const security: Security = { keyring, verifyIncoming: true, verifyOutgoing: true, label: noBytes };
-    let answered = -1;
-    wire.onAnswer = (packet) =>
+    let acknowledged = -1;
+    network.onResponse = (packet) =>
       openPacket(
         packet,
         security,
         (type, body) => {
-          if (type === messageType.ack) answered = decodeBody(ack, body).SeqNo;
+          if (type === messageType.ack) acknowledged = decodeBody(ack, body).SeqNo;
         },
         () => {},
       );
@@ -246,16 +258,16 @@ describe.each([
     let sequence = 0;
     let busyMs = threadMs();
     for (let round = 0; round < rounds; round++) {
-      for (let sent = 0; sent < packets / rounds; sent += packetsPerTurn) {
-        for (let i = 0; i < packetsPerTurn; i++) {
-          const from = { address: `10.0.1.${draw.integer(senders)}`, port: own.port };
-          if (draw.integer(streamShare) === 0) wire.connect(fuzzer.stream(), from);
-          else wire.onPacket(fuzzer.packet(), from);
+      for (let sent = 0; sent < packets / rounds; sent += packetsPerIteration) {
+        for (let i = 0; i < packetsPerIteration; i++) {
+          const from = { address: `10.0.1.${draw.integer(senders)}`, port: memberEndpoint.port };
+          if (draw.integer(streamShare) === 0) network.connect(fuzzer.stream(), from);
+          else network.onPacket(fuzzer.packet(), from);
         }
         // A valid ping must be acknowledged immediately, even during the fuzzing.
         const request = { SeqNo: ++sequence, Node: 'subject', SourceAddr: null, SourcePort: 0, SourceNode: '' };
-        wire.onPacket(sealedFor(keyring, encodeMessage(messageType.ping, ping, request), draw), honest);
-        if (answered !== sequence) throw new Error(`ping ${sequence} was not acknowledged; seed ${fuzzSeed}`);
+        network.onPacket(sealedFor(keyring, encodeMessage(messageType.ping, ping, request), draw), honest);
+        if (acknowledged !== sequence) throw new Error(`ping ${sequence} was not acknowledged; seed ${fuzzSeed}`);
         await turn();
         const nowMs = threadMs();
         // The first iteration is excluded, because it measures JIT compilation and not packet handling.
@@ -275,18 +287,18 @@ describe.each([
       `gossip fuzz, ${kind}: ${packets} packets and streams, ${serf.members().length} members, longest iteration ` +
         `${longest.ms.toFixed(1)} ms, heap ${heaps.map((bytes) => (bytes / 2 ** 20).toFixed(0)).join(' ')} MB; seed ${fuzzSeed}`,
     );
-    expect(tripped.slice(0, 3), `seed ${fuzzSeed}`).toEqual([]);
+    expect(internalErrors.slice(0, 3), `seed ${fuzzSeed}`).toEqual([]);
     expect(serf.state).toBe('alive');
-    expect(longest.ms, `iteration ${longest.at}, seed ${fuzzSeed}`).toBeLessThan(turnLimitMs);
-    expectLevel(heaps);
+    expect(longest.ms, `iteration ${longest.at}, seed ${fuzzSeed}`).toBeLessThan(iterationLimitMs);
+    expectStableHeap(heaps);
     await serf.shutdown();
   });
 
   test('receives messages from other peers while one peer floods it', async () => {
-    const draw = new Draw(fuzzSeed);
-    const wire = new Wire();
-    const heard: string[] = [];
-    const serf = await startMember(wire, keyring, silentLogger, (name) => heard.push(name));
+    const draw = new FuzzRandom(fuzzSeed);
+    const network = new FakeNetwork();
+    const received: string[] = [];
+    const serf = await startMember(network, keyring, silentLogger, (name) => received.push(name));
     const event = (name: string, lTime: number): Uint8Array =>
       Buffer.concat([
         Buffer.of(messageType.user),
@@ -295,13 +307,14 @@ describe.each([
     const flood = sealedFor(keyring, makeCompound(Array.from({ length: 20 }, (_, i) => event(`flood ${i}`, 1))), draw);
     for (let i = 0; i < 100; i++) {
       // Send far more than the queue holds before the message that must arrive.
-      for (let copy = 0; copy < 200; copy++) wire.onPacket(flood, { address: '10.0.1.1', port: own.port });
-      wire.onPacket(sealedFor(keyring, event(`honest ${i}`, i + 2), draw), honest);
-      for (let turns = 0; turns < 20 && !heard.includes(`honest ${i}`); turns++) {
+      for (let copy = 0; copy < 200; copy++)
+        network.onPacket(flood, { address: '10.0.1.1', port: memberEndpoint.port });
+      network.onPacket(sealedFor(keyring, event(`honest ${i}`, i + 2), draw), honest);
+      for (let turns = 0; turns < 20 && !received.includes(`honest ${i}`); turns++) {
         await new Promise((resolve) => setTimeout(resolve, 1));
       }
     }
-    expect(heard.filter((name) => name.startsWith('honest')).length).toBe(100);
+    expect(received.filter((name) => name.startsWith('honest')).length).toBe(100);
     await serf.shutdown();
   });
 });

@@ -4,15 +4,15 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import {
-  Draw,
-  expectLevel,
-  expectSound,
+  FuzzRandom,
+  expectStableHeap,
+  expectHealthy,
   fuzzLimitMs,
   fuzzRequests,
   fuzzSeed,
   HeapGauge,
   residentBytes,
-  trippedOver,
+  internalErrorPattern,
 } from './support/fuzz.ts';
 import { fuzzRequest, routes } from './support/http-requests.ts';
 import { RawHttp } from './support/raw-http.ts';
@@ -22,9 +22,9 @@ const token = '5ec2e7a0-0000-4000-8000-00000000dead';
 /** The number of concurrent requests. */
 const parallel = 8;
 /** The timeout of a non-blocking request (ms), with a margin for a busy machine. */
-const answerLimitMs = 20_000;
+const responseTimeoutMs = 20_000;
 /** How long the client waits for a request that may block before it disconnects (ms). */
-const patienceMs = 100;
+const blockingTimeoutMs = 100;
 /** How often the heap is measured in a run. */
 const rounds = 10;
 
@@ -133,23 +133,23 @@ test(
     const statuses = new Map<number | string, number>();
     const clients = Array.from({ length: parallel }, (_, at) => ({
       http: new RawHttp(ports.http),
-      draw: new Draw(fuzzSeed + at),
+      draw: new FuzzRandom(fuzzSeed + at),
     }));
     let sent = 0;
     const work = async ({ http, draw }: (typeof clients)[number], until: number): Promise<void> => {
       while (sent < until) {
         sent++;
         const { bytes, isHead, mayWait } = fuzzRequest(draw, token);
-        const outcome = await http.ask(bytes, mayWait ? patienceMs : answerLimitMs, isHead, mayWait);
+        const outcome = await http.request(bytes, mayWait ? blockingTimeoutMs : responseTimeoutMs, isHead, mayWait);
         const status = typeof outcome === 'string' ? outcome : outcome.status;
         statuses.set(status, (statuses.get(status) ?? 0) + 1);
         const about = (): string => `seed ${fuzzSeed}, request ${sent}: ${bytes.toString('latin1').slice(0, 2_000)}`;
         if (typeof outcome === 'string') {
-          if (outcome === 'silent' && !mayWait) throw new Error(`no response in ${answerLimitMs} ms: ${about()}`);
+          if (outcome === 'silent' && !mayWait) throw new Error(`no response in ${responseTimeoutMs} ms: ${about()}`);
           if (outcome === 'closed' && !mayWait) throw new Error(`closed without a response: ${about()}\n${agent.log}`);
         } else if (outcome.status >= 500) {
           const text = outcome.body.toString();
-          if (trippedOver.test(text)) throw new Error(`internal error: ${text.slice(0, 500)}\n${about()}`);
+          if (internalErrorPattern.test(text)) throw new Error(`internal error: ${text.slice(0, 500)}\n${about()}`);
         }
       }
     };
@@ -158,7 +158,7 @@ test(
       for (let round = 1; round <= rounds; round++) {
         const until = Math.floor((fuzzRequests * round) / rounds);
         await Promise.all(clients.map((client) => work(client, until)));
-        expectSound(agent);
+        expectHealthy(agent);
         await clear();
         heaps.push(await gauge.heapBytes(agent));
       }
@@ -174,7 +174,7 @@ test(
           `resident ${(residentBytes(agent) / 2 ** 20).toFixed(0)} MB`,
       );
     }
-    expectLevel(heaps);
+    expectStableHeap(heaps);
     await call('PUT', '/v1/agent/service/register', { Name: 'after', Port: 80 });
     let seen: unknown;
     await waitUntil(

@@ -34,7 +34,7 @@ import {
   RpcPool,
   serveSnapshot,
 } from '../../src/rpc/index.ts';
-import { type CallServer, callServerBy, insecureMethods, serverMethods } from '../../src/rpc/server-methods.ts';
+import { type CallServer, toCallServer, insecureMethods, serverMethods } from '../../src/rpc/server-methods.ts';
 import { createServer, MemoryLog } from '../../src/server/index.ts';
 import { LanServers } from '../../src/server/lan-servers.ts';
 import { StateStore } from '../../src/state/index.ts';
@@ -44,8 +44,15 @@ import { FaultyDisk } from '../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../helpers/sim/virtual-clock.ts';
 import { type MemoryStream, record } from '../helpers/stream-pair.ts';
-import { Draw, expectLevel, fuzzLimitMs, fuzzRequests, fuzzSeed, trippedOver } from './support/fuzz.ts';
-import { absurdValue, bentConnection, bentRaft, connectionFrom, HostileServer } from './support/hostile-rpc.ts';
+import {
+  FuzzRandom,
+  expectStableHeap,
+  fuzzLimitMs,
+  fuzzRequests,
+  fuzzSeed,
+  internalErrorPattern,
+} from './support/fuzz.ts';
+import { invalidValue, mutatedConnection, mutatedRaft, connectionFrom, HostileServer } from './support/hostile-rpc.ts';
 import { type RecordedCall, recordedCalls, recordedRaft, recordedSnapshots } from './support/recorded-rpc.ts';
 
 /** The number of rounds. The heap is measured after each. */
@@ -105,7 +112,7 @@ class Meter {
     this.heaps.push(heapUsed + external + arrayBuffers);
   }
 
-  tell(): void {
+  report(): void {
     const heaps = this.heaps.map((bytes) => (bytes / 2 ** 20).toFixed(1)).join(' ');
     console.log(
       `${this.#name}: seed ${fuzzSeed}, ${this.#inputs} inputs, longest ${this.#longestMs.toFixed(0)} ms, ` +
@@ -113,7 +120,7 @@ class Meter {
         `resident ${(process.memoryUsage.rss() / 2 ** 20).toFixed(0)} MB`,
     );
     expect(this.#longestMs, `seed ${fuzzSeed}`).toBeLessThan(inputLimitMs);
-    expectLevel(this.heaps);
+    expectStableHeap(this.heaps);
   }
 }
 
@@ -135,7 +142,7 @@ async function settle(clock: VirtualClock, streams: readonly MemoryStream[], pie
 }
 
 /** Advances virtual time while delivering bytes. */
-async function pass(clock: VirtualClock, streams: readonly MemoryStream[], ms: number): Promise<void> {
+async function advanceTime(clock: VirtualClock, streams: readonly MemoryStream[], ms: number): Promise<void> {
   for (let left = ms; left > 0; left -= stepMs) {
     await clock.advance(Math.min(left, stepMs));
     await settle(clock, streams);
@@ -147,7 +154,7 @@ describe('shapes', () => {
   test(
     `decode ${inputs} mutated bodies of ${recordedCalls.length} calls or throw a decoding error`,
     () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('shapes');
       let read = 0;
       for (let round = 1; round <= rounds; round++) {
@@ -157,28 +164,28 @@ describe('shapes', () => {
           const shape = methods[draw.chance(0.95) ? call.method : draw.pick(recordedCalls).method];
           if (shape === undefined) continue;
           const body = isRequest ? call.request : call.reply;
-          const bent = draw.chance(0.02) ? absurdValue(draw) : draw.mutated(body);
+          const mutated = draw.chance(0.02) ? invalidValue(draw) : draw.mutated(body);
           meter.measuredSync(() => {
             try {
-              decodeShape(isRequest ? shape.request : shape.reply, bent);
+              decodeShape(isRequest ? shape.request : shape.reply, mutated);
               read++;
             } catch (error) {
               if (error instanceof MsgpackError) return;
-              throw new Error(`seed ${fuzzSeed}: ${call.method} ${bent.toString('hex')}`, { cause: error });
+              throw new Error(`seed ${fuzzSeed}: ${call.method} ${mutated.toString('hex')}`, { cause: error });
             }
           });
         }
         meter.round();
       }
       expect(read).toBeGreaterThan(inputs / 20);
-      meter.tell();
+      meter.report();
     },
     fuzzLimitMs,
   );
 });
 
 /** Creates a single in-memory server with all its RPC protocols. */
-function wholeServer() {
+function createInMemoryServer() {
   const clock = new VirtualClock();
   const store = new StateStore();
   const log = new MemoryLog({ store, address: '10.0.0.1:8300', clock, metrics: noMetrics });
@@ -208,7 +215,7 @@ function wholeServer() {
   const acceptor = new RpcAcceptor({
     clock,
     logger,
-    doors: {
+    handlers: {
       rpc: (stream) => rpc.serve(stream),
       raft: (stream) => transport.accept(stream),
       snapshot: (stream) => void serveSnapshot(stream, server.rpc.snapshotHandler, { clock, logger }),
@@ -225,12 +232,12 @@ describe('a server', () => {
   test(
     `keeps serving valid clients during ${connections} hostile connections`,
     async () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('server');
-      let answered = 0;
+      let completed = 0;
       for (let round = 1; round <= rounds; round++) {
         // Each round uses a new server, so that writes by mutated but valid calls are not mistaken for a leak.
-        const { clock, server, acceptor } = wholeServer();
+        const { clock, server, acceptor } = createInMemoryServer();
         await server.start();
         const streams: MemoryStream[] = [];
         const ours: MemoryStream[] = [];
@@ -246,8 +253,8 @@ describe('a server', () => {
         const to = { name: 's1', datacenter: 'dc1', address: '10.0.0.1', port: 8300 };
         for (let at = 0; at < connections / rounds; at++) {
           const { near, far } = connectionFrom('10.6.6.6');
-          const heard = record(near);
-          const sent = bentConnection(draw);
+          const received = record(near);
+          const sent = mutatedConnection(draw);
           await meter.measured(async () => {
             acceptor.accept(far);
             near.write(sent);
@@ -257,9 +264,9 @@ describe('a server', () => {
               draw.chance(0.1) ? Math.ceil(sent.length / (1 + draw.integer(200))) : undefined,
             );
           });
-          const said = heard.bytes.toString('latin1');
-          if (trippedOver.test(said)) {
-            throw new Error(`seed ${fuzzSeed}: ${sent.toString('hex')}\n${/[ -~]*$/.exec(said)?.[0]}`);
+          const output = received.bytes.toString('latin1');
+          if (internalErrorPattern.test(output)) {
+            throw new Error(`seed ${fuzzSeed}: ${sent.toString('hex')}\n${/[ -~]*$/.exec(output)?.[0]}`);
           }
           // Some connections stay open for a while.
           if (draw.chance(0.5)) near.destroy();
@@ -270,14 +277,14 @@ describe('a server', () => {
             for (const one of old) one.destroy();
             await settle(clock, old);
           }
-          if (draw.chance(0.01)) await pass(clock, [...streams, ...ours], draw.integer(20_000));
+          if (draw.chance(0.01)) await advanceTime(clock, [...streams, ...ours], draw.integer(20_000));
           if (at % 50 > 0) continue;
           const leader = client.call(to, 'Status.Leader', { Datacenter: 'dc1' });
           await settle(clock, ours);
           const late = clock.advance(1_000).then(() => 'late');
           expect(await Promise.race([leader, late])).toBe('10.0.0.1:8300');
           await late;
-          answered++;
+          completed++;
         }
         for (const stream of [...streams, ...ours]) stream.destroy();
         await settle(clock, [...streams, ...ours]);
@@ -290,8 +297,8 @@ describe('a server', () => {
         acceptor.close();
         meter.round();
       }
-      expect(answered).toBeGreaterThanOrEqual(rounds);
-      meter.tell();
+      expect(completed).toBeGreaterThanOrEqual(rounds);
+      meter.report();
     },
     fuzzLimitMs,
   );
@@ -305,10 +312,10 @@ describe('a client', () => {
   test(
     `completes ${calls} calls in time regardless of the servers' responses`,
     async () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('client');
       const asked = recordedCalls.filter(({ method }) => Object.hasOwn(serverMethods, method));
-      let fine = 0;
+      let succeeded = 0;
       for (let round = 1; round <= rounds; round++) {
         const clock = new VirtualClock();
         const streams: MemoryStream[] = [];
@@ -328,7 +335,7 @@ describe('a client', () => {
           random: draw,
           logger: silentLogger,
           metrics: noMetrics,
-          callServer: callServerBy(client),
+          callServer: toCallServer(client),
           pool,
           dial,
           datacenter: 'dc1',
@@ -359,8 +366,8 @@ describe('a client', () => {
             }
           });
           expect(state.outcome, `seed ${fuzzSeed}: ${method} never completes`).not.toBe('waiting');
-          if (state.outcome === 'answered') fine++;
-          else if (!(state.outcome instanceof CallError) || trippedOver.test(state.outcome.message)) {
+          if (state.outcome === 'answered') succeeded++;
+          else if (!(state.outcome instanceof CallError) || internalErrorPattern.test(state.outcome.message)) {
             throw new Error(`seed ${fuzzSeed}: ${method}`, { cause: state.outcome });
           }
           for (let gone = 0; gone < streams.length;) {
@@ -372,19 +379,19 @@ describe('a client', () => {
         }
         router.stop();
         pool.close();
-        await pass(clock, streams, 400_000);
+        await advanceTime(clock, streams, 400_000);
         expect(clock.pendingTimers, `seed ${fuzzSeed}`).toBe(0);
         meter.round();
       }
-      expect(fine).toBeGreaterThan(calls / 20);
-      meter.tell();
+      expect(succeeded).toBeGreaterThan(calls / 20);
+      meter.report();
     },
     fuzzLimitMs,
   );
 });
 
 /** Creates a router whose calls only dial the server. */
-function createRouterOver(clock: VirtualClock, draw: Draw, dialled: (to: RpcServerAddress) => Promise<void>) {
+function createRouterOver(clock: VirtualClock, draw: FuzzRandom, dialled: (to: RpcServerAddress) => Promise<void>) {
   const router = createRouter({
     clock,
     random: draw,
@@ -439,28 +446,31 @@ describe('snapshots', () => {
   test(
     `are restored or rejected in ${attempts} mutated forms, and the server keeps running`,
     async () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('snapshots, restoring');
       let refused = 0;
       for (let round = 1; round <= rounds; round++) {
-        const { clock, server } = wholeServer();
+        const { clock, server } = createInMemoryServer();
         await server.start();
         const target = { datacenter: 'dc1', token: '', stale: false };
-        const saved = await ran(clock, async () => await bytesOf((await server.snapshots.save(target)).archive));
+        const saved = await runWithoutTime(
+          clock,
+          async () => await bytesOf((await server.snapshots.save(target)).archive),
+        );
         const tar = gunzipSync(saved);
         for (let at = 0; at < attempts / rounds; at++) {
-          const bent = draw.chance(0.3)
+          const mutated = draw.chance(0.3)
             ? draw.mutated(saved)
-            : gzipSync(draw.chance(0.5) ? draw.mutated(tar) : bentTar(draw, tar));
+            : gzipSync(draw.chance(0.5) ? draw.mutated(tar) : mutatedTar(draw, tar));
           await meter.measured(async () => {
             try {
-              await ran(clock, () =>
-                server.snapshots.restore(target, inTurns([bent.subarray(0, 50), bent.subarray(50)])),
+              await runWithoutTime(clock, () =>
+                server.snapshots.restore(target, asyncChunks([mutated.subarray(0, 50), mutated.subarray(50)])),
               );
             } catch (error) {
               refused++;
-              if (!(error instanceof CallError) || trippedOver.test(error.message)) {
-                throw new Error(`seed ${fuzzSeed}: ${bent.toString('hex')}`, { cause: error });
+              if (!(error instanceof CallError) || internalErrorPattern.test(error.message)) {
+                throw new Error(`seed ${fuzzSeed}: ${mutated.toString('hex')}`, { cause: error });
               }
             }
           });
@@ -471,7 +481,7 @@ describe('snapshots', () => {
         meter.round();
       }
       expect(refused).toBeGreaterThan(attempts / 2);
-      meter.tell();
+      meter.report();
     },
     fuzzLimitMs,
   );
@@ -479,7 +489,7 @@ describe('snapshots', () => {
   test(
     `are saved or fail in time in each of ${attempts} requests`,
     async () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('snapshots, saving');
       for (let round = 1; round <= rounds; round++) {
         const clock = new VirtualClock();
@@ -489,7 +499,7 @@ describe('snapshots', () => {
           let endless = draw.chance(0.3);
           far.subscribe({
             onData: () => {
-              far.write(draw.chance(0.5) ? reply : draw.chance(0.2) ? absurdValue(draw) : draw.mutated(reply));
+              far.write(draw.chance(0.5) ? reply : draw.chance(0.2) ? invalidValue(draw) : draw.mutated(reply));
               if (draw.chance(0.2)) far.end();
               for (let left = draw.integer(20); left > 0; left--) far.write(draw.bytes(draw.integer(70_000)));
               if (draw.chance(0.2)) far.destroy();
@@ -507,7 +517,7 @@ describe('snapshots', () => {
                 for await (const _ of archive) if (++pieces > 100) break;
               })
               .catch((error: unknown) => {
-                if (trippedOver.test(String(error))) throw error;
+                if (internalErrorPattern.test(String(error))) throw error;
               })
               .finally(() => (state.settled = true));
             for (let passed = 0; !state.settled && passed < 700_000; passed += stepMs) {
@@ -521,14 +531,14 @@ describe('snapshots', () => {
         expect(clock.pendingTimers, `seed ${fuzzSeed}`).toBe(0);
         meter.round();
       }
-      meter.tell();
+      meter.report();
     },
     fuzzLimitMs,
   );
 });
 
 /** Runs the event loop without advancing virtual time until `work` is done. */
-async function ran<T>(clock: VirtualClock, work: () => Promise<T>): Promise<T> {
+async function runWithoutTime<T>(clock: VirtualClock, work: () => Promise<T>): Promise<T> {
   const state = { done: false };
   const result = work().finally(() => (state.done = true));
   result.catch(() => undefined);
@@ -545,21 +555,21 @@ async function bytesOf(pieces: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(all);
 }
 
-async function* inTurns(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+async function* asyncChunks(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   yield* pieces;
 }
 
 /** Changes the size in a tar header, and usually updates the checksum to match. */
-function bentTar(draw: Draw, tar: Buffer): Buffer {
-  const bent = Buffer.from(tar);
+function mutatedTar(draw: FuzzRandom, tar: Buffer): Buffer {
+  const mutated = Buffer.from(tar);
   const header = 512 * draw.integer(tar.length / 512);
-  bent.write(draw.pick(['00000000000', '77777777777', '00000001000', '-0000000001']), header + 124, 'latin1');
+  mutated.write(draw.pick(['00000000000', '77777777777', '00000001000', '-0000000001']), header + 124, 'latin1');
   if (draw.chance(0.8)) {
-    bent.fill(0x20, header + 148, header + 156);
-    const sum = bent.subarray(header, header + 512).reduce((total, byte) => total + byte, 0);
-    bent.write(`${sum.toString(8).padStart(6, '0')}\0 `, header + 148, 'latin1');
+    mutated.fill(0x20, header + 148, header + 156);
+    const sum = mutated.subarray(header, header + 512).reduce((total, byte) => total + byte, 0);
+    mutated.write(`${sum.toString(8).padStart(6, '0')}\0 `, header + 148, 'latin1');
   }
-  return bent;
+  return mutated;
 }
 
 describe('servers discovered through gossip', () => {
@@ -567,7 +577,7 @@ describe('servers discovered through gossip', () => {
   test(
     `with invalid tags (${members} updates) do not stop calls from reaching the valid server`,
     async () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('gossiped servers');
       const absurdTags = ['', '0', '-1', '65536', '8300x', '99999999999999999999', '9007199254740991', '\u0000', 'é'];
       const lan = new LanServers('dc1');
@@ -617,7 +627,7 @@ describe('servers discovered through gossip', () => {
       }
       expect(lan.all.length).toBeLessThanOrEqual(52);
       expect(known).toBeGreaterThan(members / 10);
-      meter.tell();
+      meter.report();
     },
     fuzzLimitMs,
   );
@@ -628,7 +638,7 @@ describe('TLS', () => {
   test(
     `works for a valid client after ${attempts} invalid or aborted handshakes`,
     async () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('TLS');
       const authority = await TestAuthority.create();
       const { cert, key } = await authority.issue('server.dc1.consul');
@@ -638,7 +648,7 @@ describe('TLS', () => {
       const acceptor = new RpcAcceptor({
         clock,
         logger: silentLogger,
-        doors: {
+        handlers: {
           rpc: (stream) =>
             createRpcServer({
               shapes: serverMethods,
@@ -664,9 +674,9 @@ describe('TLS', () => {
       try {
         for (let round = 1; round <= rounds; round++) {
           for (let at = 0; at < attempts / rounds; at++) {
-            const bent = draw.chance(0.2) ? hello : draw.mutated(hello);
+            const mutated = draw.chance(0.2) ? hello : draw.mutated(hello);
             const first = draw.chance(0.7) ? Buffer.of(3) : Buffer.alloc(0);
-            await meter.measured(() => attempt(to.port, Buffer.concat([first, bent]), draw.integer(3)));
+            await meter.measured(() => attempt(to.port, Buffer.concat([first, mutated]), draw.integer(3)));
           }
           expect(await client.call(to, 'Status.Leader', { Datacenter: 'dc1' })).toBe('10.0.0.1:8300');
           meter.round();
@@ -676,7 +686,7 @@ describe('TLS', () => {
         acceptor.close();
         await listener.close();
       }
-      meter.tell();
+      meter.report();
     },
     fuzzLimitMs,
   );
@@ -684,12 +694,12 @@ describe('TLS', () => {
 
 /** Captures the ClientHello of a TLS client. */
 async function helloOf(network: TcpNetwork): Promise<Buffer> {
-  let heard: (bytes: Buffer) => void = () => undefined;
-  const hello = new Promise<Buffer>((resolve) => (heard = resolve));
+  let received: (bytes: Buffer) => void = () => undefined;
+  const hello = new Promise<Buffer>((resolve) => (received = resolve));
   const listener = await network.listen({ address: '127.0.0.1', port: 0 }, (stream) => {
     stream.subscribe({
       onData: (bytes) => {
-        heard(Buffer.from(bytes));
+        received(Buffer.from(bytes));
         stream.destroy();
       },
       onEnd: () => undefined,
@@ -723,9 +733,9 @@ describe('the Raft transport', () => {
   test(
     `survives ${connections} hostile connections`,
     async () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('raft, accepting');
-      let answers = 0;
+      let responses = 0;
       for (let round = 1; round <= rounds; round++) {
         const clock = new VirtualClock();
         const disk = new FaultyDisk({ clock, random: new SeededRandom(round), latencyMs: 0 }).mount();
@@ -779,14 +789,14 @@ describe('the Raft transport', () => {
         const streams: MemoryStream[] = [];
         for (let at = 0; at < connections / rounds; at++) {
           const { near, far } = connectionFrom('10.6.6.6');
-          const heard = record(near);
-          const sent = bentRaft(draw);
+          const received = record(near);
+          const sent = mutatedRaft(draw);
           await meter.measured(async () => {
             transport.accept(far);
             near.write(sent);
             await settle(clock, [near]);
           });
-          if (heard.bytes.length > 0) answers++;
+          if (received.bytes.length > 0) responses++;
           if (failures.length > 0) {
             throw new Error(`seed ${fuzzSeed}: ${sent.toString('hex')}`, { cause: failures[0] });
           }
@@ -804,8 +814,8 @@ describe('the Raft transport', () => {
         await node.close();
         meter.round();
       }
-      expect(answers).toBeGreaterThan(connections / 20);
-      meter.tell();
+      expect(responses).toBeGreaterThan(connections / 20);
+      meter.report();
     },
     fuzzLimitMs,
   );
@@ -814,7 +824,7 @@ describe('the Raft transport', () => {
   test(
     `completes ${calls} requests in time regardless of the peers' responses`,
     async () => {
-      const draw = new Draw(fuzzSeed);
+      const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('raft, sending');
       const handled: Parameters<NetworkTransport['call']>[1][] = [];
       const decoder = new NetworkTransport({
@@ -846,7 +856,7 @@ describe('the Raft transport', () => {
                 const { answer } = draw.pick(recordedRaft);
                 if (draw.chance(0.1)) far.destroy();
                 else if (draw.chance(0.8))
-                  far.write(draw.chance(0.4) ? answer : draw.chance(0.1) ? absurdValue(draw) : draw.mutated(answer));
+                  far.write(draw.chance(0.4) ? answer : draw.chance(0.1) ? invalidValue(draw) : draw.mutated(answer));
               },
               onEnd: () => far.end(),
               onDrain: () => undefined,
@@ -861,13 +871,13 @@ describe('the Raft transport', () => {
           await meter.measured(async () => {
             const peer = { id: 'b', address: '10.0.0.2:8300' };
             const size = draw.integer(200_000);
-            const body = draw.chance(0.1) ? { size, pieces: inPieces(size) } : undefined;
+            const body = draw.chance(0.1) ? { size, pieces: zeroChunks(size) } : undefined;
             const request = body === undefined ? draw.pick(requests) : snapshotRequest(size);
             transport.call(peer, request, body).then(
               () => (state.settled = true),
               (error: unknown) => {
                 state.settled = true;
-                if (trippedOver.test(String(error))) throw error;
+                if (internalErrorPattern.test(String(error))) throw error;
               },
             );
             for (let passed = 0; !state.settled && passed < 60_000; passed += 1_000) {
@@ -882,13 +892,13 @@ describe('the Raft transport', () => {
         await settle(clock, streams);
         meter.round();
       }
-      meter.tell();
+      meter.report();
     },
     fuzzLimitMs,
   );
 });
 
-async function* inPieces(bytes: number): AsyncGenerator<Uint8Array> {
+async function* zeroChunks(bytes: number): AsyncGenerator<Uint8Array> {
   for (let left = bytes; left > 0; left -= 65_536) yield new Uint8Array(Math.min(left, 65_536));
 }
 

@@ -11,15 +11,15 @@ import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { silentLogger } from '../helpers/logger.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import {
-  Draw,
-  expectLevel,
-  expectSound,
+  FuzzRandom,
+  expectStableHeap,
+  expectHealthy,
   fuzzLimitMs,
   fuzzRequests,
   fuzzSeed,
   HeapGauge,
   residentBytes,
-  trippedOver,
+  internalErrorPattern,
 } from './support/fuzz.ts';
 import { HostileServer } from './support/hostile-rpc.ts';
 import { type RecordedCall, recordedCalls } from './support/recorded-rpc.ts';
@@ -32,7 +32,7 @@ const serverPort = 21_934;
 const attackMs = Math.min(60_000, 5_000 + fuzzRequests);
 const rounds = 6;
 /** The number of concurrent API clients whose requests need a server. Many of them are blocked at any time. */
-const askers = 32;
+const remoteClients = 32;
 /** The time limit for local endpoints (ms), with a margin for a busy machine. */
 const localLimitMs = 10_000;
 /** The time limit for an RPC (ms): its timeout, one retry and a margin for a busy machine. */
@@ -40,7 +40,7 @@ const callLimitMs = 90_000;
 /** Twice the largest response that the agent reads, plus its normal memory. */
 const residentBytesMax = 900 * 2 ** 20;
 
-const draw = new Draw(fuzzSeed);
+const draw = new FuzzRandom(fuzzSeed);
 const gauge = new HeapGauge();
 const agent = new AgentProcess({
   ports,
@@ -125,8 +125,8 @@ afterAll(async () => {
 /** @returns the response and its latency (ms). */
 async function timed(method: string, path: string, body?: unknown) {
   const startMs = performance.now();
-  const answer = await agent.request(method, path, body);
-  return { ...answer, ms: performance.now() - startMs };
+  const response = await agent.request(method, path, body);
+  return { ...response, ms: performance.now() - startMs };
 }
 
 test(
@@ -153,7 +153,7 @@ test(
       ['GET', '/v1/operator/raft/configuration'],
       ['GET', '/v1/snapshot'],
     ] as const;
-    const asking = Array.from({ length: askers }, async () => {
+    const remoteRequests = Array.from({ length: remoteClients }, async () => {
       while (performance.now() < untilMs) {
         const [method, path] = draw.pick(remote);
         const { status, text, ms } = await timed(method, path);
@@ -164,10 +164,10 @@ test(
           // A missing key is reported with a status and no body.
           if (status !== 404) expect(text.trim(), `${method} ${path}`).not.toBe('');
         }
-        expect(text.slice(0, 100_000), `${method} ${path}, seed ${fuzzSeed}`).not.toMatch(trippedOver);
+        expect(text.slice(0, 100_000), `${method} ${path}, seed ${fuzzSeed}`).not.toMatch(internalErrorPattern);
       }
     });
-    const telling = (async () => {
+    const localRequests = (async () => {
       for (let at = 0; performance.now() < untilMs; at++) {
         const service = { Name: 'web', ID: `web-${at % 5}`, Port: 80, Check: { TTL: '30s' } };
         for (const [method, path, body] of [
@@ -192,12 +192,12 @@ test(
     const measuring = (async () => {
       for (let round = 0; round < rounds; round++) {
         await new Promise((resolve) => setTimeout(resolve, attackMs / rounds));
-        expectSound(agent);
+        expectHealthy(agent);
         heaps.push(await gauge.heapBytes(agent));
       }
     })();
     try {
-      await Promise.all([...asking, telling, measuring]);
+      await Promise.all([...remoteRequests, localRequests, measuring]);
     } finally {
       console.log(
         `hostile-server: seed ${fuzzSeed}, ${connections} connections, ${local} local calls, longest ` +
@@ -206,11 +206,11 @@ test(
           `${(residentMax / 2 ** 20).toFixed(0)} MB; log ${agent.log.length} bytes`,
       );
     }
-    expectSound(agent);
+    expectHealthy(agent);
     expect(localLongestMs).toBeLessThan(localLimitMs);
     expect(outcomes.failed).toBeGreaterThan(0);
     expect(residentMax).toBeLessThan(residentBytesMax);
-    expectLevel(heaps);
+    expectStableHeap(heaps);
   },
   fuzzLimitMs + attackMs + callLimitMs,
 );

@@ -7,17 +7,17 @@ import { Cluster, type Kind, type Member } from '../helpers/agents/cluster.ts';
 import { type Disk, Network } from '../helpers/agents/namespaces.ts';
 import { countFrom, seedOr } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
-import { clusterNeeds, wantedKinds } from './support/cluster-kind.ts';
-import { createSession, playHistory } from './support/kv-clients.ts';
+import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
+import { createSession, recordHistory } from './support/kv-clients.ts';
 import { kvModel, type KvOperation } from './support/kv-model.ts';
 import { checkHistory } from './support/linearizability.ts';
 
 const histories = countFrom('PORTOLAN_HISTORIES', 200);
 const seed = seedOr(1 + (Date.now() % 1_000_000));
 /** The number of concurrent histories, each with its own keys. */
-const atOnce = 5;
+const concurrency = 5;
 const clients = 4;
-const rounds = Math.ceil(histories / atOnce);
+const rounds = Math.ceil(histories / concurrency);
 /** The timing of a round (ms): the load starts, the fault is injected and repaired, and the load ends. */
 const faultAfterMs = 400;
 const faultMs = 1_600;
@@ -27,25 +27,25 @@ const recoveryLimitMs = 60_000;
 /**
  * The maximum attempts per round until clients get responses. On a busy machine, an election can take a whole round.
  */
-const playsMax = 4;
+const attemptsMax = 4;
 const diskMegabytes = 64;
 /** Larger than the space that the Raft log has preallocated. */
 const longValueBytes = 300_000;
 /** A server may exit when it cannot write. Its supervisor restarts it after this delay (ms). */
 const restartMs = 500;
 
-const needs = clusterNeeds('chaos: linearizability');
+const needs = clusterPrerequisites('chaos: linearizability');
 
-interface Scene {
+interface Scenario {
   readonly cluster: Cluster;
   readonly disks: ReadonlyMap<Member, Disk>;
   readonly random: Random;
 }
 
 /** Injects a fault and returns a function that repairs it. */
-type Fault = (scene: Scene) => Promise<() => Promise<void>>;
+type Fault = (scenario: Scenario) => Promise<() => Promise<void>>;
 
-const anyServer = ({ cluster, random }: Scene): Member =>
+const anyServer = ({ cluster, random }: Scenario): Member =>
   cluster.servers[Math.floor(random.next() * cluster.servers.length)]!;
 
 const faults: Readonly<Record<string, Fault>> = {
@@ -54,8 +54,8 @@ const faults: Readonly<Record<string, Fault>> = {
     await leader.kill();
     return async () => leader.start();
   },
-  'kill -9 of any server, restarted immediately': async (scene) => {
-    const victim = anyServer(scene);
+  'kill -9 of any server, restarted immediately': async (scenario) => {
+    const victim = anyServer(scenario);
     await victim.kill();
     victim.start();
     return async () => undefined;
@@ -65,8 +65,8 @@ const faults: Readonly<Record<string, Fault>> = {
     leader.pause();
     return async () => leader.resume();
   },
-  'a paused server': async (scene) => {
-    const victim = anyServer(scene);
+  'a paused server': async (scenario) => {
+    const victim = anyServer(scenario);
     victim.pause();
     return async () => victim.resume();
   },
@@ -78,21 +78,21 @@ const faults: Readonly<Record<string, Fault>> = {
     cluster.network.partition(...cluster.servers.map(({ host }) => [host]));
     return async () => cluster.network.heal();
   },
-  'a leader without disk space': async (scene) => {
-    const leader = await scene.cluster.leader();
-    return fillDisk(scene, leader, leader);
+  'a leader without disk space': async (scenario) => {
+    const leader = await scenario.cluster.leader();
+    return fillDisk(scenario, leader, leader);
   },
-  'a follower without disk space': async (scene) => {
-    const leader = await scene.cluster.leader();
+  'a follower without disk space': async (scenario) => {
+    const leader = await scenario.cluster.leader();
     return fillDisk(
-      scene,
-      scene.cluster.servers.find((server) => server !== leader)!,
+      scenario,
+      scenario.cluster.servers.find((server) => server !== leader)!,
       leader,
     );
   },
 };
 
-function fillDisk({ disks }: Scene, victim: Member, leader: Member): () => Promise<void> {
+function fillDisk({ disks }: Scenario, victim: Member, leader: Member): () => Promise<void> {
   disks.get(victim)!.fill();
   // The clients' small writes would all fit into the log's preallocated space.
   leader.put('/v1/kv/long', 'x'.repeat(longValueBytes)).catch(() => undefined);
@@ -100,9 +100,9 @@ function fillDisk({ disks }: Scene, victim: Member, leader: Member): () => Promi
 }
 
 describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s servers', (kind: Kind) => {
-  let scene: Scene;
+  let scenario: Scenario;
 
-  beforeEach(({ onTestFailed }) => onTestFailed(() => scene?.cluster.keepLogs()));
+  beforeEach(({ onTestFailed }) => onTestFailed(() => scenario?.cluster.keepLogs()));
 
   beforeAll(async () => {
     const network = new Network();
@@ -114,12 +114,12 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
       const server = cluster.add({ name, kind, server: true, restartMs });
       disks.set(server, network.mountDisk(server.dataDir, diskMegabytes));
     }
-    scene = { cluster, disks, random: new SeededRandom(seed) };
+    scenario = { cluster, disks, random: new SeededRandom(seed) };
     await cluster.startAll();
   });
 
   afterAll(async () => {
-    await scene?.cluster.close();
+    await scenario?.cluster.close();
   });
 
   const names = Object.keys(faults);
@@ -129,50 +129,51 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
    * Runs a round and checks its histories.
    * @returns the average number of responses per client.
    */
-  async function play(round: number, fault: string, attempt: number): Promise<number> {
-    const { cluster } = scene;
-    const count = Math.min(atOnce, histories - round * atOnce);
+  async function runRound(round: number, fault: string, attempt: number): Promise<number> {
+    const { cluster } = scenario;
+    const count = Math.min(concurrency, histories - round * concurrency);
     // Create the sessions while the servers are healthy.
     const sessions = await Promise.all(
       Array.from({ length: count * clients }, (_, at) => createSession(cluster.servers[at % cluster.servers.length]!)),
     );
-    const played = Array.from({ length: count }, (_, at) =>
-      playHistory({
+    const running = Array.from({ length: count }, (_, at) =>
+      recordHistory({
         servers: cluster.servers,
         prefix: `history/${round}/${attempt}/${at}`,
         keys: 2,
         sessions: sessions.slice(at * clients, (at + 1) * clients),
         operations: 60,
         limitMs: loadMs,
-        random: new SeededRandom(seed + round * atOnce + at),
+        random: new SeededRandom(seed + round * concurrency + at),
       }),
     );
     await pause(faultAfterMs);
-    const mend = await faults[fault]!(scene);
+    const repair = await faults[fault]!(scenario);
     await pause(faultMs);
-    await mend();
-    const told = await Promise.all(played);
-    for (const history of told) {
+    await repair();
+    const results = await Promise.all(running);
+    for (const history of results) {
       for (const [key, operations] of byKey(history)) {
         const verdict = checkHistory(kvModel, operations);
-        expect(verdict, `${key}\n${tell(operations)}`).toEqual({ kind: 'linearizable' });
+        expect(verdict, `${key}\n${formatHistory(operations)}`).toEqual({ kind: 'linearizable' });
       }
     }
-    await cluster.formed(cluster.servers, recoveryLimitMs);
+    await cluster.waitUntilFormed(cluster.servers, recoveryLimitMs);
     await cluster.leader();
-    return told.flat().filter(({ output }) => output !== undefined).length / sessions.length;
+    return results.flat().filter(({ output }) => output !== undefined).length / sessions.length;
   }
 
-  const timeout = playsMax * recoveryLimitMs;
+  const timeout = attemptsMax * recoveryLimitMs;
   test.each(schedule)(`round $round: $fault (seed ${seed})`, { timeout }, async ({ round, fault }) => {
     // A round without responses proves nothing.
-    let answers = 0;
-    for (let attempt = 0; attempt < playsMax && answers <= 1; attempt++) answers = await play(round, fault, attempt);
-    expect(answers).toBeGreaterThan(1);
+    let responses = 0;
+    for (let attempt = 0; attempt < attemptsMax && responses <= 1; attempt++)
+      responses = await runRound(round, fault, attempt);
+    expect(responses).toBeGreaterThan(1);
   });
 
   test.runIf(rounds >= names.length)('at least one server ran out of disk space', () => {
-    expect(scene.cluster.servers.some(({ log }) => log.includes('no space left on device'))).toBe(true);
+    expect(scenario.cluster.servers.some(({ log }) => log.includes('no space left on device'))).toBe(true);
   });
 });
 
@@ -182,7 +183,7 @@ function byKey(history: readonly KvOperation[]): ReadonlyMap<string, readonly Kv
   return found;
 }
 
-function tell(operations: readonly KvOperation[]): string {
+function formatHistory(operations: readonly KvOperation[]): string {
   const first = Math.min(...operations.map(({ startMs }) => startMs));
   return operations
     .toSorted((a, b) => a.startMs - b.startMs)

@@ -4,26 +4,32 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { countFrom } from '../helpers/settings.ts';
-import { Draw, fuzzSeed } from './support/fuzz.ts';
-import { anyStream, type ClientStream, MemorySocket, orderlyStream, watchingStream } from './support/http-streams.ts';
-import { type Twin, World } from './support/http-world.ts';
+import { FuzzRandom, fuzzSeed } from './support/fuzz.ts';
+import {
+  anyStream,
+  type ClientStream,
+  MemorySocket,
+  wellFormedStream,
+  blockingStream,
+} from './support/http-streams.ts';
+import { type TestServer, World } from './support/http-world.ts';
 
 const streams = countFrom('PORTOLAN_STREAMS', 4_000);
 /** The number of concurrent streams, each on its own connection. */
-const atOnce = 400;
+const concurrency = 400;
 /** The test timeout (ms). */
 const limitMs = 60_000 + streams * 20;
 /** The servers are considered idle after this many event loop iterations without activity. */
-const quietTurns = 3;
+const idleIterations = 3;
 
 const world = new World();
-let remembers: Twin;
-let forgets: Twin;
+let caching: TestServer;
+let nonCaching: TestServer;
 
 beforeAll(async () => {
   await world.start();
-  remembers = await world.open(true);
-  forgets = await world.open(false);
+  caching = await world.open(true);
+  nonCaching = await world.open(false);
 });
 afterAll(() => world.stop());
 
@@ -31,34 +37,34 @@ async function settled(): Promise<void> {
   let before: number;
   do {
     before = MemorySocket.activity;
-    for (let turns = 0; turns < quietTurns; turns++) await turn();
+    for (let turns = 0; turns < idleIterations; turns++) await turn();
   } while (MemorySocket.activity !== before);
 }
 
 /** The non-caching server's response to a request that is sent alone. */
-interface Alone {
+interface ExpectedResponse {
   readonly text: string;
   /** Whether the server closes the connection after the response. */
   readonly isLast: boolean;
 }
 /** The expected responses by world state and request. */
-const answers = new Map<string, Map<string, Alone>>();
+const expectedResponses = new Map<string, Map<string, ExpectedResponse>>();
 
-async function learn(requests: Iterable<string>): Promise<void> {
-  let known = answers.get(world.name);
-  if (known === undefined) answers.set(world.name, (known = new Map<string, Alone>()));
-  const asked: [string, MemorySocket][] = [];
+async function recordExpected(requests: Iterable<string>): Promise<void> {
+  let known = expectedResponses.get(world.name);
+  if (known === undefined) expectedResponses.set(world.name, (known = new Map<string, ExpectedResponse>()));
+  const pending: [string, MemorySocket][] = [];
   for (const request of new Set(requests)) {
     if (known.has(request)) continue;
     const socket = new MemorySocket();
-    forgets.accept(socket);
+    nonCaching.accept(socket);
     socket.send(Buffer.from(request, 'latin1'));
-    asked.push([request, socket]);
+    pending.push([request, socket]);
   }
-  if (asked.length === 0) return;
+  if (pending.length === 0) return;
   await settled();
-  for (const [request, socket] of asked) {
-    known.set(request, { text: socket.received(), isLast: socket.isOver });
+  for (const [request, socket] of pending) {
+    known.set(request, { text: socket.received(), isLast: socket.isClosed });
     socket.destroy();
   }
 }
@@ -80,15 +86,15 @@ class Client {
   due: readonly string[] = [];
   #hasFinished = false;
   /** Whether the last response should have closed the connection. */
-  #isAnswered = false;
+  #expectsClose = false;
 
   constructor(stream: ClientStream, { isSlow, hasTwin }: { readonly isSlow: boolean; readonly hasTwin: boolean }) {
     this.stream = stream;
     this.isSlow = isSlow;
     this.#socket = new MemorySocket(isSlow);
     this.#twin = hasTwin ? new MemorySocket(isSlow) : null;
-    remembers.accept(this.#socket);
-    if (this.#twin !== null) forgets.accept(this.#twin);
+    caching.accept(this.#socket);
+    if (this.#twin !== null) nonCaching.accept(this.#twin);
   }
 
   get isDone(): boolean {
@@ -124,7 +130,7 @@ class Client {
 
   send(): void {
     for (const chunk of this.#chunks) {
-      const bytes = this.stream.requests === null ? world.present(chunk) : chunk;
+      const bytes = this.stream.requests === null ? world.fillIndexes(chunk) : chunk;
       this.#both((socket) => socket.send(bytes));
     }
     // A client that does not wait for its last response half-closes immediately after the request.
@@ -151,29 +157,29 @@ class Client {
    * @param states the world states between the request and the response.
    */
   outcome(states: readonly string[]): readonly [string, string] {
-    const got = this.#socket.received() + overOf(this.#socket);
+    const got = this.#socket.received() + closedMarkerOf(this.#socket);
     if (this.#twin !== null) {
-      const expected = this.#twin.received() + overOf(this.#twin);
+      const expected = this.#twin.received() + closedMarkerOf(this.#twin);
       if (got !== expected) return [withoutContinue(got), withoutContinue(expected)];
     }
     if (this.stream.requests === null) return [got, got];
     let expected = '';
     let since = 0;
     for (const request of this.due) {
-      if (this.#isAnswered) break;
-      const answerIn = (state: number): Alone => answers.get(states[state]!)!.get(request)!;
+      if (this.#expectsClose) break;
+      const responseIn = (state: number): ExpectedResponse => expectedResponses.get(states[state]!)!.get(request)!;
       // Each response reflects the same state as the previous one, or a later state.
-      while (since < states.length - 1 && !got.startsWith(answerIn(since).text, expected.length)) since++;
-      const { text, isLast } = answerIn(since);
+      while (since < states.length - 1 && !got.startsWith(responseIn(since).text, expected.length)) since++;
+      const { text, isLast } = responseIn(since);
       expected += text;
-      this.#isAnswered = isLast;
+      this.#expectsClose = isLast;
     }
-    return [got, expected + (this.#isAnswered || this.#hasFinished ? over : '')];
+    return [got, expected + (this.#expectsClose || this.#hasFinished ? closedMarker : '')];
   }
 }
 
-const over = '(closed)';
-const overOf = ({ isOver }: MemorySocket): string => (isOver ? over : '');
+const closedMarker = '(closed)';
+const closedMarkerOf = ({ isClosed: isOver }: MemorySocket): string => (isOver ? closedMarker : '');
 
 /**
  * Removes "100 Continue", whose presence depends on timing. It is sent once the earlier responses are, and by then a
@@ -182,26 +188,26 @@ const overOf = ({ isOver }: MemorySocket): string => (isOver ? over : '');
 const withoutContinue = (text: string): string => text.replaceAll('HTTP/1.1 100 Continue\r\n\r\n', '');
 
 /** Randomly changes the world, independently of the clients. */
-function change(draw: Draw): void {
+function change(draw: FuzzRandom): void {
   if (draw.chance(0.15)) world.write();
   if (draw.chance(0.05)) world.register();
   if (draw.chance(0.02)) world.reload();
   if (draw.chance(world.leads ? 0.02 : 0.6)) world.elect();
-  if (draw.chance(world.isStrict ? 0.5 : 0.03)) world.changeRights();
+  if (draw.chance(world.isStrict ? 0.5 : 0.03)) world.toggleAcl();
   if (draw.chance(0.2)) world.clock.advanceSync(1_000);
 }
 
 /** Entries are repeated to weight the random choice. */
-const kinds = [anyStream, anyStream, anyStream, watchingStream, ...Array.from({ length: 6 }, () => orderlyStream)];
+const kinds = [anyStream, anyStream, anyStream, blockingStream, ...Array.from({ length: 6 }, () => wellFormedStream)];
 
 /** @returns how many requests the parser has read. */
-async function play(seed: number, count: number): Promise<number> {
-  const draw = new Draw(seed);
+async function runStreams(seed: number, count: number): Promise<number> {
+  const draw = new FuzzRandom(seed);
   world.reset();
   // If a write occurs between a request and its response, the two servers can differ and both be correct.
   const isWrittenMeanwhile = draw.chance(0.3);
   let clients = Array.from({ length: count }, () => {
-    const kind = isWrittenMeanwhile ? orderlyStream : draw.pick(kinds);
+    const kind = isWrittenMeanwhile ? wellFormedStream : draw.pick(kinds);
     const stream = kind(draw);
     const hasTwin = stream.requests === null || (!isWrittenMeanwhile && draw.chance(0.02));
     return new Client(stream, { isSlow: draw.chance(0.05), hasTwin });
@@ -212,7 +218,7 @@ async function play(seed: number, count: number): Promise<number> {
     await settled();
     for (const client of clients) client.prepare();
     const due = clients.flatMap((client) => client.due);
-    await learn(due);
+    await recordExpected(due);
     const states = [world.name];
     const writeAt = isWrittenMeanwhile && draw.chance(0.5) ? draw.integer(clients.length) : clients.length;
     for (const [at, client] of clients.entries()) {
@@ -227,7 +233,7 @@ async function play(seed: number, count: number): Promise<number> {
     await settled();
     for (const client of clients) if (client.isSlow) client.catchUp();
     await settled();
-    if (states.length > 1) await learn(due);
+    if (states.length > 1) await recordExpected(due);
     for (const [at, client] of clients.entries()) {
       const [got, expected] = client.outcome(at < writeAt ? states : states.slice(-1));
       if (got === expected) continue;
@@ -237,8 +243,8 @@ async function play(seed: number, count: number): Promise<number> {
       expect(got, `${about}\n${sent.join('\n')}`).toBe(expected);
     }
     clients = clients.filter((client) => {
-      const isGone = client.isDone || draw.chance(0.005);
-      if (!isGone) return true;
+      const isDisconnected = client.isDone || draw.chance(0.005);
+      if (!isDisconnected) return true;
       parsed += client.parsed;
       client.leave();
       return false;
@@ -254,18 +260,18 @@ test(
   async () => {
     const before = process.cpuUsage();
     let parsed = 0;
-    for (let done = 0; done < streams; done += atOnce) {
-      parsed += await play(fuzzSeed + done, Math.min(atOnce, streams - done));
+    for (let done = 0; done < streams; done += concurrency) {
+      parsed += await runStreams(fuzzSeed + done, Math.min(concurrency, streams - done));
     }
     const { user, system } = process.cpuUsage(before);
-    const { answered } = remembers;
-    const share = (answered - parsed) / answered;
+    const { responseCount } = caching;
+    const share = (responseCount - parsed) / responseCount;
     console.log(
       `response-cache: seed ${fuzzSeed}, ${streams} streams in ${((user + system) / 1e6).toFixed(0)} s of CPU time; ` +
-        `of ${answered} responses ${(share * 100).toFixed(0)} % were cached or coalesced`,
+        `of ${responseCount} responses ${(share * 100).toFixed(0)} % were cached or coalesced`,
     );
     // With fewer cache hits, the test would prove little.
-    if (streams >= atOnce) expect(share).toBeGreaterThan(0.3);
+    if (streams >= concurrency) expect(share).toBeGreaterThan(0.3);
   },
   limitMs,
 );
@@ -275,6 +281,6 @@ test(
 test.each([300_124_000, 100_576_400, 802_760_800, 1_007_501_200])(
   'a slow client that half-closes early is handled correctly (seed %d)',
   async (seed) => {
-    expect(await play(seed, atOnce)).toBeGreaterThan(0);
+    expect(await runStreams(seed, concurrency)).toBeGreaterThan(0);
   },
 );

@@ -10,7 +10,7 @@ import { countFrom, seedOr } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { recordsOfServer, saveSnapshot } from '../helpers/snapshot-records.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { clusterNeeds, wantedKinds } from './support/cluster-kind.ts';
+import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
 import { WriteLoad } from './support/write-load.ts';
 
 const kills = countFrom('PORTOLAN_KILLS', 30);
@@ -26,7 +26,7 @@ const electionLimitMs = 7_000;
 const changeLimitMs = 60_000;
 const quorumOfThree = 3;
 
-const needs = clusterNeeds('chaos: servers');
+const needs = clusterPrerequisites('chaos: servers');
 
 /** Settings for fast membership changes without background writes. */
 const serverConfig = {
@@ -76,7 +76,7 @@ async function untilEqual(servers: readonly Member[]): Promise<void> {
   // Consul takes no snapshot while its last log entry is a configuration change.
   await waitUntil('a write', () => servers[0]!.put('/v1/kv/equal', 'now').then(Boolean, () => false), changeLimitMs);
   let states: (readonly string[])[] = [];
-  const told = (): string => {
+  const describeDiff = (): string => {
     const [first = [], ...others] = states;
     return others
       .map((other, at) => {
@@ -88,7 +88,7 @@ async function untilEqual(servers: readonly Member[]): Promise<void> {
       .slice(0, 5_000);
   };
   await waitUntil(
-    () => `all servers to have the same state\n${told()}`,
+    () => `all servers to have the same state\n${describeDiff()}`,
     async () => {
       states = await Promise.all(servers.map(recordsOfServer)).catch((error: unknown) => [[String(error)], []]);
       return states.every((state) => state.join('\n') === states[0]!.join('\n'));
@@ -100,16 +100,16 @@ async function untilEqual(servers: readonly Member[]): Promise<void> {
  * Waits until a server responds to a consistent read.
  * @returns the elapsed time (ms).
  */
-async function untilAnswers(server: Member): Promise<number> {
+async function untilResponds(server: Member): Promise<number> {
   const startMs = performance.now();
   await waitUntil(
     () => `${server.name} to respond\n${server.logTail}`,
     async () => {
       if (!server.running) throw new Error(`${server.name} exited unexpectedly\n${server.logTail}`);
-      const answer = await server
+      const response = await server
         .request('GET', '/v1/kv/any?consistent', { timeoutMs: recoveryLimitMs })
         .catch(() => undefined);
-      return answer?.status === 200 || answer?.status === 404;
+      return response?.status === 200 || response?.status === 404;
     },
   );
   return performance.now() - startMs;
@@ -138,9 +138,9 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
       const victim = cluster.servers[Math.floor(random.next() * cluster.servers.length)]!;
       await victim.kill();
       victim.start();
-      const starved = cluster.servers.map((server) => (server === victim ? 0 : server.starvedMs));
-      const took = await untilAnswers(victim);
-      recoveries.push(took - Math.max(...cluster.servers.map((server, at) => server.starvedMs - starved[at]!)));
+      const starved = cluster.servers.map((server) => (server === victim ? 0 : server.cpuWaitMs));
+      const took = await untilResponds(victim);
+      recoveries.push(took - Math.max(...cluster.servers.map((server, at) => server.cpuWaitMs - starved[at]!)));
     }
     await load.stop();
     expect(load.acknowledged).toBeGreaterThan(kills);
@@ -199,7 +199,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     const peers = [{ id: s1.nodeId, address: `${s1.address}:${ports.server}`, non_voter: false }];
     writeFileSync(join(s1.dataDir, 'raft/peers.json'), JSON.stringify(peers));
     s1.start();
-    await untilAnswers(s1);
+    await untilResponds(s1);
     expect(await voters(s1)).toEqual([s1.nodeId]);
     expect(await load.missingAt(s1)).toEqual([]);
     expect(readdirSync(join(s1.dataDir, 'raft'))).not.toContain('peers.json');
@@ -233,7 +233,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
       expect(offset).toBeGreaterThan(0);
       // If the victim was the leader, the others commit its last entries only after they elect a new leader.
       for (const other of cluster.servers.filter((server) => server !== victim)) {
-        await untilAnswers(other);
+        await untilResponds(other);
         expect(await load.missingAt(other)).toEqual([]);
       }
     },
@@ -267,12 +267,12 @@ function flipBit(directory: string): { readonly file: string; readonly offset: n
 }
 
 /** The migrations to test, each in both directions. */
-const journeys: readonly { readonly from: Kind; readonly to: Kind }[] = wantedKinds().map((to) => ({
+const migrations: readonly { readonly from: Kind; readonly to: Kind }[] = wantedKinds().map((to) => ({
   from: 'consul',
   to,
 }));
 
-describe.skipIf(needs === undefined).each(journeys)(
+describe.skipIf(needs === undefined).each(migrations)(
   'migrating from $from servers to $to servers and back',
   ({ from, to }) => {
     let cluster: Cluster;

@@ -17,7 +17,7 @@ import { callOnce, createRpcDialer, selectors } from '../../src/rpc/index.ts';
 import { insecureMethods, serverMethods } from '../../src/rpc/server-methods.ts';
 import { bundle } from '../helpers/agents/bundle.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
-import type { Pair } from '../helpers/certificates.ts';
+import type { KeyPair } from '../helpers/certificates.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
 import { waitUntil } from '../helpers/wait.ts';
 
@@ -38,7 +38,7 @@ let follower: TestAgent;
 let nodeToken: string;
 
 const read = (name: string): string => readFileSync(join(directory, name), 'utf8');
-const pair = (stem: string): Pair => ({ cert: read(`${stem}.pem`), key: read(`${stem}-key.pem`) });
+const pair = (stem: string): KeyPair => ({ cert: read(`${stem}.pem`), key: read(`${stem}-key.pem`) });
 const newKey = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
 
 /** The first HCL block of the manual that contains `text`, as a flag. */
@@ -75,7 +75,7 @@ async function createToken(body: object): Promise<string> {
   return ((await leader.put('/v1/acl/token', body, managementToken)).json as { SecretID: string }).SecretID;
 }
 
-function dial(server: TestAgent, selector: 0 | 7, identity: Pair = { cert: '', key: '' }) {
+function dial(server: TestAgent, selector: 0 | 7, identity: KeyPair = { cert: '', key: '' }) {
   const client = createTlsClient({ identity: () => ({ ca: read('consul-agent-ca.pem'), ...identity }) });
   const to = { name: 'server', datacenter: 'dc1', address: '127.0.0.1', port: server.ports.server };
   const tls = { client, verify: true, serverName: () => serverName };
@@ -108,7 +108,7 @@ async function signService(dnsNames: readonly string[]) {
 }
 
 /** Issues a certificate with the server name, or an intermediate CA, and appends the issuer's chain. */
-async function issue(issuer: Pair, isAuthority: boolean): Promise<Pair> {
+async function issue(issuer: KeyPair, isAuthority: boolean): Promise<KeyPair> {
   const { privateKey, publicKey } = newKey();
   const cert = await makeCertificate({
     ...(isAuthority ? { commonName: 'intermediate' } : { commonName: serverName, dnsNames: [serverName] }),
@@ -124,7 +124,11 @@ async function issue(issuer: Pair, isAuthority: boolean): Promise<Pair> {
 }
 
 /** Whether the server responds to a vote request; otherwise it closes the connection. */
-async function answersVote(server: TestAgent, way: 'plain' | 'selector' | 'ALPN', identity?: Pair): Promise<boolean> {
+async function answersVote(
+  server: TestAgent,
+  way: 'plain' | 'selector' | 'ALPN',
+  identity?: KeyPair,
+): Promise<boolean> {
   const tcp = connect(server.ports.server, '127.0.0.1');
   await once(tcp, 'connect');
   if (way === 'selector') await new Promise((resolve) => void tcp.write(Uint8Array.of(selectors.tls), resolve));

@@ -140,7 +140,15 @@ describe.skipIf(skip)('an agent with a real engine', () => {
       Object.keys((await strict.get(`/v1/catalog/services?token=${master}`)).json as object);
     try {
       await strict.start();
-      const nobody = await engine.run('--name', 'stranger', '-p', '80', '-l', 'SERVICE_NAME=stranger', 'acme/one');
+      const withoutToken = await engine.run(
+        '--name',
+        'stranger',
+        '-p',
+        '80',
+        '-l',
+        'SERVICE_NAME=stranger',
+        'acme/one',
+      );
       const named = ['-l', 'SERVICE_NAME=till', '-l', 'SERVICE_TOKEN=shop'];
       const id = await engine.run('--name', 'till', '-p', '80', ...named, 'acme/one');
       await waitUntil(
@@ -149,7 +157,7 @@ describe.skipIf(skip)('an agent with a real engine', () => {
       );
       expect(await services()).not.toContain('stranger');
       expect(strict.log).toContain('Service registration blocked by ACLs');
-      await engine.docker('rm', '-f', id, nobody);
+      await engine.docker('rm', '-f', id, withoutToken);
       await waitUntil('the service to be deregistered', async () => !(await services()).includes('till'));
     } finally {
       await strict.close();

@@ -11,7 +11,7 @@ import { consulPath, RegistratorProcess } from './support/registrator-process.ts
 const consul = engineSkipReason({ own: true }) === undefined ? consulPath() : undefined;
 const httpPort = 21_595;
 
-interface Told {
+interface CompareOutput {
   readonly exit: number;
   readonly wanted: number;
   readonly same: number;
@@ -25,7 +25,7 @@ interface Told {
   readonly others: readonly { readonly id: string }[];
 }
 
-interface Held {
+interface AgentService {
   readonly ID: string;
   readonly Service: string;
   readonly Address: string;
@@ -63,23 +63,23 @@ describe.skipIf(consul === undefined)('with Consul 1.8.7', () => {
   const env = (): Record<string, string> => ({ DOCKER_HOST: engine.host });
   const flags = (): string[] => [`-hostname=${hostName}`, `-advertise=${engine.hostAddress}`];
 
-  function compare(...more: readonly string[]): Promise<Told> {
+  function compare(...more: readonly string[]): Promise<CompareOutput> {
     const args = ['compare', ...flags(), `-http-addr=${agent.address}:${httpPort}`, '-format=json', ...more];
     return new Promise((resolve, reject) => {
       execFile(process.execPath, [bundle, ...args], { env: { ...process.env, ...env() } }, (error, stdout, stderr) => {
         if (stdout === '') reject(new Error(stderr, { cause: error }));
-        else resolve({ ...(JSON.parse(stdout) as Omit<Told, 'exit'>), exit: Number(error?.code ?? 0) });
+        else resolve({ ...(JSON.parse(stdout) as Omit<CompareOutput, 'exit'>), exit: Number(error?.code ?? 0) });
       });
     });
   }
 
-  const held = async (): Promise<Readonly<Record<string, Held>>> =>
-    (await agent.get('/v1/agent/services')).json as Record<string, Held>;
+  const listServices = async (): Promise<Readonly<Record<string, AgentService>>> =>
+    (await agent.get('/v1/agent/services')).json as Record<string, AgentService>;
 
   /** Registers a service without ownership metadata, as gliderlabs/registrator does. */
-  async function plant(container: string, changed: Partial<Held>): Promise<void> {
+  async function registerForeign(container: string, changed: Partial<AgentService>): Promise<void> {
     const { ID, Service, Address, Port, Tags, Meta } = {
-      ...(await held())[`${hostName}:${container}:80`]!,
+      ...(await listServices())[`${hostName}:${container}:80`]!,
       ...changed,
     };
     const { status } = await agent.request('PUT', '/v1/agent/service/register', {
@@ -97,21 +97,24 @@ describe.skipIf(consul === undefined)('with Consul 1.8.7', () => {
     const uri = `consul://${agent.address}:${httpPort}`;
     const registrator = new RegistratorProcess([...flags(), uri], env());
     try {
-      await waitUntil('five container services and the manual one', async () => Object.keys(await held()).length === 6);
-      const before = await held();
-      const told = await compare();
-      expect(told).toMatchObject({ exit: 0, wanted: 5, same: 5, differences: [], others: [{ id: 'by-hand' }] });
-      expect(await held()).toEqual(before);
+      await waitUntil(
+        'five container services and the manual one',
+        async () => Object.keys(await listServices()).length === 6,
+      );
+      const before = await listServices();
+      const output = await compare();
+      expect(output).toMatchObject({ exit: 0, wanted: 5, same: 5, differences: [], others: [{ id: 'by-hand' }] });
+      expect(await listServices()).toEqual(before);
     } finally {
       await registrator.end('SIGTERM');
     }
   });
 
   test('a different name, a missing tag, a different address and a stale service are each reported with a setting', async () => {
-    await plant('plain', { Service: 'shop' });
-    await plant('tagged', { Tags: ['a'] });
-    await plant('two', { Address: '192.0.2.7' });
-    await plant('plain', { ID: `${hostName}:gone:80` });
+    await registerForeign('plain', { Service: 'shop' });
+    await registerForeign('tagged', { Tags: ['a'] });
+    await registerForeign('two', { Address: '192.0.2.7' });
+    await registerForeign('plain', { ID: `${hostName}:gone:80` });
     const { exit, differences } = await compare();
     expect(exit).toBe(1);
     const seen = differences.map(({ what, registered, portolan, set: [setting], services }) => [

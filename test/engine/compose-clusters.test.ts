@@ -24,7 +24,7 @@ describe.each([
   describe.skipIf(skip)('after startup', { timeout: limitMs }, () => {
     let build: BuildEngine;
     let environment: Readonly<Record<string, string>>;
-    let pasted: string;
+    let firstResponse: string;
 
     const compose = (...args: string[]): Promise<string> =>
       build.cli(['compose', '--progress', 'quiet', ...args], {
@@ -45,7 +45,7 @@ describe.each([
       environment = { DOCKER_SOCKET: build.socket, DOCKER_GID: await build.socketGroup(), CONSUL_IMAGE: consulImage };
       // Run the commands from the file's header comment without a delay between them.
       await compose('up', '-d', '--build', '--wait');
-      pasted = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
+      firstResponse = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
     }, limitMs);
 
     afterAll(async () => {
@@ -53,16 +53,16 @@ describe.each([
     });
 
     /** Waits until a command's output satisfies `good`. On timeout, the error includes the last output. */
-    async function settles(
+    async function waitForOutput(
       what: string,
-      look: () => Promise<string>,
-      good: (said: string) => boolean,
+      runCommand: () => Promise<string>,
+      good: (output: string) => boolean,
     ): Promise<string> {
       let last = '';
       await waitUntil(
         () => `${what}\n${last}`,
         async () => {
-          last = await look().catch((error: unknown) => (error as Error).message);
+          last = await runCommand().catch((error: unknown) => (error as Error).message);
           return good(last);
         },
         settleMs,
@@ -80,10 +80,10 @@ describe.each([
     };
     const passing = (service: string): Promise<string> =>
       inside('stock', 'wget', '-q', '-O', '-', `http://client:8500/v1/health/service/${service}?passing`);
-    const one = (said: string): boolean => said.startsWith('[{') && (JSON.parse(said) as unknown[]).length === 1;
+    const one = (output: string): boolean => output.startsWith('[{') && (JSON.parse(output) as unknown[]).length === 1;
 
     test('the shop service resolves as soon as the cluster is up', () => {
-      expect(pasted).toBe('the shop is open');
+      expect(firstResponse).toBe('the shop is open');
     });
 
     test('without DOCKER_GID, the error shows the command to run', async () => {
@@ -96,10 +96,10 @@ describe.each([
 
     test('the cluster has one leader, two followers and a client agent', async () => {
       expect(Object.values(await peers('server-1')).sort()).toEqual(['follower', 'follower', 'leader']);
-      const members = await settles(
+      const members = await waitForOutput(
         'four members alive',
         () => inside('client', 'portolan', 'members'),
-        (said) => said.match(/ alive /g)?.length === 4,
+        (output) => output.match(/ alive /g)?.length === 4,
       );
       expect(members).toMatch(/^client +172\.30\.8[67]\.2:8301 +alive +client /m);
     });
@@ -108,7 +108,7 @@ describe.each([
       ['shop', 8080, 'the shop is open'],
       ['stock', 8081, '7 crates of oranges'],
     ])('%s resolves by name, is passing and is reachable', async (service, port, page) => {
-      await settles(`${service} passing`, () => passing(service), one);
+      await waitForOutput(`${service} passing`, () => passing(service), one);
       expect(await inside('stock', 'wget', '-q', '-O', '-', `http://${service}.service.consul:${port}/`)).toBe(page);
     });
 
@@ -126,27 +126,27 @@ describe.each([
       expect(await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/')).toBe(
         'the shop is open',
       );
-      await settles(
+      await waitForOutput(
         'another leader',
         async () => JSON.stringify(await peers(other!)),
-        (said) => said.includes('"leader"') && !said.includes(`"${leader}":"leader"`),
+        (output) => output.includes('"leader"') && !output.includes(`"${leader}":"leader"`),
       );
-      await settles('the shop passing', () => passing('shop'), one);
+      await waitForOutput('the shop passing', () => passing('shop'), one);
 
       await inside('shop', 'mv', '/www/index.html', '/www/closed.html');
-      await settles(
+      await waitForOutput(
         'the shop service to be critical',
         () => passing('shop'),
-        (said) => said === '[]',
+        (output) => output === '[]',
       );
       await inside('shop', 'mv', '/www/closed.html', '/www/index.html');
-      await settles('the shop passing', () => passing('shop'), one);
+      await waitForOutput('the shop passing', () => passing('shop'), one);
 
       await compose('start', leader);
-      await settles(
+      await waitForOutput(
         `${leader} alive and a follower`,
         async () => `${await inside(other!, program, 'members')}\n${JSON.stringify(await peers(other!))}`,
-        (said) => new RegExp(`^${leader} .* alive `, 'm').test(said) && said.includes(`"${leader}":"follower"`),
+        (output) => new RegExp(`^${leader} .* alive `, 'm').test(output) && output.includes(`"${leader}":"follower"`),
       );
     });
 

@@ -17,7 +17,7 @@ interface HealthEntry {
 describe.skipIf(skip)('the one-box stack', () => {
   let build: BuildEngine;
   let environment: Readonly<Record<string, string>>;
-  let pasted: string;
+  let firstResponse: string;
 
   const compose = (...args: string[]): Promise<string> =>
     build.cli(['compose', ...args], { cwd: join(repository, 'compose/one-box'), env: environment });
@@ -28,7 +28,7 @@ describe.skipIf(skip)('the one-box stack', () => {
     environment = { DOCKER_SOCKET: build.socket, DOCKER_GID: await build.socketGroup() };
     // Run the commands from the file's header comment without a delay between them.
     await compose('up', '-d', '--build', '--wait');
-    pasted = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
+    firstResponse = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
   });
 
   afterAll(async () => {
@@ -40,7 +40,7 @@ describe.skipIf(skip)('the one-box stack', () => {
       await inside('shop', 'wget', '-q', '-O', '-', `http://portolan:8500/v1/health/service/${service}?passing`),
     ) as HealthEntry[];
 
-  async function becomes(service: string, instances: number): Promise<readonly HealthEntry[]> {
+  async function waitForInstances(service: string, instances: number): Promise<readonly HealthEntry[]> {
     let last: readonly HealthEntry[] = [];
     await waitUntil(
       () => `${instances} passing instances of ${service}, not ${JSON.stringify(last)}`,
@@ -54,12 +54,12 @@ describe.skipIf(skip)('the one-box stack', () => {
 
   /** Resolves a name from a container on the stack's network. Returns '' if there is no address. */
   async function resolve(name: string, ...server: string[]): Promise<string> {
-    const answer = await inside('stock', 'nslookup', name, ...server).catch(() => '');
-    return /Name:.*\nAddress: ([\d.]+)/.exec(answer)?.[1] ?? '';
+    const output = await inside('stock', 'nslookup', name, ...server).catch(() => '');
+    return /Name:.*\nAddress: ([\d.]+)/.exec(output)?.[1] ?? '';
   }
 
   test('the shop service resolves as soon as the stack is up', () => {
-    expect(pasted).toBe('the shop is open');
+    expect(firstResponse).toBe('the shop is open');
   });
 
   test('without DOCKER_GID, the error shows the command to run', async () => {
@@ -74,7 +74,7 @@ describe.skipIf(skip)('the one-box stack', () => {
     ['shop', 8080, 'docker', 'the shop is open'],
     ['stock', 8081, 'ttl', '7 crates of oranges'],
   ])('%s resolves by name, is passing and is reachable', async (service, port, type, page) => {
-    const [entry] = await becomes(service, 1);
+    const [entry] = await waitForInstances(service, 1);
     const format = '{{(index .NetworkSettings.Networks "one-box_box").IPAddress}}';
     const address = await build.engine.docker('inspect', `one-box-${service}-1`, '--format', format);
     expect(entry).toMatchObject({
@@ -100,20 +100,20 @@ describe.skipIf(skip)('the one-box stack', () => {
     '%s is removed from DNS when its check fails, and is restored when it passes',
     async (service) => {
       await inside(service, 'mv', '/www/index.html', '/www/closed.html');
-      await becomes(service, 0);
+      await waitForInstances(service, 0);
       expect(await resolve(`${service}.service.consul`)).toBe('');
       await inside(service, 'mv', '/www/closed.html', '/www/index.html');
-      await becomes(service, 1);
+      await waitForInstances(service, 1);
       expect(await resolve(`${service}.service.consul`)).not.toBe('');
     },
   );
 
   test('a service scaled to two containers has two addresses', async () => {
     await compose('up', '-d', '--no-build', '--scale', 'shop=2');
-    const entries = await becomes('shop', 2);
+    const entries = await waitForInstances('shop', 2);
     expect(new Set(entries.map(({ Service }) => Service.Address)).size).toBe(2);
     await compose('up', '-d', '--no-build', '--scale', 'shop=1');
-    await becomes('shop', 1);
+    await waitForInstances('shop', 1);
   });
 
   test('the agent is healthy and exits gracefully, and the stack shuts down', async () => {

@@ -20,14 +20,14 @@ const text = (result: ExecResult): string => Buffer.from(result.output).toString
 
 describe.skipIf(skipped !== undefined)('on a real engine', () => {
   let docker: TestEngine;
-  let near: RealEngine;
+  let local: RealEngine;
   let remote: RealEngine;
   let plain: string;
   let bare: string;
 
   beforeAll(async () => {
     docker = await startEngine();
-    near = realEngine(docker.host);
+    local = realEngine(docker.host);
     remote = realEngine(docker.host, { remote: true });
     plain = await docker.run('acme/plain');
     bare = await docker.run('acme/bare');
@@ -82,14 +82,14 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
         timeoutMs: 1500,
       };
       checks.add('hang', hang, initial);
-      const of = (id: string): Promise<string> =>
+      const statusOf = (id: string): Promise<string> =>
         waitUntil(id, () => statuses.find((status) => status.startsWith(`${id} `)));
       // The engine does not preserve the order between stdout and stderr.
-      expect(await of('zero')).toMatch(/^zero passing: (out\nerr|err\nout)\n$/);
-      expect(await of('one')).toBe('one warning: careful\n');
-      expect(await of('two')).toBe('two critical: ');
-      expect(await of('missing')).toMatch(/^missing critical: .*no such file or directory/s);
-      expect(await of('hang')).toBe('hang critical: Timed out (1.5s) running check\n\nbegin\n');
+      expect(await statusOf('zero')).toMatch(/^zero passing: (out\nerr|err\nout)\n$/);
+      expect(await statusOf('one')).toBe('one warning: careful\n');
+      expect(await statusOf('two')).toBe('two critical: ');
+      expect(await statusOf('missing')).toMatch(/^missing critical: .*no such file or directory/s);
+      expect(await statusOf('hang')).toBe('hang critical: Timed out (1.5s) running check\n\nbegin\n');
       await checks.stop();
       expect(await docker.top(plain)).toEqual(['sleep 1000000']);
     });
@@ -120,7 +120,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
   ] as const;
 
   describe.each([
-    ['with host processes visible', () => near, /^host: /],
+    ['with host processes visible', () => local, /^host: /],
     ['with host processes not visible', () => remote, /^shell: /],
   ])('%s', (_name, real, by) => {
     test.each(hanging)('%s that hangs is terminated after its timeout', async (_what, script) => {
@@ -172,7 +172,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
 
   describe('a container without a shell', () => {
     test('the command is killed from the host if host processes are visible', async () => {
-      const result = await near.engine.exec(bare, { argv: ['/sleep', '111'], ...short });
+      const result = await local.engine.exec(bare, { argv: ['/sleep', '111'], ...short });
       expect(result).toMatchObject({ timedOut: true, ended: { gone: true, by: expect.stringMatching(/^host: /) } });
       expect(await docker.top(bare)).toEqual(['/sleep 1000000']);
     });

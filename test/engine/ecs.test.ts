@@ -52,7 +52,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
   const log = (): Promise<string> => build.cli(['logs', 'portolan']);
 
   /** Waits until the Consul server lists the agent with this name at the instance's address. */
-  async function joined(name: string): Promise<void> {
+  async function waitForJoin(name: string): Promise<void> {
     let last = '';
     await waitUntil(
       () => `${name} among the server's members\n${last}`,
@@ -65,7 +65,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     );
   }
 
-  async function says(text: string | RegExp): Promise<string> {
+  async function waitForLog(text: string | RegExp): Promise<string> {
     let last = '';
     await waitUntil(
       () => `the agent to log ${text}\n${last}`,
@@ -78,7 +78,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
   }
 
   /** Verifies that a container with a published port appears in the server's catalog at the instance's address. */
-  async function registers(): Promise<void> {
+  async function expectRegistration(): Promise<void> {
     await build.engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
     await waitUntil('the service in the catalog of the server', async () => {
       const found = (await instance.server('/v1/health/service/one?passing')) as readonly {
@@ -101,17 +101,17 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     test.each(['bridge', 'host'])(
       'with network %s, the agent starts, joins by tag and registers containers',
       async (network) => {
-        const said = await instance.userData({
+        const output = await instance.userData({
           ECS_CLUSTER: 'harbour',
           PORTOLAN_JOIN: joinString,
           PORTOLAN_NETWORK: network,
         });
-        expect(said).toContain(`portolan runs as ${instanceName} at ${instanceAddress}, network ${network}`);
+        expect(output).toContain(`portolan runs as ${instanceName} at ${instanceAddress}, network ${network}`);
         expect(await build.engine.docker('inspect', '--format', '{{.HostConfig.NetworkMode}}', 'portolan')).toBe(
           network === 'host' ? 'host' : 'default',
         );
-        await joined(instanceName);
-        await registers();
+        await waitForJoin(instanceName);
+        await expectRegistration();
         const format = '{{.Config.User}} {{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}}';
         expect(await build.engine.docker('inspect', '--format', format, 'portolan')).toBe('8500:8500 true [ALL]');
         // Containers reach the agent through the gateway of their bridge.
@@ -126,20 +126,20 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     test('the agent calls EC2 with the instance role from inside its container', async () => {
       const before = instance.requests.length;
       await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' });
-      await joined(instanceName);
-      const asked = instance.requests.slice(before);
-      expect(asked.filter(({ name }) => name === 'ec2').map(({ status }) => status)).toEqual([200, 200]);
-      expect(asked.filter(({ name, path }) => name === 'metadata' && path.includes('/iam/')).length).toBe(2);
-      const said = await log();
-      expect(said).not.toContain('instance-secret');
-      expect(said).not.toContain('instance-session');
+      await waitForJoin(instanceName);
+      const requests = instance.requests.slice(before);
+      expect(requests.filter(({ name }) => name === 'ec2').map(({ status }) => status)).toEqual([200, 200]);
+      expect(requests.filter(({ name, path }) => name === 'metadata' && path.includes('/iam/')).length).toBe(2);
+      const output = await log();
+      expect(output).not.toContain('instance-secret');
+      expect(output).not.toContain('instance-session');
     });
 
     test('a second run changes nothing, and a changed setting makes the agent leave and restart', async () => {
       const settings = { ECS_CLUSTER: 'harbour', PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' };
       const id = (): Promise<string> => build.engine.docker('inspect', '--format', '{{.Id}}', 'portolan');
       await instance.userData(settings);
-      await joined(instanceName);
+      await waitForJoin(instanceName);
       const [config, first] = [await instance.file('/etc/ecs/ecs.config'), await id()];
       expect(config.split('\n').sort()).toEqual([
         'ECS_CLUSTER=harbour',
@@ -156,7 +156,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
 
       expect(await instance.userData({ ...settings, PORTOLAN_ARGS: '-node-meta=quay:7' })).toContain('starts anew');
       expect(await id()).not.toBe(first);
-      await joined(instanceName);
+      await waitForJoin(instanceName);
       await waitUntil('its metadata in the catalog', async () => {
         const { Node } = (await instance.server(`/v1/catalog/node/${instanceName}`)) as {
           readonly Node: { readonly Meta: Readonly<Record<string, string>> | null };
@@ -168,7 +168,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
 
     test('docker stop, as at instance shutdown, makes the agent leave gracefully', async () => {
       await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' });
-      await joined(instanceName);
+      await waitForJoin(instanceName);
       await build.engine.docker('stop', 'portolan');
       expect(await build.engine.docker('inspect', '--format', '{{.State.ExitCode}}', 'portolan')).toBe('0');
       await waitUntil(
@@ -213,17 +213,17 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         PORTOLAN_NETWORK: 'bridge',
         PORTOLAN_ARGS: retrySoon,
       });
-      const said = await says('--http-put-response-hop-limit 2, or start the container with --network host');
-      expect(said).toContain('Cannot discover address');
-      expect(said).toContain(instanceAddress);
+      const output = await waitForLog('--http-put-response-hop-limit 2, or start the container with --network host');
+      expect(output).toContain('Cannot discover address');
+      expect(output).toContain(instanceAddress);
       await instance.setHopLimit(2);
-      await joined(instanceName);
+      await waitForJoin(instanceName);
     });
 
     test('an agent on the host network is not affected', async () => {
       await instance.setHopLimit(1);
       await instance.userData({ PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'host' });
-      await joined(instanceName);
+      await waitForJoin(instanceName);
     });
   });
 
@@ -286,36 +286,36 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await instance.setHopLimit(1);
       const before = instance.requests.length;
       await startTask('task-definition-bridge.json', { metadataFile: true });
-      await joined('harbour-1');
+      await waitForJoin('harbour-1');
       expect(await log()).toMatch(/10\.0\.1\.10 \(from ECS metadata file/);
-      const asked = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
-      expect(asked).toContain('task /v2/credentials/7e6d');
-      expect(asked.filter((each) => each.startsWith('metadata '))).toEqual([]);
-      await registers();
+      const requests = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
+      expect(requests).toContain('task /v2/credentials/7e6d');
+      expect(requests.filter((each) => each.startsWith('metadata '))).toEqual([]);
+      await expectRegistration();
     });
 
     test('a host network task uses the interface address and the task credentials', async () => {
       await instance.setHopLimit(1);
       const before = instance.requests.length;
       await startTask('task-definition-host.json', { metadataFile: true });
-      await joined('harbour-1');
+      await waitForJoin('harbour-1');
       expect(await log()).toMatch(/10\.0\.1\.10 \(from interface ens5/);
-      const asked = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
-      expect(asked).toContain('task /v2/credentials/7e6d');
-      await registers();
+      const requests = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
+      expect(requests).toContain('task /v2/credentials/7e6d');
+      await expectRegistration();
     });
 
     test('a bridge task without the metadata file gets its address from the metadata service', async () => {
       await startTask('task-definition-bridge.json', { metadataFile: false });
-      await joined('harbour-1');
+      await waitForJoin('harbour-1');
       expect(await log()).toMatch(/10\.0\.1\.10 \(from cloud metadata, EC2 instance metadata v2/);
     });
 
     test('a bridge task without the metadata file logs the fix if the hop limit is 1', async () => {
       await instance.setHopLimit(1);
       await startTask('task-definition-bridge.json', { metadataFile: false });
-      const said = await says('--http-put-response-hop-limit 2, or set -advertise');
-      expect(said).toMatch(/\[WARN\].*the EC2 metadata token did not arrive/);
+      const output = await waitForLog('--http-put-response-hop-limit 2, or set -advertise');
+      expect(output).toMatch(/\[WARN\].*the EC2 metadata token did not arrive/);
     });
   });
 });

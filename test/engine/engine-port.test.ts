@@ -7,7 +7,7 @@ import { realEngine, type RealEngine } from './support/real-engine.ts';
 
 const skipped = engineSkipReason({ own: true });
 
-interface Feed {
+interface Subscription {
   readonly events: EngineEvent[];
   readonly actions: () => string[];
   readonly open: Promise<void>;
@@ -18,7 +18,7 @@ interface Feed {
 function subscribe(
   { engine }: RealEngine,
   options: { since?: string; types?: string[]; events?: string[] } = {},
-): Feed {
+): Subscription {
   const abort = new AbortController();
   const events: EngineEvent[] = [];
   const { types = ['container'], events: wanted = [], ...rest } = options;
@@ -68,39 +68,44 @@ describe.skipIf(skipped !== undefined)('the engine client', () => {
   });
 
   test('delivers filtered events in order and replays them from an exact time', async () => {
-    const feed = subscribe(real, { events: ['start', 'kill', 'die', 'pause', 'health_status'] });
-    await feed.open;
+    const subscription = subscribe(real, { events: ['start', 'kill', 'die', 'pause', 'health_status'] });
+    await subscription.open;
     const id = await docker.run('--name', 'eventful', 'acme/health');
     await docker.docker('pause', id);
     await docker.docker('unpause', id);
-    await waitUntil('the health event', () => feed.actions().includes('health_status: healthy'));
+    await waitUntil('the health event', () => subscription.actions().includes('health_status: healthy'));
     await docker.docker('kill', id);
-    await waitUntil('the die event', () => feed.actions().includes('die'));
-    expect(feed.actions().filter((action) => !action.startsWith('health'))).toEqual(['start', 'pause', 'kill', 'die']);
-    for (const event of feed.events) expect(event.timeNano).toMatch(/^\d{19}$/);
-    const die = feed.events.at(-1)!;
+    await waitUntil('the die event', () => subscription.actions().includes('die'));
+    expect(subscription.actions().filter((action) => !action.startsWith('health'))).toEqual([
+      'start',
+      'pause',
+      'kill',
+      'die',
+    ]);
+    for (const event of subscription.events) expect(event.timeNano).toMatch(/^\d{19}$/);
+    const die = subscription.events.at(-1)!;
     const from = subscribe(real, { since: cursor(die.timeNano), events: ['kill', 'die'] });
     const after = subscribe(real, { since: cursor(String(BigInt(die.timeNano) + 1n)), events: ['kill', 'die'] });
     await waitUntil('the replay', () => from.events.length > 0);
     await after.open;
     expect(from.events).toEqual([die]);
     expect(after.events).toEqual([]);
-    for (const { abort } of [feed, from, after]) abort.abort(new Error('done'));
-    expect(await feed.ended).toMatchObject({ message: 'done' });
+    for (const { abort } of [subscription, from, after]) abort.abort(new Error('done'));
+    expect(await subscription.ended).toMatchObject({ message: 'done' });
   });
 
   test('subscribing and then listing detects an exit whose event 400 execs pushed out of the replay buffer', async () => {
     const noisy = await docker.run('--name', 'noisy', 'acme/plain');
     const gone = await docker.run('--name', 'gone', 'acme/plain');
-    const feed = subscribe(real);
-    await feed.open;
+    const subscription = subscribe(real);
+    await subscription.open;
     const before = await real.engine.listContainers({ all: false });
     expect(before.map(({ Id }) => Id)).toContain(gone);
     await docker.docker('pause', noisy);
-    const last = (await waitUntil('an event', () => feed.events.at(-1))).timeNano;
+    const last = (await waitUntil('an event', () => subscription.events.at(-1))).timeNano;
     await docker.docker('unpause', noisy);
     // Disconnect, so that the following events are missed.
-    feed.abort.abort(new Error('break'));
+    subscription.abort.abort(new Error('break'));
     await docker.docker('kill', gone);
     // Creating an exec emits an event without starting a process.
     const path = `/containers/${noisy}/exec`;
@@ -118,10 +123,10 @@ describe.skipIf(skipped !== undefined)('the engine client', () => {
 
   test('reports a killed daemon as a stream error and with advice, and reconnects after its restart', async () => {
     const id = await docker.run('--name', 'survivor', 'acme/plain');
-    const feed = subscribe(real);
-    await feed.open;
+    const subscription = subscribe(real);
+    await subscription.open;
     await docker.killDaemon();
-    expect(await feed.ended).toBeInstanceOf(EngineError);
+    expect(await subscription.ended).toBeInstanceOf(EngineError);
     await expect(real.engine.info()).rejects.toMatchObject({
       statusCode: undefined,
       message: expect.stringMatching(/refuses connections|no such socket/),

@@ -45,14 +45,14 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
 
   async function webOf(agent: string, httpPort: number): Promise<Service> {
     return waitUntil(`${agent} to register web`, async () => {
-      const answer = await fetch(`http://${engine.hostAddress}:${httpPort}/v1/agent/services`).catch(() => undefined);
-      const services = answer?.ok === true ? ((await answer.json()) as Record<string, Service>) : {};
+      const response = await fetch(`http://${engine.hostAddress}:${httpPort}/v1/agent/services`).catch(() => undefined);
+      const services = response?.ok === true ? ((await response.json()) as Record<string, Service>) : {};
       return Object.entries(services).find(([id]) => id.includes(':web:'))?.[1];
     });
   }
 
   /** Requests httpd's health page from inside a container. */
-  const askFrom = async (container: string, { Address, Port }: Service): Promise<string> => {
+  const requestFrom = async (container: string, { Address, Port }: Service): Promise<string> => {
     const request = `printf 'GET /health HTTP/1.0\\r\\n\\r\\n' | nc -w 5 ${Address} ${Port}`;
     return (await engine.docker('exec', container, 'sh', '-c', request)).split('\n').at(-1)!;
   };
@@ -65,7 +65,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     await startAgent('agent', 8500, '-dev');
     const web = await webOf('agent', 8500);
     expect(web.Port).toBe(8081);
-    for (const container of ['agent', 'web', 'stranger']) expect(await askFrom(container, web)).toBe('well');
+    for (const container of ['agent', 'web', 'stranger']) expect(await requestFrom(container, web)).toBe('well');
     const { stdout } = await run('nsenter', [
       `--net=${engine.netns}`,
       ...['curl', '-s', '-m', '5', `http://${web.Address}:${web.Port}/health`],

@@ -50,7 +50,7 @@ describe.skipIf(skip)('the image', () => {
   const inspect = (container: string, format: string): Promise<string> =>
     engine.docker('inspect', '--format', format, container);
 
-  async function healthy(container: string): Promise<void> {
+  async function waitForHealthy(container: string): Promise<void> {
     let last = '';
     await waitUntil(
       () => `${container} to become healthy\n${last}`,
@@ -62,7 +62,7 @@ describe.skipIf(skip)('the image', () => {
     );
   }
 
-  async function says(container: string, text: string | RegExp): Promise<string> {
+  async function waitForLog(container: string, text: string | RegExp): Promise<string> {
     let last = '';
     await waitUntil(
       () => `${container} to log ${text}\n${last}`,
@@ -77,7 +77,7 @@ describe.skipIf(skip)('the image', () => {
   test("runs as a dedicated user in the socket's group, without capabilities and with a read-only root", async () => {
     const group = await build.socketGroup();
     await engine.run('--name', 'hardened', ...hardened, ...quickHealth, ...socketFlags, 'portolan');
-    await healthy('hardened');
+    await waitForHealthy('hardened');
     const processes = await inside('hardened', 'ps', '-o', 'pid,args');
     expect(processes).toMatch(/^ +1 tini -- portolan-entrypoint agent -dev -client 0\.0\.0\.0$/m);
     const pid = /^ *(\d+) (?:\S+ )?node .*portolan\.cjs agent /m.exec(processes)?.[1];
@@ -91,9 +91,9 @@ describe.skipIf(skip)('the image', () => {
       expect(status).toMatch(/^NoNewPrivs:\t1$/m);
     }
     await expect(inside('hardened', 'touch', '/usr/local/lib/portolan/x')).rejects.toThrow('Read-only file system');
-    const said = await log('hardened');
-    expect(said).toContain('watching the engine');
-    expect(said.match(/\[WARN\].*/g)).toEqual([exposedApiWarning]);
+    const output = await log('hardened');
+    expect(output).toContain('watching the engine');
+    expect(output.match(/\[WARN\].*/g)).toEqual([exposedApiWarning]);
   });
 
   test('the init process reaps orphaned processes', async () => {
@@ -118,7 +118,7 @@ describe.skipIf(skip)('the image', () => {
       ...advertise,
     );
     await engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
-    await healthy('bridge');
+    await waitForHealthy('bridge');
     const [entry] = await waitUntil('the service', async () => {
       const found = await api<{ ServiceAddress: string; ServicePort: number }[]>('bridge', '/v1/catalog/service/one');
       return found.length === 1 && found;
@@ -134,7 +134,7 @@ describe.skipIf(skip)('the image', () => {
     expect(end).not.toMatch(/\[(WARN|ERROR)\]/);
 
     await engine.docker('start', 'bridge');
-    await healthy('bridge');
+    await waitForHealthy('bridge');
     const { Config: after } = await api<Self>('bridge', '/v1/agent/self');
     expect(after.NodeID).toBe(before.NodeID);
     await engine.docker('rm', '-fv', 'bridge', 'web');
@@ -152,16 +152,16 @@ describe.skipIf(skip)('the image', () => {
       '-bootstrap',
     ];
     await engine.run('--name', 'first', ...server);
-    await healthy('first');
+    await waitForHealthy('first');
     await inside('first', 'portolan', 'kv', 'put', 'key', 'value');
     await engine.docker('pause', 'first');
     await engine.run('--name', 'second', ...server);
     expect(await engine.docker('wait', 'second')).toBe('1');
-    await says('second', 'data_dir "/portolan/data" is in use by another agent');
+    await waitForLog('second', 'data_dir "/portolan/data" is in use by another agent');
 
     await engine.docker('rm', '-f', 'first');
     await engine.docker('start', 'second');
-    await healthy('second');
+    await waitForHealthy('second');
     expect(await inside('second', 'portolan', 'kv', 'get', 'key')).toBe('value');
     await engine.docker('rm', '-fv', 'second');
   });
@@ -195,7 +195,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
     const host = [...hardened, ...quickHealth, ...socketFlags, '--network', 'host'];
     await engine.run('--name', 'host', ...host, 'portolan', 'agent', '-dev');
-    await healthy('host');
+    await waitForHealthy('host');
     const [entry] = await waitUntil('the service', async () => {
       const found = await api<{ ServiceAddress: string; ServicePort: number }[]>('host', '/v1/catalog/service/one');
       return found.length === 1 && found;
@@ -217,8 +217,8 @@ describe.skipIf(skip)('the image', () => {
       '-dev',
       '-registrator',
     );
-    expect(await says('refused', /\[(WARN|ERROR)\].*\/var\/run\/docker\.sock/)).toContain('--group-add');
-    await healthy('refused');
+    expect(await waitForLog('refused', /\[(WARN|ERROR)\].*\/var\/run\/docker\.sock/)).toContain('--group-add');
+    await waitForHealthy('refused');
     await engine.docker('rm', '-fv', 'refused');
   });
 
@@ -228,7 +228,7 @@ describe.skipIf(skip)('the image', () => {
     ['CONSUL_LOCAL_CONFIG', '{\n  "datacenter": "harbour"\n}'],
   ])('%s: %s', async (name, text) => {
     const id = await engine.run(...hardened, ...quickHealth, '-e', `${name}=${text}`, 'portolan');
-    await healthy(id);
+    await waitForHealthy(id);
     expect((await api<Self>(id, '/v1/agent/self')).Config.Datacenter).toBe('harbour');
     await engine.docker('rm', '-fv', id);
   });
@@ -237,7 +237,7 @@ describe.skipIf(skip)('the image', () => {
     const interfaces = ['-e', `${prefix}_BIND_INTERFACE=eth0`, '-e', `${prefix}_CLIENT_INTERFACE=eth0`];
     const id = await engine.run(...hardened, ...quickHealth, ...interfaces, 'portolan', 'agent', '-dev');
     // The HEALTHCHECK uses loopback, where the agent also listens.
-    await healthy(id);
+    await waitForHealthy(id);
     const address = await inspect(id, '{{.NetworkSettings.Networks.bridge.IPAddress}}');
     const nodes = await api<{ Address: string }[]>(id, '/v1/catalog/nodes');
     expect(nodes).toMatchObject([{ Address: address }]);
@@ -256,7 +256,7 @@ describe.skipIf(skip)('the image', () => {
       await chmod(dir, 0o755);
       await writeFile(join(dir, 'quay.hcl'), 'datacenter = "quay"');
       const id = await engine.run(...hardened, ...quickHealth, '-v', `${dir}:${folder}:ro`, 'portolan');
-      await healthy(id);
+      await waitForHealthy(id);
       expect((await api<Self>(id, '/v1/agent/self')).Config.Datacenter).toBe('quay');
       await engine.docker('rm', '-fv', id);
     } finally {

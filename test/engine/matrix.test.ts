@@ -2,13 +2,13 @@
 // for every combination of container setup, agent placement and client location.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type AgentTitle, type Placement, placements } from './matrix/agents.ts';
-import { type Row, rows, type Where } from './matrix/rows.ts';
-import { World } from './matrix/world.ts';
+import { type Row, rows, type ClientNetwork } from './matrix/rows.ts';
+import { MatrixEnvironment } from './matrix/world.ts';
 import type { Endpoint } from './support/asker.ts';
 import { buildSkipReason } from './support/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 import type { Explained } from './support/registered.ts';
-import type { Catalogued, Watcher } from './support/watcher.ts';
+import type { CatalogInstance, AgentObserver } from './support/watcher.ts';
 
 /**
  * The client locations that can reach each kind of address. The README and the docs quote this table.
@@ -33,7 +33,7 @@ const reach = {
   'address of a task (awsvpc)': ['the host', 'a container on another network', 'another host'],
 } as const;
 
-type Who = (typeof reach)[keyof typeof reach][number];
+type ClientLocation = (typeof reach)[keyof typeof reach][number];
 
 const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
 const titles = Object.keys(placements) as AgentTitle[];
@@ -43,38 +43,43 @@ const startLimitMs = 300_000;
 const settleLimitMs = 15_000;
 
 describe.skipIf(skip)('addresses in the catalog are reachable', () => {
-  let world: World;
+  let environment: MatrixEnvironment;
 
   beforeAll(async () => {
-    world = await World.start();
+    environment = await MatrixEnvironment.start();
   }, startLimitMs);
 
   afterAll(async () => {
-    await world?.close();
+    await environment?.close();
   });
 
   describe.each(titles)('the agent is %s', (title) => {
-    let watcher: Watcher;
+    let observer: AgentObserver;
     let explained: readonly Explained[];
 
     beforeAll(async () => {
-      watcher = world.watchers.get(title)!;
-      explained = await watcher.explain();
+      observer = environment.observers.get(title)!;
+      explained = await observer.explain();
     });
 
-    test.each(rows.filter(({ leftOut }) => leftOut))('$title: skipped, with a suggested setting', async (row) => {
-      expect(
-        await settled(
-          () => watcher.services(world.idOf(row.name)),
-          ({ length }) => length === 0,
-        ),
-      ).toEqual([]);
-      const told = explained.find(({ id }) => world.idOf(row.name).startsWith(id))!;
-      expect(told.services).toEqual([]);
-      expect(told.skipped.map(({ reason, hint }) => `${reason}; ${hint}`).join('\n')).toMatch(row.leftOut!);
-    });
+    test.each(rows.filter(({ skipReason: leftOut }) => leftOut))(
+      '$title: skipped, with a suggested setting',
+      async (row) => {
+        expect(
+          await pollUntil(
+            () => observer.services(environment.idOf(row.name)),
+            ({ length }) => length === 0,
+          ),
+        ).toEqual([]);
+        const explanation = explained.find(({ id }) => environment.idOf(row.name).startsWith(id))!;
+        expect(explanation.services).toEqual([]);
+        expect(explanation.skipped.map(({ reason, hint }) => `${reason}; ${hint}`).join('\n')).toMatch(row.skipReason!);
+      },
+    );
 
-    test.each(rows.filter(({ answers }) => answers))('$title: reachable', (row) => everybodyHears(title, row));
+    test.each(rows.filter(({ reachable: answers }) => answers))('$title: reachable', (row) =>
+      expectReachable(title, row),
+    );
   });
 
   // This runs last, because joining a swarm changes what the engine reports about itself.
@@ -84,39 +89,39 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
       name: 'meshed',
       listens: [80],
       compose: {},
-      answers: { ports: [80], at: 'host' },
+      reachable: { ports: [80], at: 'host' },
     };
 
-    beforeAll(() => world.startSwarmService(row.name, 8130), startLimitMs);
+    beforeAll(() => environment.startSwarmService(row.name, 8130), startLimitMs);
 
-    test.each(titles)('the agent is %s', (title) => everybodyHears(title, row));
+    test.each(titles)('the agent is %s', (title) => expectReachable(title, row));
   });
 
-  async function everybodyHears(title: AgentTitle, row: Row): Promise<void> {
-    const watcher = world.watchers.get(title)!;
-    const names = row.answers!.ports.map((port) => `${row.name}:${port}`).sort();
-    const services = await settled(
-      () => watcher.services(world.idOf(row.name)),
+  async function expectReachable(title: AgentTitle, row: Row): Promise<void> {
+    const observer = environment.observers.get(title)!;
+    const names = row.reachable!.ports.map((port) => `${row.name}:${port}`).sort();
+    const services = await pollUntil(
+      () => observer.services(environment.idOf(row.name)),
       ({ length }) => length === names.length,
     );
-    const heard = await Promise.all(services.map((service) => hearsOf(title, service, row)));
+    const responses = await Promise.all(services.map((service) => collectResponses(title, service, row)));
     // Each instance must lead to one container port, from every client and at each of its addresses.
-    const said = heard.flatMap((answers) => [...new Set(answers.map(({ answer }) => answer))]).sort();
-    expect(said, JSON.stringify(heard, undefined, 1)).toEqual(names);
+    const bodies = responses.flatMap((answers) => [...new Set(answers.map(({ answer }) => answer))]).sort();
+    expect(bodies, JSON.stringify(responses, undefined, 1)).toEqual(names);
   }
 
   /**
    * Requests each address in the catalog and in DNS from every location that should reach it, and returns the
    * responses.
    */
-  async function hearsOf(
+  async function collectResponses(
     title: AgentTitle,
-    service: Catalogued,
+    service: CatalogInstance,
     row: Row,
-  ): Promise<readonly { readonly from: Who; readonly at: string; readonly answer: string }[]> {
-    const watcher = world.watchers.get(title)!;
-    const inDns = await settled(
-      () => watcher.inDns(service),
+  ): Promise<readonly { readonly from: ClientLocation; readonly at: string; readonly answer: string }[]> {
+    const observer = environment.observers.get(title)!;
+    const inDns = await pollUntil(
+      () => observer.inDns(service),
       ({ length }) => length > 0,
     );
     expect(inDns).not.toEqual([]);
@@ -124,19 +129,19 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
     return Promise.all(
       [...endpoints].flatMap(([at, endpoint]) =>
         reach[kindOf(endpoint, row, placements[title])].map(async (from) => {
-          const asker = await world.asker(whereIs(from, row));
-          return { from, at, answer: await asker.hears(endpoint) };
+          const client = await environment.client(networkOf(from, row));
+          return { from, at, answer: await client.probe(endpoint) };
         }),
       ),
     );
   }
 
   function kindOf({ protocol, address }: Endpoint, row: Row, { knowsHost }: Placement): keyof typeof reach {
-    const { at } = row.answers!;
+    const { at } = row.reachable!;
     if (at === 'container') return "container's own address";
     if (at === 'LAN') return "container's own address on the LAN (macvlan)";
     if (at === 'task') return 'address of a task (awsvpc)';
-    const { hostAddress, hostAddressV6 } = world.build.engine;
+    const { hostAddress, hostAddressV6 } = environment.build.engine;
     const udp = protocol === 'udp';
     if (!knowsHost && address !== hostAddress && address !== hostAddressV6) {
       return udp ? 'port of the host, seen from a container, UDP' : 'port of the host, seen from a container';
@@ -146,8 +151,8 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
   }
 });
 
-function whereIs(who: Who, row: Row): Where {
-  switch (who) {
+function networkOf(location: ClientLocation, row: Row): ClientNetwork {
+  switch (location) {
     case 'the host':
       return 'host';
     case 'another host':
@@ -162,12 +167,12 @@ function whereIs(who: Who, row: Row): Where {
 }
 
 /** Polls until the value satisfies `good`. On timeout, returns the last value so that the assertion can show it. */
-async function settled<T>(look: () => Promise<T>, good: (value: T) => boolean): Promise<T> {
-  let last = await look();
+async function pollUntil<T>(read: () => Promise<T>, good: (value: T) => boolean): Promise<T> {
+  let last = await read();
   const end = performance.now() + settleLimitMs;
   while (!good(last) && performance.now() < end) {
     await new Promise((done) => setTimeout(done, 200));
-    last = await look();
+    last = await read();
   }
   return last;
 }

@@ -15,7 +15,7 @@ import { consulPath, RegistratorProcess } from './support/registrator-process.ts
 const consul = engineSkipReason({ own: true }) === undefined ? consulPath() : undefined;
 const ports = { http: 21_600, dns: 21_700, lan: 21_800, server: 21_900 };
 /** The delay between two queries, in ms. */
-const askEveryMs = 10;
+const queryIntervalMs = 10;
 const settleLimitMs = 30_000;
 /** The address of the other host. Nothing connects to it. */
 const other = '192.0.2.1:80';
@@ -30,14 +30,14 @@ interface Instance {
   };
 }
 
-function ask<T>(host: string, method: string, path: string, body?: unknown): Promise<T> {
+function requestJson<T>(host: string, method: string, path: string, body?: unknown): Promise<T> {
   return new Promise((resolve, reject) => {
-    const sent = request({ host, port: ports.http, method, path, agent: false }, (answer) => {
+    const sent = request({ host, port: ports.http, method, path, agent: false }, (response) => {
       let text = '';
-      answer.on('data', (chunk: Buffer) => (text += chunk.toString()));
-      answer.on('end', () => {
-        if (answer.statusCode === 200) resolve((text === '' ? undefined : JSON.parse(text)) as T);
-        else reject(new Error(`${method} ${path}: ${answer.statusCode} ${text}`));
+      response.on('data', (chunk: Buffer) => (text += chunk.toString()));
+      response.on('end', () => {
+        if (response.statusCode === 200) resolve((text === '' ? undefined : JSON.parse(text)) as T);
+        else reject(new Error(`${method} ${path}: ${response.statusCode} ${text}`));
       });
     });
     sent.on('error', reject).end(body === undefined ? undefined : JSON.stringify(body));
@@ -45,9 +45,9 @@ function ask<T>(host: string, method: string, path: string, body?: unknown): Pro
 }
 
 /** A client that continuously queries the servers for one service and records every incorrect response. */
-class Customer {
+class PollingClient {
   readonly wrong: string[] = [];
-  answers = 0;
+  responseCount = 0;
   readonly #done: Promise<void>;
   #stopped = false;
 
@@ -55,12 +55,12 @@ class Customer {
   constructor(server: string, service: string, right: readonly string[]) {
     this.#done = (async () => {
       while (!this.#stopped) {
-        const found = await ask<readonly Instance[]>(server, 'GET', `/v1/health/service/${service}?passing`);
-        const places = found.map(({ Service: { Address, Port } }) => `${Address}:${Port}`);
-        const isRight = places.length > 0 && places.every((place) => right.includes(place));
-        if (!isRight) this.wrong.push(`${service} at ${places.join() || 'no place'}`);
-        this.answers++;
-        await new Promise((resolve) => setTimeout(resolve, askEveryMs));
+        const found = await requestJson<readonly Instance[]>(server, 'GET', `/v1/health/service/${service}?passing`);
+        const addresses = found.map(({ Service: { Address, Port } }) => `${Address}:${Port}`);
+        const isRight = addresses.length > 0 && addresses.every((address) => right.includes(address));
+        if (!isRight) this.wrong.push(`${service} at ${addresses.join() || 'no place'}`);
+        this.responseCount++;
+        await new Promise((resolve) => setTimeout(resolve, queryIntervalMs));
       }
     })();
   }
@@ -76,7 +76,7 @@ describe.skipIf(consul === undefined)('migrating one host from Consul and regist
   const programs: Program[] = [];
   let engine: TestEngine;
   let server: string;
-  let customers: Customer[] = [];
+  let clients: PollingClient[] = [];
 
   /** Starts an agent. Consul and Portolan get the same arguments. */
   function agent(program: readonly string[], address: string, dataDir: string, ...more: readonly string[]): Program {
@@ -107,8 +107,8 @@ describe.skipIf(consul === undefined)('migrating one host from Consul and regist
   const registrator = (): RegistratorProcess =>
     new RegistratorProcess([...flags(), `consul://${engine.hostAddress}:${ports.http}`], { DOCKER_HOST: engine.host });
 
-  const places = async (service: string): Promise<string> => {
-    const found = await ask<readonly Instance[]>(server, 'GET', `/v1/health/service/${service}?passing`);
+  const addresses = async (service: string): Promise<string> => {
+    const found = await requestJson<readonly Instance[]>(server, 'GET', `/v1/health/service/${service}?passing`);
     return found
       .map(({ Service: { Address, Port, Meta } }) => {
         const by = Meta !== null && 'portolan-engine' in Meta ? ' by Portolan' : '';
@@ -126,22 +126,26 @@ describe.skipIf(consul === undefined)('migrating one host from Consul and regist
     waitUntil(
       () => `the services to be registered\n${programs.map(({ log }) => log.slice(-3000)).join('\n--\n')}`,
       async () =>
-        (await places('one')) === [`${engine.hostAddress}:8601${by}`, other].sort().join() &&
-        (await places('health')) === [`${engine.hostAddress}:8602${by}`, other].sort().join(),
+        (await addresses('one')) === [`${engine.hostAddress}:8601${by}`, other].sort().join() &&
+        (await addresses('health')) === [`${engine.hostAddress}:8602${by}`, other].sort().join(),
       settleLimitMs,
     );
 
   /** Registers the existing services again without ownership metadata, as gliderlabs/registrator does. */
-  const unmark = async (): Promise<void> => {
-    const held = await ask<Record<string, Instance['Service']>>(engine.hostAddress, 'GET', '/v1/agent/services');
-    for (const { ID, Service: Name, Address, Port } of Object.values(held)) {
-      await ask(engine.hostAddress, 'PUT', '/v1/agent/service/register', { ID, Name, Address, Port });
+  const removeOwnership = async (): Promise<void> => {
+    const services = await requestJson<Record<string, Instance['Service']>>(
+      engine.hostAddress,
+      'GET',
+      '/v1/agent/services',
+    );
+    for (const { ID, Service: Name, Address, Port } of Object.values(services)) {
+      await requestJson(engine.hostAddress, 'PUT', '/v1/agent/service/register', { ID, Name, Address, Port });
     }
   };
 
-  const answers = (): Promise<unknown> =>
+  const waitForAgent = (): Promise<unknown> =>
     waitUntil('the agent', () =>
-      ask(engine.hostAddress, 'GET', '/v1/agent/self').then(
+      requestJson(engine.hostAddress, 'GET', '/v1/agent/self').then(
         () => true,
         () => false,
       ),
@@ -152,11 +156,11 @@ describe.skipIf(consul === undefined)('migrating one host from Consul and regist
     server = engine.hostAddress.replace(/\d+$/, '1');
     agent([consul!], server, 'server', '-server', '-bootstrap-expect=1', '-node=server');
     await waitUntil('a leader', async () => {
-      const leader = await ask<string>(server, 'GET', '/v1/status/leader').catch(() => '');
+      const leader = await requestJson<string>(server, 'GET', '/v1/status/leader').catch(() => '');
       return leader !== '';
     });
     for (const Name of ['one', 'health']) {
-      await ask(server, 'PUT', '/v1/agent/service/register', { Name, Address: '192.0.2.1', Port: 80 });
+      await requestJson(server, 'PUT', '/v1/agent/service/register', { Name, Address: '192.0.2.1', Port: 80 });
     }
     await engine.run('--name=plain', '--publish=8601:80', 'acme/one');
     await engine.run(
@@ -170,7 +174,7 @@ describe.skipIf(consul === undefined)('migrating one host from Consul and regist
   });
 
   afterAll(async () => {
-    for (const each of customers) await each.stop();
+    for (const each of clients) await each.stop();
     for (const each of programs) await each.kill();
     await engine?.close();
     rmSync(directory, { recursive: true, force: true });
@@ -180,23 +184,23 @@ describe.skipIf(consul === undefined)('migrating one host from Consul and regist
     const here = engine.hostAddress;
     const agentOfHost = `-http-addr=${here}:${ports.http}`;
     const old = agent(inside(consul!), here, 'consul', ...client());
-    await answers();
+    await waitForAgent();
     const first = registrator();
     await settled(' by Portolan');
     await first.end('SIGTERM');
-    await unmark();
-    await ask(here, 'PUT', '/v1/agent/service/register', { Name: 'by-hand', Port: 5432 });
+    await removeOwnership();
+    await requestJson(here, 'PUT', '/v1/agent/service/register', { Name: 'by-hand', Port: 5432 });
     await settled('');
     const env = { ...process.env, DOCKER_HOST: engine.host };
     // This throws unless the exit code is 0.
     execFileSync(process.execPath, [bundle, 'compare', ...flags(), agentOfHost], { env });
-    const offered = (program: string, ...first: readonly string[]): string =>
+    const listServices = (program: string, ...first: readonly string[]): string =>
       execFileSync(program, [...first, 'catalog', 'services', agentOfHost, '-node=shop-host']).toString();
-    await waitUntil('three services', () => offered(consul!).trim().split('\n').length === 3);
-    const before = offered(consul!);
-    customers = [
-      new Customer(server, 'one', [`${here}:8601`, other]),
-      new Customer(server, 'health', [`${here}:8602`, other]),
+    await waitUntil('three services', () => listServices(consul!).trim().split('\n').length === 3);
+    const before = listServices(consul!);
+    clients = [
+      new PollingClient(server, 'one', [`${here}:8601`, other]),
+      new PollingClient(server, 'health', [`${here}:8602`, other]),
     ];
 
     execFileSync(consul!, ['leave', agentOfHost]);
@@ -205,18 +209,18 @@ describe.skipIf(consul === undefined)('migrating one host from Consul and regist
     const block = `-hcl=registrator { hostname = "${hostName}" }`;
     const current = agent(inside(process.execPath, bundle), here, 'portolan', ...client(), '-registrator', block);
     await settled(' by Portolan');
-    expect(offered(process.execPath, bundle)).toBe(before);
+    expect(listServices(process.execPath, bundle)).toBe(before);
 
     execFileSync(process.execPath, [bundle, 'leave', agentOfHost]);
     await current.ended();
     agent(inside(consul!), here, 'consul', ...client());
-    await answers();
+    await waitForAgent();
     const last = registrator();
     await settled(' by Portolan');
     await last.end('SIGTERM');
 
-    for (const each of customers) await each.stop();
-    expect(customers.flatMap(({ wrong }) => wrong)).toEqual([]);
-    for (const each of customers) expect(each.answers).toBeGreaterThan(0);
+    for (const each of clients) await each.stop();
+    expect(clients.flatMap(({ wrong }) => wrong)).toEqual([]);
+    for (const each of clients) expect(each.responseCount).toBeGreaterThan(0);
   }, 120_000);
 });

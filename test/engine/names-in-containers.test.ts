@@ -40,10 +40,10 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('an agent that se
   test.each(['bridge', 'net-of-its-own'])('a container on the network %s resolves a service', async (network) => {
     if (network !== 'bridge') await engine.docker('network', 'create', network);
     const gateway = await engine.docker('network', 'inspect', 'bridge', '-f', '{{(index .IPAM.Config 0).Gateway}}');
-    const ask = ['run', '--rm', `--network=${network}`, `--dns=${gateway}`, 'acme/plain', 'nslookup'];
-    const answer = await waitUntil('the name to resolve', () =>
-      engine.docker(...ask, 'shop.service.consul').catch(() => undefined),
+    const lookup = ['run', '--rm', `--network=${network}`, `--dns=${gateway}`, 'acme/plain', 'nslookup'];
+    const output = await waitUntil('the name to resolve', () =>
+      engine.docker(...lookup, 'shop.service.consul').catch(() => undefined),
     );
-    expect(answer).toContain(engine.hostAddress);
+    expect(output).toContain(engine.hostAddress);
   });
 });

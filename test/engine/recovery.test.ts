@@ -9,7 +9,7 @@ import { engineSkipReason, startEngine, type TestEngine } from './support/docker
 
 const skip = engineSkipReason({ own: true }) !== undefined;
 /** The time that a restarted agent has to match the engine, in ms. */
-const agreeLimitMs = 2_000;
+const matchLimitMs = 2_000;
 /** The longer limit for slow operations on a busy two-core machine, in ms. */
 const settleLimitMs = 20_000;
 
@@ -57,7 +57,7 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
       .sort();
   }
 
-  async function agree(limitMs = agreeLimitMs): Promise<void> {
+  async function expectCatalogMatches(limitMs = matchLimitMs): Promise<void> {
     const { json } = await agent.get('/v1/agent/self');
     const node = (json as { Config: { NodeName: string } }).Config.NodeName;
     const want = await expected();
@@ -83,8 +83,8 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
     const queue = [...list];
     const worker = async (): Promise<void> => {
       for (let name = queue.shift(); name !== undefined; name = queue.shift()) {
-        const own = Number(name.replaceAll(/\D/g, '')) % 3 === 0 ? ['-l', `SERVICE_ID=own-${name}:80`] : [];
-        await engine.run('--name', name, '-p', '80', ...own, ...args, 'acme/one');
+        const idLabel = Number(name.replaceAll(/\D/g, '')) % 3 === 0 ? ['-l', `SERVICE_ID=own-${name}:80`] : [];
+        await engine.run('--name', name, '-p', '80', ...idLabel, ...args, 'acme/one');
       }
     };
     await Promise.all([worker(), worker(), worker(), worker()]);
@@ -93,14 +93,14 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
   async function removeAll(): Promise<void> {
     const ids = (await engine.docker('ps', '-aq')).split('\n').filter((id) => id !== '');
     if (ids.length > 0) await engine.docker('rm', '-f', ...ids);
-    await agree(settleLimitMs);
+    await expectCatalogMatches(settleLimitMs);
   }
 
   test('after kill -9 of the agent at random moments while 50 containers start, stop and restart', async () => {
     const random = new SeededRandom(seedOr(11));
     const list = names(50, 'churn');
     await startAll(list);
-    await agree(settleLimitMs);
+    await expectCatalogMatches(settleLimitMs);
     for (let round = 0; round < 5; round++) {
       const churn = (async () => {
         for (let step = 0; step < 10; step++) {
@@ -115,14 +115,14 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
       await agent.kill();
       await churn;
       await agent.start();
-      await agree();
+      await expectCatalogMatches();
     }
     await removeAll();
   }, 300_000);
 
   test('after 200 containers start concurrently', async () => {
     await startAll(names(200, 'many'));
-    await agree(settleLimitMs);
+    await expectCatalogMatches(settleLimitMs);
   }, 300_000);
 
   test('after 500 random restarts of those containers', async () => {
@@ -135,27 +135,27 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
       }
     };
     await Promise.all([worker(), worker(), worker(), worker()]);
-    await agree(settleLimitMs);
+    await expectCatalogMatches(settleLimitMs);
     await removeAll();
   }, 600_000);
 
   test('after kill -9 of dockerd', async () => {
     await startAll(names(6, 'victim'));
-    await agree(settleLimitMs);
+    await expectCatalogMatches(settleLimitMs);
     await engine.killDaemon();
     await new Promise((resolve) => setTimeout(resolve, 500));
     await engine.startDaemon();
-    await agree(settleLimitMs);
+    await expectCatalogMatches(settleLimitMs);
     await removeAll();
   }, 120_000);
 
   test('after a graceful restart of dockerd, with and without restart policy', async () => {
     await startAll(names(3, 'plain'));
     await startAll(names(3, 'always'), '--restart=always');
-    await agree(settleLimitMs);
+    await expectCatalogMatches(settleLimitMs);
     await engine.stopDaemon();
     await engine.startDaemon();
-    await agree(settleLimitMs);
+    await expectCatalogMatches(settleLimitMs);
     await removeAll();
   }, 120_000);
 });

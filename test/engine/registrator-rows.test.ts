@@ -11,9 +11,9 @@ import {
   bundle,
   type Explained,
   hostName,
-  Registered,
-  type SeenCheck,
-  type SeenService,
+  RegistratorFixture,
+  type ObservedCheck,
+  type ObservedService,
 } from './support/registered.ts';
 import { consulPath, RegistratorProcess } from './support/registrator-process.ts';
 
@@ -709,13 +709,13 @@ interface Started {
 }
 
 describe.skipIf(skip)('container mapping on a real engine', () => {
-  let world: Registered;
+  let fixture: RegistratorFixture;
   const started = new Map<Row, Started>();
   const explained = new Map<string, Explained>();
 
   beforeAll(async () => {
-    world = await Registered.start({ http: 21_560, dns: 21_660 });
-    const { engine } = world;
+    fixture = await RegistratorFixture.start({ http: 21_560, dns: 21_660 });
+    const { engine } = fixture;
     for (const network of ['n1', 'n2']) await engine.docker('network', 'create', network);
     await engine.docker('network', 'create', '--internal', 'hidden');
     await engine.docker('network', 'create', '--ipv6', '--subnet', '2001:db8:99::/64', 'six');
@@ -735,9 +735,9 @@ describe.skipIf(skip)('container mapping on a real engine', () => {
       for (const [index, row] of queue) {
         for (const text of row.before ?? []) {
           const [name, ...args] = filled(text);
-          await world.run(name!, ...args);
+          await fixture.run(name!, ...args);
         }
-        const container = await world.run(
+        const container = await fixture.run(
           `row${index}`,
           ...(row.env ?? []).flatMap((each) => ['-e', each]),
           ...Object.entries(row.labels ?? {}).flatMap(([key, value]) => ['-l', `${key}=${value}`]),
@@ -749,17 +749,17 @@ describe.skipIf(skip)('container mapping on a real engine', () => {
     };
     // Start two at a time, because the engine is no faster with more.
     await Promise.all([worker(), worker()]);
-    for (const each of await world.explain()) explained.set(each.name, each);
+    for (const each of await fixture.explain()) explained.set(each.name, each);
   }, 240_000);
 
   afterAll(async () => {
-    await world?.close();
+    await fixture?.close();
   });
 
   /** Resolves a row's address placeholder through the engine. */
   async function addressOf(text: string, container: string): Promise<string> {
-    if (text === 'host') return world.engine.hostAddress;
-    if (text === 'host6') return world.engine.hostAddressV6;
+    if (text === 'host') return fixture.engine.hostAddress;
+    if (text === 'host6') return fixture.engine.hostAddressV6;
     if (/^[\d.]+$/.test(text)) return text;
     const [owner, network] = text.includes('/') ? text.split('/') : [container, text];
     return inNetwork(owner!, network!, 'IPAddress');
@@ -767,15 +767,15 @@ describe.skipIf(skip)('container mapping on a real engine', () => {
 
   function inNetwork(container: string, network: string, field: string): Promise<string> {
     const template = `{{(index .NetworkSettings.Networks "${network}").${field}}}`;
-    return world.engine.docker('inspect', '-f', template, container);
+    return fixture.engine.docker('inspect', '-f', template, container);
   }
 
-  async function resolved(expected: ExpectedService, container: Started): Promise<SeenService> {
+  async function resolved(expected: ExpectedService, container: Started): Promise<ObservedService> {
     const { id = '80', name, at, alsoV6On, tags = [], meta = {} } = expected;
     const split = at.lastIndexOf(':');
     const portText = at.slice(split + 1);
     const published = async (): Promise<number> => {
-      const first = (await world.engine.docker('port', container.name, `${id}/tcp`)).split('\n')[0]!;
+      const first = (await fixture.engine.docker('port', container.name, `${id}/tcp`)).split('\n')[0]!;
       return Number(first.slice(first.lastIndexOf(':') + 1));
     };
     const port = portText === '*' ? await published() : Number(portText);
@@ -794,7 +794,7 @@ describe.skipIf(skip)('container mapping on a real engine', () => {
   }
 
   /** Whether the checks of a service are the expected ones, in any order. */
-  function checksHold(seen: readonly SeenCheck[], expected: readonly ExpectedCheck[], at: string): boolean {
+  function checksMatch(seen: readonly ObservedCheck[], expected: readonly ExpectedCheck[], at: string): boolean {
     return (
       seen.length === expected.length &&
       expected.every(({ type, status, output = '' }) =>
@@ -810,59 +810,59 @@ describe.skipIf(skip)('container mapping on a real engine', () => {
     const wanted = (await Promise.all((row.services ?? []).map((each) => resolved(each, container)))).sort((a, b) =>
       a.id < b.id ? -1 : 1,
     );
-    const equal = (found: readonly SeenService[]): boolean => JSON.stringify(found) === JSON.stringify(wanted);
+    const equal = (found: readonly ObservedService[]): boolean => JSON.stringify(found) === JSON.stringify(wanted);
 
     // Wait for the log to show that the agent has processed the container. Only then is a missing service meaningful.
     const { skipped = [] } = row;
-    const line = await world.settled(
-      () => Promise.resolve(linesOf(world.agent.log, container.name)),
+    const line = await fixture.settled(
+      () => Promise.resolve(linesOf(fixture.agent.log, container.name)),
       (lines) => skipped.every(([, reason]) => lines.some((each) => each.includes(`not registered: ${reason}`))),
     );
     for (const [, reason] of skipped) expect(line.join('\n')).toContain(`not registered: ${reason}`);
 
-    const inAgent = await world.settled(() => world.services(container), equal);
+    const inAgent = await fixture.settled(() => fixture.services(container), equal);
     expect(inAgent).toEqual(wanted);
-    expect(await world.settled(() => world.inCatalog(container), equal)).toEqual(wanted);
+    expect(await fixture.settled(() => fixture.inCatalog(container), equal)).toEqual(wanted);
 
     for (const service of wanted) {
       const { checks = [] } = row.services!.find(({ id = '80' }) => id === service.id)!;
       const at = service.address.includes(':')
         ? `[${service.address}]:${service.port}`
         : `${service.address}:${service.port}`;
-      const seen = await world.settled(
-        () => world.checks(fullIdOf(service.id, container.name)),
-        (found) => checksHold(found, checks, at),
+      const seen = await fixture.settled(
+        () => fixture.checks(fullIdOf(service.id, container.name)),
+        (found) => checksMatch(found, checks, at),
       );
-      if (!checksHold(seen, checks, at)) expect(seen, `checks at ${at}`).toEqual(checks);
+      if (!checksMatch(seen, checks, at)) expect(seen, `checks at ${at}`).toEqual(checks);
       const critical = checks.some(({ status }) => status === 'critical');
       // Consul's SRV response uses the IPv6 address if the service has one.
       const endpoint = `${service.lanV6?.Address ?? service.address}:${service.port}`;
-      const inDns = await world.settled(
-        () => world.inDns(service.name),
+      const inDns = await fixture.settled(
+        () => fixture.inDns(service.name),
         (found) => found.includes(endpoint) !== critical,
       );
       if (critical) expect(inDns).not.toContain(endpoint);
       else expect(inDns).toContain(endpoint);
     }
 
-    const { services, skipped: left, notes } = explained.get(container.name)!;
-    const told = services.map(({ id, name, address, port, tags }) => ({ id, name, address, port, tags }));
-    expect(told.sort((a, b) => (a.id < b.id ? -1 : 1))).toEqual(
+    const { services, skipped: skippedPorts, notes } = explained.get(container.name)!;
+    const explainedServices = services.map(({ id, name, address, port, tags }) => ({ id, name, address, port, tags }));
+    expect(explainedServices.sort((a, b) => (a.id < b.id ? -1 : 1))).toEqual(
       wanted
         .map(({ id, name, address, port, tags }) => ({ id: fullIdOf(id, container.name), name, address, port, tags }))
         .sort((a, b) => (a.id < b.id ? -1 : 1)),
     );
-    expect(left.map(({ port, reason }) => [port, reason])).toEqual(skipped);
+    expect(skippedPorts.map(({ port, reason }) => [port, reason])).toEqual(skipped);
     for (const note of row.notes ?? []) {
       expect(notes.join('\n')).toContain(note);
-      expect(linesOf(world.agent.log, container.name).join('\n')).toContain(note);
+      expect(linesOf(fixture.agent.log, container.name).join('\n')).toContain(note);
     }
     if (row.notes === undefined) expect(notes).toEqual([]);
   });
 
   const consul = skip ? undefined : consulPath();
   test.skipIf(consul === undefined)('portolan compare finds no difference for any row with Consul 1.8.7', async () => {
-    const { engine } = world;
+    const { engine } = fixture;
     const ports = { http: 21_565, dns: 21_665 };
     const { hostAddress: address, netns } = engine;
     const agent = new AgentProcess({ ports, address, netns, program: consul!, args: ['-enable-script-checks'] });
@@ -874,7 +874,7 @@ describe.skipIf(skip)('container mapping on a real engine', () => {
       registrator = new RegistratorProcess([...flags, `consul://${address}:${ports.http}`], env);
       const count = async (from: AgentProcess): Promise<number> =>
         Object.keys((await from.get('/v1/agent/services')).json as object).length;
-      const all = await count(world.agent);
+      const all = await count(fixture.agent);
       expect(all).toBeGreaterThan(rows.length / 2);
       await waitUntil(`${all} services`, async () => (await count(agent)) === all);
       const args = [bundle, 'compare', ...flags, '-format=json', `-http-addr=${address}:${ports.http}`];

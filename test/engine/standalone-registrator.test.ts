@@ -35,18 +35,18 @@ describe('the command line of the registrator', () => {
     ['-ip=192.0.2.1 etcd://127.0.0.1:2379/prefix', 1, 'unrecognized backend'],
     [`-ip=192.0.2.1 ${uri}`, 1, 'cannot reach the agent'],
   ];
-  test.each(rows)('%s: exit %i', async (args, exitCode, says) => {
+  test.each(rows)('%s: exit %i', async (args, exitCode, expectedOutput) => {
     const registrator = new RegistratorProcess(args === '' ? [] : args.split(' '), noEngine);
     const code = await registrator.ended();
-    expect(registrator.output).toContain(says);
+    expect(registrator.output).toContain(expectedOutput);
     expect(code).toBe(exitCode);
   });
 
   test('with -retry-attempts=2, the registrator requests the leader three times and then exits with code 1', async () => {
-    const asked: string[] = [];
+    const requests: string[] = [];
     // Respond like a client agent that has no known servers.
     const server = createServer((request, response) => {
-      asked.push(`${request.method} ${request.url}`);
+      requests.push(`${request.method} ${request.url}`);
       response.writeHead(500).end('No known Consul servers');
     }).listen(0, '127.0.0.1');
     await once(server, 'listening');
@@ -55,12 +55,12 @@ describe('the command line of the registrator', () => {
     const registrator = new RegistratorProcess([...flags, `consul://127.0.0.1:${port}`], noEngine);
     expect(await registrator.ended()).toBe(1);
     server.close();
-    expect(asked).toEqual(Array.from({ length: 3 }, () => 'GET /v1/status/leader'));
+    expect(requests).toEqual(Array.from({ length: 3 }, () => 'GET /v1/status/leader'));
     expect(registrator.output).toContain('No known Consul servers');
   });
 });
 
-interface Held {
+interface AgentService {
   readonly ID: string;
   readonly Service: string;
   readonly Address: string;
@@ -106,14 +106,14 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
   });
 
   beforeEach(async () => {
-    expect(await held()).toEqual([]);
+    expect(await listServices()).toEqual([]);
   });
 
   afterEach(async () => {
     for (const each of processes.splice(0)) await each.end('SIGKILL');
     const ids = (await docker('ps', '-aq')).split('\n').filter((id) => id !== '');
     if (ids.length > 0) await docker('rm', '-f', ...ids);
-    for (const { ID } of await held()) await agent.request('PUT', `/v1/agent/service/deregister/${ID}`);
+    for (const { ID } of await listServices()) await agent.request('PUT', `/v1/agent/service/deregister/${ID}`);
   });
 
   const docker = (...args: string[]): Promise<string> => engine!.docker(...args);
@@ -127,23 +127,23 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     return started;
   }
 
-  async function held(): Promise<readonly Held[]> {
+  async function listServices(): Promise<readonly AgentService[]> {
     const { json } = await agent.get('/v1/agent/services');
-    return Object.values(json as Record<string, Held>).sort((a, b) => (a.ID < b.ID ? -1 : 1));
+    return Object.values(json as Record<string, AgentService>).sort((a, b) => (a.ID < b.ID ? -1 : 1));
   }
 
-  const lines = (services: readonly Held[]): readonly string[] =>
+  const lines = (services: readonly AgentService[]): readonly string[] =>
     services.map(({ ID, Service, Address, Port }) => `${ID} ${Service} ${Address}:${Port}`);
 
   /** Waits until the agent has exactly these services, each given as `<ID> <name> <address>:<port>`. */
-  async function holds(...expected: readonly string[]): Promise<readonly Held[]> {
-    let found: readonly Held[] = [];
+  async function waitForServices(...expected: readonly string[]): Promise<readonly AgentService[]> {
+    let found: readonly AgentService[] = [];
     const wanted = [...expected].sort().join('\n');
     await waitUntil(
       () =>
         `the agent to have\n${wanted}\nbut it has\n${lines(found).join('\n')}\n${processes.map((each) => each.output).join('\n')}`,
       async () => {
-        found = await held();
+        found = await listServices();
         return [...lines(found)].sort().join('\n') === wanted;
       },
       limitMs,
@@ -157,26 +157,26 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
   test('the agent and the catalog follow container starts and removals, and SIGTERM keeps the services and exits with code 0', async () => {
     await engine!.run('--name', 'early', '-p', '8401:80', 'acme/one');
     const running = registrator();
-    await holds(published('early', 8401));
+    await waitForServices(published('early', 8401));
     const late = await engine!.run('--name', 'late', '-p', '8402:80', '-l', 'SERVICE_TAGS=a,b', 'acme/one');
-    const services = await holds(published('early', 8401), published('late', 8402));
+    const services = await waitForServices(published('early', 8401), published('late', 8402));
     expect(services[1]!.Tags).toEqual(['a', 'b']);
     await waitUntil('both in the catalog', async () => {
       const { json } = await agent.get('/v1/catalog/service/one');
       return (json as unknown[]).length === 2;
     });
     await docker('rm', '-f', late);
-    await holds(published('early', 8401));
+    await waitForServices(published('early', 8401));
     expect(await running.end('SIGTERM')).toBe(0);
-    await holds(published('early', 8401));
+    await waitForServices(published('early', 8401));
   });
 
   test('-on-exit=deregister removes the services on exit', async () => {
     await engine!.run('--name', 'brief', '-p', '8403:80', 'acme/one');
     const running = registrator('-on-exit=deregister');
-    await holds(published('brief', 8403));
+    await waitForServices(published('brief', 8403));
     expect(await running.end('SIGINT')).toBe(0);
-    await holds();
+    await waitForServices();
   });
 
   test('-internal, -ip, -explicit, -useIpFromLabel and -tags each change the services of the same containers', async () => {
@@ -187,11 +187,11 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     const inside = await Promise.all(
       [plain, named].map((id) => docker('inspect', '-f', '{{.NetworkSettings.Networks.bridge.IPAddress}}', id)),
     );
-    const each = async (flags: readonly string[], ...expected: readonly string[]): Promise<readonly Held[]> => {
+    const each = async (flags: readonly string[], ...expected: readonly string[]): Promise<readonly AgentService[]> => {
       const running = registrator('-on-exit=deregister', ...flags);
-      const found = await holds(...expected);
+      const found = await waitForServices(...expected);
       expect(await running.end('SIGTERM')).toBe(0);
-      await holds();
+      await waitForServices();
       return found;
     };
     await each(
@@ -224,39 +224,39 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     const good = await run('good', '8406');
     const bad = await run('bad', '8407');
     const killed = await run('killed', '8408');
-    await holds(published('good', 8406), published('bad', 8407), published('killed', 8408));
+    await waitForServices(published('good', 8406), published('bad', 8407), published('killed', 8408));
     await docker('exec', good, 'sh', '-c', 'echo 0 > /tmp/code');
     await docker('exec', bad, 'sh', '-c', 'echo 3 > /tmp/code');
     await docker('kill', killed);
-    await holds(published('bad', 8407));
+    await waitForServices(published('bad', 8407));
     expect(await docker('inspect', '-f', '{{.State.ExitCode}}', bad)).toBe('3');
     await docker('rm', bad);
-    await holds();
+    await waitForServices();
   });
 
   test('-cleanup removes only the gliderlabs/registrator leftovers that have this host name', async () => {
-    const strangers = ['otherhost:gone:80 x 192.0.2.9:1', 'custom-1 x 192.0.2.9:1', `${hostName}:a:80 x 192.0.2.9:1`];
+    const unrelated = ['otherhost:gone:80 x 192.0.2.9:1', 'custom-1 x 192.0.2.9:1', `${hostName}:a:80 x 192.0.2.9:1`];
     for (const id of [
       `${hostName}:gone:80`,
       `${hostName}:keep:53:udp`,
-      ...strangers.map((each) => each.split(' ')[0]!),
+      ...unrelated.map((each) => each.split(' ')[0]!),
     ]) {
       await agent.request('PUT', '/v1/agent/service/register', { ID: id, Name: 'x', Address: '192.0.2.9', Port: 1 });
     }
     await engine!.run('--name', 'keep', '-p', '8409:80', 'acme/one');
     const leftovers = [`${hostName}:gone:80 x 192.0.2.9:1`, `${hostName}:keep:53:udp x 192.0.2.9:1`];
     const without = registrator();
-    await holds(published('keep', 8409), ...leftovers, ...strangers);
+    await waitForServices(published('keep', 8409), ...leftovers, ...unrelated);
     await without.end('SIGTERM');
     registrator('-cleanup');
-    await holds(published('keep', 8409), ...strangers);
+    await waitForServices(published('keep', 8409), ...unrelated);
   });
 
   test('-resync restores a removed service and does not rewrite unchanged ones', async () => {
     await engine!.run('--name', 'steady', '-p', '8410:80', 'acme/one');
     await engine!.run('--name', 'plucked', '-p', '8411:80', 'acme/one');
     registrator('-resync=1');
-    await holds(published('steady', 8410), published('plucked', 8411));
+    await waitForServices(published('steady', 8410), published('plucked', 8411));
     const stored = async (): Promise<unknown> => {
       const { json } = await agent.get('/v1/catalog/service/one');
       const entries = json as readonly { readonly ServiceID: string; readonly ModifyIndex: number }[];
@@ -265,7 +265,7 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     const before = await waitUntil('the service in the catalog', stored);
     for (let round = 0; round < 2; round++) {
       await agent.request('PUT', `/v1/agent/service/deregister/${hostName}:plucked:80`);
-      await holds(published('steady', 8410), published('plucked', 8411));
+      await waitForServices(published('steady', 8410), published('plucked', 8411));
     }
     expect(await stored()).toBe(before);
   });
@@ -298,16 +298,16 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     const ID = 'a b/c?d#e%f:ü';
     await engine!.run('--name', 'odd', '-p', '8413:80', '-l', `SERVICE_ID=${ID}`, 'acme/one');
     registrator();
-    await holds(`${ID} one ${engine!.hostAddress}:8413`);
+    await waitForServices(`${ID} one ${engine!.hostAddress}:8413`);
     await docker('rm', '-f', 'odd');
-    await holds();
+    await waitForServices();
   });
 
   test('containers that change while the agent is down after kill -9 leave no missing or stale services', async () => {
     await engine!.run('--name', 'stays', '-p', '8414:80', 'acme/one');
     const goes = await engine!.run('--name', 'goes', '-p', '8415:80', 'acme/one');
     const running = registrator();
-    await holds(published('stays', 8414), published('goes', 8415));
+    await waitForServices(published('stays', 8414), published('goes', 8415));
     // The agent must have persisted both services, so that it restores the stale one after the restart.
     await waitUntil('both services to be persisted', () => readdirSync(join(agent.dataDir, 'services')).length === 2);
     await agent.kill();
@@ -315,30 +315,30 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     await engine!.run('--name', 'comes', '-p', '8416:80', 'acme/one');
     await waitUntil('the backend outage to be logged', () => running.output.includes('lost the backend'));
     await agent.start();
-    await holds(published('stays', 8414), published('comes', 8416));
+    await waitForServices(published('stays', 8414), published('comes', 8416));
     expect(running.running).toBe(true);
   });
 
   test('the registrator catches up as soon as a frozen agent resumes', async () => {
     await engine!.run('--name', 'calm', '-p', '8417:80', 'acme/one');
     registrator();
-    await holds(published('calm', 8417));
+    await waitForServices(published('calm', 8417));
     agent.signal('SIGSTOP');
     await engine!.run('--name', 'impatient', '-p', '8418:80', 'acme/one');
     await docker('rm', '-f', 'calm');
     agent.signal('SIGCONT');
-    await holds(published('impatient', 8418));
+    await waitForServices(published('impatient', 8418));
   });
 
   test('a killed registrator that restarts without -cleanup leaves no missing or stale services', async () => {
     await engine!.run('--name', 'one', '-p', '8419:80', 'acme/one');
     const two = await engine!.run('--name', 'two', '-p', '8420:80', '-l', 'SERVICE_ID=own-id', 'acme/one');
     const first = registrator();
-    await holds(published('one', 8419), `own-id one ${engine!.hostAddress}:8420`);
+    await waitForServices(published('one', 8419), `own-id one ${engine!.hostAddress}:8420`);
     await first.end('SIGKILL');
     await docker('rm', '-f', two);
     await engine!.run('--name', 'three', '-p', '8421:80', 'acme/one');
     registrator();
-    await holds(published('one', 8419), published('three', 8421));
+    await waitForServices(published('one', 8419), published('three', 8421));
   });
 });

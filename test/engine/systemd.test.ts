@@ -47,11 +47,11 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
       ...['-e', 'container=docker', '-v', '/usr:/usr:ro', '-v', `${dir}/local:/usr/local:ro`],
       ...['-v', `${dir}/units:${units}:ro`, 'stand-in/systemd', systemd],
     );
-    let said = '';
+    let output = '';
     await waitUntil(
-      () => `systemd to be up\n${said}`,
+      () => `systemd to be up\n${output}`,
       async () => {
-        said = await engine.docker('logs', 'host');
+        output = await engine.docker('logs', 'host');
         return inside('systemctl', 'is-active', 'multi-user.target').catch(() => undefined);
       },
     );
@@ -116,7 +116,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
   const show = async (property: string): Promise<string> =>
     inside('systemctl', 'show', '--value', '-p', property, 'portolan');
 
-  async function becomes(property: string, wanted: string): Promise<void> {
+  async function waitForProperty(property: string, wanted: string): Promise<void> {
     let last = '';
     await waitUntil(
       () => `${property} to be ${wanted}, not ${last}`,
@@ -129,7 +129,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
   }
 
   /** Waits until the other member reports the agent with the given status. */
-  async function seenAs(status: string): Promise<void> {
+  async function waitForMemberStatus(status: string): Promise<void> {
     let last = '';
     await waitUntil(
       () => `the other member to report it as ${status}\n${last}`,
@@ -159,7 +159,7 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
       ...['-serf-lan-port=9301', '-serf-wan-port=9302', '-server-port=9300', '-http-port=9500', '-dns-port=-1'],
       '-grpc-port=-1',
     );
-    await seenAs('alive');
+    await waitForMemberStatus('alive');
   });
 
   test('the agent runs sandboxed, with a dedicated user and data folder', async () => {
@@ -186,22 +186,22 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     const pid = await show('MainPID');
     await inside('kill', '-9', pid);
     await waitUntil('another process', async () => !['0', pid].includes(await show('MainPID')));
-    await becomes('ActiveState', 'active');
-    await seenAs('alive');
+    await waitForProperty('ActiveState', 'active');
+    await waitForMemberStatus('alive');
   });
 
   test('stopping the unit makes the agent leave', async () => {
     await inside('systemctl', 'stop', 'portolan');
     expect([await show('ActiveState'), await show('Result')]).toEqual(['inactive', 'success']);
     expect(await log()).toContain('Graceful exit completed');
-    await seenAs('left');
+    await waitForMemberStatus('left');
   });
 
   test('the unit is not restarted after portolan leave', async () => {
     await inside('systemctl', 'start', 'portolan');
-    await seenAs('alive');
+    await waitForMemberStatus('alive');
     await inside('portolan', 'leave');
-    await becomes('ActiveState', 'inactive');
+    await waitForProperty('ActiveState', 'inactive');
     expect(await show('Result')).toBe('success');
     expect(await show('NRestarts')).toBe('0');
   });

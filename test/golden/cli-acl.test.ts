@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { coordinateCapture, replayedWithAcls } from './cli-acl-captures.ts';
 import { type Capture, readCapture } from './cli-capture.ts';
-import { built, type Outcome, RecordedAgent, recordedOutcome, withoutVariance } from './recorded-agent.ts';
+import { built, type Outcome, RecordedAgent, recordedOutcome, maskVariableParts } from './recorded-agent.ts';
 
 if (!built) console.log('golden/cli-acl: skipped, dist/portolan.js is not built (npm run build)');
 
@@ -12,17 +12,17 @@ const timeoutMs = 30_000;
 
 let agent: RecordedAgent;
 /** Maps each recorded ID to the actual ID. */
-const ours = new Map<string, string>();
+const actualIds = new Map<string, string>();
 const identifiers = /<management token>|[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g;
 
 /** Replaces the recorded IDs and their 8-character prefixes in the capture's command line with the actual ones. */
 function translated(capture: Capture): Capture {
   const translate = (word: string): string => {
     let result = word;
-    for (const [recorded, own] of ours) {
-      result = result.replaceAll(recorded, own);
+    for (const [recorded, actual] of actualIds) {
+      result = result.replaceAll(recorded, actual);
       if (recorded.includes('-'))
-        result = result.replace(new RegExp(`=${recorded.slice(0, 8)}$`), `=${own.slice(0, 8)}`);
+        result = result.replace(new RegExp(`=${recorded.slice(0, 8)}$`), `=${actual.slice(0, 8)}`);
     }
     return result;
   };
@@ -33,10 +33,10 @@ function translated(capture: Capture): Capture {
   };
 }
 
-function learn(recorded: string, own: string): void {
-  const found = [...own.matchAll(identifiers)].map(([id]) => id);
+function recordIdMapping(recorded: string, actual: string): void {
+  const found = [...actual.matchAll(identifiers)].map(([id]) => id);
   for (const [i, [id]] of [...recorded.matchAll(identifiers)].entries()) {
-    if (found[i] !== undefined && !ours.has(id)) ours.set(id, found[i]);
+    if (found[i] !== undefined && !actualIds.has(id)) actualIds.set(id, found[i]);
   }
 }
 
@@ -61,8 +61,8 @@ describe.skipIf(!built)('recorded Consul commands with ACLs', () => {
     async (name) => {
       const capture = readCapture(name);
       const { raw, ...outcome } = await agent.runRaw(translated(capture));
-      learn(capture.stdout.text, raw);
-      if (name === 'acl-bootstrap') agent.write({ tokfile: ours.get('<management token>')! });
+      recordIdMapping(capture.stdout.text, raw);
+      if (name === 'acl-bootstrap') agent.write({ tokfile: actualIds.get('<management token>')! });
       expect(comparable(name, outcome)).toEqual(comparable(name, recordedOutcome(capture)));
     },
     timeoutMs,
@@ -72,7 +72,7 @@ describe.skipIf(!built)('recorded Consul commands with ACLs', () => {
   test(`${coordinateCapture}: prints a round-trip time or reports a missing coordinate`, async () => {
     const capture = readCapture(coordinateCapture);
     const { exit, stdout, stderr } = await agent.run(translated(capture));
-    const figures = (text: string): string => withoutVariance(text).replace(/[\d.]+ ms/, 'N ms');
+    const figures = (text: string): string => maskVariableParts(text).replace(/[\d.]+ ms/, 'N ms');
     if (exit === 0) expect(figures(stdout)).toBe(figures(capture.stdout.text));
     else expect(stderr).toBe('Could not find a coordinate for node "srv-1"\n');
   });

@@ -3,7 +3,7 @@
 const words = (text: string): string[] => text.trim().split(/\s+/);
 
 /** The commands that run while all three members are alive. */
-export const together = words(`
+export const withAllMembers = words(`
   join join-bad join-mixed join-several join-wan members-env members-http-addr members-wan members-wan-on-client
   services-register-client keyring-on-client`);
 
@@ -13,7 +13,7 @@ export const keyChanges = words(`
   keyring-remove-primary keyring-use-back keyring-remove keyring-list`);
 
 /** The commands whose output is compared only in its stable parts. */
-export const roughly = words(`info-client exec-multi`);
+export const partlyCompared = words(`info-client exec-multi`);
 
 /** The commands that run after cli-2 was killed. */
 export const failing = words(`
@@ -22,5 +22,5 @@ export const failing = words(`
 export const leaving = words(`force-leave-alive members-after-force-leave-alive members-after-leave`);
 
 export const poolCaptures: readonly string[] = [
-  ...new Set([...together, ...keyChanges, ...roughly, ...failing, ...leaving]),
+  ...new Set([...withAllMembers, ...keyChanges, ...partlyCompared, ...failing, ...leaving]),
 ];

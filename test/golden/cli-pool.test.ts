@@ -1,7 +1,7 @@
 // Replays recorded commands that need a three-member pool, with the built program on loopback.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readCapture } from './cli-capture.ts';
-import { failing, keyChanges, leaving, roughly, together } from './cli-pool-captures.ts';
+import { failing, keyChanges, leaving, partlyCompared, withAllMembers } from './cli-pool-captures.ts';
 import { built, type Outcome, RecordedAgent, recordedOutcome } from './recorded-agent.ts';
 
 if (!built) console.log('golden/cli-pool: skipped, dist/portolan.js is not built (npm run build)');
@@ -36,19 +36,19 @@ describe.skipIf(!built)('recorded Consul commands with a gossip pool', () => {
     const capture = readCapture(name);
     expect(cells(await server.run(capture)), name).toEqual(cells(recordedOutcome(capture)));
   };
-  const untilIs = (name: string, wanted: number | undefined): Promise<void> =>
-    server.untilMembers((members) => members.find((member) => member.Name === name)?.Status === wanted);
+  const untilStatus = (name: string, expectedStatus: number | undefined): Promise<void> =>
+    server.untilMembers((members) => members.find((member) => member.Name === name)?.Status === expectedStatus);
 
-  test.each(together)('%s', replay);
+  test.each(withAllMembers)('%s', replay);
 
   test('info-client: has the same sections and keys', async () => {
-    const capture = readCapture(roughly[0]!);
+    const capture = readCapture(partlyCompared[0]!);
     const names = (text: string): string[] => text.split('\n').map((line) => line.replace(/ = .*$/, ''));
     expect(names((await server.run(capture)).stdout)).toEqual(names(capture.stdout.text));
   });
 
   test('exec-multi: prints the same lines in any order', async () => {
-    const capture = readCapture(roughly[1]!);
+    const capture = readCapture(partlyCompared[1]!);
     const lines = (text: string): string[] => text.split('\n').toSorted();
     const { exit, stdout, stderr } = await server.run(capture);
     expect({ exit, stderr, lines: lines(stdout) }).toEqual({ exit: 0, stderr: '', lines: lines(capture.stdout.text) });
@@ -60,20 +60,20 @@ describe.skipIf(!built)('recorded Consul commands with a gossip pool', () => {
 
   test(`a failed member is force-left and pruned: ${failing.join(', ')}`, async () => {
     await second.stop();
-    await untilIs('cli-2', status.failed);
+    await untilStatus('cli-2', status.failed);
     for (const name of failing) {
-      if (name === 'members-after-force-leave') await untilIs('cli-2', status.left);
-      if (name === 'members-after-prune') await untilIs('cli-2', undefined);
+      if (name === 'members-after-force-leave') await untilStatus('cli-2', status.left);
+      if (name === 'members-after-prune') await untilStatus('cli-2', undefined);
       await replay(name);
     }
   });
 
   test(`a live member is force-left and then leaves: ${leaving.join(', ')}`, async () => {
-    const [call, after, gone] = leaving as [string, string, string];
-    await replay(call);
+    const [forceLeave, after, afterLeave] = leaving as [string, string, string];
+    await replay(forceLeave);
     await replay(after);
     first.process.kill('SIGTERM');
-    await untilIs('cli-1', status.left);
-    await replay(gone);
+    await untilStatus('cli-1', status.left);
+    await replay(afterLeave);
   });
 });

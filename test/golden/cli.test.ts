@@ -10,7 +10,7 @@ import { run, testDependencies } from '../unit/cli/in-process.ts';
 import { type Capture, readCapture, type Recorded, withoutAgent } from './cli-capture.ts';
 
 let dir: string;
-let nobody: string;
+let closedAddress: string;
 
 beforeAll(async () => {
   dir = mkdtempSync(join(tmpdir(), 'portolan-cli-'));
@@ -22,7 +22,7 @@ beforeAll(async () => {
   writeFileSync(join(dir, 'bad.json'), '{"data_dir": "/tmp/x", "frob": 1}');
   const server = createServer();
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve));
-  nobody = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  closedAddress = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   await new Promise((resolve) => server.close(resolve));
 });
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -36,12 +36,13 @@ async function replay(capture: Capture): Promise<void> {
   const argv = capture.argv.map(inDir);
   const outcome = await run(argv, {
     stdin: capture.stdin,
-    env: { CONSUL_HTTP_ADDR: nobody, ...capture.env },
+    env: { CONSUL_HTTP_ADDR: closedAddress, ...capture.env },
     dependencies: { ...testDependencies, runAgent },
   });
-  const seen = (text: string): string => text.replaceAll(`${dir}/`, '').replaceAll(nobody, '127.0.0.1:8500');
-  expectStream(seen(outcome.stdout), capture.stdout);
-  expectStream(seen(outcome.stderr), capture.stderr);
+  const normalize = (text: string): string =>
+    text.replaceAll(`${dir}/`, '').replaceAll(closedAddress, '127.0.0.1:8500');
+  expectStream(normalize(outcome.stdout), capture.stdout);
+  expectStream(normalize(outcome.stderr), capture.stderr);
   expect(outcome.exit).toBe(capture.exit);
 }
 

@@ -86,9 +86,9 @@ export class RecordedAgent {
 
   /** Resolves when this agent's member list satisfies the predicate. */
   untilMembers(
-    holds: (members: readonly { readonly Name: string; readonly Status: number }[]) => boolean,
+    predicate: (members: readonly { readonly Name: string; readonly Status: number }[]) => boolean,
   ): Promise<void> {
-    return this.#until('/v1/agent/members', (text) => holds(JSON.parse(text || '[]') as never));
+    return this.#until('/v1/agent/members', (text) => predicate(JSON.parse(text || '[]') as never));
   }
 
   write(files: Readonly<Record<string, string>>): void {
@@ -134,13 +134,16 @@ export class RecordedAgent {
 
   /** Like {@link run}, but also returns the unmodified stdout. */
   runRaw(capture: Capture): Promise<Outcome & { readonly raw: string }> {
-    const here = (text: string): string => text.replace(/(127\.0\.0\.[1-3]):8500/, `$1:${this.#ports['http']}`);
-    const named = Object.fromEntries(Object.entries(capture.env).map(([name, value]) => [name, here(value ?? '')]));
+    const withActualPort = (text: string): string =>
+      text.replace(/(127\.0\.0\.[1-3]):8500/, `$1:${this.#ports['http']}`);
+    const named = Object.fromEntries(
+      Object.entries(capture.env).map(([name, value]) => [name, withActualPort(value ?? '')]),
+    );
     const env = { PATH: process.env['PATH'], CONSUL_HTTP_ADDR: this.address, ...named };
     return new Promise((done) => {
       const child = execFile(
         process.execPath,
-        [program, ...capture.argv.map(here)],
+        [program, ...capture.argv.map(withActualPort)],
         { cwd: this.dir, env },
         (error, stdout, stderr) =>
           done({
@@ -166,7 +169,7 @@ export class RecordedAgent {
     for (const [name, port] of Object.entries(recordedPorts)) {
       result = result.replaceAll(String(this.#ports[name]), String(port));
     }
-    return withoutVariance(result.replaceAll('portolan', 'consul'));
+    return maskVariableParts(result.replaceAll('portolan', 'consul'));
   }
 
   async stop(): Promise<void> {
@@ -181,14 +184,14 @@ export class RecordedAgent {
 
 /** Returns the capture's expected outcome, normalized like that of {@link RecordedAgent.run}. */
 export function recordedOutcome({ exit, stdout, stderr }: Capture): Outcome {
-  return { exit, stdout: withoutVariance(stdout.text), stderr: withoutVariance(stderr.text) };
+  return { exit, stdout: maskVariableParts(stdout.text), stderr: maskVariableParts(stderr.text) };
 }
 
 /**
  * Masks IDs, times, indexes, their hashes, and the expected-token list of filter syntax errors. In Consul that list
  * depends on the parser generator.
  */
-export function withoutVariance(text: string): string {
+export function maskVariableParts(text: string): string {
   return text
     .replaceAll(/^((?:Create|Modify)Index +)\d+$/gm, '$1N')
     .replaceAll(/^(\s+"(?:Create|Modify)Index": |\s+"LTime": )\d+/gm, '$1N')

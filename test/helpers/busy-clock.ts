@@ -4,25 +4,25 @@ import type { Timer } from '../../src/interfaces/index.ts';
 import { VirtualClock } from './sim/virtual-clock.ts';
 
 export class BusyClock extends VirtualClock {
-  readonly #lookMs: number;
-  #lookedMs = 0;
+  readonly #msPerRead: number;
+  #elapsedMs = 0;
   /** How often the code under test has yielded to the event loop. */
-  turns = 0;
+  yields = 0;
 
   /** @param msPerRead the time that each read adds. With the default, 500 reads use up one time slice. */
-  constructor(lookMs = 0.01) {
+  constructor(msPerRead = 0.01) {
     super();
-    this.#lookMs = lookMs;
+    this.#msPerRead = msPerRead;
   }
 
   override monotonicMs(): number {
-    return super.monotonicMs() + (this.#lookedMs += this.#lookMs);
+    return super.monotonicMs() + (this.#elapsedMs += this.#msPerRead);
   }
 
   override after(delayMs: number, callback: () => void): Timer {
     if (delayMs > 0) return super.after(delayMs, callback);
-    this.turns++;
-    const turn = setImmediate(callback);
-    return { cancel: () => clearImmediate(turn) };
+    this.yields++;
+    const immediate = setImmediate(callback);
+    return { cancel: () => clearImmediate(immediate) };
   }
 }

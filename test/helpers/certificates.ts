@@ -2,7 +2,7 @@
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { makeCertificate } from '../../src/codec/index.ts';
 
-export interface Pair {
+export interface KeyPair {
   /** PEM. */
   readonly cert: string;
   readonly key: string;
@@ -21,7 +21,7 @@ export class TestAuthority {
   static async create(name = 'test authority'): Promise<TestAuthority> {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const cert = await makeCertificate({
-      ...partsOf(name),
+      ...certificateFields(name),
       serial: 1n,
       publicKey,
       signingKey: privateKey,
@@ -30,10 +30,10 @@ export class TestAuthority {
     return new TestAuthority(cert, privateKey);
   }
 
-  async issue(name: string): Promise<Pair> {
+  async issue(name: string): Promise<KeyPair> {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const cert = await makeCertificate({
-      ...partsOf(name),
+      ...certificateFields(name),
       serial: this.#serial++,
       issuer: this.cert,
       publicKey,
@@ -44,7 +44,7 @@ export class TestAuthority {
   }
 }
 
-function partsOf(commonName: string) {
+function certificateFields(commonName: string) {
   const hourMs = 3_600_000;
   return {
     commonName,

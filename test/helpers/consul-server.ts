@@ -2,9 +2,9 @@
 import type { ConsulServer } from '../../src/gossip/index.ts';
 import { memberStatus } from '../../src/model/index.ts';
 
-export function consulServer(parts: Pick<ConsulServer, 'name' | 'address'> & Partial<ConsulServer>): ConsulServer {
+export function consulServer(overrides: Pick<ConsulServer, 'name' | 'address'> & Partial<ConsulServer>): ConsulServer {
   return {
-    id: `id of ${parts.name}`,
+    id: `id of ${overrides.name}`,
     datacenter: 'dc1',
     port: 8300,
     wanJoinPort: 0,
@@ -20,6 +20,6 @@ export function consulServer(parts: Pick<ConsulServer, 'name' | 'address'> & Par
     acls: '0',
     features: new Map(),
     status: memberStatus.alive,
-    ...parts,
+    ...overrides,
   };
 }

@@ -5,10 +5,10 @@ import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
 import { createRouter, type Router, type RouterOptions } from '../../src/router/index.ts';
 import { createRpcClient, createRpcDialer, RpcPool } from '../../src/rpc/index.ts';
-import { callServerBy, serverMethods } from '../../src/rpc/server-methods.ts';
+import { toCallServer, serverMethods } from '../../src/rpc/server-methods.ts';
 import { silentLogger } from './logger.ts';
 
-export interface RoutedWorld {
+export interface TestRouter {
   readonly router: Router;
   readonly pool: RpcPool;
   /** Counters by their names. */
@@ -16,7 +16,7 @@ export interface RoutedWorld {
   close(): void;
 }
 
-export function realRouter(parts: Partial<RouterOptions> & { readonly logger?: Logger } = {}): RoutedWorld {
+export function realRouter(overrides: Partial<RouterOptions> & { readonly logger?: Logger } = {}): TestRouter {
   const clock = new SystemClock();
   const dial = createRpcDialer({ network: new TcpNetwork(), tls: null });
   const pool = new RpcPool({ clock, dial });
@@ -32,14 +32,14 @@ export function realRouter(parts: Partial<RouterOptions> & { readonly logger?: L
     random: new SystemRandom(),
     logger: silentLogger,
     metrics,
-    callServer: callServerBy(client),
+    callServer: toCallServer(client),
     pool,
     dial,
     datacenter: 'dc1',
     limits: () => ({ rpcRate: -1, rpcMaxBurst: 1000 }),
     rpcHoldTimeoutMs: 7_000,
     memberCount: () => 4,
-    ...parts,
+    ...overrides,
   });
   const close = (): void => {
     router.stop();

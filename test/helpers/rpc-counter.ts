@@ -45,7 +45,7 @@ export class RpcCounter {
   }
 
   #listen(address: string, to: Member): Promise<number> {
-    const server = createServer((near) => this.#connect(near, to));
+    const server = createServer((downstream) => this.#connect(downstream, to));
     this.#servers.push(server);
     return new Promise((resolve, reject) => {
       server.once('error', reject);
@@ -56,22 +56,22 @@ export class RpcCounter {
     });
   }
 
-  #connect(near: Socket, to: Member): void {
-    const far = connect(ports.server, to.address);
+  #connect(downstream: Socket, to: Member): void {
+    const upstream = connect(ports.server, to.address);
     const reader = new CallReader((method) => this.#counts.set(method, (this.#counts.get(method) ?? 0) + 1));
-    for (const socket of [near, far]) {
+    for (const socket of [downstream, upstream]) {
       this.#sockets.add(socket);
       socket.setNoDelay(true);
       socket.on('close', () => {
         this.#sockets.delete(socket);
-        near.destroy();
-        far.destroy();
+        downstream.destroy();
+        upstream.destroy();
       });
       socket.on('error', () => socket.destroy());
     }
-    near.on('data', (bytes: Buffer) => reader.push(bytes));
-    near.pipe(far);
-    far.pipe(near);
+    downstream.on('data', (bytes: Buffer) => reader.push(bytes));
+    downstream.pipe(upstream);
+    upstream.pipe(downstream);
   }
 }
 
@@ -105,10 +105,10 @@ class CallReader {
   #frames(input: Buffer): void {
     let at = 0;
     for (;;) {
-      const piece = input.subarray(at, at + this.#left);
-      if (piece.length > 0) this.#current?.push(piece);
-      at += piece.length;
-      this.#left -= piece.length;
+      const chunk = input.subarray(at, at + this.#left);
+      if (chunk.length > 0) this.#current?.push(chunk);
+      at += chunk.length;
+      this.#left -= chunk.length;
       if (this.#left > 0 || at + yamuxHeaderBytes > input.length) break;
       const [type, id, length] = [input[at + 1]!, input.readUInt32BE(at + 4), input.readUInt32BE(at + 8)];
       at += yamuxHeaderBytes;

@@ -1,12 +1,12 @@
 /** A minimal terminal emulator that supports the escape sequences that Portolan's commands use. */
 export class Screen {
   /** True while the alternate screen buffer is active. */
-  isOther = false;
+  isAlternate = false;
   isCursorShown = true;
   /** The last text that was copied to the clipboard. */
   clipboard = '';
   /** Everything written to the main screen buffer. */
-  first = '';
+  mainText = '';
   #rows: string[][] = [];
   #row = 0;
   #column = 0;
@@ -24,18 +24,18 @@ export class Screen {
     const parts = /\u001b\[([?0-9;]*)([A-Za-z])|\u001b\]52;c;([^\u0007]*)\u0007|([^])/gu;
     for (const [, values = '', command, copied, character] of bytes.matchAll(parts)) {
       if (copied !== undefined) this.clipboard = Buffer.from(copied, 'base64').toString();
-      else if (command !== undefined) this.#obey(command, values);
-      else if (this.isOther) (this.#rows[this.#row] ??= [])[this.#column++] = character!;
-      else this.first += character!;
+      else if (command !== undefined) this.#execute(command, values);
+      else if (this.isAlternate) (this.#rows[this.#row] ??= [])[this.#column++] = character!;
+      else this.mainText += character!;
     }
   }
 
-  #obey(command: string, values: string): void {
+  #execute(command: string, values: string): void {
     const [row = 1, column = 1] = values.split(';').map(Number);
     if (command === 'H') [this.#row, this.#column] = [Math.max(1, row) - 1, Math.max(1, column) - 1];
     else if (command === 'K') this.#rows[this.#row]?.splice(this.#column);
     else if (command === 'J') this.#rows = [];
-    else if (values === '?1049') this.isOther = command === 'h';
+    else if (values === '?1049') this.isAlternate = command === 'h';
     else if (values === '?25') this.isCursorShown = command === 'h';
   }
 }

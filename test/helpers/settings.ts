@@ -10,16 +10,16 @@ export const isSoak = env['PORTOLAN_SOAK'] === 'true';
  * Reads a non-negative integer from the environment.
  * @throws Error if the value is invalid.
  */
-export function countFrom(name: string, standard: number): number {
+export function countFrom(name: string, fallback: number): number {
   const text = env[name];
-  if (text === undefined || text === '') return standard;
+  if (text === undefined || text === '') return fallback;
   const count = Number(text);
   if (!Number.isSafeInteger(count) || count < 0) throw new Error(`${name}=${text}: expected a whole number`);
   return count;
 }
 
 /** Returns PORTOLAN_SEED, or the given default. */
-export const seedOr = (standard: number): number => countFrom('PORTOLAN_SEED', standard);
+export const seedOr = (fallback: number): number => countFrom('PORTOLAN_SEED', fallback);
 
 /** True if PORTOLAN_SEED selects a single seed. */
 export const isOneSeed = (env['PORTOLAN_SEED'] ?? '') !== '';

@@ -18,9 +18,9 @@ export function recordsOfArchive(archive: Uint8Array): readonly string[] {
   reader.end();
   const stream = new MsgpackStream(recordBytesMax);
   stream.push(Buffer.concat(files.get('state.bin') ?? []));
-  const records = [`header ${tell(decodeMsgpack(stream.next()!))}`];
+  const records = [`header ${canonicalJson(decodeMsgpack(stream.next()!))}`];
   for (let type = stream.next(); type !== undefined; type = stream.next()) {
-    records.push(`${type[0]} ${tell(decodeMsgpack(stream.next()!))}`);
+    records.push(`${type[0]} ${canonicalJson(decodeMsgpack(stream.next()!))}`);
   }
   return records.toSorted();
 }
@@ -41,7 +41,7 @@ export async function saveSnapshot(server: Member, query = ''): Promise<Buffer> 
 }
 
 /** Formats a value as JSON with sorted keys, and with bytes as text. */
-function tell(value: MsgpackValue): string {
+function canonicalJson(value: MsgpackValue): string {
   return JSON.stringify(value, (_, inner: unknown) => {
     if (inner instanceof Uint8Array) return Buffer.from(inner).toString('latin1');
     if (typeof inner === 'bigint') return `${inner}n`;

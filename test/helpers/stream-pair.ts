@@ -17,7 +17,7 @@ export class MemoryStream implements Stream {
   #waits = false;
   #paused = false;
   #ended = false;
-  #endCrossed = false;
+  #endDelivered = false;
   closed = false;
   #closeError: Error | null = null;
   #closeDelivered = false;
@@ -69,7 +69,7 @@ export class MemoryStream implements Stream {
    * Delivers one queued chunk of at most `chunkBytes`, or the end of the stream, to the other end.
    * @returns true if anything was delivered.
    */
-  step(pieceBytes = Infinity): boolean {
+  step(chunkBytes = Infinity): boolean {
     if (this.closed && !this.peer.closed) {
       this.peer.destroy(null);
       return true;
@@ -77,22 +77,22 @@ export class MemoryStream implements Stream {
     if (this.peer.#events === undefined || this.peer.#paused || this.peer.closed) return false;
     const bytes = this.#queue.shift();
     if (bytes === undefined) {
-      if (!this.#ended || this.#endCrossed) return false;
-      this.#endCrossed = true;
+      if (!this.#ended || this.#endDelivered) return false;
+      this.#endDelivered = true;
       this.peer.#events.onEnd();
-      if (this.peer.#endCrossed) {
+      if (this.peer.#endDelivered) {
         this.destroy();
         this.peer.destroy();
       }
       return true;
     }
     this.#queued -= bytes.length;
-    const piece = bytes.subarray(0, pieceBytes);
-    if (piece.length < bytes.length) {
-      this.#queue.unshift(bytes.subarray(piece.length));
-      this.#queued += bytes.length - piece.length;
+    const chunk = bytes.subarray(0, chunkBytes);
+    if (chunk.length < bytes.length) {
+      this.#queue.unshift(bytes.subarray(chunk.length));
+      this.#queued += bytes.length - chunk.length;
     }
-    this.peer.#events.onData(piece);
+    this.peer.#events.onData(chunk);
     if (this.#waits && this.#queued <= queueMax / 2 && !this.closed) {
       this.#waits = false;
       this.#events?.onDrain();
@@ -111,7 +111,7 @@ export interface StreamPair {
   readonly a: MemoryStream;
   readonly b: MemoryStream;
   /** Delivers data in both directions until nothing more can be delivered. */
-  readonly settle: (pieceBytes?: number) => void;
+  readonly settle: (chunkBytes?: number) => void;
 }
 
 export function streamPair(): StreamPair {
@@ -124,8 +124,8 @@ export function streamPair(): StreamPair {
   return {
     a,
     b,
-    settle: (pieceBytes) => {
-      while ([a.step(pieceBytes), b.step(pieceBytes)].includes(true));
+    settle: (chunkBytes) => {
+      while ([a.step(chunkBytes), b.step(chunkBytes)].includes(true));
     },
   };
 }

@@ -14,22 +14,22 @@ export function certificatesIn(pem: string): readonly X509Certificate[] {
 /** Returns true if the leaf chains through the included intermediates to a root, and all are valid at `atMs`. */
 export function isTrusted(chain: string, roots: readonly string[], atMs: number): boolean {
   const [leaf, ...sent] = certificatesIn(chain);
-  const known = roots.flatMap(certificatesIn);
+  const rootCertificates = roots.flatMap(certificatesIn);
   const isValid = ({ validFrom, validTo }: X509Certificate): boolean =>
     Date.parse(validFrom) <= atMs && atMs <= Date.parse(validTo);
-  const leads = (certificate: X509Certificate, authorities: readonly X509Certificate[]): boolean => {
+  const chainsToRoot = (certificate: X509Certificate, authorities: readonly X509Certificate[]): boolean => {
     const signed = (by: X509Certificate): boolean =>
       by.ca && certificate.checkIssued(by) && certificate.verify(by.publicKey);
     if (!isValid(certificate)) return false;
-    if (known.some((root) => isValid(root) && signed(root))) return true;
+    if (rootCertificates.some((root) => isValid(root) && signed(root))) return true;
     return authorities.some(
       (by) =>
         signed(by) &&
-        leads(
+        chainsToRoot(
           by,
           authorities.filter((other) => other !== by),
         ),
     );
   };
-  return leaf !== undefined && leads(leaf, sent);
+  return leaf !== undefined && chainsToRoot(leaf, sent);
 }

@@ -74,10 +74,10 @@ class Pool {
   }
 
   /** Runs a command of one program against an agent. */
-  run(kind: Kind, member: RealMember, ...words: readonly string[]): Promise<Outcome> {
+  run(kind: Kind, member: RealMember, ...args: readonly string[]): Promise<Outcome> {
     const env = { ...process.env, CONSUL_HTTP_ADDR: `${member.address}:${ports.http}` };
     return new Promise((done) => {
-      execFile(this.#programs[kind], words, { env, timeout: commandLimitMs }, (error, stdout, stderr) =>
+      execFile(this.#programs[kind], args, { env, timeout: commandLimitMs }, (error, stdout, stderr) =>
         done({ code: error === null ? 0 : Number(error.code ?? -1), stdout, stderr }),
       );
     });
@@ -96,7 +96,7 @@ class Pool {
 
 const lan = (address: string): string => `${address}:${ports.serfLan}`;
 
-async function ask(member: RealMember, path: string, method = 'GET', body?: string): Promise<string> {
+async function request(member: RealMember, path: string, method = 'GET', body?: string): Promise<string> {
   const response = await fetch(`${member.http}/v1/${path}`, {
     method,
     ...(body === undefined ? {} : { body }),
@@ -109,13 +109,13 @@ async function ask(member: RealMember, path: string, method = 'GET', body?: stri
 
 /** Returns the status of each member that an agent lists, or an empty object if the agent does not respond. */
 async function statuses(member: RealMember, query = ''): Promise<Readonly<Record<string, string>>> {
-  const text = await ask(member, `agent/members${query}`).catch(() => '[]');
+  const text = await request(member, `agent/members${query}`).catch(() => '[]');
   const list = JSON.parse(text) as { readonly Name: string; readonly Status: number }[];
   return Object.fromEntries(list.map(({ Name, Status }) => [Name, statusNames[Status] ?? String(Status)]));
 }
 
 /** Waits until all `members` list the named member with this status. undefined means that it is not listed. */
-async function seen(
+async function waitForStatus(
   members: readonly RealMember[],
   name: string,
   status: string | undefined,
@@ -137,10 +137,10 @@ async function seen(
 }
 
 /** Waits until the text appears in an agent's log. */
-async function says(member: RealMember, words: string | RegExp): Promise<void> {
+async function waitForLog(member: RealMember, args: string | RegExp): Promise<void> {
   await waitUntil(
-    () => `${member.name} to log ${words}: ${member.program.log.slice(-6_000)}`,
-    () => (typeof words === 'string' ? member.program.log.includes(words) : words.test(member.program.log)),
+    () => `${member.name} to log ${args}: ${member.program.log.slice(-6_000)}`,
+    () => (typeof args === 'string' ? member.program.log.includes(args) : args.test(member.program.log)),
     agreeLimitMs,
   );
 }
@@ -164,7 +164,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
       real = pool.start('real', 'real', addressOf(2), {}, [addressOf(0)]);
       all = [server, ours, real];
       await pool.ready(...all);
-      for (const { name } of all) await seen(all, name, 'alive');
+      for (const { name } of all) await waitForStatus(all, name, 'alive');
     }, testLimitMs);
 
     afterAll(() => pool.close());
@@ -172,7 +172,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
     test(
       'all agents list the same members in every output format',
       async () => {
-        for (const words of [
+        for (const args of [
           ['members'],
           ['members', '-detailed'],
           ['members', '-status=^left$'],
@@ -180,15 +180,15 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
           ['members', '-wan'],
         ]) {
           const outcomes = await Promise.all(
-            all.flatMap((member) => [pool.run('real', member, ...words), pool.run('ours', member, ...words)]),
+            all.flatMap((member) => [pool.run('real', member, ...args), pool.run('ours', member, ...args)]),
           );
           const [ofServer, other, ...ofClients] = outcomes;
           expect(other).toEqual(ofServer);
-          const what = words.join(' ');
-          if (words[1] === '-wan') {
+          const what = args.join(' ');
+          if (args[1] === '-wan') {
             expect(ofServer).toMatchObject({ code: 0, stdout: expect.stringContaining('server.dc1') as string });
             for (const outcome of ofClients) expect(outcome, what).toEqual({ code: 2, stdout: '', stderr: '' });
-          } else if (words[1] === '-segment=nowhere') {
+          } else if (args[1] === '-segment=nowhere') {
             const problem = 'Network segments are not supported in this version of Consul';
             expect(ofServer).toMatchObject({ code: 1, stderr: expect.stringContaining(problem) as string });
             for (const outcome of ofClients) {
@@ -217,10 +217,10 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
           [ours, 'v1'],
           [real, 'v2'],
         ] as const) {
-          await ask(member, 'agent/service/register', 'PUT', JSON.stringify({ Name: 'web', Tags: [tag] }));
+          await request(member, 'agent/service/register', 'PUT', JSON.stringify({ Name: 'web', Tags: [tag] }));
         }
         const names = async (member: RealMember): Promise<readonly string[]> => {
-          const events = JSON.parse(await ask(member, 'event/list')) as { Name: string; Payload: string | null }[];
+          const events = JSON.parse(await request(member, 'event/list')) as { Name: string; Payload: string | null }[];
           return events.map(({ Name, Payload }) => `${Name} ${Buffer.from(Payload ?? '', 'base64').toString()}`);
         };
         const filters = [
@@ -261,7 +261,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
           const got = (await names(member)).map((name) => name.replace(/-from-.*/, ''));
           expect(new Set(got)).toEqual(new Set(expected.map(([filter]) => filter)));
         }
-        const [event] = JSON.parse(await ask(ours, 'event/list?name=node-from-real')) as Settings[];
+        const [event] = JSON.parse(await request(ours, 'event/list?name=node-from-real')) as Settings[];
         expect(event).toMatchObject({ Name: 'node-from-real', NodeFilter: '^(ours|server)$', Version: 1 });
       },
       testLimitMs,
@@ -310,9 +310,9 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         // Its configuration still names the old key.
         await ours.program.kill();
         pool.restart('ours', ours);
-        await says(ours, "keyring doesn't include key provided with -encrypt, using keyring: keyring=LAN");
+        await waitForLog(ours, "keyring doesn't include key provided with -encrypt, using keyring: keyring=LAN");
         await pool.ready(ours);
-        await seen(all, 'ours', 'alive');
+        await waitForStatus(all, 'ours', 'alive');
         expect(await list('-list')).toEqual(expect.arrayContaining([`  ${newKey} [3/3]`]));
       },
       testLimitMs,
@@ -321,17 +321,17 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
     test(
       'force-leave is refuted by a live member and rejected for an unknown one',
       async () => {
-        for (const [program, asked, about] of [
+        for (const [program, target, about] of [
           ['real', ours, real],
           ['ours', real, ours],
           ['ours', server, ours],
         ] as const) {
-          expect(await pool.run(program, asked, 'force-leave', about.name)).toEqual({
+          expect(await pool.run(program, target, 'force-leave', about.name)).toEqual({
             code: 0,
             stdout: '',
             stderr: '',
           });
-          await seen(all, about.name, 'alive');
+          await waitForStatus(all, about.name, 'alive');
         }
         for (const member of all) {
           const { code, stderr } = await pool.run('ours', member, 'force-leave', 'unknown');
@@ -345,7 +345,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
     test(
       'clients end up left or failed, depending on the signal and their configuration',
       async () => {
-        const guests = [
+        const clients = [
           ['ours-int', 'ours', {}],
           ['ours-term', 'ours', {}],
           ['ours-stay', 'ours', { leave_on_terminate: false }],
@@ -356,7 +356,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         ] as const;
         // Read the current key, because the earlier test may have rotated it.
         const [encrypt] = JSON.parse(readFileSync(join(server.data, 'serf/local.keyring'), 'utf8')) as string[];
-        const started = guests.map(([name, program, settings], at) =>
+        const started = clients.map(([name, program, settings], at) =>
           pool.start(program, name, `127.0.0.${130 + at}`, { encrypt, ...settings }, [addressOf(0)]),
         );
         const [int, term, stay, kill, realKill, realLeave, leave] = started as [
@@ -369,7 +369,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
           RealMember,
         ];
         await pool.ready(...started);
-        for (const { name } of started) await seen(all, name, 'alive');
+        for (const { name } of started) await waitForStatus(all, name, 'alive');
 
         int.program.signal('SIGINT');
         term.program.signal('SIGTERM');
@@ -389,14 +389,14 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         expect(await Promise.all([int, term, stay, leave, realLeave].map(({ program }) => program.ended()))).toEqual([
           0, 0, 1, 0, 0,
         ]);
-        for (const { name } of [int, term, leave, realLeave]) await seen(all, name, 'left');
-        for (const { name } of [stay, kill, realKill]) await seen(all, name, 'failed');
+        for (const { name } of [int, term, leave, realLeave]) await waitForStatus(all, name, 'left');
+        for (const { name } of [stay, kill, realKill]) await waitForStatus(all, name, 'failed');
         expect(int.program.log).toMatch(/Caught: signal=interrupt[^]*Graceful exit completed[^]*Exit code: code=0/);
         expect(stay.program.log).toContain('Graceful shutdown disabled. Exiting');
 
         // The catalog removes members that left. Failed members stay critical until they are force-left.
         const health = async (name: string): Promise<string> => {
-          const [check] = JSON.parse(await ask(ours, `health/node/${name}?consistent`)) as { Status: string }[];
+          const [check] = JSON.parse(await request(ours, `health/node/${name}?consistent`)) as { Status: string }[];
           return check?.Status ?? 'none';
         };
         for (const [member, status] of [
@@ -411,14 +411,14 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
           );
         }
         expect(await pool.run('ours', ours, 'force-leave', kill.name)).toMatchObject({ code: 0 });
-        await seen(all, kill.name, 'left');
+        await waitForStatus(all, kill.name, 'left');
         await waitUntil('the node to leave the catalog', async () => (await health(kill.name)) === 'none');
         // Serf increments the Lamport time of left members at every push/pull, so other members may discard this prune
         // as stale. That does not happen for failed members.
         expect(await pool.run('real', ours, 'force-leave', '-prune', kill.name)).toMatchObject({ code: 0 });
-        await seen([ours], kill.name, undefined);
-        await ask(ours, `agent/force-leave/${realKill.name}?prune`, 'PUT');
-        await seen(all, realKill.name, undefined);
+        await waitForStatus([ours], kill.name, undefined);
+        await request(ours, `agent/force-leave/${realKill.name}?prune`, 'PUT');
+        await waitForStatus(all, realKill.name, undefined);
       },
       testLimitMs,
     );
@@ -429,14 +429,14 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         await waitUntil(
           'coordinates of all members',
           async () => {
-            const nodes = JSON.parse(await ask(ours, 'coordinate/nodes')) as { Node: string }[];
+            const nodes = JSON.parse(await request(ours, 'coordinate/nodes')) as { Node: string }[];
             return all.every(({ name }) => nodes.some(({ Node }) => Node === name));
           },
           90_000,
         );
         for (const program of ['ours', 'real'] as const) {
-          for (const asked of all) {
-            expect((await pool.run(program, asked, 'rtt', 'real', 'ours')).stdout).toMatch(
+          for (const target of all) {
+            expect((await pool.run(program, target, 'rtt', 'real', 'ours')).stdout).toMatch(
               /^Estimated real <-> ours rtt: \d+\.\d{3} ms \(using LAN coordinates\)\n$/,
             );
           }
@@ -445,9 +445,9 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
             stderr: expect.stringContaining('Could not find a coordinate for node "unknown"') as string,
           });
         }
-        const [{ Coord }] = JSON.parse(await ask(real, 'coordinate/node/ours')) as [{ Coord: { Vec: number[] } }];
+        const [{ Coord }] = JSON.parse(await request(real, 'coordinate/node/ours')) as [{ Coord: { Vec: number[] } }];
         expect(Coord.Vec.some((part) => part !== 0)).toBe(true);
-        const near = JSON.parse(await ask(real, 'catalog/nodes?near=ours')) as { Node: string }[];
+        const near = JSON.parse(await request(real, 'catalog/nodes?near=ours')) as { Node: string }[];
         expect(near.map(({ Node }) => Node)).toEqual(expect.arrayContaining(['ours', 'real', 'server']));
       },
       testLimitMs,
@@ -487,7 +487,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         expect(failed.program.log).not.toContain('agent running!');
         const client = pool.start('ours', 'starter', address, { start_join: [lan(serverAddress)] });
         await pool.ready(client);
-        await says(client, '==> Portolan agent running!');
+        await waitForLog(client, '==> Portolan agent running!');
         const lines = client.program.log.split('\n').filter((line) => /^(==>| {4}Join)/.test(line));
         expect(lines).toEqual([
           '==> Starting Portolan agent...',
@@ -521,23 +521,23 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
     test(
       'retry_join retries until a join succeeds or retry_max is reached',
       async () => {
-        const hopeless = pool.start('ours', 'hopeless', address, { retry_max: 2 }, ['127.0.0.119']);
-        expect(await hopeless.program.ended()).toBe(1);
+        const exhausted = pool.start('ours', 'hopeless', address, { retry_max: 2 }, ['127.0.0.119']);
+        expect(await exhausted.program.ended()).toBe(1);
         expect(
-          hopeless.program.log.match(/Join cluster failed, will retry: cluster=LAN retry_interval=1s/g),
+          exhausted.program.log.match(/Join cluster failed, will retry: cluster=LAN retry_interval=1s/g),
         ).toHaveLength(2);
-        expect(hopeless.program.log).toContain(
+        expect(exhausted.program.log).toContain(
           'Retry join failed: error="agent: max join LAN retry exhausted, exiting"',
         );
 
-        const patient = pool.start('ours', 'patient', address, {}, ['127.0.0.127']);
-        await says(patient, 'Join cluster failed, will retry: cluster=LAN retry_interval=1s');
+        const retrying = pool.start('ours', 'patient', address, {}, ['127.0.0.127']);
+        await waitForLog(retrying, 'Join cluster failed, will retry: cluster=LAN retry_interval=1s');
         const late = pool.start('real', 'late', '127.0.0.127', {}, [serverAddress]);
-        await says(patient, 'Join cluster completed. Synced with initial agents: cluster=LAN num_agents=1');
-        await seen([patient], 'server', 'alive');
+        await waitForLog(retrying, 'Join cluster completed. Synced with initial agents: cluster=LAN num_agents=1');
+        await waitForStatus([retrying], 'server', 'alive');
         late.program.signal('SIGINT');
-        patient.program.signal('SIGINT');
-        expect(await Promise.all([late.program.ended(), patient.program.ended()])).toEqual([0, 0]);
+        retrying.program.signal('SIGINT');
+        expect(await Promise.all([late.program.ended(), retrying.program.ended()])).toEqual([0, 0]);
       },
       testLimitMs,
     );
@@ -548,26 +548,26 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         const client = pool.start('ours', 'wanderer', address, { start_join_wan: [lan(serverAddress)] });
         expect(await client.program.ended()).toBe(1);
         expect(client.program.log).toContain('Must be a server to join WAN cluster');
-        const peaceful = pool.start('ours', 'peaceful', address, { retry_join_wan: [lan(serverAddress)] }, [
+        const lanClient = pool.start('ours', 'peaceful', address, { retry_join_wan: [lan(serverAddress)] }, [
           serverAddress,
         ]);
-        await pool.ready(peaceful);
-        await expect(ask(peaceful, `agent/join/${lan(serverAddress)}?wan=1`, 'PUT')).rejects.toThrow(
+        await pool.ready(lanClient);
+        await expect(request(lanClient, `agent/join/${lan(serverAddress)}?wan=1`, 'PUT')).rejects.toThrow(
           /500 Must be a server to join WAN cluster$/,
         );
-        expect(await pool.run('real', peaceful, 'join', lan(serverAddress))).toEqual({
+        expect(await pool.run('real', lanClient, 'join', lan(serverAddress))).toEqual({
           code: 0,
           stdout: 'Successfully joined cluster by contacting 1 nodes.\n',
           stderr: '',
         });
-        const partly = await pool.run('ours', peaceful, 'join', lan('127.0.0.119'), lan(serverAddress));
+        const partly = await pool.run('ours', lanClient, 'join', lan('127.0.0.119'), lan(serverAddress));
         expect(partly).toMatchObject({ code: 0, stdout: 'Successfully joined cluster by contacting 1 nodes.\n' });
         expect(partly.stderr).toContain(`Error joining address '${lan('127.0.0.119')}'`);
-        const failed = await pool.run('ours', peaceful, 'join', lan('127.0.0.119'));
+        const failed = await pool.run('ours', lanClient, 'join', lan('127.0.0.119'));
         expect(failed).toMatchObject({ code: 1, stdout: '' });
         expect(failed.stderr).toContain('Failed to join any nodes.');
-        peaceful.program.signal('SIGINT');
-        expect(await peaceful.program.ended()).toBe(0);
+        lanClient.program.signal('SIGINT');
+        expect(await lanClient.program.ended()).toBe(0);
       },
       testLimitMs,
     );
@@ -629,18 +629,18 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
     test(
       'a second signal aborts a graceful leave, but SIGPIPE does not',
       async () => {
-        const [hurried, steady] = (['hurried', 'steady'] as const).map((name, at) =>
+        const [interrupted, steady] = (['hurried', 'steady'] as const).map((name, at) =>
           pool.start('ours', name, `127.0.0.${129 + at}`, {}, [serverAddress]),
         ) as [RealMember, RealMember];
-        await pool.ready(hurried, steady);
-        for (const { program } of [hurried, steady]) program.signal('SIGINT');
-        await says(hurried, 'Gracefully shutting down agent...');
-        await says(steady, 'Gracefully shutting down agent...');
-        hurried.program.signal('SIGTERM');
+        await pool.ready(interrupted, steady);
+        for (const { program } of [interrupted, steady]) program.signal('SIGINT');
+        await waitForLog(interrupted, 'Gracefully shutting down agent...');
+        await waitForLog(steady, 'Gracefully shutting down agent...');
+        interrupted.program.signal('SIGTERM');
         steady.program.signal('SIGPIPE');
-        expect(await Promise.all([hurried.program.ended(), steady.program.ended()])).toEqual([1, 0]);
-        expect(hurried.program.log).toContain('Caught second signal, Exiting: signal=terminated');
-        await seen([server], 'steady', 'left');
+        expect(await Promise.all([interrupted.program.ended(), steady.program.ended()])).toEqual([1, 0]);
+        expect(interrupted.program.log).toContain('Caught second signal, Exiting: signal=terminated');
+        await waitForStatus([server], 'steady', 'left');
       },
       testLimitMs,
     );
@@ -654,7 +654,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         ) as [RealMember, RealMember, RealMember];
         for (const agent of agents) {
           await waitUntil('the HTTP API', () =>
-            ask(agent, `agent/join/${lan(serverAddress)}`, 'PUT').then(
+            request(agent, `agent/join/${lan(serverAddress)}`, 'PUT').then(
               () => true,
               () => false,
             ),
@@ -670,15 +670,15 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         gone.program.signal('SIGINT');
         returning.program.signal('SIGINT');
         await Promise.all(agents.map(({ program }) => program.ended()));
-        await seen([server], 'gone', 'left');
-        await seen([server], 'returning', 'left');
+        await waitForStatus([server], 'gone', 'left');
+        await waitForStatus([server], 'returning', 'left');
         pool.restart('ours', killed);
-        await says(killed, /Re-joined to previously known node: server: /);
+        await waitForLog(killed, /Re-joined to previously known node: server: /);
         pool.restart('ours', returning);
-        await says(returning, /Re-joined to previously known node: /);
-        for (const { name } of [killed, returning]) await seen([server, killed, returning], name, 'alive');
+        await waitForLog(returning, /Re-joined to previously known node: /);
+        for (const { name } of [killed, returning]) await waitForStatus([server, killed, returning], name, 'alive');
         pool.restart('ours', gone);
-        await says(gone, 'agent running!');
+        await waitForLog(gone, 'agent running!');
         expect(gone.program.log).not.toContain('Attempting re-join');
         expect(await statuses(gone)).toEqual({ gone: 'alive' });
         for (const { program } of agents) program.signal('SIGINT');
@@ -693,27 +693,27 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         const id = '11111111-2222-3333-4444-555555555555';
         const first = pool.start('real', 'first', '127.0.0.130', { node_id: id }, [serverAddress]);
         await pool.ready(first);
-        await seen([server], 'first', 'alive');
-        const strangers = {
+        await waitForStatus([server], 'first', 'alive');
+        const outsiders = {
           otherPlace: pool.start('ours', 'stranger', '127.0.0.131', { datacenter: 'dc9' }, [serverAddress]),
           sameId: pool.start('ours', 'twin', '127.0.0.132', { node_id: id }, [serverAddress]),
           sameName: pool.start('ours', 'first', '127.0.0.133', {}, [serverAddress]),
           encrypted: pool.start('ours', 'secret', '127.0.0.134', { encrypt: oldKey }, [serverAddress]),
         };
-        await says(strangers.otherPlace, "Member 'server' part of wrong datacenter 'dc1'");
-        await says(server, "Member 'stranger' part of wrong datacenter 'dc9'");
-        await says(strangers.sameId, `Member 'first' has conflicting node ID '${id}' with this agent's ID`);
-        await says(server, /Name conflict for 'first' both .* and .* are claiming/);
-        await says(strangers.encrypted, /Join cluster failed, will retry: .*error=.*\b(EOF|closed|encrypt)/i);
-        for (const stranger of Object.values(strangers)) {
-          expect(Object.keys(await statuses(stranger))).toContain(stranger.name);
+        await waitForLog(outsiders.otherPlace, "Member 'server' part of wrong datacenter 'dc1'");
+        await waitForLog(server, "Member 'stranger' part of wrong datacenter 'dc9'");
+        await waitForLog(outsiders.sameId, `Member 'first' has conflicting node ID '${id}' with this agent's ID`);
+        await waitForLog(server, /Name conflict for 'first' both .* and .* are claiming/);
+        await waitForLog(outsiders.encrypted, /Join cluster failed, will retry: .*error=.*\b(EOF|closed|encrypt)/i);
+        for (const outsider of Object.values(outsiders)) {
+          expect(Object.keys(await statuses(outsider))).toContain(outsider.name);
         }
         // Kill it, because its leave message would be attributed to the member with the same name.
-        await strangers.sameName.program.kill();
-        const others = [strangers.otherPlace, strangers.sameId, strangers.encrypted];
+        await outsiders.sameName.program.kill();
+        const others = [outsiders.otherPlace, outsiders.sameId, outsiders.encrypted];
         for (const { program } of others) program.signal('SIGINT');
         expect(await Promise.all(others.map(({ program }) => program.ended()))).toEqual([0, 0, 0]);
-        await seen([server], 'first', 'alive');
+        await waitForStatus([server], 'first', 'alive');
         first.program.signal('SIGINT');
         await first.program.ended();
       },
@@ -727,21 +727,21 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         writeFileSync(program, '#!/bin/sh\necho "$*" >> "$NOTIFY_SOCKET"\n');
         chmodSync(program, 0o755);
         vi.stubEnv('PATH', `${directory}:${process.env['PATH']}`);
-        const told = (name: string): string => join(directory, `${name}.told`);
+        const notifyFile = (name: string): string => join(directory, `${name}.told`);
         const start = (name: string, at: string, others: readonly string[]): RealMember => {
-          vi.stubEnv('NOTIFY_SOCKET', told(name));
+          vi.stubEnv('NOTIFY_SOCKET', notifyFile(name));
           return pool.start('ours', name, at, {}, others);
         };
         const waiting = start('waiting', '127.0.0.130', ['127.0.0.119']);
         const alone = start('alone', '127.0.0.131', []);
         vi.unstubAllEnvs();
         for (const [name, agent] of Object.entries({ alone, waiting })) {
-          await waitUntil(`READY=1 of ${name}`, () => existsSync(told(name)));
-          expect(readFileSync(told(name), 'utf8')).toBe('--ready\n');
+          await waitUntil(`READY=1 of ${name}`, () => existsSync(notifyFile(name)));
+          expect(readFileSync(notifyFile(name), 'utf8')).toBe('--ready\n');
           expect(await statuses(agent)).toEqual({ [name]: 'alive' });
         }
-        await says(waiting, 'Join cluster failed, will retry');
-        await ask(waiting, `agent/join/${lan(serverAddress)}`, 'PUT');
+        await waitForLog(waiting, 'Join cluster failed, will retry');
+        await request(waiting, `agent/join/${lan(serverAddress)}`, 'PUT');
         for (const agent of [waiting, alone]) agent.program.signal('SIGINT');
         expect(await Promise.all([waiting.program.ended(), alone.program.ended()])).toEqual([0, 0]);
       },
@@ -753,16 +753,16 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
       async () => {
         const agent = pool.start('ours', 'reloaded', address, { node_meta: { rack: 'one' } }, [serverAddress]);
         await pool.ready(agent);
-        await seen([server], 'reloaded', 'alive');
+        await waitForStatus([server], 'reloaded', 'alive');
         const rack = async (): Promise<string | undefined> => {
-          const { Node } = JSON.parse(await ask(server, 'catalog/node/reloaded')) as {
+          const { Node } = JSON.parse(await request(server, 'catalog/node/reloaded')) as {
             Node: { Meta: Record<string, string> | null } | null;
           };
           return Node?.Meta?.['rack'];
         };
         // Ignore agents from earlier tests, which may be marked failed during this one.
         const inPool = async (): Promise<unknown[]> => {
-          const members = JSON.parse(await ask(server, 'agent/members')) as { Name: string }[];
+          const members = JSON.parse(await request(server, 'agent/members')) as { Name: string }[];
           return ['server', 'reloaded'].map((name) => members.find(({ Name }) => Name === name));
         };
         const seenBefore = await inPool();
@@ -809,7 +809,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
       [real2, ours2] = start('dc2', { retry_join_wan: wan });
       all = [real1, ours1, real2, ours2];
       await pool.ready(...all);
-      for (const { name } of all) await seen(all, `${name}.dc${name.at(-1)}`, 'alive', '?wan=1');
+      for (const { name } of all) await waitForStatus(all, `${name}.dc${name.at(-1)}`, 'alive', '?wan=1');
     }, testLimitMs);
 
     afterAll(() => pool.close());
@@ -844,16 +844,18 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
       'requests are forwarded to the datacenter that they name',
       async () => {
         for (const [at, member] of all.entries()) {
-          for (const dc of ['dc1', 'dc2']) await ask(member, `kv/from/${member.name}?dc=${dc}`, 'PUT', String(at));
+          for (const dc of ['dc1', 'dc2']) await request(member, `kv/from/${member.name}?dc=${dc}`, 'PUT', String(at));
         }
         for (const member of all) {
           for (const dc of ['dc1', 'dc2']) {
-            const keys = JSON.parse(await ask(member, `kv/from/?keys&dc=${dc}`)) as string[];
+            const keys = JSON.parse(await request(member, `kv/from/?keys&dc=${dc}`)) as string[];
             expect(keys).toEqual(all.map(({ name }) => `from/${name}`).toSorted());
-            const nodes = JSON.parse(await ask(member, `catalog/nodes?dc=${dc}`)) as { Node: string }[];
+            const nodes = JSON.parse(await request(member, `catalog/nodes?dc=${dc}`)) as { Node: string }[];
             expect(nodes.map(({ Node }) => Node).toSorted()).toEqual([`ours${dc.at(-1)}`, `real${dc.at(-1)}`]);
           }
-          await expect(ask(member, 'catalog/nodes?dc=dc9')).rejects.toThrow(/500 (rpc error .*)?No path to datacenter/);
+          await expect(request(member, 'catalog/nodes?dc=dc9')).rejects.toThrow(
+            /500 (rpc error .*)?No path to datacenter/,
+          );
         }
       },
       testLimitMs,
@@ -862,22 +864,22 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
     test(
       'a prepared query finds a service of the other datacenter',
       async () => {
-        await ask(real2!, 'agent/service/register', 'PUT', JSON.stringify({ Name: 'only-there', Port: 80 }));
-        await ask(ours1!, 'agent/service/register', 'PUT', JSON.stringify({ Name: 'only-here', Port: 80 }));
-        for (const [Service, origin, there, askers] of [
+        await request(real2!, 'agent/service/register', 'PUT', JSON.stringify({ Name: 'only-there', Port: 80 }));
+        await request(ours1!, 'agent/service/register', 'PUT', JSON.stringify({ Name: 'only-here', Port: 80 }));
+        for (const [Service, origin, there, callers] of [
           ['only-there', ours1, 'dc2', [real1, ours1]],
           ['only-here', real2, 'dc1', [real2, ours2]],
         ] as const) {
           for (const Failover of [{ NearestN: 1 }, { Datacenters: ['dc9', there] }]) {
             const query = { Name: `${Service}-${Object.keys(Failover)[0]}`, Service: { Service, Failover } };
-            await ask(origin!, 'query', 'POST', JSON.stringify(query));
-            for (const asker of askers) {
-              await waitUntil(`${asker!.name} to find ${query.Name}`, async () => {
-                const answer = JSON.parse(await ask(asker!, `query/${query.Name}/execute`)) as {
+            await request(origin!, 'query', 'POST', JSON.stringify(query));
+            for (const caller of callers) {
+              await waitUntil(`${caller!.name} to find ${query.Name}`, async () => {
+                const response = JSON.parse(await request(caller!, `query/${query.Name}/execute`)) as {
                   readonly Datacenter: string;
                   readonly Nodes: readonly unknown[] | null;
                 };
-                return answer.Datacenter === there && answer.Nodes?.length === 1;
+                return response.Datacenter === there && response.Nodes?.length === 1;
               });
             }
           }
@@ -891,7 +893,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
       async () => {
         for (const member of all) {
           await waitUntil(`${member.name} to list all coordinates`, async () => {
-            const areas = JSON.parse(await ask(member, 'coordinate/datacenters')) as {
+            const areas = JSON.parse(await request(member, 'coordinate/datacenters')) as {
               readonly Datacenter: string;
               readonly AreaID: string;
               readonly Coordinates: readonly { readonly Node: string }[];
@@ -947,21 +949,21 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
           stderr: '',
         });
         expect(await ours2!.program.ended()).toBe(0);
-        await seen([real1!, ours1!, real2!], 'ours2.dc2', 'left', '?wan=1');
-        await seen([real2!], 'ours2', 'left');
+        await waitForStatus([real1!, ours1!, real2!], 'ours2.dc2', 'left', '?wan=1');
+        await waitForStatus([real2!], 'ours2', 'left');
         await pool.ready(real2!);
         for (const member of [real1!, ours1!]) {
           await waitUntil('the other server to respond', () =>
-            ask(member, 'kv/after?dc=dc2', 'PUT', 'left').then(
+            request(member, 'kv/after?dc=dc2', 'PUT', 'left').then(
               () => true,
               () => false,
             ),
           );
         }
         await real2!.program.kill();
-        await seen([real1!, ours1!], 'real2.dc2', 'failed', '?wan=1');
+        await waitForStatus([real1!, ours1!], 'real2.dc2', 'failed', '?wan=1');
         expect((await pool.run('ours', ours1!, 'catalog', 'datacenters')).stdout).toBe('dc1\ndc2\n');
-        await expect(ask(ours1!, 'kv/after?dc=dc2')).rejects.toThrow(
+        await expect(request(ours1!, 'kv/after?dc=dc2')).rejects.toThrow(
           /500 Remote DC has no server currently reachable$/,
         );
       },
@@ -973,11 +975,11 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
       async () => {
         real1!.program.signal('SIGTERM');
         expect(await real1!.program.ended()).toBe(1);
-        await seen([ours1!], 'real1', 'failed');
-        await seen([ours1!], 'real1.dc1', 'failed', '?wan=1');
+        await waitForStatus([ours1!], 'real1', 'failed');
+        await waitForStatus([ours1!], 'real1.dc1', 'failed', '?wan=1');
         expect(await pool.run('real', ours1!, 'force-leave', 'real1')).toMatchObject({ code: 0 });
-        await seen([ours1!], 'real1', 'left');
-        await seen([ours1!], 'real1.dc1', 'left', '?wan=1');
+        await waitForStatus([ours1!], 'real1', 'left');
+        await waitForStatus([ours1!], 'real1.dc1', 'left', '?wan=1');
         ours1!.program.signal('SIGINT');
         expect(await ours1!.program.ended()).toBe(1);
         expect(ours1!.program.log).toContain('Graceful shutdown disabled. Exiting');

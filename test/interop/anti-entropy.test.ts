@@ -7,13 +7,13 @@ import { LocalState } from '../../src/agent/local/local-state.ts';
 import { Registry } from '../../src/agent/local/registry.ts';
 import { createChecks } from '../../src/checks/index.ts';
 import { loadConfig } from '../../src/config/index.ts';
-import { type AgentDoor, createHttpServer, httpOptionDefaults } from '../../src/http/index.ts';
+import { type AgentApi, createHttpServer, httpOptionDefaults } from '../../src/http/index.ts';
 import type { CallReply, NamedCaller } from '../../src/model/index.ts';
 import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
 import { recordingLogger } from '../helpers/logger.ts';
-import { realRouter, type RoutedWorld } from '../helpers/router.ts';
+import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { uncached } from '../helpers/uncached.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { describeWith, realConsul } from './support/clients.ts';
@@ -29,12 +29,12 @@ const fullSyncLimitMs = 10_000;
 type Settings = Readonly<Record<string, unknown>>;
 
 /** Builds the registration part of an agent on top of an RPC router. */
-function openAgent(world: RoutedWorld, identity: NodeIdentity, settings: Settings, tokens = { user: '', agent: '' }) {
+function openAgent(routing: TestRouter, identity: NodeIdentity, settings: Settings, tokens = { user: '', agent: '' }) {
   const calls: string[] = [];
   const caller: NamedCaller = {
     call: (method, request, signal) => {
       calls.push(method);
-      return (world.router.caller as NamedCaller).call(method, request, signal);
+      return (routing.router.caller as NamedCaller).call(method, request, signal);
     },
   };
   const { logger, lines } = recordingLogger();
@@ -95,7 +95,7 @@ function openAgent(world: RoutedWorld, identity: NodeIdentity, settings: Setting
       sidecarPorts: { min: 21_000, max: 21_255 },
     },
   });
-  const door = {
+  const agentApi = {
     nodeName: identity.Node,
     datacenter: 'dc1',
     services: () => state.serviceRecords,
@@ -108,11 +108,11 @@ function openAgent(world: RoutedWorld, identity: NodeIdentity, settings: Setting
     updateTtlCheck: (id, status, output) => registry.updateTtlCheck(id, status, output),
     setServiceMaintenance: (id, enable, reason, { token }) => registry.setServiceMaintenance(id, enable, reason, token),
     setNodeMaintenance: (enable, reason, { token }) => registry.setNodeMaintenance(enable, reason, token),
-  } as Partial<AgentDoor> as AgentDoor;
+  } as Partial<AgentApi> as AgentApi;
   const http = createHttpServer({
     caller,
     cache: uncached(caller),
-    agent: door,
+    agent: agentApi,
     options: { ...httpOptionDefaults, datacenter: 'dc1' },
     clock,
     random,
@@ -163,18 +163,18 @@ function identityOf(name: string, address: string, id: string): NodeIdentity {
   };
 }
 
-interface OnServers {
+interface CatalogView {
   readonly node: CallReply<'Catalog.NodeServiceList'>['NodeServices']['Node'];
   readonly services: readonly { readonly ID: string; readonly ModifyIndex: number }[];
   readonly checks: readonly { readonly CheckID: string; readonly ModifyIndex: number }[];
 }
 
 /** Reads a node's entries from the catalog, except the serfHealth check that the leader manages. */
-async function onServers(world: RoutedWorld, name: string): Promise<OnServers> {
+async function readCatalog(routing: TestRouter, name: string): Promise<CatalogView> {
   const request = { Datacenter: 'dc1', Node: name };
   const [{ NodeServices }, { HealthChecks }] = await Promise.all([
-    world.router.caller.call('Catalog.NodeServiceList', request),
-    world.router.caller.call('Health.NodeChecks', request),
+    routing.router.caller.call('Catalog.NodeServiceList', request),
+    routing.router.caller.call('Health.NodeChecks', request),
   ]);
   return {
     node: NodeServices.Node,
@@ -187,7 +187,10 @@ async function onServers(world: RoutedWorld, name: string): Promise<OnServers> {
 }
 
 /** Removes node-specific values, so that two nodes can be compared. null and empty lists stay distinct. */
-function comparable(record: OnServers, { Node, Address, ID }: Pick<NodeIdentity, 'Node' | 'Address' | 'ID'>): unknown {
+function comparable(
+  record: CatalogView,
+  { Node, Address, ID }: Pick<NodeIdentity, 'Node' | 'Address' | 'ID'>,
+): unknown {
   const text = JSON.stringify(record, (key, value: unknown) => {
     if (key === 'CreateIndex' || key === 'ModifyIndex') return 0;
     // If several aliased checks fail, Consul names a random one.
@@ -198,7 +201,7 @@ function comparable(record: OnServers, { Node, Address, ID }: Pick<NodeIdentity,
   return JSON.parse(text.replaceAll(ID, '<id>').replaceAll(`"${Node}"`, '"<node>"').replaceAll(Address, '<address>'));
 }
 
-function indexesOf({ node, services, checks }: OnServers): unknown {
+function indexesOf({ node, services, checks }: CatalogView): unknown {
   return {
     node: node?.ModifyIndex,
     services: services.map(({ ID, ModifyIndex }) => [ID, ModifyIndex]),
@@ -284,7 +287,7 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
   const cluster = new RealCluster(consul, ports, { disable_coordinates: true });
   const realId = identityOf('real', '127.0.0.114', '10000000-0000-4000-8000-000000000001');
   const ourId = identityOf('ours', '127.0.0.115', '10000000-0000-4000-8000-000000000002');
-  let world: RoutedWorld;
+  let routing: TestRouter;
   let real: RealMember;
   let ours: OurAgent;
   const agents: OurAgent[] = [];
@@ -297,22 +300,22 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
 
   beforeAll(async () => {
     await cluster.startServers(['127.0.0.111', '127.0.0.112', '127.0.0.113']);
-    world = realRouter();
-    for (const { server } of cluster.members) world.router.addServer(server);
+    routing = realRouter();
+    for (const { server } of cluster.members) routing.router.addServer(server);
     real = await cluster.startClient('real', realId.Address, { node_id: realId.ID, ...definitions });
-    ours = await start(world, ourId, definitions);
+    ours = await start(routing, ourId, definitions);
   }, 120_000);
 
   afterAll(async () => {
     await Promise.all(agents.map((agent) => agent.close()));
-    world.close();
+    routing.close();
     await cluster.close();
   });
 
   const writes = (agent: OurAgent): readonly string[] => agent.calls.filter((name) => name.endsWith('egister'));
   const both = async (): Promise<readonly [unknown, unknown]> => [
-    comparable(await onServers(world, 'real'), realId),
-    comparable(await onServers(world, 'ours'), ourId),
+    comparable(await readCatalog(routing, 'real'), realId),
+    comparable(await readCatalog(routing, 'ours'), ourId),
   ];
   const expectSame = async (): Promise<void> => {
     await waitUntil(
@@ -334,11 +337,11 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
     async () => {
       for (const { path, body } of registrations) {
         for (const url of [real.http, ours.url]) {
-          const answer = await fetch(url + path, {
+          const response = await fetch(url + path, {
             method: 'PUT',
             ...(body === undefined ? {} : { body: JSON.stringify(body) }),
           });
-          expect([path, answer.status, await answer.text()]).toEqual([path, 200, '']);
+          expect([path, response.status, await response.text()]).toEqual([path, 200, '']);
         }
       }
       await expectSame();
@@ -350,22 +353,22 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
     const listening = 'service:with-sidecar-sidecar-proxy:1';
     await waitUntil('the first result of every check', () => ours.state.checkRecords.get(listening)?.Output !== '');
     await ours.sync.syncChanges();
-    const before = indexesOf(await onServers(world, 'ours'));
+    const before = indexesOf(await readCatalog(routing, 'ours'));
     const sent = writes(ours).length;
     const lines = ours.lines.length;
     for (let round = 0; round < 3; round++) await ours.fullSync();
     expect(ours.lines.slice(lines).filter((line) => line.includes('Synced'))).toEqual([]);
     expect(writes(ours)).toHaveLength(sent);
-    expect(indexesOf(await onServers(world, 'ours'))).toEqual(before);
+    expect(indexesOf(await readCatalog(routing, 'ours'))).toEqual(before);
   });
 
   test('a restarted agent does not rewrite its unchanged node and services', async () => {
     const mine = identityOf('again', '127.0.0.116', '10000000-0000-4000-8000-000000000003');
-    const first = await start(world, mine, definitions);
-    await waitUntil('the registrations', async () => (await onServers(world, 'again')).services.length >= 13);
+    const first = await start(routing, mine, definitions);
+    await waitUntil('the registrations', async () => (await readCatalog(routing, 'again')).services.length >= 13);
     await first.fullSync();
     await first.close();
-    const second = await start(world, mine, definitions);
+    const second = await start(routing, mine, definitions);
     await waitUntil('the first full sync', () => second.calls.includes('Health.NodeChecks'));
     await second.fullSync();
     // Checks restart from their initial status, so only services and the node are compared.
@@ -377,11 +380,11 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
   test('a Consul agent that replaces a Portolan agent finds everything in sync', async () => {
     const mine = identityOf('successor', '127.0.0.117', '10000000-0000-4000-8000-000000000004');
     const { checks: _, ...services } = definitions;
-    const agent = await start(world, mine, services);
-    await waitUntil('the registrations', async () => (await onServers(world, 'successor')).services.length >= 13);
+    const agent = await start(routing, mine, services);
+    await waitUntil('the registrations', async () => (await readCatalog(routing, 'successor')).services.length >= 13);
     await agent.fullSync();
     await agent.close();
-    const { node, services: registered } = await onServers(world, 'successor');
+    const { node, services: registered } = await readCatalog(routing, 'successor');
     const successor = await cluster.startClient('successor', mine.Address, { node_id: mine.ID, ...services });
     await waitUntil(
       () => `a full sync: ${successor.program.log.slice(-3000)}`,
@@ -392,13 +395,13 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
     const written = successor.program.log.match(/Synced service[^\n]*/g) ?? [];
     expect(written).toEqual([]);
     // Consul may rewrite the node, but with the values that the servers already have.
-    const after = await onServers(world, 'successor');
+    const after = await readCatalog(routing, 'successor');
     expect([after.node, after.services]).toEqual([node, registered]);
   });
 
   describe('an external change to the catalog', () => {
     const register = (content: Settings): Promise<null> =>
-      world.router.caller.call('Catalog.Register', {
+      routing.router.caller.call('Catalog.Register', {
         Datacenter: 'dc1',
         Node: 'ours',
         Address: ourId.Address,
@@ -407,21 +410,25 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
       });
 
     test('is reverted', async () => {
-      const before = comparable(await onServers(world, 'ours'), ourId);
+      const before = comparable(await readCatalog(routing, 'ours'), ourId);
       await register({ Service: { Service: 'bare', ID: 'bare', Port: 99 } });
       await register({ Service: { Service: 'ghost', ID: 'ghost' } });
       await register({ Check: { CheckID: 'ghost-check', Name: 'ghost', Status: 'critical' } });
       await register({ Check: { CheckID: 'node-ttl', Name: 'of the node', Status: 'passing', Output: 'forged' } });
-      await world.router.caller.call('Catalog.Deregister', { Datacenter: 'dc1', Node: 'ours', ServiceID: 'tagged-1' });
+      await routing.router.caller.call('Catalog.Deregister', {
+        Datacenter: 'dc1',
+        Node: 'ours',
+        ServiceID: 'tagged-1',
+      });
       await ours.fullSync();
-      expect(comparable(await onServers(world, 'ours'), ourId)).toEqual(before);
+      expect(comparable(await readCatalog(routing, 'ours'), ourId)).toEqual(before);
     });
 
     test('is kept for the tags of a service with EnableTagOverride', async () => {
       const service = { Service: 'tag-override', ID: 'tag-override', EnableTagOverride: true, TaggedAddresses: {} };
       await register({ Service: { ...service, Tags: ['theirs'], Weights: { Passing: 1, Warning: 1 } } });
       await ours.fullSync();
-      const { services } = await onServers(world, 'ours');
+      const { services } = await readCatalog(routing, 'ours');
       expect(services.find(({ ID }) => ID === 'tag-override')).toMatchObject({ Tags: ['theirs'] });
       expect(ours.state.serviceRecords.get('tag-override')!.Tags).toEqual(['theirs']);
     });
@@ -437,21 +444,21 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
       await ours.registry.registerService(service(1_000), options);
     }
     await ours.sync.syncChanges();
-    const { services } = await onServers(world, 'ours');
+    const { services } = await readCatalog(routing, 'ours');
     expect(services.find(({ ID }) => ID === 'busy')).toMatchObject({ Port: 1_000 });
     await ours.registry.deregisterService('busy');
     await ours.sync.syncChanges();
-    expect((await onServers(world, 'ours')).services.some(({ ID }) => ID === 'busy')).toBe(false);
+    expect((await readCatalog(routing, 'ours')).services.some(({ ID }) => ID === 'busy')).toBe(false);
   });
 
   test('local registrations succeed while all servers are down, and are synced afterwards', async () => {
     await Promise.all(cluster.members.slice(0, 3).map(({ program }) => program.kill()));
     const startMs = performance.now();
-    const answer = await fetch(`${ours.url}/v1/agent/service/register`, {
+    const response = await fetch(`${ours.url}/v1/agent/service/register`, {
       method: 'PUT',
       body: JSON.stringify({ Name: 'meanwhile', Check: { TTL: '1h' } }),
     });
-    expect(answer.status).toBe(200);
+    expect(response.status).toBe(200);
     await fetch(`${ours.url}/v1/agent/service/deregister/addressed`, { method: 'PUT' });
     expect(performance.now() - startMs).toBeLessThan(2_000);
     const unchanged = ours.state.serviceRecords.get('tagged-1');
@@ -459,7 +466,7 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
     await waitUntil(
       'the new registration',
       async () => {
-        const { services } = await onServers(world, 'ours').catch(() => ({ services: [] }));
+        const { services } = await readCatalog(routing, 'ours').catch(() => ({ services: [] }));
         const ids = services.map(({ ID }) => ID);
         return ids.includes('meanwhile') && !ids.includes('addressed');
       },
@@ -477,7 +484,7 @@ describeWith('with Consul servers that deny by default', { consul: realConsul() 
     { acl: { enabled: true, default_policy: 'deny', tokens: { master } }, disable_coordinates: true },
   );
   const identity = identityOf('guarded', '127.0.0.119', '10000000-0000-4000-8000-000000000009');
-  let world: RoutedWorld;
+  let routing: TestRouter;
   let agent: OurAgent;
   let web = '';
 
@@ -492,7 +499,7 @@ describeWith('with Consul servers that deny by default', { consul: realConsul() 
     });
   const services = async (): Promise<readonly string[]> => {
     const request = { Datacenter: 'dc1', Node: 'guarded', Token: master };
-    const { NodeServices } = await world.router.caller.call('Catalog.NodeServiceList', request);
+    const { NodeServices } = await routing.router.caller.call('Catalog.NodeServiceList', request);
     return (NodeServices.Services ?? []).map(({ ID }) => ID).toSorted();
   };
   const register = async (name: string, token: string): Promise<void> => {
@@ -508,15 +515,15 @@ describeWith('with Consul servers that deny by default', { consul: realConsul() 
     await put('/v1/acl/policy', { Name: 'web', Rules: 'service "web" { policy = "write" }' });
     const own = await put('/v1/acl/token', { Policies: [{ Name: 'agent' }] });
     web = (await put('/v1/acl/token', { Policies: [{ Name: 'web' }] }))['SecretID']!;
-    world = realRouter();
-    for (const { server } of cluster.members) world.router.addServer(server);
-    agent = openAgent(world, identity, {}, { user: '', agent: own['SecretID']! });
+    routing = realRouter();
+    for (const { server } of cluster.members) routing.router.addServer(server);
+    agent = openAgent(routing, identity, {}, { user: '', agent: own['SecretID']! });
     await agent.start();
   }, 120_000);
 
   afterAll(async () => {
     await agent.close();
-    world.close();
+    routing.close();
     await cluster.close();
   });
 

@@ -27,7 +27,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), 'portolan-auto-encrypt-'));
     clusters = [];
-    const tls = (...words: string[]): void => void execFileSync(consul, ['tls', ...words], { cwd: directory });
+    const tls = (...args: string[]): void => void execFileSync(consul, ['tls', ...args], { cwd: directory });
     tls('ca', 'create');
     tls('cert', 'create', '-server', '-dc', 'dc1');
     ca = join(directory, 'consul-agent-ca.pem');

@@ -9,7 +9,7 @@ import { describeWith, realConsul } from './support/clients.ts';
 
 const openssl = spawnSync('openssl', ['version']).status === 0 ? 'openssl' : undefined;
 
-describeWith('certificates', { consul: realConsul(), openssl }, ({ consul, openssl: judge }) => {
+describeWith('certificates', { consul: realConsul(), openssl }, ({ consul, openssl: opensslPath }) => {
   const programs = { ours: resolve(import.meta.dirname, '../../dist/portolan.js'), real: consul } as const;
   let cwd: string;
   beforeEach(() => {
@@ -22,13 +22,13 @@ describeWith('certificates', { consul: realConsul(), openssl }, ({ consul, opens
     ['ours', 'real'],
     ['real', 'ours'],
   ] as const)('authority: %s, certificates: %s', (authority, certificates) => {
-    const tls = (who: keyof typeof programs, ...words: string[]) =>
-      execFileSync(programs[who], ['tls', ...words], { cwd });
+    const tls = (program: keyof typeof programs, ...args: string[]) =>
+      execFileSync(programs[program], ['tls', ...args], { cwd });
     tls(authority, 'ca', 'create', ...(authority === 'ours' ? ['-name-constraint'] : []));
     for (const kind of ['server', 'client', 'cli']) tls(certificates, 'cert', 'create', `-${kind}`);
     const files = ['server', 'client', 'cli'].map((kind) => `dc1-${kind}-consul-0.pem`);
-    const words = ['verify', '-x509_strict', '-CAfile', 'consul-agent-ca.pem', ...files];
-    const { stdout, stderr } = spawnSync(judge, words, { cwd, encoding: 'utf8' });
+    const args = ['verify', '-x509_strict', '-CAfile', 'consul-agent-ca.pem', ...files];
+    const { stdout, stderr } = spawnSync(opensslPath, args, { cwd, encoding: 'utf8' });
     expect(stdout + stderr).toBe(files.map((file) => `${file}: OK\n`).join(''));
   });
 });

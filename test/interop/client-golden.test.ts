@@ -21,13 +21,13 @@ const notForClients = new Set([
   'two-datacenters',
 ]);
 /** Endpoints that describe the agent itself. */
-const ownMatter = /\/v1\/agent\/(?:self|members|metrics|monitor|host)/;
+const agentSpecificPaths = /\/v1\/agent\/(?:self|members|metrics|monitor|host)/;
 /**
  * A Consul server that rejects a restore does not read the archive, so its kernel resets the connection and may drop
  * the response. A client, including Consul's, then randomly sees either the error or a broken connection.
  */
-const refusedUnread = /PUT \/v1\/snapshot\?stale/;
-const brokenOff = /half close snapshot connection|failed to decode response|EOF|ECONNRESET|EPIPE/;
+const rejectedRestore = /PUT \/v1\/snapshot\?stale/;
+const connectionError = /half close snapshot connection|failed to decode response|EOF|ECONNRESET|EPIPE/;
 /** For this long after start-up, a Consul client may cache that the anonymous token does not exist (ms). */
 const startMs = 90_000;
 /** The timeout for all scenarios of both programs on a busy machine (ms). */
@@ -94,7 +94,7 @@ function forClients(scenario: Scenario): Scenario {
   };
 }
 
-async function replay(consul: string, directory: string, who: string, client: string): Promise<Deviations> {
+async function replay(consul: string, directory: string, label: string, client: string): Promise<Deviations> {
   const pair = `${process.execPath} ${join(import.meta.dirname, 'support/client-pair.mjs')} ${client}`;
   const child = spawn(
     process.execPath,
@@ -109,7 +109,7 @@ async function replay(consul: string, directory: string, who: string, client: st
       '--start-ms',
       String(startMs),
       '--logs',
-      join(directory, who),
+      join(directory, label),
       join(directory, 'http'),
     ],
     { stdio: ['ignore', 'pipe', 'inherit'], env: { ...process.env, PAIR_CONSUL: consul } },
@@ -132,13 +132,13 @@ function deviations(output: string): Deviations {
     const steps = new Map<string, Map<string, string>>();
     for (const step of block.split(/^(?= {2}step )/m).slice(1)) {
       const [head = ''] = step.split('\n', 1);
-      if (ownMatter.test(head)) continue;
+      if (agentSpecificPaths.test(head)) continue;
       const fields = new Map<string, string>();
       for (const [, field = '', actual = ''] of step.matchAll(/^ {4}(\S.*)\n {6}expected: .*\n {6}actual: {3}(.*)/gm)) {
-        if (refusedUnread.test(head) && field === 'body text' && brokenOff.test(actual)) continue;
-        fields.set(settled(field), settled(actual));
+        if (rejectedRestore.test(head) && field === 'body text' && connectionError.test(actual)) continue;
+        fields.set(normalize(field), normalize(actual));
       }
-      if (fields.size > 0) steps.set(settled(head), fields);
+      if (fields.size > 0) steps.set(normalize(head), fields);
     }
     if (steps.size > 0) found.set(name, steps);
   }
@@ -146,7 +146,7 @@ function deviations(output: string): Deviations {
 }
 
 /** Replaces the values that differ between runs. */
-function settled(text: string): string {
+function normalize(text: string): string {
   return text
     .replaceAll(/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '<uuid>')
     .replaceAll(/127\.0\.0\.1:\d+/g, '<address>')

@@ -5,13 +5,13 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentCache } from '../../src/agent/agent-cache.ts';
 import { agentAcl } from '../../src/agent/security/acl.ts';
 import { AgentTokens } from '../../src/agent/security/tokens.ts';
-import { type AgentDoor, createHttpServer, httpOptionDefaults, type HttpServer } from '../../src/http/index.ts';
+import { type AgentApi, createHttpServer, httpOptionDefaults, type HttpServer } from '../../src/http/index.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
 import { type RouterOptions } from '../../src/router/index.ts';
 import { createRemoteResolver } from '../../src/server/index.ts';
 import { silentLogger } from '../helpers/logger.ts';
-import { realRouter, type RoutedWorld } from '../helpers/router.ts';
+import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { describeWith, realConsul } from './support/clients.ts';
 import { RealCluster, type RealMember } from './support/real-cluster.ts';
@@ -23,20 +23,20 @@ const nodeName = 'client-1';
 const acl = { enabled: true, default_policy: 'deny', tokens: { master: 'aaaaaaaa-0000-4000-8000-000000000001' } };
 const root = acl.tokens.master;
 
-interface Door {
+interface TestApi {
   readonly url: string;
-  readonly world: RoutedWorld;
+  readonly world: TestRouter;
   close(): Promise<void>;
 }
 
 /** Starts Portolan's HTTP server with a router to the servers of a cluster. */
-async function openDoor(
+async function startApi(
   cluster: RealCluster,
   options: { readonly acl?: boolean; readonly limits?: RouterOptions['limits'] } = {},
-): Promise<Door> {
-  const world = realRouter(options.limits === undefined ? {} : { limits: options.limits });
-  for (const { name, server } of cluster.members) if (name.startsWith('server')) world.router.addServer(server);
-  const { caller } = world.router;
+): Promise<TestApi> {
+  const routing = realRouter(options.limits === undefined ? {} : { limits: options.limits });
+  for (const { name, server } of cluster.members) if (name.startsWith('server')) routing.router.addServer(server);
+  const { caller } = routing.router;
   const tokens = new AgentTokens({
     configured: {
       default: '',
@@ -73,7 +73,7 @@ async function openDoor(
       options.acl === true
         ? agentAcl({ enabled: true, defaultAllows: false, nodeName, tokens, server: resolver })
         : undefined,
-  } as unknown as AgentDoor;
+  } as unknown as AgentApi;
   const cache = new AgentCache({
     caller,
     clock,
@@ -97,9 +97,9 @@ async function openDoor(
   const close = async (): Promise<void> => {
     cache.stop();
     await http.stop();
-    world.close();
+    routing.close();
   };
-  return { url: `http://${address}`, world, close };
+  return { url: `http://${address}`, world: routing, close };
 }
 
 interface Request {
@@ -109,8 +109,8 @@ interface Request {
   readonly token?: string;
 }
 
-async function ask(door: string, { method = 'GET', path, body, token }: Request) {
-  const response = await fetch(door + path, {
+async function send(baseUrl: string, { method = 'GET', path, body, token }: Request) {
+  const response = await fetch(baseUrl + path, {
     method,
     ...(body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }),
     headers: { 'Accept-Encoding': 'identity', ...(token === undefined ? {} : { 'X-Consul-Token': token }) },
@@ -129,30 +129,30 @@ async function ask(door: string, { method = 'GET', path, body, token }: Request)
 }
 
 /** Removes the parts of a response that vary between identical requests. */
-function settled(answer: Awaited<ReturnType<typeof ask>>): unknown {
-  const { 'x-consul-lastcontact': _, 'x-cache': __, ...headers } = answer.headers;
-  const { content } = answer;
+function normalize(response: Awaited<ReturnType<typeof send>>): unknown {
+  const { 'x-consul-lastcontact': _, 'x-cache': __, ...headers } = response.headers;
+  const { content } = response;
   // The servers return entries and service tags in random order, so sort them.
   for (const list of [content, ...Object.values(content ?? {})]) {
     if (Array.isArray(list)) list.sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
   }
-  return { status: answer.status, headers, content };
+  return { status: response.status, headers, content };
 }
 
 /** Sends a request to both agents. A read is retried until the first agent's response is the same before and after. */
-async function askBoth(
-  door: string,
+async function sendToBoth(
+  baseUrl: string,
   other: string,
   request: Request,
 ): Promise<{ readonly expected: unknown; readonly actual: unknown }> {
   // Writes return no index, so each is sent exactly once to each agent.
   if ((request.method ?? 'GET') !== 'GET') {
-    return { expected: settled(await ask(door, request)), actual: settled(await ask(other, request)) };
+    return { expected: normalize(await send(baseUrl, request)), actual: normalize(await send(other, request)) };
   }
   return waitUntil(`${request.path} to be stable`, async () => {
-    const expected = settled(await ask(door, request));
-    const actual = settled(await ask(other, request));
-    const afterwards = settled(await ask(door, request));
+    const expected = normalize(await send(baseUrl, request));
+    const actual = normalize(await send(other, request));
+    const afterwards = normalize(await send(baseUrl, request));
     return isDeepStrictEqual(expected, afterwards) && { expected, actual };
   });
 }
@@ -167,27 +167,27 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
   });
   let real: RealMember;
   let slow: RealMember;
-  let ours: Door;
-  let oursSlow: Door;
+  let ours: TestApi;
+  let oursSlow: TestApi;
 
   beforeAll(async () => {
     await cluster.startServers(['127.0.0.104']);
     real = await cluster.startClient(nodeName, '127.0.0.107');
     slow = cluster.start('client-2', '127.0.0.108', { limits: { rpc_rate: 0.000_1, rpc_max_burst: 1 } });
-    ours = await openDoor(cluster);
-    oursSlow = await openDoor(cluster, { limits: () => ({ rpcRate: 0.000_1, rpcMaxBurst: 1 }) });
+    ours = await startApi(cluster);
+    oursSlow = await startApi(cluster, { limits: () => ({ rpcRate: 0.000_1, rpcMaxBurst: 1 }) });
     await waitUntil(
       () => `the client to be registered: ${real.program.log.slice(-2000)}`,
       async () => {
-        const { content } = await ask(ours.url, { path: `/v1/health/node/${nodeName}` });
+        const { content } = await send(ours.url, { path: `/v1/health/node/${nodeName}` });
         return Array.isArray(content) && content.length > 0;
       },
     );
     await waitUntil('the autopilot health report', async () => {
-      return (await ask(ours.url, { path: '/v1/operator/autopilot/health' })).status === 200;
+      return (await send(ours.url, { path: '/v1/operator/autopilot/health' })).status === 200;
     });
     for (const request of writes) {
-      const { status, content } = await ask(ours.url, { method: 'PUT', ...request });
+      const { status, content } = await send(ours.url, { method: 'PUT', ...request });
       expect({ path: request.path, status, content }).toMatchObject({ status: 200 });
     }
   }, 120_000);
@@ -208,16 +208,16 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
       ],
     };
     const path = '/v1/config/service-intentions/newer';
-    expect(await ask(ours.url, { method: 'PUT', path: '/v1/config', body: entry })).toMatchObject({ content: true });
-    expect(await ask(ours.url, { path })).toMatchObject({ status: 200, content: entry });
+    expect(await send(ours.url, { method: 'PUT', path: '/v1/config', body: entry })).toMatchObject({ content: true });
+    expect(await send(ours.url, { path })).toMatchObject({ status: 200, content: entry });
     const allows = async (source: string): Promise<unknown> =>
-      (await ask(real.http, { path: `/v1/connect/intentions/check?source=${source}&destination=newer` })).content;
+      (await send(real.http, { path: `/v1/connect/intentions/check?source=${source}&destination=newer` })).content;
     expect([await allows('web'), await allows('other')]).toEqual([{ Allowed: true }, { Allowed: false }]);
 
     const exact = '/v1/connect/intentions/exact?source=web&destination=newer';
-    await ask(ours.url, { method: 'PUT', path: exact, body: { Action: 'deny' } });
+    await send(ours.url, { method: 'PUT', path: exact, body: { Action: 'deny' } });
     expect(await allows('web')).toEqual({ Allowed: false });
-    await ask(ours.url, { method: 'DELETE', path });
+    await send(ours.url, { method: 'DELETE', path });
     expect(await allows('web')).toEqual({ Allowed: true });
   });
 
@@ -263,8 +263,8 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     return rank(a) - rank(b);
   }
 
-  const nobody = '00000000-0000-4000-8000-00000000dead';
-  const questions: readonly Request[] = [
+  const unknownId = '00000000-0000-4000-8000-00000000dead';
+  const requests: readonly Request[] = [
     { path: '/v1/status/leader' },
     { path: '/v1/status/peers' },
     { path: '/v1/catalog/datacenters' },
@@ -305,11 +305,11 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     { path: '/v1/kv/missing' },
     { path: '/v1/kv/a/one?dc=nowhere' },
     { method: 'PUT', path: '/v1/kv/a/one?acquire=nonsense', body: 'x' },
-    { method: 'PUT', path: `/v1/kv/a/one?acquire=${nobody}`, body: 'x' },
+    { method: 'PUT', path: `/v1/kv/a/one?acquire=${unknownId}`, body: 'x' },
     { path: '/v1/session/list' },
-    { path: `/v1/session/info/${nobody}` },
+    { path: `/v1/session/info/${unknownId}` },
     { path: '/v1/session/node/outside' },
-    { method: 'PUT', path: `/v1/session/renew/${nobody}` },
+    { method: 'PUT', path: `/v1/session/renew/${unknownId}` },
     { method: 'PUT', path: '/v1/session/create', body: { Node: 'nowhere' } },
     { method: 'PUT', path: '/v1/session/create', body: { TTL: '1s' } },
     { path: '/v1/query' },
@@ -317,11 +317,11 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     { path: '/v1/query/q1/explain' },
     { path: '/v1/query/nothing/execute' },
     { path: '/v1/query/nothing/explain' },
-    { path: `/v1/query/${nobody}` },
+    { path: `/v1/query/${unknownId}` },
     { path: '/v1/query/nonsense' },
     { method: 'POST', path: '/v1/query', body: { Name: 'q1', Service: { Service: 'web' } } },
     { method: 'POST', path: '/v1/query', body: { Name: 'q2' } },
-    { method: 'DELETE', path: `/v1/query/${nobody}` },
+    { method: 'DELETE', path: `/v1/query/${unknownId}` },
     { path: '/v1/coordinate/datacenters' },
     { path: '/v1/coordinate/nodes' },
     { path: '/v1/coordinate/node/nothing' },
@@ -329,13 +329,13 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     { path: '/v1/operator/autopilot/configuration' },
     { path: '/v1/operator/autopilot/health' },
     { method: 'DELETE', path: '/v1/operator/raft/peer?address=10.0.0.1:1' },
-    { method: 'DELETE', path: `/v1/operator/raft/peer?id=${nobody}` },
+    { method: 'DELETE', path: `/v1/operator/raft/peer?id=${unknownId}` },
     { path: '/v1/operator/keyring' },
     { method: 'POST', path: '/v1/operator/keyring', body: { Key: 'pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=' } },
     { path: '/v1/connect/ca/roots' },
     { path: '/v1/connect/ca/configuration' },
     { path: '/v1/connect/intentions' },
-    { path: `/v1/connect/intentions/${nobody}` },
+    { path: `/v1/connect/intentions/${unknownId}` },
     { path: '/v1/connect/intentions/nonsense' },
     { path: '/v1/connect/intentions/match?by=destination&name=web' },
     { path: '/v1/connect/intentions/check?source=a&destination=web' },
@@ -379,20 +379,20 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     { method: 'PUT', path: '/v1/catalog/deregister', body: {} },
   ];
 
-  test.each(questions.map((request) => ({ method: 'GET', ...request })))('$method $path', async (request) => {
-    const { expected, actual } = await askBoth(real.http, ours.url, request);
+  test.each(requests.map((request) => ({ method: 'GET', ...request })))('$method $path', async (request) => {
+    const { expected, actual } = await sendToBoth(real.http, ours.url, request);
     expect(actual).toEqual(expected);
   });
 
   test('a call over the rate limit is rejected as in Consul', async () => {
     await waitUntil('the rate limit burst to be used up', async () => {
-      await ask(oursSlow.url, { path: '/v1/kv/x' });
-      return (await ask(slow.http, { path: '/v1/kv/x' }).catch(() => ({ status: 0 }))).status !== 0;
+      await send(oursSlow.url, { path: '/v1/kv/x' });
+      return (await send(slow.http, { path: '/v1/kv/x' }).catch(() => ({ status: 0 }))).status !== 0;
     });
     for (const path of ['/v1/kv/x', '/v1/catalog/nodes', '/v1/health/service/web']) {
-      await waitUntil('the limit', async () => (await ask(slow.http, { path })).status === 429);
-      const expected = settled(await ask(slow.http, { path }));
-      expect(settled(await ask(oursSlow.url, { path }))).toEqual(expected);
+      await waitUntil('the limit', async () => (await send(slow.http, { path })).status === 429);
+      const expected = normalize(await send(slow.http, { path }));
+      expect(normalize(await send(oursSlow.url, { path }))).toEqual(expected);
       expect(expected).toMatchObject({ status: 429 });
     }
   });
@@ -400,13 +400,13 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
   test('the cache serves stale data with its age while the server is down, and is refreshed afterwards', async () => {
     const path = '/v1/health/service/cached?cached';
     const register = (Port: number): Promise<unknown> =>
-      ask(ours.url, {
+      send(ours.url, {
         method: 'PUT',
         path: '/v1/catalog/register',
         body: { Node: 'outside', Address: '10.0.0.9', Service: { Service: 'cached', Port } },
       });
-    const cached = async (door: string) => {
-      const response = await fetch(door + path);
+    const cached = async (baseUrl: string) => {
+      const response = await fetch(baseUrl + path);
       const entries = (await response.json()) as readonly { readonly Service: { readonly Port: number } }[];
       return {
         status: response.status,
@@ -415,30 +415,30 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
         port: entries[0]?.Service.Port,
       };
     };
-    const doors = [real.http, ours.url];
+    const baseUrls = [real.http, ours.url];
     await register(1);
-    for (const door of doors) {
-      expect(await cached(door)).toEqual({ status: 200, cache: 'MISS', age: 0, port: 1 });
-      expect(await cached(door)).toEqual({ status: 200, cache: 'HIT', age: 0, port: 1 });
+    for (const baseUrl of baseUrls) {
+      expect(await cached(baseUrl)).toEqual({ status: 200, cache: 'MISS', age: 0, port: 1 });
+      expect(await cached(baseUrl)).toEqual({ status: 200, cache: 'HIT', age: 0, port: 1 });
     }
     await register(2);
-    for (const door of doors) {
-      await waitUntil('the write to show', async () => (await cached(door)).port === 2);
-      expect(await cached(door)).toEqual({ status: 200, cache: 'HIT', age: 0, port: 2 });
+    for (const baseUrl of baseUrls) {
+      await waitUntil('the write to show', async () => (await cached(baseUrl)).port === 2);
+      expect(await cached(baseUrl)).toEqual({ status: 200, cache: 'HIT', age: 0, port: 2 });
     }
     const server = cluster.members[0]!;
     await server.program.kill();
-    for (const door of doors) {
-      await waitUntil('the age to show', async () => (await cached(door)).age >= 1);
-      expect(await cached(door)).toMatchObject({ status: 200, cache: 'HIT', port: 2 });
+    for (const baseUrl of baseUrls) {
+      await waitUntil('the age to show', async () => (await cached(baseUrl)).age >= 1);
+      expect(await cached(baseUrl)).toMatchObject({ status: 200, cache: 'HIT', port: 2 });
     }
     cluster.restart(server);
     await waitUntil('a leader', async () => (await register(3).catch(() => null)) !== null);
     await cluster.ready(server);
     await register(3);
-    for (const door of doors) {
-      await waitUntil('the new value', async () => (await cached(door)).port === 3, 90_000);
-      expect(await cached(door)).toMatchObject({ status: 200, cache: 'HIT', age: 0 });
+    for (const baseUrl of baseUrls) {
+      await waitUntil('the new value', async () => (await cached(baseUrl)).port === 3, 90_000);
+      expect(await cached(baseUrl)).toMatchObject({ status: 200, cache: 'HIT', age: 0 });
     }
   }, 150_000);
 });
@@ -451,17 +451,17 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
   );
   const secrets = { reader: '', roleHolder: '', identity: '' };
   let real: RealMember;
-  let ours: Door;
+  let ours: TestApi;
 
   beforeAll(async () => {
     await cluster.startServers(['127.0.0.109']);
     real = cluster.start(nodeName, '127.0.0.110', { acl: { ...acl, tokens: { agent: root } } });
-    ours = await openDoor(cluster, { acl: true });
+    ours = await startApi(cluster, { acl: true });
     const write = async (path: string, body: unknown): Promise<Record<string, string>> => {
       return await waitUntil(
         () => `${path}: ${cluster.members[0]!.program.log.slice(-1000)}`,
         async () => {
-          const { status, content } = await ask(ours.url, { method: 'PUT', path, body, token: root });
+          const { status, content } = await send(ours.url, { method: 'PUT', path, body, token: root });
           return status === 200 ? (content as Record<string, string>) : undefined;
         },
       );
@@ -486,14 +486,14 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
     await waitUntil(
       () => `the Consul client to resolve tokens: ${real.program.log.slice(-2000)}`,
       async () =>
-        (await ask(real.http, { path: '/v1/agent/self', token: root }).catch(() => ({ status: 0 }))).status === 200,
+        (await send(real.http, { path: '/v1/agent/self', token: root }).catch(() => ({ status: 0 }))).status === 200,
       60_000,
     );
     // Consul caches for 30 s that the anonymous token does not exist.
     await waitUntil(
       'the Consul client to resolve the anonymous token',
       async () => {
-        return (await ask(real.http, { path: '/v1/agent/services' })).status === 200;
+        return (await send(real.http, { path: '/v1/agent/services' })).status === 200;
       },
       60_000,
     );
@@ -504,7 +504,7 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
     await cluster.close();
   });
 
-  const questions: readonly Request[] = [
+  const requests: readonly Request[] = [
     { path: '/v1/catalog/services' },
     { path: '/v1/catalog/nodes' },
     { path: '/v1/health/service/web' },
@@ -548,7 +548,7 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
     },
   ];
   const holders = ['unknown', 'anonymous', 'reader', 'roleHolder', 'identity', 'root'] as const;
-  const cases = holders.flatMap((holder) => questions.map((request) => ({ holder, method: 'GET', ...request })));
+  const cases = holders.flatMap((holder) => requests.map((request) => ({ holder, method: 'GET', ...request })));
 
   test.each(cases)('$holder: $method $path', async ({ holder, ...request }) => {
     const token = {
@@ -558,14 +558,14 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
       ...secrets,
     }[holder];
     if (holder === 'root' && request.method !== 'GET') return;
-    const asked = { ...request, ...(token === undefined ? {} : { token }) };
+    const withToken = { ...request, ...(token === undefined ? {} : { token }) };
     // The agents' metrics differ, so only the authorization result is compared.
     if (request.path.includes('metrics')) {
-      const [expected, actual] = [await ask(real.http, asked), await ask(ours.url, asked)];
+      const [expected, actual] = [await send(real.http, withToken), await send(ours.url, withToken)];
       expect(actual.status === 403).toBe(expected.status === 403);
       return;
     }
-    const { expected, actual } = await askBoth(real.http, ours.url, asked);
+    const { expected, actual } = await sendToBoth(real.http, ours.url, withToken);
     expect(actual).toEqual(expected);
   });
 });

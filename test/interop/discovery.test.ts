@@ -96,9 +96,9 @@ async function until(expected: unknown, known: () => Promise<unknown>): Promise<
 describeWith('HAProxy', { haproxy: debianClient('haproxy') }, ({ haproxy }) => {
   /** Returns the instances that serve a series of requests. */
   async function served(): Promise<string[]> {
-    const answers = new Set<string>();
-    for (let i = 0; i < 8; i++) answers.add(await textOf(proxyPort, '/'));
-    return [...answers].toSorted();
+    const responses = new Set<string>();
+    for (let i = 0; i < 8; i++) responses.add(await textOf(proxyPort, '/'));
+    return [...responses].toSorted();
   }
 
   /** Counts the template's servers that have an address. */
@@ -220,7 +220,7 @@ scrape_configs:
 });
 
 describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
-  function ask(name: string, type: RecordType): Promise<DecodedPacket> {
+  function sendQuery(name: string, type: RecordType): Promise<DecodedPacket> {
     return new Promise((done, fail) => {
       const socket = createSocket('udp4');
       const timer = setTimeout(() => {
@@ -238,7 +238,7 @@ describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
     });
   }
   const portsOf = async (name: string): Promise<number[]> =>
-    ((await ask(name, 'SRV')).answers ?? [])
+    ((await sendQuery(name, 'SRV')).answers ?? [])
       .flatMap((answer) => (answer.type === 'SRV' ? [answer.data.port] : []))
       .toSorted((a, b) => a - b);
 
@@ -262,9 +262,9 @@ describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
       directory,
     );
     await until([...instancePorts], () => portsOf('web.service.consul'));
-    const a = await ask('web.service.consul', 'A');
+    const a = await sendQuery('web.service.consul', 'A');
     expect((a.answers ?? []).map((answer) => answer.type === 'A' && answer.data)).toEqual(['127.0.0.1']);
-    const reverse = await ask('1.0.0.127.in-addr.arpa', 'PTR');
+    const reverse = await sendQuery('1.0.0.127.in-addr.arpa', 'PTR');
     expect((reverse.answers ?? []).map((answer) => answer.type === 'PTR' && answer.data)).toEqual([
       expect.stringMatching(/\.node\.dc1\.consul$/),
     ]);
@@ -274,7 +274,7 @@ describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
     await until([], () => portsOf('web.service.consul'));
     await setCheck(0, 'pass');
     await until([instancePorts[0]], () => portsOf('web.service.consul'));
-    const nowhere = await ask('nowhere.service.consul', 'A');
+    const nowhere = await sendQuery('nowhere.service.consul', 'A');
     expect((nowhere.flags ?? 0) & 0xf, 'NXDOMAIN').toBe(3);
   });
 });

@@ -27,10 +27,10 @@ describe.skipIf(skipReason !== undefined)('a host with several addresses', () =>
     let agent: AgentProcess;
 
     /** @returns the address in the answer, or the error output of dig. */
-    const ask = (from: Host, { path, env }: Client, at: string, ...flags: readonly string[]): string => {
-      const words = [path, `@${at}`, '-p', String(ports.dns), '+short', 'consul.service.consul', ...flags];
+    const resolve = (from: Host, { path, env }: Client, at: string, ...flags: readonly string[]): string => {
+      const argv = [path, `@${at}`, '-p', String(ports.dns), '+short', 'consul.service.consul', ...flags];
       try {
-        return from.run('env', `LD_LIBRARY_PATH=${env['LD_LIBRARY_PATH']}`, ...words).trim();
+        return from.run('env', `LD_LIBRARY_PATH=${env['LD_LIBRARY_PATH']}`, ...argv).trim();
       } catch (error) {
         return (error as { stdout: string }).stdout;
       }
@@ -65,29 +65,29 @@ describe.skipIf(skipReason !== undefined)('a host with several addresses', () =>
 
     test('responds to a container on the primary, secondary and gateway addresses', () => {
       for (const at of [host.address, second, gateway]) {
-        expect(ask(guest, dig, at, ...once), `@${at}`).toBe(host.address);
+        expect(resolve(guest, dig, at, ...once), `@${at}`).toBe(host.address);
       }
     });
 
     test('responds to local programs on every loopback address', () => {
       for (const at of ['127.0.0.1', '127.0.0.2', '127.0.1.1', second]) {
-        expect(ask(host, dig, at, ...once), `@${at}`).toBe(host.address);
+        expect(resolve(host, dig, at, ...once), `@${at}`).toBe(host.address);
       }
     });
 
     test('responds to the first query on a newly added address, and keeps working after addresses are removed', () => {
       for (const at of later) {
         host.run('ip', 'addr', 'add', `${at}/24`, 'dev', 'eth0');
-        expect(ask(guest, dig, at, ...once), `@${at}`).toBe(host.address);
+        expect(resolve(guest, dig, at, ...once), `@${at}`).toBe(host.address);
         host.run('ip', 'addr', 'del', `${at}/24`, 'dev', 'eth0');
       }
-      expect(ask(guest, dig, second, ...once)).toBe(host.address);
+      expect(resolve(guest, dig, second, ...once)).toBe(host.address);
     });
 
     test('responds on every IPv6 address, including the link-local one', () => {
       const link = /inet6 (fe80:[^/]+)/.exec(host.run('ip', 'addr', 'show', 'dev', 'eth0'))![1]!;
       for (const at of [...ownIpv6, `${link}%eth0`]) {
-        expect(ask(guest, dig, at, ...once), `@${at}`).toBe(host.address);
+        expect(resolve(guest, dig, at, ...once), `@${at}`).toBe(host.address);
       }
     });
   });

@@ -5,7 +5,7 @@ import { suspicionMinMs } from '../../src/gossip/index.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gossip-peers.ts';
-import { type MemberConfig, OwnMember } from './support/own-member.ts';
+import { type MemberConfig, PortolanMemberProcess } from './support/own-member.ts';
 
 const soakMs = Number(process.env['PORTOLAN_SOAK_MS'] ?? 60_000);
 /**
@@ -49,7 +49,7 @@ class Machines {
     return this.network.hosts.find((host) => host.name === name) ?? this.network.addHost(name);
   }
 
-  async own(name: string, host: Host, options: Partial<MemberConfig> = {}): Promise<OwnMember> {
+  async own(name: string, host: Host, options: Partial<MemberConfig> = {}): Promise<PortolanMemberProcess> {
     const config: MemberConfig = {
       name,
       address: host.address,
@@ -58,7 +58,7 @@ class Machines {
       settings: 'serf',
       ...options,
     };
-    return this.#keep(await OwnMember.start(config, enter(host)));
+    return this.#keep(await PortolanMemberProcess.start(config, enter(host)));
   }
 
   async serf(name: string, host: Host, args: readonly string[] = []): Promise<SerfPeer> {
@@ -128,7 +128,7 @@ const suspicion = /Suspect \S+ has failed|Marking \S+ as failed|suspecting a mem
 
 describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { timeout: 400_000 }, () => {
   let machines: Machines;
-  let own: OwnMember[];
+  let own: PortolanMemberProcess[];
   let serfs: SerfPeer[];
   let consuls: ConsulPeer[];
   const all = (): readonly Observer[] => [...own, ...serfs, ...consuls];
@@ -148,15 +148,15 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
   afterAll(() => machines?.close());
 
   test('joins in every direction and agrees on nine members with equal tags', async () => {
-    await own[0]!.ask({ op: 'join', addresses: [hostOf('s1').address] });
+    await own[0]!.send({ op: 'join', addresses: [hostOf('s1').address] });
     await serfs[1]!.command('join', hostOf('p1').address);
     await serfs[2]!.command('join', hostOf('p2').address);
-    await own[1]!.ask({ op: 'join', addresses: [`${hostOf('c1').address}:8301`] });
+    await own[1]!.send({ op: 'join', addresses: [`${hostOf('c1').address}:8301`] });
     await consuls[1]!.request('PUT', `agent/join/${hostOf('p3').address}:7946`);
     await consuls[2]!.request('PUT', `agent/join/${hostOf('c1').address}`);
-    await own[2]!.ask({ op: 'join', addresses: [hostOf('p1').address, hostOf('p2').address] });
+    await own[2]!.send({ op: 'join', addresses: [hostOf('p1').address, hostOf('p2').address] });
     await untilAllSee(all(), namesOf(all()), 'alive');
-    await own[0]!.ask({ op: 'tags', tags: { role: 'db', from: 'portolan' } });
+    await own[0]!.send({ op: 'tags', tags: { role: 'db', from: 'portolan' } });
     await serfs[0]!.command('tags', '-set', 'rack=7');
     await waitUntil('equal tags everywhere', async () => {
       const lists = await Promise.all(all().map((observer) => observer.members()));
@@ -168,24 +168,24 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
   });
 
   test('delivers user events in both directions exactly once', async () => {
-    await own[0]!.ask({ op: 'event', name: 'deploy', payload: 'from portolan' });
+    await own[0]!.send({ op: 'event', name: 'deploy', payload: 'from portolan' });
     await serfs[1]!.command('event', 'restart', 'from serf');
     await consuls[0]!.request('PUT', 'event/fire/hello', 'from consul');
-    const heard = async (member: OwnMember, event: string): Promise<number> =>
-      (await member.ask<string[]>({ op: 'events' })).filter((text) => text.startsWith(event)).length;
+    const received = async (member: PortolanMemberProcess, event: string): Promise<number> =>
+      (await member.send<string[]>({ op: 'events' })).filter((text) => text.startsWith(event)).length;
     await waitUntil('all members to receive all events', async () => {
       for (const { events } of serfs) {
         if (!events.includes('deploy from portolan') || !events.includes('restart from serf')) return false;
       }
       for (const member of own) {
         for (const event of ['deploy from portolan', 'restart from serf', 'consul:event:hello']) {
-          if ((await heard(member, event)) === 0) return false;
+          if ((await received(member, event)) === 0) return false;
         }
       }
       return true;
     });
     await sleep(spreadMs);
-    for (const member of own) expect(await heard(member, 'restart')).toBe(1);
+    for (const member of own) expect(await received(member, 'restart')).toBe(1);
     for (const { events } of serfs) expect(events.filter((event) => event.startsWith('deploy')).length).toBe(1);
   });
 
@@ -197,7 +197,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
       return Object.keys(Responses).toSorted().join() === wanted.join() && Responses['p2']!.startsWith('up p2 now');
     });
     await waitUntil('portolan to receive all responses and the acks from consul', async () => {
-      const { acks, responses } = await own[0]!.ask<{ acks: string[]; responses: Record<string, string> }>({
+      const { acks, responses } = await own[0]!.send<{ acks: string[]; responses: Record<string, string> }>({
         op: 'query',
         name: 'uptime',
         payload: 'now',
@@ -229,17 +229,17 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
       expect(ms, name).toBeLessThan(maxMs);
     }
     // A new member at the same address must not acknowledge probes for the dead one.
-    const heir = await machines.own('heir', hostOf('p2'));
-    await heir.ask({ op: 'join', addresses: [hostOf('s1').address] });
+    const successor = await machines.own('heir', hostOf('p2'));
+    await successor.send({ op: 'join', addresses: [hostOf('s1').address] });
     await untilAllSee(rest, ['heir'], 'alive');
     await untilAllSee(rest, ['p2'], 'failed');
-    await heir.ask({ op: 'leave' });
+    await successor.send({ op: 'leave' });
     await untilAllSee(rest, ['heir'], 'left');
-    await heir.kill();
+    await successor.kill();
     own[1] = await machines.own('p2', hostOf('p2'));
     serfs[1] = await machines.serf('s2', hostOf('s2'), ['-tag=role=web']);
     consuls[1] = await machines.consul('c2', hostOf('c2'));
-    await own[1].ask({ op: 'join', addresses: [hostOf('s1').address] });
+    await own[1].send({ op: 'join', addresses: [hostOf('s1').address] });
     await serfs[1].command('join', hostOf('p1').address);
     await consuls[1].request('PUT', `agent/join/${hostOf('p1').address}:7946`);
     await untilAllSee(all(), namesOf(all()), 'alive');
@@ -249,7 +249,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await Promise.all([own[2]!.kill(), serfs[2]!.kill()]);
     own[2] = await machines.own('p3', hostOf('p3'), { tags: { role: 'second', from: 'portolan' } });
     serfs[2] = await machines.serf('s3', hostOf('s3'), ['-tag=role=second']);
-    await own[2].ask({ op: 'join', addresses: [hostOf('s1').address] });
+    await own[2].send({ op: 'join', addresses: [hostOf('s1').address] });
     await serfs[2].command('join', hostOf('p1').address);
     await waitUntil('the new tags everywhere', async () => {
       await sleep(pollMs);
@@ -283,10 +283,10 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     const realTwin = await machines.serf('p1', hostOf('twin1'));
     await realTwin.command('join', hostOf('s1').address, hostOf('p2').address).catch(() => {});
     const ownTwin = await machines.own('s1', hostOf('twin2'));
-    await ownTwin.ask({ op: 'join', addresses: [hostOf('s2').address, hostOf('p2').address] }).catch(() => {});
+    await ownTwin.send({ op: 'join', addresses: [hostOf('s2').address, hostOf('p2').address] }).catch(() => {});
     // With Consul's settings, the conflict is logged and the member keeps running.
     const quietTwin = await machines.own('c2', hostOf('twin3'), { settings: 'consul' });
-    await quietTwin.ask({ op: 'join', addresses: [hostOf('c1').address + ':8301', hostOf('p1').address] });
+    await quietTwin.send({ op: 'join', addresses: [hostOf('c1').address + ':8301', hostOf('p1').address] });
     await waitUntil(
       'both members with duplicate names to exit',
       () => realTwin.hasExited && ownTwin.exitCode === 3,
@@ -312,7 +312,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
       untilAllSee(left, namesOf(right), 'failed', limitMs),
       untilAllSee(right, namesOf(left), 'failed', limitMs),
     ]);
-    await own[0]!.ask({ op: 'event', name: 'dark', payload: 'left' });
+    await own[0]!.send({ op: 'event', name: 'dark', payload: 'left' });
     await serfs[2]!.command('event', 'dark', 'right');
     machines.network.heal();
     const took = await untilAllSee(all(), namesOf(all()), 'alive', healLimitMs);
@@ -320,8 +320,8 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await waitUntil(
       'each side to receive the events that it missed',
       async () => {
-        const heard = await own[0]!.ask<string[]>({ op: 'events' });
-        return heard.includes('dark right') && serfs[2]!.events.includes('dark left');
+        const received = await own[0]!.send<string[]>({ op: 'events' });
+        return received.includes('dark right') && serfs[2]!.events.includes('dark left');
       },
       90_000,
     );
@@ -331,7 +331,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     const leavers = [own[2]!, serfs[2]!, consuls[2]!];
     const rest = without(...leavers);
     const readBefore = rest.map(({ log }) => log.length);
-    await own[2]!.ask({ op: 'leave' });
+    await own[2]!.send({ op: 'leave' });
     await serfs[2]!.command('leave');
     await consuls[2]!.request('PUT', 'agent/leave').catch(() => {});
     await untilAllSee(rest, namesOf(leavers), 'left');
@@ -342,7 +342,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     }
     await Promise.all([own[1]!.kill(), serfs[1]!.kill()]);
     await untilAllSee([own[0]!, serfs[0]!, ...consuls.slice(0, 2)], ['p2', 's2'], 'failed', 60_000);
-    await own[0]!.ask({ op: 'forceLeave', name: 's2' });
+    await own[0]!.send({ op: 'forceLeave', name: 's2' });
     await serfs[0]!.command('force-leave', 'p2');
     await untilAllSee([own[0]!, serfs[0]!, ...consuls.slice(0, 2)], ['p2', 's2'], 'left');
   });
@@ -362,7 +362,7 @@ describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_00
         `-encrypt=${first}`,
       ]);
       const all = [own, serf, consul];
-      await own.ask({ op: 'join', addresses: [machines.host('s1').address] });
+      await own.send({ op: 'join', addresses: [machines.host('s1').address] });
       await consul.request('PUT', `agent/join/${machines.host('p1').address}:7946`);
       await untilAllSee(all, namesOf(all), 'alive');
       /** Retries a key operation, as an operator would, because its query can be lost like any other. */
@@ -380,14 +380,14 @@ describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_00
             ),
         );
       };
-      const byOwn = (action: 'install' | 'use' | 'remove', key: string): Promise<void> =>
+      const viaPortolan = (action: 'install' | 'use' | 'remove', key: string): Promise<void> =>
         until(`${action} by portolan`, async () => {
-          const result = await own.ask<{ readonly error: string | null }>({ op: 'key', action, key });
+          const result = await own.send<{ readonly error: string | null }>({ op: 'key', action, key });
           if (result.error !== null) throw new Error(result.error);
         });
-      await byOwn('install', second);
-      await byOwn('use', second);
-      await byOwn('remove', first);
+      await viaPortolan('install', second);
+      await viaPortolan('use', second);
+      await viaPortolan('remove', first);
       await until('install by serf', () => serf.command('keys', `-install=${third}`));
       await until('use by serf', () => serf.command('keys', `-use=${third}`));
       await until('remove by serf', () => serf.command('keys', `-remove=${second}`));
@@ -395,13 +395,15 @@ describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_00
       const body = JSON.stringify({ Key: fourth });
       await until('install by consul', () => consul.request('POST', 'operator/keyring', body));
       await until('use by consul', () => consul.request('PUT', 'operator/keyring', body));
-      await byOwn('remove', third);
-      const listed = await own.ask<{ readonly keys: unknown }>({ op: 'keys' });
+      await viaPortolan('remove', third);
+      const listed = await own.send<{ readonly keys: unknown }>({ op: 'keys' });
       expect(listed.keys).toEqual({ [fourth]: 3 });
       const late = await machines.own('p2', machines.host('p2'), { key: fourth });
       const stranger = await machines.own('p3', machines.host('p3'), { key: first });
-      expect(await late.ask({ op: 'join', addresses: [machines.host('s1').address] })).toMatchObject({ joined: 1 });
-      expect(await stranger.ask({ op: 'join', addresses: [machines.host('s1').address] })).toMatchObject({ joined: 0 });
+      expect(await late.send({ op: 'join', addresses: [machines.host('s1').address] })).toMatchObject({ joined: 1 });
+      expect(await stranger.send({ op: 'join', addresses: [machines.host('s1').address] })).toMatchObject({
+        joined: 0,
+      });
       await untilAllSee([...all, late], [...namesOf(all), 'p2'], 'alive');
       await sleep(10_000);
       for (const { name, log } of [...all, late]) expect(suspicion.exec(log)?.[0], name).toBeUndefined();

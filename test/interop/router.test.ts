@@ -3,7 +3,7 @@
 import { getEventListeners, setMaxListeners } from 'node:events';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NamedCaller } from '../../src/model/index.ts';
-import { realRouter, type RoutedWorld } from '../helpers/router.ts';
+import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { describeWith, realConsul } from './support/clients.ts';
 import { RealCluster, type RealMember } from './support/real-cluster.ts';
@@ -16,18 +16,18 @@ const callLimitMs = 30_000;
 
 describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
   const cluster = new RealCluster(consul, ports);
-  let world: RoutedWorld;
+  let routing: TestRouter;
   let caller: NamedCaller;
 
   beforeAll(async () => {
     await cluster.startServers(addresses);
-    world = realRouter();
-    caller = world.router.caller;
-    for (const { server } of cluster.members) world.router.addServer(server);
+    routing = realRouter();
+    caller = routing.router.caller;
+    for (const { server } of cluster.members) routing.router.addServer(server);
   }, 120_000);
 
   afterAll(async () => {
-    world.close();
+    routing.close();
     await cluster.close();
   });
 
@@ -43,10 +43,10 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     return value ? Buffer.from(value).toString() : undefined;
   };
   /** Makes the router send the next call to `member`. */
-  const turnTo = (member: RealMember): void => {
-    for (const { server } of cluster.members) if (server !== member.server) world.router.removeServer(server);
-    world.router.addServer(member.server);
-    for (const { server } of cluster.members) world.router.addServer(server);
+  const preferServer = (member: RealMember): void => {
+    for (const { server } of cluster.members) if (server !== member.server) routing.router.removeServer(server);
+    routing.router.addServer(member.server);
+    for (const { server } of cluster.members) routing.router.addServer(server);
   };
   const follower = async (): Promise<RealMember> => {
     const leader = await cluster.leader();
@@ -65,14 +65,14 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
 
   test('writes and reads through any server', async () => {
     for (const member of cluster.members) {
-      turnTo(member);
+      preferServer(member);
       await put(`through/${member.name}`, member.name);
       expect(await get(`through/${member.name}`)).toBe(member.name);
     }
     const { Keys } = await caller.call('KVS.ListKeys', { ...local, Prefix: 'through/', Seperator: '' });
     expect(Keys).toHaveLength(3);
     expect(await caller.call('Status.Peers', local)).toHaveLength(3);
-    expect(world.pool.size).toBeLessThanOrEqual(3);
+    expect(routing.pool.size).toBeLessThanOrEqual(3);
   });
 
   test('a blocking query returns after a write, and can be aborted', async () => {
@@ -93,7 +93,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     setMaxListeners(50, signal);
     await Promise.all(Array.from({ length: 50 }, () => caller.call('Catalog.ListNodes', local, signal)));
     expect(getEventListeners(signal, 'abort')).toHaveLength(0);
-    expect(world.pool.size).toBeLessThanOrEqual(3);
+    expect(routing.pool.size).toBeLessThanOrEqual(3);
   });
 
   test('passes on the error texts of the servers', async () => {
@@ -118,23 +118,23 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
   });
 
   test('saves a snapshot through a follower and restores it', async () => {
-    turnTo(await follower());
+    preferServer(await follower());
     await put('kept', 'yes');
     const request = { Datacenter: 'dc1', Token: '', AllowStale: false };
-    const saved = await world.router.snapshot({ Op: 'save', ...request });
-    const pieces: Uint8Array[] = [];
-    for await (const piece of saved.archive) pieces.push(piece);
+    const saved = await routing.router.snapshot({ Op: 'save', ...request });
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of saved.archive) chunks.push(chunk);
     await put('kept', 'no');
-    await world.router.snapshot({ Op: 'restore', ...request }, { archive: pieces });
+    await routing.router.snapshot({ Op: 'restore', ...request }, { archive: chunks });
     expect(await waitUntil('the restored value', () => get('kept').catch(() => undefined))).toBe('yes');
     await expect(
-      world.router.snapshot({ Op: 'restore', ...request }, { archive: [Buffer.from('nonsense')] }),
+      routing.router.snapshot({ Op: 'restore', ...request }, { archive: [Buffer.from('nonsense')] }),
     ).rejects.toThrow('failed to decompress snapshot');
   });
 
   test('reads and blocking queries survive a crash of the leader', async () => {
     const leader = await cluster.leader();
-    turnTo(await follower());
+    preferServer(await follower());
     await put('during', 'before');
     const { Index } = await caller.call('KVS.Get', { ...local, Key: 'during' });
     const blocked = caller.call('KVS.Get', { ...local, Key: 'during', MinQueryIndex: Index, MaxQueryTime: 120e9 });
@@ -149,13 +149,13 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
 
   test('reads and blocking queries survive a crash of the current server', async () => {
     const victim = await follower();
-    turnTo(victim);
+    preferServer(victim);
     await put('own', 'before');
     const { Index } = await caller.call('KVS.Get', { ...local, Key: 'own' });
     const blocked = caller.call('KVS.Get', { ...local, Key: 'own', MinQueryIndex: Index, MaxQueryTime: 120e9 });
     await victim.program.kill();
     expect(await outcome(get('own'))).toBe('done');
-    expect(world.router.servers[0]!.name).not.toBe(victim.name);
+    expect(routing.router.servers[0]!.name).not.toBe(victim.name);
     await put('own', 'after');
     expect((await blocked).Index).toBeGreaterThan(Index);
     cluster.restart(victim);
@@ -164,13 +164,13 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
 
   test('fails over from a frozen server', async () => {
     const victim = await follower();
-    turnTo(victim);
+    preferServer(victim);
     await put('frozen', 'before');
     const { Index } = await caller.call('KVS.Get', { ...local, Key: 'frozen' });
     const blocked = caller.call('KVS.Get', { ...local, Key: 'frozen', MinQueryIndex: Index, MaxQueryTime: 120e9 });
     await victim.program.freeze();
     expect(await outcome(get('frozen'))).toBe('done');
-    expect(world.router.servers[0]!.name).not.toBe(victim.name);
+    expect(routing.router.servers[0]!.name).not.toBe(victim.name);
     await put('frozen', 'after');
     expect((await blocked).Index).toBeGreaterThan(Index);
     victim.program.signal('SIGCONT');
@@ -185,19 +185,19 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     expect(await outcome(get('all'))).toMatch(/rpc error (getting client: failed to get conn|making call)/);
     expect(await outcome(put('all', 'during'))).toMatch(/rpc error (getting client: failed to get conn|making call)/);
     expect(await blocked).toMatch(/rpc error/);
-    for (const { server } of cluster.members) world.router.removeServer(server);
+    for (const { server } of cluster.members) routing.router.removeServer(server);
     await expect(get('all')).rejects.toThrow(/^No known Consul servers$/);
     for (const member of cluster.members) cluster.restart(member);
-    for (const { server } of cluster.members) world.router.addServer(server);
+    for (const { server } of cluster.members) routing.router.addServer(server);
     await waitUntil('a value', () => get('all').catch(() => undefined), 60_000);
     await put('all', 'after');
     expect(await get('all')).toBe('after');
-    expect(world.pool.size).toBeLessThanOrEqual(3);
+    expect(routing.pool.size).toBeLessThanOrEqual(3);
   });
 
   test('counts attempts and failures', async () => {
     const counted = (): readonly number[] =>
-      ['client.rpc', 'client.rpc.failed'].map((name) => world.counts.get(name) ?? 0);
+      ['client.rpc', 'client.rpc.failed'].map((name) => routing.counts.get(name) ?? 0);
     await get('counted');
     const [tries, failures] = counted();
     await get('counted');

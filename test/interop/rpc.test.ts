@@ -122,10 +122,10 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     const Value = new Uint8Array(400_000).map((_, at) => at % 251);
     const DirEnt = { Key: 'large', Flags: 0n, Value };
     await client.call(server, 'KVS.Apply', { ...local, Op: 'set', DirEnt } as never);
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 20 }, () => client.call(server, 'KVS.Get', { ...local, Key: 'large' })),
     );
-    for (const { Entries } of answers) expect(Buffer.compare(Entries![0]!.Value!, Value)).toBe(0);
+    for (const { Entries } of responses) expect(Buffer.compare(Entries![0]!.Value!, Value)).toBe(0);
     expect(pool.size).toBe(1);
   });
 
@@ -204,9 +204,9 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
       { clock },
     );
     expect(saved.reply.Index).toBeGreaterThan(0);
-    const pieces: Uint8Array[] = [];
-    for await (const piece of saved.archive) pieces.push(piece);
-    const archive = Buffer.concat(pieces);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of saved.archive) chunks.push(chunk);
+    const archive = Buffer.concat(chunks);
     expect(archive.subarray(0, 2).toString('hex')).toBe('1f8b');
 
     const DirEnt = { Key: 'after', Flags: 0n, Value: Uint8Array.of(1) };
@@ -228,8 +228,8 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
   });
 
   test('reports a refused connection', async () => {
-    const nobody = { ...server, name: 'unreachable', port: 23_399 };
-    await expect(client.call(nobody, 'Status.Ping', {})).rejects.toThrow(
+    const closedPort = { ...server, name: 'unreachable', port: 23_399 };
+    await expect(client.call(closedPort, 'Status.Ping', {})).rejects.toThrow(
       /^rpc error getting client: failed to get conn: dial tcp 127\.0\.0\.81:23399: connect: connection refused$/,
     );
   });
@@ -287,8 +287,8 @@ describeWith('a Consul server with TLS', { consul: realConsul() }, ({ consul }) 
     await waitUntil(
       () => `a leader: ${program.log}`,
       async () => {
-        const answer = await fetch(http).catch(() => undefined);
-        return (await answer?.text())?.trim() === `"127.0.0.82:${port}"`;
+        const response = await fetch(http).catch(() => undefined);
+        return (await response?.text())?.trim() === `"127.0.0.82:${port}"`;
       },
     ).catch(async (error: unknown) => {
       await program.close();
@@ -340,7 +340,7 @@ describeWith('a Consul server with TLS', { consul: realConsul() }, ({ consul }) 
             { clock },
           );
           let bytes = 0;
-          for await (const piece of saved.archive) bytes += piece.length;
+          for await (const chunk of saved.archive) bytes += chunk.length;
           expect(bytes).toBeGreaterThan(1_000);
         }
         pool.close();
@@ -390,11 +390,11 @@ describeWith('three Consul servers with TLS', { consul: realConsul() }, ({ consu
     const save = async (server: RpcServerAddress): Promise<readonly Uint8Array[]> => {
       const stream = await dialer(server, selectors.snapshot);
       const { archive } = await requestSnapshot(stream, { ...local, Op: snapshotOps.save }, { clock });
-      const pieces: Uint8Array[] = [];
-      for await (const piece of archive) pieces.push(piece);
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of archive) chunks.push(chunk);
       // Decompression fails if the archive is truncated.
-      expect(gunzipSync(Buffer.concat(pieces)).includes('SHA256SUMS')).toBe(true);
-      return pieces;
+      expect(gunzipSync(Buffer.concat(chunks)).includes('SHA256SUMS')).toBe(true);
+      return chunks;
     };
     const leader = await cluster.leader();
     for (let round = 0; round < 200; round++) await save(leader.server);
@@ -427,7 +427,7 @@ describeWith('the Portolan RPC server with TLS', { consul: realConsul() }, ({ co
     const acceptor = new RpcAcceptor({
       clock,
       logger: silentLogger,
-      doors: { rpc: (stream) => rpc.serve(stream), insecure: (stream) => rpc.serve(stream) },
+      handlers: { rpc: (stream) => rpc.serve(stream), insecure: (stream) => rpc.serve(stream) },
       tls: createTlsServer({ identity: () => ({ ca: files.ca, cert: files.serverCert, key: files.serverKey }) }),
       verifyIncoming,
     });

@@ -27,7 +27,7 @@ import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gos
  * When two halves of a pool merge, gossip misses at least one member in two of three cases. That member catches up in
  * the next push/pull, which runs every 30 s, beginning 30 to 60 s after its start (ms).
  */
-const exchangeMs = 120_000;
+const pushPullLimitMs = 120_000;
 /** A failure is detected after the probes and at most six times the minimum suspicion timeout (ms). */
 const failureMs = 60_000;
 /** The duration of the idle phase (ms). Use ten minutes before a release. */
@@ -37,7 +37,7 @@ const statusNames: Readonly<Record<number, string>> = Object.fromEntries(
 );
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'utf8');
 
-interface Own {
+interface PortolanMember {
   readonly name: string;
   readonly serf: Serf;
   readonly events: SerfEvent[];
@@ -53,7 +53,7 @@ afterAll(async () => {
   for (const cleanUp of cleanUps.reverse()) await cleanUp();
 });
 
-async function startOwn(
+async function startPortolan(
   name: string,
   address: string,
   options: {
@@ -61,7 +61,7 @@ async function startOwn(
     readonly keyring?: Keyring;
     readonly tags?: Readonly<Record<string, string>>;
   } = {},
-): Promise<Own> {
+): Promise<PortolanMember> {
   const { port = 7946, keyring, tags = { role: 'web', from: 'portolan' } } = options;
   const events: SerfEvent[] = [];
   const { logger, lines } = recordingLogger();
@@ -133,14 +133,14 @@ const byName = (members: readonly PeerMember[]): Readonly<Record<string, Readonl
   Object.fromEntries(members.map(({ name, tags }) => [name, tags]));
 
 describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a mixed pool', () => {
-  let own: Own[];
+  let own: PortolanMember[];
   let serfs: SerfPeer[];
   let consuls: ConsulPeer[];
   let all: Observer[];
 
   beforeAll(async () => {
     own = [];
-    for (let i = 1; i <= 3; i++) own.push(await startOwn(`p${i}`, `127.0.41.${i}`));
+    for (let i = 1; i <= 3; i++) own.push(await startPortolan(`p${i}`, `127.0.41.${i}`));
     serfs = await Promise.all(
       [1, 2, 3].map((i) => startSerf(`s${i}`, `127.0.42.${i}`, ['-tag', 'role=web', '-tag', `number=${i}`])),
     );
@@ -160,13 +160,13 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
 
   test(
     'lists all nine members as alive with equal tags on every member',
-    { timeout: exchangeMs + 10_000 },
+    { timeout: pushPullLimitMs + 10_000 },
     async () => {
       await untilAllSee(
         all,
         all.map(({ name }) => name),
         'alive',
-        exchangeMs,
+        pushPullLimitMs,
       );
       const wanted = byName(await serfs[0]!.members());
       expect(Object.keys(wanted).length).toBe(9);
@@ -174,18 +174,18 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     },
   );
 
-  test('delivers user events in both directions', { timeout: 4 * exchangeMs }, async () => {
+  test('delivers user events in both directions', { timeout: 4 * pushPullLimitMs }, async () => {
     own[0]!.serf.userEvent('deploy', bytes('from portolan'), false);
     await waitUntil(
       'serf to deliver the event',
       () => serfs.every((p) => p.events.includes('deploy from portolan')),
-      exchangeMs,
+      pushPullLimitMs,
     );
     await serfs[1]!.command('event', 'restart', 'from serf');
     await waitUntil(
       'portolan to deliver the event',
       () => own.every(({ events }) => events.some((e) => e.type === 'user' && e.name === 'restart')),
-      exchangeMs,
+      pushPullLimitMs,
     );
     const payload = encodeUserEvent({
       ID: '79d7b3b0-636d-fbbe-b930-467b2a1f7c85',
@@ -200,13 +200,13 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     await waitUntil(
       'consul to list the event',
       async () => (await consuls[1]!.request('GET', 'event/list')).includes('hello'),
-      exchangeMs,
+      pushPullLimitMs,
     );
     await consuls[0]!.request('PUT', 'event/fire/back');
     await waitUntil(
       'portolan to receive the event from consul',
       () => own.every(({ events }) => events.some((e) => e.type === 'user' && e.name === 'consul:event:back')),
-      exchangeMs,
+      pushPullLimitMs,
     );
     for (const { events } of own) {
       expect(events.filter((e) => e.type === 'user' && e.name === 'restart').length).toBe(1);
@@ -218,8 +218,8 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     const isSame = (names: readonly string[], wanted: readonly string[]): boolean =>
       names.toSorted().join() === wanted.join();
     await waitUntil('serf to receive its responses', async () => {
-      const asked = await serfs[0]!.query('uptime', 'now', '-relay-factor=1', '-node=p1', '-node=p2', '-node=s2');
-      return isSame(Object.keys(asked.Responses), ['p1', 'p2', 's2']);
+      const result = await serfs[0]!.query('uptime', 'now', '-relay-factor=1', '-node=p1', '-node=p2', '-node=s2');
+      return isSame(Object.keys(result.Responses), ['p1', 'p2', 's2']);
     });
     await waitUntil('portolan to receive its responses', async () => {
       const handle = own[0]!.serf.query('uptime', bytes('now'), {
@@ -278,7 +278,7 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
       revision: '',
       aclMode: '0',
     });
-    const own = await startOwn('ep1', '127.0.44.1', { keyring, port: 8301, tags });
+    const own = await startPortolan('ep1', '127.0.44.1', { keyring, port: 8301, tags });
     expect((await own.serf.join(['127.0.45.1'], true)).errors).toEqual([]);
     await untilAllSee([own, consul], ['ep1', 'ec1'], 'alive');
     expect(await own.serf.keys.install(second)).toMatchObject({ error: null, numResponses: 2 });

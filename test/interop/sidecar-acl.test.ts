@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterNeeds } from '../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../chaos/support/cluster-kind.ts';
 import { Cluster, type Member } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -31,7 +31,7 @@ const asWeb = withToken(webToken);
 /** How long to watch for a repeated denial, which would be logged at the next partial sync (ms). */
 const quietMs = 10_000;
 
-const needs = clusterNeeds('interop: sidecar-acl');
+const needs = clusterPrerequisites('interop: sidecar-acl');
 
 describe.skipIf(needs === undefined).each(sidecarCases)(
   '$clients clients with ACLs, TLS and encryption under $servers servers',
@@ -42,8 +42,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
     beforeAll(async () => {
       const network = new Network();
-      const consul = (...words: readonly string[]): string =>
-        execFileSync(needs!.consul, words, { cwd: network.directory, encoding: 'utf8' });
+      const consul = (...args: readonly string[]): string =>
+        execFileSync(needs!.consul, args, { cwd: network.directory, encoding: 'utf8' });
       consul('tls', 'ca', 'create');
       consul('tls', 'cert', 'create', '-server', '-dc=dc1');
       consul('tls', 'cert', 'create', '-client', '-dc=dc1');
@@ -132,23 +132,23 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
     test('a denied registration is logged once, not at every change', async () => {
       const [p1, r1] = cluster.clients as [Member, Member];
-      const refusals = (client: Member): readonly string[] =>
+      const denials = (client: Member): readonly string[] =>
         client.log
           .split('\n')
           .filter((text) => /\[WARN\].*Service registration blocked by ACLs: service=forbidden/.test(text));
       for (const client of [p1, r1]) {
         await waitUntil(
           () => `the denial to be logged\n${client.logTail}`,
-          () => refusals(client).length > 0,
+          () => denials(client).length > 0,
           recoveryLimitMs,
         );
       }
-      const before = refusals(p1).length;
+      const before = denials(p1).length;
       for (let change = 0; change < 5; change++) {
         await p1.put('/v1/agent/service/register', { Name: 'web', Port: 80 + change }, asWeb);
         await pause(quietMs / 5);
       }
-      expect(refusals(p1)).toHaveLength(before);
+      expect(denials(p1)).toHaveLength(before);
       expect(before).toBe(1);
       expect(await cluster.servers[0]!.get('/v1/catalog/service/forbidden', asMaster)).toEqual([]);
     });

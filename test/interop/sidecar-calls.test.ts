@@ -3,7 +3,7 @@
 // configurable timers are short, so that 15 minutes have as many checks, deferred outputs and token expirations as a
 // normal day. See support/sidecar.ts for PORTOLAN_SERVERS, PORTOLAN_SERVER_COUNT and PORTOLAN_PEERS.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterNeeds } from '../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../chaos/support/cluster-kind.ts';
 import { Cluster, type Member } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
 import { RpcCounter } from '../helpers/rpc-counter.ts';
@@ -38,7 +38,7 @@ const userRules = ['key', 'service', 'node', 'agent', 'session', 'event', 'query
 
 type Counts = Readonly<Record<string, number>>;
 
-const needs = clusterNeeds('interop: sidecar-calls');
+const needs = clusterPrerequisites('interop: sidecar-calls');
 
 describe.skipIf(needs === undefined).each(sidecarCases)(
   '$clients client next to a Consul client, with $servers servers',
@@ -92,7 +92,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
     const same = { Name: 'same', Port: 1, Check: { CheckID: 'alive', TTL: '1h', Status: 'passing' } };
 
     /** Sends one round of typical requests. Some are sent only in certain rounds. */
-    const ask = async (client: Member, round: number): Promise<void> => {
+    const sendRequests = async (client: Member, round: number): Promise<void> => {
       await client.put(`/v1/kv/busy/${client.name}`, String(round), asUser);
       await client.request('GET', '/v1/kv/busy/none', asUser);
       await client.get('/v1/health/service/busy-1?passing', asUser);
@@ -147,7 +147,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         for (const counter of counters) counter.reset();
         const startMs = performance.now();
         for (let round = 0; performance.now() - startMs < sideBySideS * 1_000; round++) {
-          for (const client of pair) await ask(client, round);
+          for (const client of pair) await sendRequests(client, round);
           await pause(Math.max(0, startMs + (round + 1) * roundMs - performance.now()));
         }
         const [ours, real] = counters.map(({ counts }) => counts) as [Counts, Counts];

@@ -5,7 +5,7 @@ import type { ChildProcess } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterNeeds } from '../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../chaos/support/cluster-kind.ts';
 import { engineSkipReason, startEngine, type TestEngine } from '../engine/support/dockerd.ts';
 import { Cluster, type CommandResult, type Member } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
@@ -25,7 +25,7 @@ import {
 /** Local endpoints need no server, so a request that takes this long is hanging (ms). */
 const localLimitMs = 5_000;
 /** A Consul agent responds to a registration only after the servers have stored it or all retries have failed. */
-const held = { timeoutMs: 120_000 };
+const longTimeout = { timeoutMs: 120_000 };
 /** Coordinates are first sent after up to 30 s, and written 5 s later (ms). */
 const coordinateLimitMs = 90_000;
 /** The timeout for two consecutive commands (ms). */
@@ -33,7 +33,7 @@ const commandLimitMs = 120_000;
 /** The limit from `docker rm -f` until another host's DNS reflects the removal (ms). */
 const removalLimitMs = 1_000;
 
-const needs = clusterNeeds('interop: sidecar');
+const needs = clusterPrerequisites('interop: sidecar');
 const majority = Math.floor(serverCount / 2) + 1;
 
 interface LocalService {
@@ -92,8 +92,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       await engine?.close();
     });
 
-    const serviceNodes = async (asked: Member, service: string, query = ''): Promise<readonly string[]> => {
-      const found = await asked.get<CatalogService[]>(`/v1/catalog/service/${service}${query}`);
+    const serviceNodes = async (target: Member, service: string, query = ''): Promise<readonly string[]> => {
+      const found = await target.get<CatalogService[]>(`/v1/catalog/service/${service}${query}`);
       return found.map(({ Node, ServiceID }) => `${Node} ${ServiceID}`).toSorted();
     };
 
@@ -125,9 +125,9 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         await waitUntil(
           () => `${member.name} to list only the healthy instances`,
           async () => {
-            const well = await member.get<{ Node: { Node: string } }[]>('/v1/health/service/seen?passing');
+            const healthy = await member.get<{ Node: { Node: string } }[]>('/v1/health/service/seen?passing');
             return (
-              well
+              healthy
                 .map(({ Node }) => Node.Node)
                 .toSorted()
                 .join() === 'p2,p3,r2'
@@ -228,7 +228,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
     describe('a command gives the same output on both clients', () => {
       /** The prefix is repeated when a follower forwards the call to the leader. */
-      const passedOn = /(rpc error making call: ){1,2}/g;
+      const forwardingPrefix = /(rpc error making call: ){1,2}/g;
       const uuid = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g;
       const milliseconds = /\d+\.\d+ ms/g;
 
@@ -315,10 +315,10 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
       const plain = ({ code, stdout, stderr }: CommandResult, sorted: boolean): unknown => {
         const text = stdout.replaceAll(uuid, 'UUID').replaceAll(milliseconds, 'N ms');
-        const said = stderr.replaceAll(passedOn, '$1');
+        const summarize = stderr.replaceAll(forwardingPrefix, '$1');
         // In unordered output, any element may be the last one, which has no trailing comma.
         const inOrder = sorted ? text.replaceAll(/,$/gm, '').split('\n').toSorted() : text;
-        return { code, stdout: inOrder, stderr: said };
+        return { code, stdout: inOrder, stderr: summarize };
       };
 
       const compare = async ({ args, input = '', sorted = false }: Line): Promise<void> => {
@@ -377,7 +377,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
       test('a watch runs its handler on every change until it is stopped', async () => {
         const commands = [p1, r1].map(
-          (member) => new Running(cluster, member, ['watch', '-type=key', '-key=cli/changing', 'cat; echo']),
+          (member) => new RunningCommand(cluster, member, ['watch', '-type=key', '-key=cli/changing', 'cat; echo']),
         );
         try {
           for (const value of ['one', 'two', 'three']) {
@@ -434,40 +434,40 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
 
     describe('outages of the servers', () => {
       /** The errors of a Consul agent during a server outage. Which one occurs depends on the server that it calls. */
-      const outOfOrder =
+      const outageError =
         /No cluster leader|No known Consul servers|failed to get conn|making call: EOF|session shutdown|connection refused/;
       /** Summarizes a client's response, so that two clients can be compared. */
-      const said = async (asked: Member, method: string, path: string): Promise<unknown> => {
+      const summarize = async (target: Member, method: string, path: string): Promise<unknown> => {
         const body = method === 'PUT' ? { body: 'x' } : {};
-        const { status, text, headers } = await asked.request(method, path, { ...body, timeoutMs: 30_000 });
-        const told = outOfOrder.test(text) ? 'out of order' : text;
-        return { status, text: status === 200 ? 'fine' : told, leader: headers['x-consul-knownleader'] };
+        const { status, text, headers } = await target.request(method, path, { ...body, timeoutMs: 30_000 });
+        const summary = outageError.test(text) ? 'out of order' : text;
+        return { status, text: status === 200 ? 'fine' : summary, leader: headers['x-consul-knownleader'] };
       };
 
       const register = (client: Member, name: string, tags: readonly string[] = []): Promise<void> => {
         const Check = { CheckID: `${name}-ttl`, TTL: '1h', Status: 'passing' };
-        return client.put('/v1/agent/service/register', { Name: name, Port: 80, Tags: tags, Check }, held);
+        return client.put('/v1/agent/service/register', { Name: name, Port: 80, Tags: tags, Check }, longTimeout);
       };
 
       /** Reads a node's services and checks from the catalog, in the same format as `localOf`. */
-      const catalogOf = async (node: Member, asked: Member, consistency = 'default'): Promise<unknown> => {
-        const found = await asked.get<{ Services: Record<string, LocalService> } | null>(
+      const catalogOf = async (node: Member, target: Member, consistency = 'default'): Promise<unknown> => {
+        const found = await target.get<{ Services: Record<string, LocalService> } | null>(
           `/v1/catalog/node/${node.name}?${consistency}`,
         );
         // A newly elected Consul leader may not have applied its log yet.
         if (found === null) return undefined;
-        const checks = await asked.get<LocalCheck[]>(`/v1/health/node/${node.name}?${consistency}`);
-        return { services: tellServices(found.Services), checks: tellChecks(checks) };
+        const checks = await target.get<LocalCheck[]>(`/v1/health/node/${node.name}?${consistency}`);
+        return { services: formatServices(found.Services), checks: formatChecks(checks) };
       };
       const localOf = async (node: Member): Promise<unknown> => ({
-        services: tellServices(await node.get<Record<string, LocalService>>('/v1/agent/services')),
-        checks: tellChecks(Object.values(await node.get<Record<string, LocalCheck>>('/v1/agent/checks'))),
+        services: formatServices(await node.get<Record<string, LocalService>>('/v1/agent/services')),
+        checks: formatChecks(Object.values(await node.get<Record<string, LocalCheck>>('/v1/agent/checks'))),
       });
-      const tellServices = (services: Readonly<Record<string, LocalService>>): readonly string[] =>
+      const formatServices = (services: Readonly<Record<string, LocalService>>): readonly string[] =>
         Object.values(services)
           .map(({ ID, Service, Tags, Port, Meta }) => JSON.stringify([ID, Service, Tags ?? [], Port, Meta ?? {}]))
           .toSorted();
-      const tellChecks = (checks: readonly LocalCheck[]): readonly string[] =>
+      const formatChecks = (checks: readonly LocalCheck[]): readonly string[] =>
         checks
           .filter(({ CheckID }) => CheckID !== 'serfHealth')
           .map(({ CheckID, Status, Output, Notes }) => JSON.stringify([CheckID, Status, Output, Notes]))
@@ -498,9 +498,9 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         /** Whether a leader remains or is elected. */
         readonly leader: boolean;
         /** True if a server remains that can serve stale reads. */
-        readonly anybody: boolean;
+        readonly hasLiveServer: boolean;
         /** True if a Consul client gets an error promptly instead of hanging. */
-        readonly answers: boolean;
+        readonly failsFast: boolean;
       }
       const killed = async (victims: readonly Member[]): Promise<() => void> => {
         await Promise.all(victims.map((victim) => victim.kill()));
@@ -511,17 +511,23 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           name: 'the leader is killed',
           begin: async () => killed([await cluster.leader()]),
           leader: true,
-          anybody: true,
-          answers: true,
+          hasLiveServer: true,
+          failsFast: true,
         },
         {
           name: 'a majority is killed',
           begin: async () => killed(cluster.servers.slice(0, majority)),
           leader: false,
-          anybody: true,
-          answers: true,
+          hasLiveServer: true,
+          failsFast: true,
         },
-        { name: 'all are killed', begin: () => killed(cluster.servers), leader: false, anybody: false, answers: true },
+        {
+          name: 'all are killed',
+          begin: () => killed(cluster.servers),
+          leader: false,
+          hasLiveServer: false,
+          failsFast: true,
+        },
         {
           name: 'all are frozen',
           begin: async () => {
@@ -529,120 +535,124 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
             return () => cluster.servers.forEach((server) => server.resume());
           },
           leader: false,
-          anybody: false,
-          answers: false,
+          hasLiveServer: false,
+          failsFast: false,
         },
       ];
 
-      test.each(outages)('$name', { timeout: 240_000 }, async ({ name, begin, leader, anybody, answers }) => {
-        const label = name.replaceAll(' ', '-');
-        const changing = [p1, p2, r1];
-        for (const client of changing) {
-          await register(client, 'steady');
-          await register(client, `old-${label}`);
-        }
-        await register(r2, 'watched', ['before']);
-        // Check each server with a stale read, because a restarted server applies its log only once it has a leader.
-        for (const server of cluster.servers) {
-          for (const client of clients) {
-            await waitUntil(
-              () => `the catalog of ${client.name} to be in sync on ${server.name} before the outage`,
-              async () => same(await catalogOf(client, server, 'stale'), await localOf(client)),
-              recoveryLimitMs,
-            );
+      test.each(outages)(
+        '$name',
+        { timeout: 240_000 },
+        async ({ name, begin, leader, hasLiveServer, failsFast: answers }) => {
+          const label = name.replaceAll(' ', '-');
+          const changing = [p1, p2, r1];
+          for (const client of changing) {
+            await register(client, 'steady');
+            await register(client, `old-${label}`);
           }
-        }
-        const steady = await Promise.all(clients.map((client) => written(client, label)));
-        for (const client of changing) expect(Object.keys(steady[clients.indexOf(client)]!)).toContain('steady');
-        const watches = [
-          new Watch(p2, '/v1/health/service/watched'),
-          new Watch(p2, '/v1/catalog/services'),
-          new Watch(p1, '/v1/kv/watched?raw'),
-        ];
-        const locals = [p1, p2].filter(({ kind }) => kind === 'portolan').map((client) => new LocalQuestions(client));
-        let end: () => void = () => undefined;
-        try {
-          end = once(await begin());
-          const changes = changing.map(async (client) => {
-            await register(client, `new-${label}`);
-            await client.put(`/v1/agent/service/deregister/old-${label}`, undefined, held);
-            await client.put(`/v1/agent/check/warn/steady-ttl?note=${label}`, undefined, held);
-          });
-          const changed = Promise.allSettled(changes);
-          // Consul blocks these calls until the servers are back.
-          await Promise.all(leader ? changes : changes.filter((_, at) => changing[at]!.kind === 'portolan'));
-          if (!leader) {
-            await pause(2_000);
-            const questions: readonly (readonly [string, string])[] = [
-              ['GET', '/v1/kv/none'],
-              ['PUT', '/v1/kv/none'],
-              ['GET', '/v1/catalog/services'],
-              ['GET', '/v1/catalog/services?stale'],
-              ['GET', '/v1/health/service/steady?stale'],
-              ['GET', '/v1/health/service/steady?consistent'],
-              ['GET', '/v1/status/leader'],
-            ];
-            // Consul waits for a frozen server for as long as the connection stays open.
-            const [ours, real] = await Promise.all(
-              (answers ? [p1, r1] : [p1]).map((client) =>
-                Promise.all(questions.map(([method, path]) => said(client, method, path))),
-              ),
-            );
-            // DNS allows stale reads.
-            if (anybody) expect(await p1.dns('steady.service.consul', 'A')).toHaveLength(3);
-            for (const [at, question] of questions.entries()) {
-              const [, path] = question;
-              const told = [question, ours![at]];
-              // Any remaining server can serve these. Consul is not compared, because it may call a dead server without
-              // retrying.
-              if (anybody && /\?stale|leader/.test(path)) expect(told).toMatchObject([{}, { status: 200 }]);
-              else {
-                expect(told).toMatchObject([{}, { status: 500, text: 'out of order' }]);
-                if (real !== undefined) expect(told).toEqual([question, real[at]]);
-              }
+          await register(r2, 'watched', ['before']);
+          // Check each server with a stale read, because a restarted server applies its log only once it has a leader.
+          for (const server of cluster.servers) {
+            for (const client of clients) {
+              await waitUntil(
+                () => `the catalog of ${client.name} to be in sync on ${server.name} before the outage`,
+                async () => same(await catalogOf(client, server, 'stale'), await localOf(client)),
+                recoveryLimitMs,
+              );
             }
           }
-          await pause(leader ? 1_000 : 4_000);
-          for (const local of locals) expect(local.failures, local.name).toEqual([]);
-          end();
-          for (const change of await changed) expect(change).toMatchObject({ status: 'fulfilled' });
-          await cluster.formed(cluster.members, recoveryLimitMs);
-          for (const client of clients) {
-            let [catalog, local]: unknown[] = [];
-            await waitUntil(
-              () =>
-                `the catalog of ${client.name} to be in sync:\n${JSON.stringify({ catalog, local }, null, 1)}\n${client.logTail}`,
-              async () => {
-                [catalog, local] = await Promise.all([catalogOf(client, cluster.servers[0]!), localOf(client)]);
-                return same(catalog, local);
-              },
-              recoveryLimitMs,
-            );
+          const steady = await Promise.all(clients.map((client) => written(client, label)));
+          for (const client of changing) expect(Object.keys(steady[clients.indexOf(client)]!)).toContain('steady');
+          const watches = [
+            new Watch(p2, '/v1/health/service/watched'),
+            new Watch(p2, '/v1/catalog/services'),
+            new Watch(p1, '/v1/kv/watched?raw'),
+          ];
+          const locals = [p1, p2].filter(({ kind }) => kind === 'portolan').map((client) => new LocalPoller(client));
+          let end: () => void = () => undefined;
+          try {
+            end = once(await begin());
+            const changes = changing.map(async (client) => {
+              await register(client, `new-${label}`);
+              await client.put(`/v1/agent/service/deregister/old-${label}`, undefined, longTimeout);
+              await client.put(`/v1/agent/check/warn/steady-ttl?note=${label}`, undefined, longTimeout);
+            });
+            const changed = Promise.allSettled(changes);
+            // Consul blocks these calls until the servers are back.
+            await Promise.all(leader ? changes : changes.filter((_, at) => changing[at]!.kind === 'portolan'));
+            if (!leader) {
+              await pause(2_000);
+              const requests: readonly (readonly [string, string])[] = [
+                ['GET', '/v1/kv/none'],
+                ['PUT', '/v1/kv/none'],
+                ['GET', '/v1/catalog/services'],
+                ['GET', '/v1/catalog/services?stale'],
+                ['GET', '/v1/health/service/steady?stale'],
+                ['GET', '/v1/health/service/steady?consistent'],
+                ['GET', '/v1/status/leader'],
+              ];
+              // Consul waits for a frozen server for as long as the connection stays open.
+              const [ours, real] = await Promise.all(
+                (answers ? [p1, r1] : [p1]).map((client) =>
+                  Promise.all(requests.map(([method, path]) => summarize(client, method, path))),
+                ),
+              );
+              // DNS allows stale reads.
+              if (hasLiveServer) expect(await p1.dns('steady.service.consul', 'A')).toHaveLength(3);
+              for (const [at, request] of requests.entries()) {
+                const [, path] = request;
+                const summary = [request, ours![at]];
+                // Any remaining server can serve these. Consul is not compared, because it may call a dead server without
+                // retrying.
+                if (hasLiveServer && /\?stale|leader/.test(path)) expect(summary).toMatchObject([{}, { status: 200 }]);
+                else {
+                  expect(summary).toMatchObject([{}, { status: 500, text: 'out of order' }]);
+                  if (real !== undefined) expect(summary).toEqual([request, real[at]]);
+                }
+              }
+            }
+            await pause(leader ? 1_000 : 4_000);
+            for (const local of locals) expect(local.failures, local.name).toEqual([]);
+            end();
+            for (const change of await changed) expect(change).toMatchObject({ status: 'fulfilled' });
+            await cluster.waitUntilFormed(cluster.members, recoveryLimitMs);
+            for (const client of clients) {
+              let [catalog, local]: unknown[] = [];
+              await waitUntil(
+                () =>
+                  `the catalog of ${client.name} to be in sync:\n${JSON.stringify({ catalog, local }, null, 1)}\n${client.logTail}`,
+                async () => {
+                  [catalog, local] = await Promise.all([catalogOf(client, cluster.servers[0]!), localOf(client)]);
+                  return same(catalog, local);
+                },
+                recoveryLimitMs,
+              );
+            }
+            const after = await Promise.all(clients.map((client) => written(client, label)));
+            expect(after).toMatchObject(steady);
+            await register(r2, 'watched', [label]);
+            await r2.put('/v1/kv/watched', label);
+            for (const watch of watches) {
+              await waitUntil(
+                () => `${watch.path} to resume; its last response was ${watch.last}`,
+                () => watch.last.includes(label),
+                recoveryLimitMs,
+              );
+            }
+            for (const local of locals) expect(local.failures, local.name).toEqual([]);
+          } finally {
+            end();
+            for (const watch of watches) watch.close();
+            for (const local of locals) local.close();
           }
-          const after = await Promise.all(clients.map((client) => written(client, label)));
-          expect(after).toMatchObject(steady);
-          await register(r2, 'watched', [label]);
-          await r2.put('/v1/kv/watched', label);
-          for (const watch of watches) {
-            await waitUntil(
-              () => `${watch.path} to resume; its last response was ${watch.last}`,
-              () => watch.last.includes(label),
-              recoveryLimitMs,
-            );
-          }
-          for (const local of locals) expect(local.failures, local.name).toEqual([]);
-        } finally {
-          end();
-          for (const watch of watches) watch.close();
-          for (const local of locals) local.close();
-        }
-      });
+        },
+      );
     });
   },
 );
 
 /** A CLI command that runs until it is stopped. */
-class Running {
+class RunningCommand {
   output = '';
   readonly #child: ChildProcess;
   readonly #ended: Promise<number | null>;
@@ -666,25 +676,25 @@ class Running {
 }
 
 /** Continuously polls the endpoints that an agent serves without a server, and records failures. */
-class LocalQuestions {
+class LocalPoller {
   readonly name: string;
   readonly failures: string[] = [];
   #open = true;
 
-  constructor(asked: Member) {
-    this.name = asked.name;
-    void this.#loop(asked);
+  constructor(target: Member) {
+    this.name = target.name;
+    void this.#loop(target);
   }
 
   close(): void {
     this.#open = false;
   }
 
-  async #loop(asked: Member): Promise<void> {
+  async #loop(target: Member): Promise<void> {
     while (this.#open) {
       for (const path of ['/v1/agent/services', '/v1/agent/checks', '/v1/agent/members', '/v1/agent/self']) {
         try {
-          await asked.get(path, { timeoutMs: localLimitMs });
+          await target.get(path, { timeoutMs: localLimitMs });
         } catch (error) {
           if (this.#open) this.failures.push(String(error));
         }

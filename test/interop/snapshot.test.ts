@@ -12,7 +12,7 @@ import { decodeMsgpack, MsgpackStream, type MsgpackValue, TarReader, writeTar } 
 import { SnapshotRestore, StateStore, writeSnapshot } from '../../src/state/index.ts';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { differing } from '../unit/model/wire/differing.ts';
+import { differingPaths } from '../unit/model/wire/differing.ts';
 import { describeWith, realConsul } from './support/clients.ts';
 
 const run = promisify(execFile);
@@ -235,7 +235,7 @@ async function fill(port: number): Promise<void> {
 }
 
 /** The paths that read back everything that `fill` writes. */
-const questions: readonly string[] = [
+const readPaths: readonly string[] = [
   '/v1/kv/?recurse',
   '/v1/kv/?keys',
   '/v1/catalog/node/n1',
@@ -271,10 +271,10 @@ const questions: readonly string[] = [
   '/v1/operator/autopilot/configuration',
 ];
 
-async function answersOf(port: number): Promise<Readonly<Record<string, unknown>>> {
-  const answers: Record<string, unknown> = {};
-  for (const path of questions) answers[path] = await (await call(port, 'GET', path)).json();
-  return answers;
+async function readAll(port: number): Promise<Readonly<Record<string, unknown>>> {
+  const responses: Record<string, unknown> = {};
+  for (const path of readPaths) responses[path] = await (await call(port, 'GET', path)).json();
+  return responses;
 }
 
 interface Archive {
@@ -321,8 +321,8 @@ describeWith('a Consul snapshot', { consul: realConsul() }, ({ consul }) => {
   const [first, second] = [18610, 18620];
   const agents = { first: realAgent(consul, first), second: realAgent(consul, second) };
   const folder = mkdtempSync(join(tmpdir(), 'portolan-snapshot-'));
-  const cli = (port: number, ...words: readonly string[]): Promise<{ readonly stdout: string }> =>
-    run(consul, [...words], {
+  const cli = (port: number, ...args: readonly string[]): Promise<{ readonly stdout: string }> =>
+    run(consul, [...args], {
       env: { ...process.env, CONSUL_HTTP_ADDR: `127.0.0.1:${port}`, CONSUL_HTTP_TOKEN: token },
     });
   let before: Readonly<Record<string, unknown>>;
@@ -341,7 +341,7 @@ describeWith('a Consul snapshot', { consul: realConsul() }, ({ consul }) => {
       return states?.ok === true && ((await states.json()) as readonly unknown[] | null)?.length === 1;
     });
     await fill(first);
-    before = await answersOf(first);
+    before = await readAll(first);
     const file = join(folder, 'real.snap');
     await cli(first, 'snapshot', 'save', file);
     archive = readArchive(readFileSync(file));
@@ -361,7 +361,7 @@ describeWith('a Consul snapshot', { consul: realConsul() }, ({ consul }) => {
     const [real, mine] = [recordsOf(archive.state), recordsOf(ours)];
     expect(mine.map(([type]) => type)).toEqual(real.map(([type]) => type));
     const differences = real.flatMap(([type, value], i) =>
-      [...differing(value, mine[i]?.[1])].map((path) => `${type} ${path}`),
+      [...differingPaths(value, mine[i]?.[1])].map((path) => `${type} ${path}`),
     );
     expect(differences).toEqual([]);
     expect(new Set(real.map(([type]) => type)).size).toBeGreaterThan(17);
@@ -377,7 +377,7 @@ describeWith('a Consul snapshot', { consul: realConsul() }, ({ consul }) => {
       'the restored server',
       async () => (await call(second, 'GET', '/v1/kv/a/b').catch(() => undefined))?.ok === true,
     );
-    const after = await answersOf(second);
-    for (const path of questions) expect([path, after[path]]).toEqual([path, before[path]]);
+    const after = await readAll(second);
+    for (const path of readPaths) expect([path, after[path]]).toEqual([path, before[path]]);
   });
 });

@@ -40,10 +40,10 @@ async function open(
   const screen = new Screen();
   child.stdout!.setEncoding('utf8').on('data', (text: string) => screen.write(text));
   await waitUntil(
-    () => `the service list; the screen shows\n${screen.first}${screen.text}`,
+    () => `the service list; the screen shows\n${screen.mainText}${screen.text}`,
     () => screen.text.includes('(● web'),
   );
-  return { screen, type: (keys) => child!.stdin!.write(keys), pid: Number(/pid (\d+)/.exec(screen.first)?.[1]) };
+  return { screen, type: (keys) => child!.stdin!.write(keys), pid: Number(/pid (\d+)/.exec(screen.mainText)?.[1]) };
 }
 
 test.each<[string, number, (session: Awaited<ReturnType<typeof open>>) => void]>([
@@ -54,25 +54,28 @@ test.each<[string, number, (session: Awaited<ReturnType<typeof open>>) => void]>
 ])('after %s the terminal is restored and the exit code is %i', async (_title, code, end) => {
   const session = await open();
   const { screen } = session;
-  expect([screen.isOther, screen.isCursorShown]).toEqual([true, false]);
+  expect([screen.isAlternate, screen.isCursorShown]).toEqual([true, false]);
   expect(screen.text.split('\n')).toHaveLength(20);
   const ended = once(child!, 'exit');
   end(session);
   await ended;
-  expect([screen.isOther, screen.isCursorShown]).toEqual([false, true]);
-  expect(screen.first).toContain(`ended ${code}\r`);
-  expect(screen.first).toMatch(/ icanon .* echo /s);
+  expect([screen.isAlternate, screen.isCursorShown]).toEqual([false, true]);
+  expect(screen.mainText).toContain(`ended ${code}\r`);
+  expect(screen.mainText).toMatch(/ icanon .* echo /s);
 });
 
 test('closing the terminal ends top with the usual exit code for SIGHUP', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'portolan-terminal-'));
-  const told = join(directory, 'code');
+  const exitCodeFile = join(directory, 'code');
   try {
     // The shell survives the hangup and records the exit code.
-    const { screen } = await open(`trap "" HUP; ${top()}; echo "code $?" >${told}`);
-    expect(screen.isOther).toBe(true);
+    const { screen } = await open(`trap "" HUP; ${top()}; echo "code $?" >${exitCodeFile}`);
+    expect(screen.isAlternate).toBe(true);
     child!.kill('SIGKILL');
-    const code = await waitUntil('the exit code', () => existsSync(told) && readFileSync(told, 'utf8').trim());
+    const code = await waitUntil(
+      'the exit code',
+      () => existsSync(exitCodeFile) && readFileSync(exitCodeFile, 'utf8').trim(),
+    );
     expect(code).toBe('code 129');
   } finally {
     rmSync(directory, { recursive: true, force: true });

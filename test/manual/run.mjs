@@ -77,20 +77,20 @@ function installations() {
 }
 
 /** Starts the agent `command`, runs `work` once the agent has a leader, and then stops the agent. */
-async function beside(command, cwd, work) {
+async function withAgent(command, cwd, work) {
   const agent = spawn('sh', ['-c', command], { cwd, env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
-  const said = [];
-  for (const stream of [agent.stdout, agent.stderr]) stream.on('data', (chunk) => said.push(chunk));
+  const output = [];
+  for (const stream of [agent.stdout, agent.stderr]) stream.on('data', (chunk) => output.push(chunk));
   const ended = new Promise((resolve) => agent.on('close', resolve));
   const until = Date.now() + startMsMax;
-  const answers = async () =>
+  const hasLeader = async () =>
     fetch('http://localhost:8500/v1/status/leader').then(
-      async (answer) => (await answer.text()).length > 4,
+      async (response) => (await response.text()).length > 4,
       () => false,
     );
-  while (!(await answers())) {
+  while (!(await hasLeader())) {
     if (agent.exitCode !== null || Date.now() > until) {
-      console.log(`FAILED ${command}\n${Buffer.concat(said)}`);
+      console.log(`FAILED ${command}\n${Buffer.concat(output)}`);
       process.exitCode = 1;
       break;
     }
@@ -113,17 +113,17 @@ async function firstScreen() {
     .join('\n');
   const folder = emptyFolder('first');
   // The commands run as written, except that the clone is copied to reuse its installed packages.
-  const typed = start.replace('git clone <this repository> portolan', `cp -r ${clone} portolan`);
-  await beside(typed, folder, () => {
+  const script = start.replace('git clone <this repository> portolan', `cp -r ${clone} portolan`);
+  await withAgent(script, folder, () => {
     step('README: the first screen', commands, { cwd: join(folder, 'portolan'), expected: /container/i });
   });
 }
 
 /** `scripts` maps each marker to a function that returns the shell input for a block. */
-const asItStands = ({ code }) => code;
+const verbatim = ({ code }) => code;
 const scripts = {
-  'run prints': asItStands,
-  'run beside': asItStands,
+  'run prints': verbatim,
+  'run beside': verbatim,
   'run for': ({ code, detail }) => `timeout ${parseInt(detail, 10)} sh -e <<'BLOCK' || [ $? = 124 ]\n${code}\nBLOCK`,
 };
 
@@ -133,10 +133,10 @@ async function pages() {
     const blocks = commandBlocks(readFileSync(join(docs, name), 'utf8')).filter(({ mark }) => mark in scripts);
     if (blocks.length === 0) continue;
     const agent = blocks.find(({ mark }) => mark === 'run beside')?.detail;
-    await beside(agent ?? 'portolan agent -dev', emptyFolder('agent'), () => {
-      const typed = blocks.map((block) => scripts[block.mark](block)).join('\n');
+    await withAgent(agent ?? 'portolan agent -dev', emptyFolder('agent'), () => {
+      const script = blocks.map((block) => scripts[block.mark](block)).join('\n');
       const prints = blocks.filter(({ mark }) => mark === 'run prints').map(({ detail }) => detail);
-      step(`docs/${name}: ${blocks.length} blocks`, typed, { prints });
+      step(`docs/${name}: ${blocks.length} blocks`, script, { prints });
     });
   }
 }

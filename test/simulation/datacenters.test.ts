@@ -7,7 +7,7 @@ import type { StateStore } from '../../src/state/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../helpers/sim/virtual-clock.ts';
-import { SimulatedDatacenter, type Weather } from './support/datacenter.ts';
+import { SimulatedDatacenter, type LinkFaults } from './support/datacenter.ts';
 
 const second = 1000;
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
@@ -27,7 +27,7 @@ const remote = {
 } as const;
 
 /** Serializes the replicated data without the Raft indexes, which differ between datacenters. */
-function shared(store: StateStore): string {
+function replicatedState(store: StateStore): string {
   const { policies, roles, tokens } = store.acl.snapshot();
   const all = [
     policies,
@@ -93,7 +93,7 @@ const kinds = ['service-defaults', 'service-splitter'] as const;
 async function run(seed: number): Promise<void> {
   const random = new SeededRandom(seed);
   const clock = new VirtualClock();
-  const weather: Weather = { loss: random.next() * 0.4, isCut: false };
+  const link: LinkFaults = { loss: random.next() * 0.4, isPartitioned: false };
   const all = new Map<string, SimulatedDatacenter>();
   const add = (name: string, masterToken: string): SimulatedDatacenter =>
     new SimulatedDatacenter({
@@ -101,7 +101,7 @@ async function run(seed: number): Promise<void> {
       size: 2,
       clock,
       random: random.fork(),
-      weather,
+      link,
       all,
       options: {
         primaryDatacenter: 'main',
@@ -109,7 +109,7 @@ async function run(seed: number): Promise<void> {
         acl: { enabled: true, defaultPolicy: 'allow', keyListPolicy: false, masterToken, remote },
         connectEnabled: true,
         // Key generation runs in real time, which would break the virtual clock.
-        connectRootWhenAsked: true,
+        lazyConnectRoot: true,
       },
     });
   const main = add('main', master);
@@ -120,18 +120,19 @@ async function run(seed: number): Promise<void> {
 
   for (let step = 0; step < writes; step++) {
     await clock.advance(random.next() * 2 * second);
-    const dice = random.next();
-    if (dice < 0.1) main.elect();
-    else if (dice < 0.2) branch.elect();
-    else if (dice < 0.25) weather.isCut = !weather.isCut;
+    const roll = random.next();
+    if (roll < 0.1) main.elect();
+    else if (roll < 0.2) branch.elect();
+    else if (roll < 0.25) link.isPartitioned = !link.isPartitioned;
     void write(random.next() < 0.7 ? main : branch, main, random).catch(() => undefined);
   }
-  weather.isCut = false;
-  weather.loss = 0;
+  link.isPartitioned = false;
+  link.loss = 0;
   await clock.advance(settleMs);
 
-  const expected = shared(main.leader!.store);
-  for (const { store } of [...main.seats, ...branch.seats]) expect(shared(store), `seed ${seed}`).toBe(expected);
+  const expected = replicatedState(main.leader!.store);
+  for (const { store } of [...main.replicas, ...branch.replicas])
+    expect(replicatedState(store), `seed ${seed}`).toBe(expected);
   for (const server of [...main.servers, ...branch.servers]) server.stop();
 }
 

@@ -2,18 +2,21 @@
 // reports its seed and how to replay it. `PORTOLAN_SEEDS=n` runs n seeds.
 import { describe, expect, test } from 'vitest';
 import { suspicionMinMs } from '../../src/gossip/memberlist/index.ts';
-import { calmLink } from '../helpers/sim/network.ts';
+import { reliableLink } from '../helpers/sim/network.ts';
 import { Pool, type PoolMember, stateOf } from '../unit/gossip/memberlist/support.ts';
-import { forEachSeed, limitMs, seeds, soakSeeds, Watch } from './support/memberlist-runs.ts';
+import { forEachSeed, limitMs, seeds, soakSeeds, InvariantChecker } from './support/memberlist-runs.ts';
 
 test(
   'membership converges after partitions, crashes, restarts, stalls and leaves',
   async () => {
     await forEachSeed(async (seed) => {
-      const pool = new Pool(seed, { conditions: { ...calmLink, loss: 0.02 }, profile: { deadNodeReclaimMs: 30_000 } });
+      const pool = new Pool(seed, {
+        conditions: { ...reliableLink, loss: 0.02 },
+        profile: { deadNodeReclaimMs: 30_000 },
+      });
       await pool.grow(4 + (seed % 7));
       const running = new Set(pool.members);
-      const watch = new Watch(pool);
+      const watch = new InvariantChecker(pool);
       const advance = (ms: number): Promise<void> => watch.advance(ms, () => [...running]);
       const { random } = pool;
       const pick = (): PoolMember => [...running][random.integer(running.size)]!;
@@ -40,9 +43,9 @@ test(
           case 3: {
             const victim = crashed.shift();
             if (victim === undefined) break;
-            const back = await pool.add(victim.name, {}, victim.address);
-            void back.memberlist.join([...running].map(({ address }) => address));
-            running.add(back);
+            const restarted = await pool.add(victim.name, {}, victim.address);
+            void restarted.memberlist.join([...running].map(({ address }) => address));
+            running.add(restarted);
             break;
           }
           case 4: {
@@ -63,11 +66,11 @@ test(
         await advance(random.integer(20_000));
       }
       pool.network.heal();
-      pool.network.conditions = calmLink;
+      pool.network.conditions = reliableLink;
       // Partitions that consider each other dead never reconnect by themselves. This loop does what Serf's reconnect
       // would do.
       const everyone = [...running];
-      for (let round = 0; round < 30 && !pool.agrees(everyone); round++) {
+      for (let round = 0; round < 30 && !pool.isConverged(everyone); round++) {
         for (const member of everyone) {
           const other = everyone[random.integer(everyone.length)]!;
           if (stateOf(member, other.name) !== 'alive') void member.memberlist.join([other.address]);
@@ -131,7 +134,7 @@ describe('failure detection', () => {
   test(
     'refutes a false suspicion raised by one partitioned member',
     async () => {
-      let believedRuns = 0;
+      let falseFailureRuns = 0;
       await forEachSeed(async (seed) => {
         const pool = new Pool(seed);
         const members = await pool.grow(8);
@@ -142,13 +145,13 @@ describe('failure detection', () => {
         await pool.clock.advance(3_000);
         pool.network.heal();
         await pool.clock.advance(30_000);
-        await pool.clock.advanceUntil(() => pool.agrees(), 60_000);
-        const isBelieved = members.slice(1).some(({ events }) => events.includes(`dead ${victim.name}`));
-        if (isBelieved) believedRuns++;
+        await pool.clock.advanceUntil(() => pool.isConverged(), 60_000);
+        const wasDeclaredDead = members.slice(1).some(({ events }) => events.includes(`dead ${victim.name}`));
+        if (wasDeclaredDead) falseFailureRuns++;
       });
       // Rarely, all transmissions of the suspicion fall within the partition, so the victim only receives the dead
       // message.
-      if (seeds.length >= soakSeeds) expect(believedRuns / seeds.length).toBeLessThan(0.02);
+      if (seeds.length >= soakSeeds) expect(falseFailureRuns / seeds.length).toBeLessThan(0.02);
     },
     limitMs,
   );

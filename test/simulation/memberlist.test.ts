@@ -2,7 +2,7 @@
 // its seed and how to replay it. `PORTOLAN_SEEDS=n` runs n seeds.
 import { expect, test } from 'vitest';
 import { Pool, stateOf } from '../unit/gossip/memberlist/support.ts';
-import { forEachSeed, limitMs, seeds, Watch } from './support/memberlist-runs.ts';
+import { forEachSeed, limitMs, seeds, InvariantChecker } from './support/memberlist-runs.ts';
 
 test(
   'no member is suspected when there are no faults',
@@ -10,8 +10,8 @@ test(
     await forEachSeed(async (seed) => {
       const pool = new Pool(seed);
       await pool.grow(3 + (seed % 10));
-      await new Watch(pool).advance(60_000, () => pool.members);
-      expect(pool.agrees()).toBe(true);
+      await new InvariantChecker(pool).advance(60_000, () => pool.members);
+      expect(pool.isConverged()).toBe(true);
       for (const { log, memberlist } of pool.members) {
         expect(log.filter((line) => /suspect|fail/.test(line))).toEqual([]);
         expect(memberlist.localMember.incarnation).toBe(1);
@@ -28,7 +28,7 @@ test(
       const conditions = { loss: 0.05, duplicates: 0.05, reordered: 0.1, delayMinMs: 1, delayMaxMs: 20 };
       const pool = new Pool(seed, { conditions });
       await pool.grow(3 + (seed % 10));
-      await new Watch(pool).advance(60_000, () => pool.members);
+      await new InvariantChecker(pool).advance(60_000, () => pool.members);
       for (const { events } of pool.members) expect(events.filter((event) => event.startsWith('dead'))).toEqual([]);
     });
   },
@@ -49,7 +49,7 @@ test(
         await pool.clock.advance(1_000);
       }
       await pool.clock.advance(15_000);
-      expect(pool.agrees()).toBe(true);
+      expect(pool.isConverged()).toBe(true);
       const healthy = members.filter((member) => !slow.includes(member)).map(({ name }) => name);
       const falsePositives = members.flatMap(({ events }) =>
         events.filter((event) => healthy.some((name) => event === `dead ${name}`)),

@@ -55,25 +55,26 @@ async function violation(from: number, options: Partial<RaftClusterOptions>): Pr
 }
 
 describe('the simulation detects', () => {
-  const half = (matches: readonly number[]): number =>
+  const majorityIndex = (matches: readonly number[]): number =>
     matches.toSorted((a, b) => b - a)[Math.floor(matches.length / 2)] ?? 0;
-  const sound = {
+  const correctRules = {
     commitIndexFor: (matches: readonly number[], ownTermStart: number, current: number) =>
-      half(matches) >= ownTermStart ? Math.max(current, half(matches)) : current,
+      majorityIndex(matches) >= ownTermStart ? Math.max(current, majorityIndex(matches)) : current,
     isStale: (term: number, currentTerm: number) => term < currentTerm,
   };
 
   // To save time, each search starts near a seed that is known to fail. It continues if that seed no longer does.
   test.each([
     ['responses sent before the write is durable (skipped fsync)', 1, { skipSync: true }],
-    ['accepting leaders of old terms (skipped term check)', 260, { rules: { ...sound, isStale: () => false } }],
+    ['accepting leaders of old terms (skipped term check)', 260, { rules: { ...correctRules, isStale: () => false } }],
     [
       'committing an entry of an old term by counting replicas',
       oldTermSeed,
       {
         rules: {
-          ...sound,
-          commitIndexFor: (matches: readonly number[], _: number, current: number) => Math.max(current, half(matches)),
+          ...correctRules,
+          commitIndexFor: (matches: readonly number[], _: number, current: number) =>
+            Math.max(current, majorityIndex(matches)),
         },
       },
     ],
@@ -87,7 +88,9 @@ describe('the simulation detects', () => {
 
   test('no violation with the built-in rules or an injected equivalent', async () => {
     for (const options of [268, oldTermSeed].map(optionsOf)) {
-      expect(await new RaftCluster({ ...options, rules: sound }).run()).toEqual(await new RaftCluster(options).run());
+      expect(await new RaftCluster({ ...options, rules: correctRules }).run()).toEqual(
+        await new RaftCluster(options).run(),
+      );
     }
   });
 });

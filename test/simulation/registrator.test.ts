@@ -18,7 +18,7 @@ const resyncMsDefault = 60_000;
 /** Longer than every backoff, timer and stop timeout together. */
 const quietMs = 200_000;
 
-interface Box {
+interface SimulatedContainer {
   readonly id: string;
   state: 'running' | 'paused' | 'restarting' | 'exited';
   readonly ports: number;
@@ -27,12 +27,12 @@ interface Box {
   name: string;
 }
 
-class Day {
+class HostSimulation {
   readonly clock = new VirtualClock();
   readonly random: SeededRandom;
   readonly engine: FakeEngine;
   readonly backend: FakeBackend;
-  readonly boxes: Box[] = [];
+  readonly containers: SimulatedContainer[] = [];
   readonly history: string[] = [];
   registrator: Registrator;
   #names = 0;
@@ -66,9 +66,9 @@ class Day {
     return registrator;
   }
 
-  pick(...states: Box['state'][]): Box | undefined {
-    const boxes = this.boxes.filter((box) => states.includes(box.state));
-    return boxes[this.random.integer(boxes.length)];
+  pick(...states: SimulatedContainer['state'][]): SimulatedContainer | undefined {
+    const containers = this.containers.filter((container) => states.includes(container.state));
+    return containers[this.random.integer(containers.length)];
   }
 
   run(name: string): void {
@@ -86,55 +86,88 @@ class Day {
       ...(this.random.next() < 0.3 ? { healthcheck: { Test: ['CMD', 'true'] } } : {}),
       ...(shared ? { labels: { SERVICE_ID: 'shared', SERVICE_TAGS: 'a,b' } } : {}),
     });
-    this.boxes.push({ id, state: 'running', ports, shared, name });
+    this.containers.push({ id, state: 'running', ports, shared, name });
   }
 
   async step(): Promise<void> {
     const { engine, random } = this;
-    const acts: readonly (readonly [string, () => void | Promise<void>])[] = [
+    const actions: readonly (readonly [string, () => void | Promise<void>])[] = [
       ['run', () => this.run(`box-${this.#names++}`)],
       ['run', () => this.run(`box-${this.#names++}`)],
-      ['stop', () => this.with(['running'], (box) => void (engine.stop(box.id), (box.state = 'exited')))],
+      [
+        'stop',
+        () => this.with(['running'], (container) => void (engine.stop(container.id), (container.state = 'exited'))),
+      ],
       [
         'die',
-        () => this.with(['running'], (box) => void (engine.die(box.id, random.integer(3)), (box.state = 'exited'))),
+        () =>
+          this.with(
+            ['running'],
+            (container) => void (engine.die(container.id, random.integer(3)), (container.state = 'exited')),
+          ),
       ],
-      ['start', () => this.with(['exited'], (box) => void (engine.start(box.id), (box.state = 'running')))],
-      ['restart', () => this.with(['running'], (box) => engine.restart(box.id))],
-      ['kill', () => this.with(['running'], (box) => engine.kill(box.id, random.next() < 0.5 ? 1 : 15))],
-      ['pause', () => this.with(['running'], (box) => void (engine.pause(box.id), (box.state = 'paused')))],
-      ['unpause', () => this.with(['paused'], (box) => void (engine.unpause(box.id), (box.state = 'running')))],
-      ['loop', () => this.with(['running'], (box) => void (engine.dieRestarting(box.id), (box.state = 'restarting')))],
-      ['again', () => this.with(['restarting'], (box) => void (engine.startAgain(box.id), (box.state = 'running')))],
+      [
+        'start',
+        () => this.with(['exited'], (container) => void (engine.start(container.id), (container.state = 'running'))),
+      ],
+      ['restart', () => this.with(['running'], (container) => engine.restart(container.id))],
+      ['kill', () => this.with(['running'], (container) => engine.kill(container.id, random.next() < 0.5 ? 1 : 15))],
+      [
+        'pause',
+        () => this.with(['running'], (container) => void (engine.pause(container.id), (container.state = 'paused'))),
+      ],
+      [
+        'unpause',
+        () => this.with(['paused'], (container) => void (engine.unpause(container.id), (container.state = 'running'))),
+      ],
+      [
+        'loop',
+        () =>
+          this.with(
+            ['running'],
+            (container) => void (engine.dieRestarting(container.id), (container.state = 'restarting')),
+          ),
+      ],
+      [
+        'again',
+        () =>
+          this.with(
+            ['restarting'],
+            (container) => void (engine.startAgain(container.id), (container.state = 'running')),
+          ),
+      ],
       [
         'rename',
-        () => this.with(['running', 'exited'], (box) => engine.rename(box.id, (box.name = `renamed-${this.#names++}`))),
+        () =>
+          this.with(['running', 'exited'], (container) =>
+            engine.rename(container.id, (container.name = `renamed-${this.#names++}`)),
+          ),
       ],
       [
         'remove',
         () =>
-          this.with(['running', 'exited'], (box) => {
-            engine.remove(box.id);
-            this.boxes.splice(this.boxes.indexOf(box), 1);
+          this.with(['running', 'exited'], (container) => {
+            engine.remove(container.id);
+            this.containers.splice(this.containers.indexOf(container), 1);
           }),
       ],
       [
         'replace under the same name',
         () =>
-          this.with(['running'], (box) => {
-            engine.remove(box.id);
-            this.boxes.splice(this.boxes.indexOf(box), 1);
-            this.run(box.name);
+          this.with(['running'], (container) => {
+            engine.remove(container.id);
+            this.containers.splice(this.containers.indexOf(container), 1);
+            this.run(container.name);
           }),
       ],
-      ['network', () => this.with(['running'], (box) => engine.connect(box.id, 'n1'))],
+      ['network', () => this.with(['running'], (container) => engine.connect(container.id, 'n1'))],
       ['stream breaks', () => engine.breakStreams()],
       ['engine down', () => engine.down()],
       ['engine up', () => engine.up({ newProcess: random.next() < 0.5 })],
       ['engine fails', () => engine.failNext('inspect')],
       ['backend down', () => void (this.backend.down = true)],
-      ['backend up', () => void ((this.backend.down = false), (this.backend.deaf = false))],
-      ['backend deaf', () => void (this.backend.deaf = true)],
+      ['backend up', () => void ((this.backend.down = false), (this.backend.dropsResponses = false))],
+      ['backend deaf', () => void (this.backend.dropsResponses = true)],
       [
         'backend forgets',
         () =>
@@ -150,22 +183,24 @@ class Day {
         },
       ],
     ];
-    const [name, act] = acts[random.integer(acts.length)]!;
+    const [name, action] = actions[random.integer(actions.length)]!;
     this.history.push(`${this.clock.monotonicMs()} ${name}`);
-    await act();
+    await action();
     await this.clock.advance(random.next() < 0.5 ? random.integer(10) : random.integer(5_000));
   }
 
-  with(states: Box['state'][], act: (box: Box) => void): void {
-    const box = this.pick(...states);
-    if (box !== undefined) act(box);
+  with(states: SimulatedContainer['state'][], action: (container: SimulatedContainer) => void): void {
+    const container = this.pick(...states);
+    if (container !== undefined) action(container);
   }
 
   /** Returns the expected registrations, each with its container ID, port and container status. */
   expected(): string[] {
-    return this.boxes
-      .filter((box) => box.state === 'running' || box.state === 'paused')
-      .flatMap((box) => Array.from({ length: box.ports }, (_, i) => `${box.id} ${80 + i}/tcp ${box.state}`))
+    return this.containers
+      .filter((container) => container.state === 'running' || container.state === 'paused')
+      .flatMap((container) =>
+        Array.from({ length: container.ports }, (_, i) => `${container.id} ${80 + i}/tcp ${container.state}`),
+      )
       .sort();
   }
 
@@ -189,30 +224,32 @@ describe('the registrator', () => {
     `converges the catalog to the engine's state after ${steps} random events, ${seeds.length} seeds: %s`,
     async (_, resyncMs) => {
       for (const seed of seeds) {
-        const day = new Day(seed, resyncMs === Infinity ? neverMs : resyncMs);
-        for (let i = 0; i < steps; i++) await day.step();
-        day.engine.up({ newProcess: false });
-        day.backend.down = false;
-        day.backend.deaf = false;
-        await day.clock.advance(quietMs);
-        const replay = `seed ${seed}; replay: PORTOLAN_SEED=${seed} npx vitest run test/simulation/registrator.test.ts\n${day.history.join('\n')}`;
+        const simulation = new HostSimulation(seed, resyncMs === Infinity ? neverMs : resyncMs);
+        for (let i = 0; i < steps; i++) await simulation.step();
+        simulation.engine.up({ newProcess: false });
+        simulation.backend.down = false;
+        simulation.backend.dropsResponses = false;
+        await simulation.clock.advance(quietMs);
+        const replay = `seed ${seed}; replay: PORTOLAN_SEED=${seed} npx vitest run test/simulation/registrator.test.ts\n${simulation.history.join('\n')}`;
         // Only one of the containers that share a SERVICE_ID can be registered, so those ports are checked separately.
-        const shared = new Set(day.boxes.filter((box) => box.shared).map((box) => `${box.id} 80/tcp`));
+        const shared = new Set(
+          simulation.containers.filter((container) => container.shared).map((container) => `${container.id} 80/tcp`),
+        );
         const alone = (lines: string[]): string[] =>
           lines.filter((line) => !shared.has(line.split(' ').slice(0, 2).join(' ')));
-        expect(alone(day.actual()), replay).toEqual(alone(day.expected()));
-        const claimants = day.expected().filter((line) => shared.has(line.split(' ').slice(0, 2).join(' ')));
-        expect(day.backend.services.has('shared'), replay).toBe(claimants.length > 0);
+        expect(alone(simulation.actual()), replay).toEqual(alone(simulation.expected()));
+        const claimants = simulation.expected().filter((line) => shared.has(line.split(' ').slice(0, 2).join(' ')));
+        expect(simulation.backend.services.has('shared'), replay).toBe(claimants.length > 0);
         // The registrator never touches foreign services. The simulation itself may delete the other foreign service.
-        expect(day.backend.services.has('human'), replay).toBe(true);
+        expect(simulation.backend.services.has('human'), replay).toBe(true);
         // After convergence, there are no further writes.
-        const writes = day.backend.writes.length;
-        await day.clock.advance(quietMs);
-        expect(day.backend.writes.slice(writes), replay).toEqual([]);
-        await day.registrator.stop('leave-services');
+        const writes = simulation.backend.writes.length;
+        await simulation.clock.advance(quietMs);
+        expect(simulation.backend.writes.slice(writes), replay).toEqual([]);
+        await simulation.registrator.stop('leave-services');
         // Let the requests in flight finish in the fakes. The registrator must leave no timers behind.
-        await day.clock.advance(1_000);
-        expect(day.clock.pendingTimers, replay).toBe(0);
+        await simulation.clock.advance(1_000);
+        expect(simulation.clock.pendingTimers, replay).toBe(0);
       }
     },
     60_000,

@@ -50,12 +50,12 @@ describe.each(seeds)('seed %i', (seed) => {
     await cluster.run(rest[0]!.serf.removeFailedNode(victim.name));
     await cluster.untilAllSee(rest, [victim], memberStatus.left);
     // Push/pull does not repair a missed prune intent, so the test repeats it.
-    const isForgotten = (): boolean => rest.every(({ serf }) => serf.member(leaver.name) === undefined);
-    for (let attempt = 0; attempt < 6 && !isForgotten(); attempt++) {
+    const isPruned = (): boolean => rest.every(({ serf }) => serf.member(leaver.name) === undefined);
+    for (let attempt = 0; attempt < 6 && !isPruned(); attempt++) {
       await cluster.run(rest[1]!.serf.removeFailedNode(leaver.name, { prune: true }));
       await cluster.clock.advance(5_000);
     }
-    expect(isForgotten()).toBe(true);
+    expect(isPruned()).toBe(true);
   });
 
   test('a leaving member is never reported as failed', async () => {
@@ -100,52 +100,52 @@ describe.each(seeds)('seed %i', (seed) => {
     const [first] = (await cluster.startPool(3)) as [SimMember];
     first.serf.userEvent('old', bytes('1'), false);
     await cluster.clock.advance(5_000);
-    const curious = await cluster.start('curious');
-    await cluster.join(curious, first);
-    const calm = await cluster.start('calm');
-    await cluster.join(calm, first, true);
+    const withOldEvents = await cluster.start('curious');
+    await cluster.join(withOldEvents, first);
+    const withoutOldEvents = await cluster.start('calm');
+    await cluster.join(withoutOldEvents, first, true);
     first.serf.userEvent('new', bytes('2'), false);
     await cluster.clock.advance(60_000);
-    expect(userEvents(curious)).toEqual(['old 1', 'new 2']);
-    expect(userEvents(calm)).toEqual(['new 2']);
+    expect(userEvents(withOldEvents)).toEqual(['old 1', 'new 2']);
+    expect(userEvents(withoutOldEvents)).toEqual(['new 2']);
   });
 
   test('the members that match a query acknowledge it and respond', async () => {
     const cluster = new SerfCluster(seed, noisy);
     const pool = await cluster.startPool(6);
-    const answering = new Set<SimMember>();
-    const answer = (): void => {
+    const responders = new Set<SimMember>();
+    const respondToQueries = (): void => {
       for (const member of pool) {
         for (const event of member.events.splice(0)) {
           if (event.type !== 'query') continue;
-          answering.add(member);
+          responders.add(member);
           event.respond(bytes(`${member.name} ${text(event.payload)}`));
         }
       }
     };
     const acked = new Set<string>();
-    const answered = new Map<string, string>();
+    const responses = new Map<string, string>();
     // Queries spread only by gossip, which occasionally misses a member.
-    for (let attempt = 0; attempt < 12 && Math.min(acked.size, answered.size) < pool.length; attempt++) {
+    for (let attempt = 0; attempt < 12 && Math.min(acked.size, responses.size) < pool.length; attempt++) {
       const handle = pool[0]!.serf.query('uptime', bytes('now'), { wantsAcks: true, relayFactor: 2, timeoutMs: 5_000 });
       for (let i = 0; i < 45; i++) {
         await cluster.clock.advance(100);
-        answer();
+        respondToQueries();
       }
       await cluster.run(handle.finished);
       expect(new Set(handle.acks).size).toBe(handle.acks.length);
       for (const from of handle.acks) acked.add(from);
-      for (const { from, payload } of handle.responses) answered.set(from, text(payload));
+      for (const { from, payload } of handle.responses) responses.set(from, text(payload));
     }
     expect([...acked].toSorted()).toEqual(pool.map(({ name }) => name));
-    expect(Object.fromEntries(answered)).toEqual(Object.fromEntries(pool.map(({ name }) => [name, `${name} now`])));
-    answering.clear();
+    expect(Object.fromEntries(responses)).toEqual(Object.fromEntries(pool.map(({ name }) => [name, `${name} now`])));
+    responders.clear();
     for (let i = 0; i < 120; i++) {
       if (i % 20 === 0) pool[1]!.serf.query('uptime', bytes(''), { nodes: ['n2', 'n4'], tags: { role: '^w' } });
       await cluster.clock.advance(100);
-      answer();
+      respondToQueries();
     }
-    expect([...answering].map(({ name }) => name).toSorted()).toEqual(['n2', 'n4']);
+    expect([...responders].map(({ name }) => name).toSorted()).toEqual(['n2', 'n4']);
   });
 
   test('both sides of a partition mark each other as failed and converge after it heals', async () => {
@@ -174,26 +174,26 @@ describe.each(seeds)('seed %i', (seed) => {
     expect(userEvents(victim)).toEqual(['once ']);
     cluster.crash(victim);
     await cluster.clock.advance(1_000);
-    const reborn = await cluster.start(victim.name);
-    const now = [first, reborn, ...pool.slice(2)];
+    const restarted = await cluster.start(victim.name);
+    const now = [first, restarted, ...pool.slice(2)];
     await cluster.untilAllSee(now, now, memberStatus.alive);
     await cluster.clock.advance(60_000);
-    expect(userEvents(reborn)).toEqual([]);
+    expect(userEvents(restarted)).toEqual([]);
   });
 
   test('a member that left rejoins automatically only with rejoinAfterLeave', async () => {
     const cluster = new SerfCluster(seed);
-    const [first, leaver, eager] = (await cluster.startPool(3)) as [SimMember, SimMember, SimMember];
+    const [first, leaver, rejoiner] = (await cluster.startPool(3)) as [SimMember, SimMember, SimMember];
     await cluster.leave(leaver);
-    await cluster.leave(eager);
+    await cluster.leave(rejoiner);
     const back = await cluster.start(leaver.name);
-    const eagerBack = await cluster.start(eager.name, { rejoinAfterLeave: true });
-    await cluster.untilAllSee([first], [eagerBack], memberStatus.alive);
+    const rejoinerRestarted = await cluster.start(rejoiner.name, { rejoinAfterLeave: true });
+    await cluster.untilAllSee([first], [rejoinerRestarted], memberStatus.alive);
     await cluster.clock.advance(30_000);
     expect(back.serf.members().length).toBe(1);
     expect(first.serf.member(leaver.name)!.Status).toBe(memberStatus.left);
     await cluster.join(back, first);
-    await cluster.untilAllSee([first, back, eagerBack], [first, back, eagerBack], memberStatus.alive);
+    await cluster.untilAllSee([first, back, rejoinerRestarted], [first, back, rejoinerRestarted], memberStatus.alive);
   });
 
   test('a member that rejoins through a peer that only received its leave intent is shown as alive', async () => {
@@ -247,10 +247,10 @@ describe.each(seeds)('seed %i', (seed) => {
     const pool = await cluster.startPool(4);
     const [first] = pool as [SimMember];
     let lost = 0;
-    const twin = await cluster.start('twin', { nodeName: 'n1', address: '10.0.0.99', onNameLost: () => lost++ });
-    await cluster.run(twin.serf.join([first.address], false));
+    const duplicate = await cluster.start('twin', { nodeName: 'n1', address: '10.0.0.99', onNameLost: () => lost++ });
+    await cluster.run(duplicate.serf.join([first.address], false));
     await cluster.clock.advanceUntil(() => lost === 1, 60_000);
-    expect(twin.serf.state).toBe('shutdown');
+    expect(duplicate.serf.state).toBe('shutdown');
     await cluster.clock.advance(60_000);
     await cluster.untilAllSee(pool, pool, memberStatus.alive);
     expect(first.serf.member('n1')!.Addr).toBe(pool[1]!.address);
@@ -268,11 +268,11 @@ describe.each(seeds)('seed %i', (seed) => {
 
   test('a node that fails merge validation is not added', async () => {
     const cluster = new SerfCluster(seed);
-    const wanted = {
-      mergeProblem: (members: readonly { readonly Name: string }[]) =>
+    const options = {
+      validateMerge: (members: readonly { readonly Name: string }[]) =>
         members.some(({ Name }) => Name === 'stranger') ? 'no strangers' : null,
     };
-    const pool = await cluster.startPool(3, wanted);
+    const pool = await cluster.startPool(3, options);
     const stranger = await cluster.start('stranger');
     await cluster.run(stranger.serf.join([pool[0]!.address], false));
     await cluster.clock.advance(60_000);

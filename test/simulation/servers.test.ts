@@ -4,13 +4,13 @@ import { byteStringFromUtf8 } from '../../src/lib/index.ts';
 import { autopilotDefaults, type CallReply } from '../../src/model/index.ts';
 import { suffrage } from '../../src/raft/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
-import { electionMs, isUnclear, type Machine, ServerCluster, suspicionMs } from './support/server-cluster.ts';
+import { electionMs, isOutcomeUnknown, type Machine, ServerCluster, suspicionMs } from './support/server-cluster.ts';
 
 const key = byteStringFromUtf8;
 const put = (cluster: ServerCluster, at: Machine, name: string, value: string) =>
   cluster.call(at, 'KVS.Apply', { Op: 'set', DirEnt: { Key: key(name), Value: Buffer.from(value) } });
-const get = async (cluster: ServerCluster, at: Machine, name: string, how: object = {}) => {
-  const { Entries } = await cluster.call(at, 'KVS.Get', { Key: key(name), ...how });
+const get = async (cluster: ServerCluster, at: Machine, name: string, options: object = {}) => {
+  const { Entries } = await cluster.call(at, 'KVS.Get', { Key: key(name), ...options });
   return Entries === null ? null : Buffer.from(Entries[0]?.Value ?? []).toString();
 };
 const votersOf = (machine: Machine) =>
@@ -34,7 +34,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     expect(cluster.events).toEqual([`consul:new-leader ${leader!.name}`]);
     const { Nodes } = await cluster.call(followers[0]!, 'Health.ServiceNodes', { ServiceName: 'consul' });
     expect(Nodes.map(({ Node }) => Node.ID).toSorted()).toEqual(cluster.machines.map(({ id }) => id).toSorted());
-    await cluster.untilEqual();
+    await cluster.waitForConvergence();
     expectEqualStates(cluster);
     expect(cluster.failure).toBeUndefined();
   });
@@ -64,11 +64,11 @@ describe.each([3, 5])('%i servers', (expected) => {
     const cluster = await ServerCluster.start({ seed: 20 + expected, expect: expected });
     const [follower] = cluster.followers;
     await put(cluster, follower!, 'before', '1');
-    const began = cluster.clock.monotonicMs();
+    const startMs = cluster.clock.monotonicMs();
     const dead = cluster.leader!;
     cluster.kill(dead);
     await put(cluster, follower!, 'after', '2');
-    expect(cluster.clock.monotonicMs() - began).toBeLessThan(electionMs);
+    expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(electionMs);
     for (const machine of cluster.alive) {
       expect(await get(cluster, machine, 'before')).toBe('1');
       expect(await get(cluster, machine, 'after')).toBe('2');
@@ -77,8 +77,8 @@ describe.each([3, 5])('%i servers', (expected) => {
     const { HealthChecks } = await cluster.call(follower!, 'Health.NodeChecks', { Node: dead.name });
     expect(HealthChecks).toMatchObject([{ CheckID: 'serfHealth', Status: 'critical' }]);
     await cluster.join(dead);
-    await cluster.untilLed();
-    await cluster.untilEqual();
+    await cluster.waitForLeader();
+    await cluster.waitForConvergence();
     expectEqualStates(cluster);
   });
 
@@ -88,17 +88,17 @@ describe.each([3, 5])('%i servers', (expected) => {
     await put(cluster, follower!, 'k', '1');
     const frozen = cluster.leader!;
     cluster.freeze(frozen);
-    const began = cluster.clock.monotonicMs();
+    const startMs = cluster.clock.monotonicMs();
     const write = put(cluster, follower!, 'k', '2');
     write.catch(() => undefined);
     expect(await get(cluster, follower!, 'k')).toBe('1');
     await expect(write).rejects.toThrow('leadership lost');
-    expect(cluster.clock.monotonicMs() - began).toBeLessThan(electionMs);
+    expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(electionMs);
     await put(cluster, follower!, 'k', '3');
     cluster.thaw(frozen);
-    await cluster.untilLed();
+    await cluster.waitForLeader();
     expect(await get(cluster, frozen, 'k')).toBe('3');
-    await cluster.untilEqual();
+    await cluster.waitForConvergence();
     expectEqualStates(cluster);
   });
 
@@ -106,10 +106,10 @@ describe.each([3, 5])('%i servers', (expected) => {
     const cluster = await ServerCluster.start({ seed: 35 + expected, expect: expected });
     const leader = cluster.leader!;
     const { term } = leader.process!.node;
-    const [away] = cluster.followers as [Machine];
-    cluster.freeze(away);
+    const [partitioned] = cluster.followers as [Machine];
+    cluster.freeze(partitioned);
     await cluster.clock.advance(60_000);
-    cluster.thaw(away);
+    cluster.thaw(partitioned);
     await cluster.clock.advance(60_000);
     expect(cluster.leader).toBe(leader);
     expect(cluster.machines.map(({ process }) => process!.node.term)).toEqual(cluster.machines.map(() => term));
@@ -134,7 +134,7 @@ describe('sessions', () => {
     }
     await cluster.clock.advance(15_000);
     cluster.kill(cluster.leader!);
-    const leader = await cluster.untilLed();
+    const leader = await cluster.waitForLeader();
     await cluster.clock.advance(15_000);
     expect(await exists(cluster, leader, id)).toBe(true);
     await cluster.clock.advance(10_000);
@@ -171,9 +171,12 @@ describe('cluster membership', () => {
     expect(await health(cluster, witness)).toMatchObject({ Healthy: true, FailureTolerance: 1 });
     cluster.kill(victim);
     await cluster.clock.advance(suspicionMs + 2_500);
-    const ill = await health(cluster, witness);
-    expect(ill).toMatchObject({ Healthy: false, FailureTolerance: 0 });
-    expect(ill.Servers.find(({ ID }) => ID === victim.id)).toMatchObject({ Healthy: false, SerfStatus: 'failed' });
+    const unhealthy = await health(cluster, witness);
+    expect(unhealthy).toMatchObject({ Healthy: false, FailureTolerance: 0 });
+    expect(unhealthy.Servers.find(({ ID }) => ID === victim.id)).toMatchObject({
+      Healthy: false,
+      SerfStatus: 'failed',
+    });
 
     const fresh = cluster.machine();
     await cluster.join(fresh);
@@ -186,7 +189,7 @@ describe('cluster membership', () => {
     expect(alive).toContain(`${fresh.address}:8300`);
     expect((await cluster.call(witness, 'Catalog.NodeServices', { Node: victim.name })).NodeServices).toBe(null);
     expect(await health(cluster, witness)).toMatchObject({ Healthy: true, FailureTolerance: 1 });
-    await cluster.untilEqual();
+    await cluster.waitForConvergence();
     expectEqualStates(cluster);
     for (const machine of cluster.alive) expect(machine.process!.server.stats().raft).toMatchObject({ num_peers: '2' });
   });
@@ -232,11 +235,11 @@ describe('cluster membership', () => {
     const [old] = cluster.followers as [Machine];
     cluster.kill(old);
     await cluster.clock.advance(1_000);
-    const reborn = cluster.machine({ name: old.name, address: old.address });
-    await cluster.join(reborn);
+    const replacement = cluster.machine({ name: old.name, address: old.address });
+    await cluster.join(replacement);
     await cluster.clock.advance(30_000);
     const { Servers } = await cluster.call(cluster.leader!, 'Operator.RaftGetConfiguration', {});
-    expect(Servers.map(({ ID }) => ID)).toContain(reborn.id);
+    expect(Servers.map(({ ID }) => ID)).toContain(replacement.id);
     expect(Servers.map(({ ID }) => ID)).not.toContain(old.id);
     expect(Servers.every(({ Voter }) => Voter)).toBe(true);
   });
@@ -264,9 +267,9 @@ describe('cluster membership', () => {
     const cluster = await ServerCluster.start({ seed: 57, expect: 3 });
     const { leader, followers } = cluster;
     await cluster.within(leader!.process!.server.prepareLeave());
-    const began = cluster.clock.monotonicMs();
+    const startMs = cluster.clock.monotonicMs();
     await put(cluster, followers[0]!, 'k', 'v');
-    expect(cluster.clock.monotonicMs() - began).toBeLessThan(electionMs);
+    expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(electionMs);
     expect(votersOf(cluster.leader!)).toEqual(followers.map(({ address }) => `${address}:8300`).toSorted());
   });
 });
@@ -274,20 +277,20 @@ describe('cluster membership', () => {
 describe('a snapshot', () => {
   const target = { datacenter: 'dc1', token: '', stale: false };
   const collected = async (archive: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> => {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of archive) pieces.push(piece);
-    return pieces;
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of archive) chunks.push(chunk);
+    return chunks;
   };
-  async function* again(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-    yield* pieces;
+  async function* streamOf(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+    yield* chunks;
   }
 
   test('can be saved on any server and restored on all of them', async () => {
     const cluster = await ServerCluster.start({ seed: 61, expect: 3 });
     const [a, b] = cluster.followers as [Machine, Machine];
-    const door = (machine: Machine) => machine.process!.server.snapshots;
+    const snapshotsOf = (machine: Machine) => machine.process!.server.snapshots;
     await put(cluster, a, 'k', 'before');
-    const saving = door(a).save(target);
+    const saving = snapshotsOf(a).save(target);
     const archive = await cluster.withThreads(saving.then((saved) => collected(saved.archive)));
     await put(cluster, a, 'k', 'after');
     await put(cluster, a, 'other', 'after');
@@ -295,14 +298,14 @@ describe('a snapshot', () => {
     const blocking = { Datacenter: 'dc1', Key: key('k'), MinQueryIndex: index };
     const waiting = b.process!.server.caller.call('KVS.Get', blocking);
     await cluster.clock.advance(100);
-    await cluster.withThreads(door(b).restore(target, again(archive)));
+    await cluster.withThreads(snapshotsOf(b).restore(target, streamOf(archive)));
     expect((await cluster.within(waiting)).Index).toBeLessThan(index);
     for (const machine of cluster.alive) {
       expect(await get(cluster, machine, 'k')).toBe('before');
       expect(await get(cluster, machine, 'other')).toBe(null);
     }
     await put(cluster, b, 'k', 'again');
-    await cluster.untilEqual();
+    await cluster.waitForConvergence();
     expectEqualStates(cluster);
     await cluster.clock.advance(61_000);
     const { Nodes } = await cluster.call(a, 'Health.ServiceNodes', { ServiceName: 'consul' });
@@ -312,7 +315,7 @@ describe('a snapshot', () => {
   test('can be saved from local state with a stale request when there is no leader', async () => {
     const cluster = await ServerCluster.start({ seed: 62, expect: 3 });
     await put(cluster, cluster.leader!, 'k', 'v');
-    await cluster.untilEqual();
+    await cluster.waitForConvergence();
     const [last] = cluster.followers as [Machine];
     for (const machine of cluster.alive) if (machine !== last) cluster.kill(machine);
     await cluster.clock.advance(5_000);
@@ -333,7 +336,7 @@ test(
       const cluster = await ServerCluster.start({ seed: 1000 + seed, expect: seed % 2 === 0 ? 5 : 3 });
       const { random } = cluster;
       const acknowledged = new Map<string, string>();
-      const unclear = new Set<string>();
+      const unknownOutcome = new Set<string>();
       const load = { isOver: false };
       const client = async (number: number): Promise<void> => {
         for (let i = 0; !load.isOver; i++) {
@@ -354,9 +357,9 @@ test(
             const request = { Op: 'set' as const, DirEnt: { Key: key(name), Value: Buffer.from(value) } };
             await Promise.race([server.caller.call('KVS.Apply', { Datacenter: 'dc1', ...request }), ended]);
             acknowledged.set(name, value);
-            unclear.delete(name);
+            unknownOutcome.delete(name);
           } catch (error) {
-            if (isUnclear(error) || (error as Error).message === 'EOF') unclear.add(name);
+            if (isOutcomeUnknown(error) || (error as Error).message === 'EOF') unknownOutcome.add(name);
           }
         }
       };
@@ -379,13 +382,14 @@ test(
       for (const machine of cluster.machines) if (machine.process === undefined) await cluster.join(machine);
       load.isOver = true;
       await cluster.within(Promise.all(running), 60_000);
-      await cluster.untilLed();
-      await cluster.untilEqual();
-      const said = `seed ${seed}`;
-      expect(acknowledged.size, said).toBeGreaterThan(0);
-      expect(cluster.failure, said).toBeUndefined();
+      await cluster.waitForLeader();
+      await cluster.waitForConvergence();
+      const label = `seed ${seed}`;
+      expect(acknowledged.size, label).toBeGreaterThan(0);
+      expect(cluster.failure, label).toBeUndefined();
       for (const [name, value] of acknowledged) {
-        if (!unclear.has(name)) expect(await get(cluster, cluster.followers[0]!, name), `${said} ${name}`).toBe(value);
+        if (!unknownOutcome.has(name))
+          expect(await get(cluster, cluster.followers[0]!, name), `${label} ${name}`).toBe(value);
       }
       expectEqualStates(cluster);
     }

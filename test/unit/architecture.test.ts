@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest';
 const src = resolve(import.meta.dirname, '../../src');
 
 /** The layer of each folder. `platform` is outside the layers. */
-const floors: Readonly<Record<string, number>> = {
+const layers: Readonly<Record<string, number>> = {
   'main.ts': 6,
   cli: 6,
   agent: 5,
@@ -32,11 +32,11 @@ const floors: Readonly<Record<string, number>> = {
   interfaces: 0,
   lib: 0,
 };
-const beside = new Set(['platform']);
+const unlayered = new Set(['platform']);
 /** The folders that must not use sockets, files, timers, the global clock or global randomness. */
 const pure = new Set(['gossip', 'raft', 'state', 'rpc', 'config', 'codec', 'model', 'interfaces', 'lib']);
 /** The composition root, which may import the platform implementations. */
-const compose = 'agent/composition-root.ts';
+const compositionRoot = 'agent/composition-root.ts';
 
 interface Import {
   readonly file: string;
@@ -71,22 +71,22 @@ const internal = imports
   .map((edge) => ({ ...edge, to: relative(src, resolve(src, dirname(edge.file), edge.target)) }));
 
 /** Returns one cycle for each back edge of a depth-first search, which visits each vertex once. */
-function circlesOf(graph: ReadonlyMap<string, ReadonlySet<string>>): string[] {
-  const circles: string[] = [];
+function findCycles(graph: ReadonlyMap<string, ReadonlySet<string>>): string[] {
+  const cycles: string[] = [];
   const done = new Set<string>();
-  const visit = (place: string, path: readonly string[]): void => {
-    if (path.includes(place)) circles.push([...path.slice(path.indexOf(place)), place].join(' → '));
-    if (done.has(place) || path.includes(place)) return;
-    for (const next of graph.get(place) ?? []) visit(next, [...path, place]);
-    done.add(place);
+  const visit = (vertex: string, path: readonly string[]): void => {
+    if (path.includes(vertex)) cycles.push([...path.slice(path.indexOf(vertex)), vertex].join(' → '));
+    if (done.has(vertex) || path.includes(vertex)) return;
+    for (const next of graph.get(vertex) ?? []) visit(next, [...path, vertex]);
+    done.add(vertex);
   };
-  for (const place of graph.keys()) visit(place, []);
-  return circles;
+  for (const vertex of graph.keys()) visit(vertex, []);
+  return cycles;
 }
 
 test('cycle detection finds all cycles, including those reached through visited vertices', () => {
   const graph = { a: ['b', 'e'], b: ['c'], c: ['d'], d: ['b'], e: ['c', 'e'] };
-  expect(circlesOf(new Map(Object.entries(graph).map(([from, to]) => [from, new Set(to)])))).toEqual([
+  expect(findCycles(new Map(Object.entries(graph).map(([from, to]) => [from, new Set(to)])))).toEqual([
     'b → c → d → b',
     'e → e',
   ]);
@@ -101,14 +101,14 @@ describe('the import graph', () => {
   test('every folder is assigned to a layer', () => {
     const unknown = files
       .map((file) => folderOf(relative(src, file)))
-      .filter((folder) => !(folder in floors) && !beside.has(folder));
+      .filter((folder) => !(folder in layers) && !unlayered.has(folder));
     expect([...new Set(unknown)]).toEqual([]);
   });
 
   test('no import goes to a higher layer', () => {
     const up = internal.filter(({ file, to }) => {
-      const from = floors[folderOf(file)];
-      const target = floors[folderOf(to)];
+      const from = layers[folderOf(file)];
+      const target = layers[folderOf(to)];
       return from !== undefined && target !== undefined && target > from;
     });
     expect(up.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
@@ -121,30 +121,30 @@ describe('the import graph', () => {
       const targets = graph.get(folderOf(file)) ?? new Set<string>();
       graph.set(folderOf(file), targets.add(folderOf(to)));
     }
-    expect(circlesOf(graph)).toEqual([]);
+    expect(findCycles(graph)).toEqual([]);
   });
 
   test('there is no cycle between files, including type imports', () => {
     const graph = new Map<string, Set<string>>();
     for (const { file, to } of internal) graph.set(file, (graph.get(file) ?? new Set()).add(to));
-    expect(circlesOf(graph)).toEqual([]);
+    expect(findCycles(graph)).toEqual([]);
   });
 
   test('other folders are imported only through their index.ts', () => {
-    const around = internal.filter(({ file, to }) => {
+    const deepImports = internal.filter(({ file, to }) => {
       if (folderOf(file) === folderOf(to)) return false;
-      if (beside.has(folderOf(to)) || beside.has(folderOf(file))) return false;
+      if (unlayered.has(folderOf(to)) || unlayered.has(folderOf(file))) return false;
       return !to.endsWith('/index.ts') && !(folderOf(file) === 'main.ts');
     });
-    expect(around.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
+    expect(deepImports.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);
   });
 
   test('platform implementations are imported only by the composition root and the CLI', () => {
     const wrong = internal.filter(
       ({ file, to }) =>
-        beside.has(folderOf(to)) &&
+        unlayered.has(folderOf(to)) &&
         folderOf(to) !== folderOf(file) &&
-        !(file === compose || file.startsWith('agent/assembly/')) &&
+        !(file === compositionRoot || file.startsWith('agent/assembly/')) &&
         !['cli', 'main.ts'].includes(folderOf(file)),
     );
     expect(wrong.map(({ file, to }) => `${file} → ${to}`)).toEqual([]);

@@ -28,11 +28,11 @@ test('the executable exists without a build, and the package includes the source
 });
 
 test('the executable starts without the ES module loader of Node.js', () => {
-  const tell = 'process.on("exit", () => console.log(process.moduleLoadList.slice(before).join()))';
-  const script = `const before = process.moduleLoadList.length; ${tell}; require('node:module').runMain()`;
-  const said = execFileSync(process.execPath, ['-e', script, resolve(root, bin['portolan']!), 'version']).toString();
-  expect(said).toMatch(/^Portolan v/);
-  expect(said).not.toContain('modules/esm');
+  const printLoadedModules = 'process.on("exit", () => console.log(process.moduleLoadList.slice(before).join()))';
+  const script = `const before = process.moduleLoadList.length; ${printLoadedModules}; require('node:module').runMain()`;
+  const output = execFileSync(process.execPath, ['-e', script, resolve(root, bin['portolan']!), 'version']).toString();
+  expect(output).toMatch(/^Portolan v/);
+  expect(output).not.toContain('modules/esm');
 });
 
 test('every bundled package is in the SBOM and has a licence notice', () => {

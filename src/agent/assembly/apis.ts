@@ -1,13 +1,13 @@
 /** Creates the HTTP and DNS servers, and the configured watches, which are clients of the HTTP API. */
-import { debuggingConfig } from '../../config/index.ts';
+import { debugConfigSliced } from '../../config/index.ts';
 import { createDnsServer } from '../../dns/index.ts';
 import { createHttpServer } from '../../http/index.ts';
 import { portolanRevision } from '../../lib/index.ts';
 import { SystemProcessRunner } from '../../platform/process-runner.ts';
 import { uiDirectory } from '../../platform/ui-directory.ts';
 import { Agent, type AgentHooks } from '../agent.ts';
-import { dnsOptions, httpListeners, httpOptions, inForce, taggedAddresses } from '../component-options.ts';
-import type { Parts } from '../lifecycle.ts';
+import { dnsOptions, httpListeners, httpOptions, effectiveConfig, taggedAddresses } from '../component-options.ts';
+import type { Components } from '../lifecycle.ts';
 import { agentAcl } from '../security/acl.ts';
 import { watchEndpoint, Watches } from '../watches.ts';
 import type { ClusterComponents } from './cluster.ts';
@@ -16,10 +16,10 @@ import type { LocalComponents } from './local.ts';
 
 export function assembleApis(
   context: AgentContext,
-  { nodeMeta, validity, tokens, side, membership, cache }: ClusterComponents,
+  { nodeMeta, cacheGeneration, tokens, role, membership, cache }: ClusterComponents,
   { timeline, state, events, registry, registrators }: LocalComponents,
   actions: Pick<AgentHooks, 'reload' | 'leave'>,
-): Pick<Parts, 'http' | 'dns' | 'watches'> {
+): Pick<Components, 'http' | 'dns' | 'watches'> {
   const { config, settings, clock, random, log, logger, telemetry, metrics, nodeId, addresses, shell } = context;
   const agent = new Agent(
     {
@@ -37,7 +37,7 @@ export function assembleApis(
         defaultAllows: config.acl.defaultPolicy !== 'deny',
         nodeName: config.nodeName,
         tokens,
-        server: side,
+        server: role,
       }),
       registrator: {
         settings: config.registrator,
@@ -45,15 +45,15 @@ export function assembleApis(
         engines: registrators,
       },
       timeline,
-      debuggingConfig: () =>
-        debuggingConfig(inForce(config, settings.config), {
+      debugConfig: () =>
+        debugConfigSliced(effectiveConfig(config, settings.config), {
           nodeId,
           advertise: addresses.nodeAddress,
           advertiseWan: config.addresses.advertiseWan ?? addresses.nodeAddress,
           tagged: taggedAddresses(config, addresses.nodeAddress),
         }),
       nodeMeta: () => nodeMeta.current,
-      clusterStats: () => side.stats(),
+      clusterStats: () => role.stats(),
       metrics: telemetry.system.snapshot,
       onMetrics: telemetry.system.onInterval,
       prometheusMetrics: telemetry.system.prometheus,
@@ -63,23 +63,23 @@ export function assembleApis(
     },
   );
   const http = createHttpServer({
-    caller: side.caller,
-    snapshots: side.snapshots,
+    caller: role.caller,
+    snapshots: role.snapshots,
     cache,
     agent,
     options: httpOptions(config, uiDirectory),
-    validity,
+    validity: cacheGeneration,
     clock,
     random,
     logger: logger.named('http'),
     metrics,
   });
   const dns = createDnsServer({
-    caller: side.caller,
+    caller: role.caller,
     cachedCaller: cache.asCaller(() => settings.config.dns.cacheMaxAgeMs),
     token: () => tokens.dns,
     options: dnsOptions(config),
-    validity,
+    validity: cacheGeneration,
     clock,
     random,
     logger: logger.named('dns'),

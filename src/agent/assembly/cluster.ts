@@ -1,7 +1,7 @@
 /** Creates the components that connect the agent to its cluster: tokens, TLS, the server or client role, and gossip. */
 import { join } from 'node:path';
 import { resolveJoinAddresses } from '../../environment/index.ts';
-import { compatibleVersion, Validity } from '../../lib/index.ts';
+import { compatibleVersion, CacheGeneration } from '../../lib/index.ts';
 import { unmeasuredCoordinate } from '../../model/index.ts';
 import { requestOverHttp } from '../../platform/environment-probes.ts';
 import { openAppendFile } from '../../platform/fs/append-file.ts';
@@ -11,19 +11,19 @@ import { TcpNetwork } from '../../platform/net/tcp-network.ts';
 import { createTlsClient, createTlsServer, type TlsSettings } from '../../platform/net/tls-streams.ts';
 import { UdpNetwork } from '../../platform/net/udp-network.ts';
 import { AgentCache } from '../agent-cache.ts';
-import { openClientSide } from '../cluster/client-role.ts';
+import { createClientRole } from '../cluster/client-role.ts';
 import { CoordinateReports } from '../cluster/coordinate-reports.ts';
 import { Membership, type MembershipHooks } from '../cluster/membership.ts';
 import { rpcTlsLimits } from '../cluster/outgoing-rpc.ts';
 import { RetryJoin } from '../cluster/retry-join.ts';
-import type { ClusterSide } from '../cluster/role.ts';
-import { openServerSide } from '../cluster/server-role.ts';
+import type { ClusterRole } from '../cluster/role.ts';
+import { openServerRole } from '../cluster/server-role.ts';
 import { NodeMeta } from '../node-meta.ts';
 import { tokensOf } from '../security/acl.ts';
-import { AutoEncrypt, serverHosts, signByServers } from '../security/auto-encrypt.ts';
+import { AutoEncrypt, serverHosts, createRemoteSigner } from '../security/auto-encrypt.ts';
 import { AgentTokens } from '../security/tokens.ts';
 import { registersPorts } from '../startup/addresses.ts';
-import { PoolReach } from '../startup/reachability-warning.ts';
+import { ReachabilityWarning } from '../startup/reachability-warning.ts';
 import type { AgentContext } from './context.ts';
 
 /** The callbacks into the local components, which are created later. None is called before the agent starts. */
@@ -34,11 +34,11 @@ interface ClusterHooks {
 }
 
 export interface ClusterComponents {
-  readonly poolReach: PoolReach;
+  readonly reachabilityWarning: ReachabilityWarning;
   readonly nodeMeta: NodeMeta;
-  readonly validity: Validity;
+  readonly cacheGeneration: CacheGeneration;
   readonly tokens: AgentTokens;
-  readonly side: ClusterSide;
+  readonly role: ClusterRole;
   readonly membership: Membership;
   readonly cache: AgentCache;
   readonly coordinateReports: CoordinateReports;
@@ -50,23 +50,23 @@ type Discover = (entry: string) => Promise<readonly string[]>;
 export async function assembleCluster(context: AgentContext, hooks: ClusterHooks): Promise<ClusterComponents> {
   const { config, settings, clock, random, log, logger, metrics, files, nodeId, probes, addresses } = context;
   const { nodeAddress } = addresses;
-  const poolReach = new PoolReach(addresses, registersPorts(config), logger);
+  const reachabilityWarning = new ReachabilityWarning(addresses, registersPorts(config), logger);
 
   const nodeMeta = new NodeMeta({
-    given: () => settings.config.nodeMeta,
+    configured: () => settings.config.nodeMeta,
     version: compatibleVersion,
     onChange: () => hooks.onNodeMetaChange(),
   });
-  const validity = new Validity({
-    isOn: () => settings.config.performance.rememberAnswers,
-    answersReads: (allowStale) => side.answersReads(allowStale),
-    ...(config.acl.enabled ? { rights: () => side.rightsEdition() } : {}),
+  const cacheGeneration = new CacheGeneration({
+    isEnabled: () => settings.config.performance.rememberAnswers,
+    canServeReads: (allowStale) => role.servesReadsLocally(allowStale),
+    ...(config.acl.enabled ? { aclGeneration: () => role.aclGeneration() } : {}),
   });
   const tokens = new AgentTokens({
     configured: tokensOf(config),
     files: config.acl.enableTokenPersistence ? files : undefined,
     logger,
-    onChange: validity.allChanged,
+    onChange: cacheGeneration.allChanged,
   });
   log.hide(() => [
     ...tokens.secrets,
@@ -80,17 +80,17 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const streams = new TcpNetwork();
   /** The membership is created after the role, which needs a reference to it. */
   const created: { membership?: Membership } = {};
-  const side: ClusterSide = await openRole(context, {
+  const role: ClusterRole = await openRole(context, {
     tokens,
-    validity,
+    cacheGeneration,
     streams,
     discover,
-    trustedRoots: () => side.trustedRoots(),
+    trustedRoots: () => role.trustedRoots(),
     membership: () => created.membership,
     memberCount: () => membership.memberCount,
     onServerUp: hooks.onServersChange,
   });
-  const journals = config.devMode ? null : config.dataDir;
+  const journalDirectory = config.devMode ? null : config.dataDir;
   const membership: Membership = await Membership.create(
     config,
     {
@@ -102,9 +102,9 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     },
     {
       onMembers: (event, pool) => {
-        side.membersChanged(event, pool);
+        role.membersChanged(event, pool);
         if (pool === 'lan') nodeMeta.membersChanged(event.members);
-        poolReach.membersChanged(event);
+        reachabilityWarning.membersChanged(event);
       },
       onUserEvent: hooks.onUserEvent,
       onNewLeader: (leader) => {
@@ -121,14 +121,14 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
       streams,
       resolve: resolveHost,
       files,
-      openJournal: journals === null ? undefined : (path) => openAppendFile(join(journals, path)),
+      openJournal: journalDirectory === null ? undefined : (path) => openAppendFile(join(journalDirectory, path)),
     },
   );
   created.membership = membership;
 
   const cache = new AgentCache({
-    caller: side.caller,
-    ...(config.acl.enabled ? { resolveToken: async (secret: string) => await side.resolveToken(secret) } : {}),
+    caller: role.caller,
+    ...(config.acl.enabled ? { resolveToken: async (secret: string) => await role.resolveToken(secret) } : {}),
     clock,
     random,
     metrics,
@@ -137,11 +137,11 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     maxQueryTimeMs: config.maxQueryTimeMs,
   });
   const coordinateReports = new CoordinateReports({
-    caller: side.caller,
+    caller: role.caller,
     datacenter: config.datacenter,
     nodeName: config.nodeName,
     token: () => tokens.agent,
-    accessorOf: (token) => side.accessorOf(token),
+    accessorOf: (token) => role.accessorOf(token),
     coordinate: () => membership.coordinate ?? unmeasuredCoordinate,
     memberCount: () => membership.memberCount,
     clock,
@@ -150,12 +150,12 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   });
 
   const joins = createRetryJoins(context, membership, discover);
-  return { poolReach, nodeMeta, validity, tokens, side, membership, cache, coordinateReports, joins };
+  return { reachabilityWarning, nodeMeta, cacheGeneration, tokens, role, membership, cache, coordinateReports, joins };
 }
 
 interface RoleDeps {
   readonly tokens: AgentTokens;
-  readonly validity: Validity;
+  readonly cacheGeneration: CacheGeneration;
   readonly streams: TcpNetwork;
   readonly discover: Discover;
   readonly trustedRoots: () => readonly string[];
@@ -165,16 +165,16 @@ interface RoleDeps {
 }
 
 /** Creates the server or client role with its TLS configuration. */
-async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterSide> {
+async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterRole> {
   const { config, settings, clock, systemClock, random, logger, metrics, lifecycle, files, nodeId, addresses } =
     context;
-  const { tokens, validity, streams, discover } = deps;
+  const { tokens, cacheGeneration, streams, discover } = deps;
   const tlsSettings: TlsSettings = {
     identity: () => {
       const ca = [...settings.tlsFiles.ca, ...deps.trustedRoots()].join('\n');
-      const own = { ca, cert: settings.tlsFiles.cert, key: settings.tlsFiles.key };
+      const configured = { ca, cert: settings.tlsFiles.cert, key: settings.tlsFiles.key };
       const signed = autoEncrypt?.identity;
-      return signed === undefined ? own : { ...signed, ca: `${own.ca}\n${signed.ca}` };
+      return signed === undefined ? configured : { ...signed, ca: `${configured.ca}\n${signed.ca}` };
     },
     ...rpcTlsLimits(config),
   };
@@ -199,7 +199,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterS
           const entries = await Promise.all([...config.join.start, ...config.join.retry].map(discover));
           return serverHosts(entries.flat(), resolveHost);
         },
-        sign: signByServers(config, { clock, streams, tls: tlsClient }),
+        sign: createRemoteSigner(config, { clock, streams, tls: tlsClient }),
         token: () => tokens.agent,
         clock,
         random,
@@ -207,7 +207,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterS
       })
     : undefined;
   return config.server.enabled
-    ? await openServerSide({
+    ? await openServerRole({
         config,
         nodeId,
         address: addresses.nodeAddress,
@@ -225,10 +225,10 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterS
         tls: { client: tlsClient, server: settings.tlsFiles.cert === '' ? null : createTlsServer(tlsSettings) },
         ca: () => settings.tlsFiles.ca,
         disk: config.devMode || config.dataDir === null ? undefined : nodeDisk(config.dataDir),
-        onClusterChange: validity.clusterChanged,
+        onClusterChange: cacheGeneration.clusterChanged,
         onFailure: fail,
       })
-    : openClientSide({
+    : createClientRole({
         config: () => settings.config,
         clock,
         random,

@@ -1,22 +1,22 @@
 /** Creates what the cluster, local and API components share: telemetry, the data directory and the node's identity. */
 import type { Config } from '../../config/index.ts';
-import type { ProbePorts } from '../../environment/index.ts';
+import type { ProbeDeps } from '../../environment/index.ts';
 import type { Clock, DockerEngine, FileStore, Logger, Metrics, Random } from '../../interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint.ts';
-import { createProbePorts } from '../../platform/environment-probes.ts';
+import { createProbeDeps } from '../../platform/environment-probes.ts';
 import { openDataDirectory } from '../../platform/fs/data-directory.ts';
 import { readHostId } from '../../platform/host-id.ts';
 import type { LogSystem } from '../../platform/log/logger.ts';
 import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
-import type { Settings } from '../current-config.ts';
-import type { Lifecycle } from '../lifecycle.ts';
+import type { CurrentConfig } from '../current-config.ts';
+import type { AgentLifecycle } from '../lifecycle.ts';
 import { type Addresses, findAddresses } from '../startup/addresses.ts';
 import { resolveNodeId } from '../startup/node-id.ts';
 
 /** The process-wide objects that exist before any component. */
 export interface ProcessContext {
-  readonly settings: Settings;
+  readonly settings: CurrentConfig;
   readonly env: NodeJS.ProcessEnv;
   /** Logs the exceptions of its timers. */
   readonly clock: Clock;
@@ -25,7 +25,7 @@ export interface ProcessContext {
   readonly random: Random;
   readonly log: LogSystem;
   readonly logger: Logger;
-  readonly lifecycle: Lifecycle;
+  readonly lifecycle: AgentLifecycle;
 }
 
 export interface AgentContext extends ProcessContext {
@@ -37,7 +37,7 @@ export interface AgentContext extends ProcessContext {
   readonly files: FileStore | undefined;
   readonly nodeId: string;
   readonly engines: readonly DockerEngine[];
-  readonly probes: ProbePorts;
+  readonly probes: ProbeDeps;
   readonly addresses: Addresses;
   /** The shell for remote execution and watch handlers. */
   readonly shell: string;
@@ -54,7 +54,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
   const nodeId = await resolveNodeId(config.nodeId ?? '', files, random, hostId);
 
   const engines = createEngines(base, metrics);
-  const probes = createProbePorts(clock, engines[0] ?? null);
+  const probes = createProbeDeps(clock, engines[0] ?? null);
   const addresses = await findAddresses(config, probes, logger);
 
   const shell = env.SHELL || '/bin/sh';

@@ -41,18 +41,18 @@ export interface LocalComponents {
 export function assembleLocal(context: AgentContext, cluster: ClusterComponents): LocalComponents {
   const { config, settings, env, clock, random, logger, metrics, files, nodeId, engines, shell } = context;
   const { nodeAddress } = context.addresses;
-  const { nodeMeta, validity, tokens, side, membership } = cluster;
+  const { nodeMeta, cacheGeneration, tokens, role, membership } = cluster;
   const timeline = new Timeline(clock);
   const state = new LocalState({
     clock,
     random,
     options: localStateOptions(config),
     onDirty: () => sync.trigger(),
-    onNews: (news) => timeline.hearLocal(news, (id) => state.services.get(id)?.service),
+    onEvent: (event) => timeline.recordLocalEvent(event, (id) => state.services.get(id)?.service),
   });
-  state.onChange(validity.agentChanged);
+  state.onChange(cacheGeneration.agentChanged);
   const remoteExec = new RemoteExec({
-    caller: side.caller,
+    caller: role.caller,
     datacenter: config.datacenter,
     nodeName: config.nodeName,
     token: () => tokens.agent,
@@ -66,7 +66,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
   const events = new UserEvents({
     nodeName: config.nodeName,
     services: () => state.serviceRecords,
-    caller: side.caller,
+    caller: role.caller,
     random,
     logger,
     onRemoteExec: (event) => void remoteExec.handle(event),
@@ -80,7 +80,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     docker: () => engines[0],
     aliasSource: createAliasSource({
       state,
-      caller: side.caller,
+      caller: role.caller,
       datacenter: config.datacenter,
       clock,
       token: () => tokens.user,
@@ -90,12 +90,12 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       discardOutput: config.discardCheckOutput,
       tls: { ...(config.tls.forChecks ? checkTls(config) : {}), roots: () => systemRoots(env) },
     },
-    onStatus: (id, status, output) => registry.checkSays(id, status, output),
+    onStatus: (id, status, output) => registry.onCheckResult(id, status, output),
   });
   const capturedTokens = new CapturedTokens(() => tokens.user);
   const sync = new AntiEntropy({
     state,
-    caller: capturedTokens.withFallback(side.caller),
+    caller: capturedTokens.withFallback(role.caller),
     node: () => ({
       ID: nodeId,
       Node: config.nodeName,
@@ -111,7 +111,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       user: () => tokens.user,
       files: () => tokens.files,
       agent: () => tokens.agent,
-      accessorOf: (token) => side.accessorOf(token),
+      accessorOf: (token) => role.accessorOf(token),
     },
     memberCount: () => membership.memberCount,
     isLimited: () => settings.config.limits.rpcRate > 0,
@@ -158,8 +158,8 @@ function createRegistrators(
       random,
       logger: logger.named('registrator'),
       metrics,
-      onEngineEvent: (event) => timeline.hearEngine(event),
-      onEngineUp: () => hostAddress.engineAnswers(),
+      onEngineEvent: (event) => timeline.recordEngineEvent(event),
+      onEngineUp: () => hostAddress.onEngineConnected(),
       taskAddress: ecsTaskAddresses({ clock, http: requestOverHttp }, () => [hostAddress.current.ipv4]),
     }),
   );

@@ -7,14 +7,14 @@ import { parseConsulServer } from '../../gossip/index.ts';
 import type { Clock, Logger, Metrics, Random, StreamNetwork, TlsClient } from '../../interfaces/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
 import { createRouter } from '../../router/index.ts';
-import { callServerBy, createRpcClient, serverMethods } from '../../rpc/index.ts';
+import { toCallServer, createRpcClient, serverMethods } from '../../rpc/index.ts';
 import { createRemoteResolver, type Snapshots } from '../../server/index.ts';
 import { remoteAclSettings } from '../security/acl.ts';
 import type { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
-import type { ClusterSide } from './role.ts';
+import type { ClusterRole } from './role.ts';
 
-export interface ClientSideOptions {
+export interface ClientRoleOptions {
   /** Returns the current configuration, which a reload replaces. */
   readonly config: () => Config;
   readonly clock: Clock;
@@ -31,7 +31,7 @@ export interface ClientSideOptions {
   readonly onServerUp: () => void;
 }
 
-export function openClientSide(options: ClientSideOptions): ClusterSide {
+export function createClientRole(options: ClientRoleOptions): ClusterRole {
   const { clock, random, logger, metrics, streams, tls } = options;
   const config = options.config();
   const rpc = createOutgoingRpc(config, { clock, streams, tls }, options.autoEncrypt);
@@ -40,7 +40,7 @@ export function openClientSide(options: ClientSideOptions): ClusterSide {
     random,
     logger,
     metrics,
-    callServer: callServerBy(createRpcClient({ pool: rpc.pool, shapes: serverMethods, clock })),
+    callServer: toCallServer(createRpcClient({ pool: rpc.pool, shapes: serverMethods, clock })),
     pool: rpc.pool,
     dial: rpc.dial,
     datacenter: config.datacenter,
@@ -67,7 +67,7 @@ export function openClientSide(options: ClientSideOptions): ClusterSide {
       await router.snapshot(request, { archive, ...(signal === undefined ? {} : { signal }) });
     },
   };
-  const see = (member: Member): void => {
+  const updateServer = (member: Member): void => {
     const server = parseConsulServer(member);
     if (server === null) return;
     if (member.Status === memberStatus.alive || member.Status === memberStatus.leaving) router.addServer(server);
@@ -76,10 +76,10 @@ export function openClientSide(options: ClientSideOptions): ClusterSide {
   return {
     caller: router.caller,
     snapshots,
-    answersReads: () => false,
+    servesReadsLocally: () => false,
     resolveToken: (secret) => tokens.resolveToken(secret),
     accessorOf: (secret) => tokens.accessorOf(secret),
-    rightsEdition: () => undefined,
+    aclGeneration: () => undefined,
     trustedRoots: () => [],
     stats: () => ({
       consul: { ...router.stats(), acl: config.acl.enabled ? 'enabled' : 'disabled' },
@@ -88,13 +88,13 @@ export function openClientSide(options: ClientSideOptions): ClusterSide {
       if (pool !== 'lan') return;
       for (const member of members) {
         if (type === 'member-reap') router.removeServer({ name: member.Name });
-        else see(member);
+        else updateServer(member);
       }
     },
     prepare: async () => options.autoEncrypt?.obtain(),
     start: () => {
       router.start();
-      void options.autoEncrypt?.keep(router.caller);
+      void options.autoEncrypt?.renewPeriodically(router.caller);
       return Promise.resolve();
     },
     prepareLeave: () => Promise.resolve(),

@@ -1,11 +1,11 @@
-import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
 /**
  * Periodically sends this node's network coordinate to the servers. The interval grows with the cluster size, so that
  * the total rate stays below a fixed limit. A failed update is logged and not retried. An ACL denial is logged only
  * once, because it persists until an operator changes the permissions.
  */
+import type { Clock, Logger, Random, Timer } from '../../interfaces/index.ts';
 import type { Coordinate, NamedCaller } from '../../model/index.ts';
-import { isBlocked } from '../security/acl.ts';
+import { isAclDenial } from '../security/acl.ts';
 
 /** The minimum interval between two updates of a node, in ms. */
 export const coordinateIntervalMinMs = 15_000;
@@ -77,13 +77,13 @@ export class CoordinateReports {
       });
       this.#isBlocked = false;
     } catch (error) {
-      if (!(error instanceof Error && isBlocked(error))) {
+      if (!(error instanceof Error && isAclDenial(error))) {
         this.#logger.error('Coordinate update error', { error });
         return;
       }
-      const isNews = !this.#isBlocked;
+      const isFirstDenial = !this.#isBlocked;
       this.#isBlocked = true;
-      if (isNews) {
+      if (isFirstDenial) {
         this.#logger.warn('Coordinate update blocked by ACLs', { accessorID: await this.#accessorOf(token) });
       }
     }

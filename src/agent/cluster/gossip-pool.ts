@@ -31,7 +31,7 @@ export type PoolKind = 'lan' | 'wan';
 /** After this time, another address may reclaim the name of a dead member, in ms. Consul uses the same value. */
 const deadNodeReclaimMs = 30_000;
 
-export interface GossipPorts {
+export interface GossipDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -55,7 +55,7 @@ export interface PoolIdentity {
 }
 
 export interface PoolHooks {
-  readonly mergeProblem: (members: readonly Member[]) => string | null;
+  readonly validateMerge: (members: readonly Member[]) => string | null;
   readonly onEvent: (event: SerfEvent) => void;
 }
 
@@ -68,15 +68,15 @@ export async function createGossipPool(
   config: Config,
   identity: PoolIdentity,
   hooks: PoolHooks,
-  ports: GossipPorts,
+  deps: GossipDeps,
 ): Promise<Serf> {
   const { addresses, gossip } = config;
   const isLan = kind === 'lan';
-  const logger = ports.logger.named(`${config.server.enabled ? 'server' : 'client'}.serf.${kind}`);
+  const logger = deps.logger.named(`${config.server.enabled ? 'server' : 'client'}.serf.${kind}`);
   const keys = await openPoolKeyring({
     pool: kind,
     encrypt: gossip.encrypt,
-    files: gossip.disableKeyringFile ? undefined : ports.files,
+    files: gossip.disableKeyringFile ? undefined : deps.files,
     logger,
   });
   const onEvent = (event: SerfEvent): void => {
@@ -86,7 +86,7 @@ export async function createGossipPool(
     hooks.onEvent(event);
   };
   const port = isLan ? config.ports.serfLan : config.ports.serfWan;
-  const snapshotFile = ports.openJournal?.(isLan ? 'serf/local.snapshot' : 'serf/remote.snapshot');
+  const snapshotFile = deps.openJournal?.(isLan ? 'serf/local.snapshot' : 'serf/remote.snapshot');
   return createSerf({
     nodeName: identity.name,
     tags: identity.tags,
@@ -101,31 +101,31 @@ export async function createGossipPool(
     verifyIncoming: gossip.verifyIncoming,
     verifyOutgoing: gossip.verifyOutgoing,
     allowedNetworks: isLan ? addresses.serfLanAllowedCidrs : addresses.serfWanAllowedCidrs,
-    resolve: ports.resolve,
+    resolve: deps.resolve,
     ...(snapshotFile === undefined ? {} : { snapshotFile }),
     rejoinAfterLeave: config.join.rejoinAfterLeave,
     coordinates: !config.disableCoordinates,
-    mergeProblem: hooks.mergeProblem,
+    validateMerge: hooks.validateMerge,
     onEvent,
-    clock: ports.clock,
-    random: ports.random,
-    datagrams: ports.datagrams,
-    streams: ports.streams,
+    clock: deps.clock,
+    random: deps.random,
+    datagrams: deps.datagrams,
+    streams: deps.streams,
     logger,
-    metrics: ports.metrics,
+    metrics: deps.metrics,
   });
 }
 
 function profileOf(kind: PoolKind, { gossip }: Config): MemberlistProfile {
-  const [base, given] = kind === 'lan' ? [lanProfile, gossip.lan] : [wanProfile, gossip.wan];
+  const [base, configured] = kind === 'lan' ? [lanProfile, gossip.lan] : [wanProfile, gossip.wan];
   return {
     ...base,
-    gossipIntervalMs: given.gossipIntervalMs,
-    gossipNodes: given.gossipNodes,
-    probeIntervalMs: given.probeIntervalMs,
-    probeTimeoutMs: given.probeTimeoutMs,
-    suspicionMultiplier: given.suspicionMult,
-    retransmitMultiplier: given.retransmitMult,
+    gossipIntervalMs: configured.gossipIntervalMs,
+    gossipNodes: configured.gossipNodes,
+    probeIntervalMs: configured.probeIntervalMs,
+    probeTimeoutMs: configured.probeTimeoutMs,
+    suspicionMultiplier: configured.suspicionMult,
+    retransmitMultiplier: configured.retransmitMult,
     deadNodeReclaimMs,
   };
 }

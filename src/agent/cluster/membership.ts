@@ -10,14 +10,14 @@ import {
   consulServerTags,
   type JoinResult,
   type KeyResult,
-  lanMergeProblem,
+  validateLanMerge,
   type MemberEvent,
-  ownRevision,
+  portolanRevision,
   parseConsulServer,
   type Serf,
   type SerfEvent,
   type UserEventMessage,
-  wanMergeProblem,
+  validateWanMerge,
   wanName,
   SerfError,
 } from '../../gossip/index.ts';
@@ -32,7 +32,7 @@ import {
   CallError,
 } from '../../model/index.ts';
 import type { KeyringOperation } from '../../server/index.ts';
-import { createGossipPool, type GossipPorts, type PoolHooks, type PoolKind } from './gossip-pool.ts';
+import { createGossipPool, type GossipDeps, type PoolHooks, type PoolKind } from './gossip-pool.ts';
 
 /** The interval at which this datacenter's servers are joined to the WAN pool if they are missing from it, in ms. */
 const floodIntervalMs = 60_000;
@@ -72,13 +72,13 @@ export class Membership {
   #flood: Timer | undefined;
   #flooding = false;
 
-  private constructor(pools: { lan: Serf; wan: Serf | undefined }, config: Config, ports: GossipPorts) {
+  private constructor(pools: { lan: Serf; wan: Serf | undefined }, config: Config, deps: GossipDeps) {
     this.lan = pools.lan;
     this.wan = pools.wan;
     this.#datacenter = config.datacenter;
     this.#isServer = config.server.enabled;
-    this.#clock = ports.clock;
-    this.#logger = ports.logger;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
   }
 
   /** No port is bound before {@link Membership.start}. @throws Error if a keyring file is unusable. */
@@ -86,22 +86,22 @@ export class Membership {
     config: Config,
     identity: MembershipIdentity,
     hooks: MembershipHooks,
-    ports: GossipPorts,
+    deps: GossipDeps,
   ): Promise<Membership> {
     const { nodeName, nodeId, version } = identity;
     const { datacenter, server } = config;
-    const facts = {
+    const commonTags = {
       datacenter,
       nodeId,
       version,
-      revision: ownRevision,
+      revision: portolanRevision,
       aclMode: config.acl.enabled ? aclModes.enabled : aclModes.disabled,
     };
     const tags = (pool: PoolKind): Readonly<Record<string, string>> =>
       server.enabled
         ? consulServerTags(
             {
-              ...facts,
+              ...commonTags,
               port: config.ports.server,
               wanPort: config.ports.serfWan > 0 ? config.ports.serfWan : undefined,
               bootstrap: server.bootstrap,
@@ -111,21 +111,21 @@ export class Membership {
             },
             pool,
           )
-        : consulClientTags(facts);
-    const own = { nodeName, nodeId, datacenter, segment: '' };
-    const logger = ports.logger;
+        : consulClientTags(commonTags);
+    const localNode = { nodeName, nodeId, datacenter, segment: '' };
+    const logger = deps.logger;
     const lanHooks: PoolHooks = {
-      mergeProblem: (members) => lanMergeProblem(own, members),
+      validateMerge: (members) => validateLanMerge(localNode, members),
       onEvent: (event) => {
-        hear(event, 'lan', hooks, logger);
+        dispatchEvent(event, 'lan', hooks, logger);
         if (event.type === 'member-join' && event.members.some((member) => parseConsulServer(member) !== null)) {
           membership.#floodSoon();
         }
       },
     };
     const wanHooks: PoolHooks = {
-      mergeProblem: wanMergeProblem,
-      onEvent: (event) => hear(event, 'wan', hooks, logger),
+      validateMerge: validateWanMerge,
+      onEvent: (event) => dispatchEvent(event, 'wan', hooks, logger),
     };
     const hasWan = server.enabled && config.ports.serfWan > 0;
     const lan = await createGossipPool(
@@ -133,7 +133,7 @@ export class Membership {
       config,
       { name: nodeName, tags: tags('lan'), advertise: identity.advertise },
       lanHooks,
-      ports,
+      deps,
     );
     const wan = hasWan
       ? await createGossipPool(
@@ -141,10 +141,10 @@ export class Membership {
           config,
           { name: wanName(nodeName, datacenter), tags: tags('wan'), advertise: identity.advertiseWan },
           wanHooks,
-          ports,
+          deps,
         )
       : undefined;
-    const membership: Membership = new Membership({ lan, wan }, config, ports);
+    const membership: Membership = new Membership({ lan, wan }, config, deps);
     return membership;
   }
 
@@ -239,14 +239,14 @@ export class Membership {
   /** Runs a keyring operation on all members of the pools. */
   readonly keyring: KeyringOperation = async (request) => {
     const { lan, wan } = this;
-    const answer = async (pool: Serf, isWan: boolean): Promise<KeyringResponse> => ({
+    const queryPool = async (pool: Serf, isWan: boolean): Promise<KeyringResponse> => ({
       WAN: isWan,
       Datacenter: this.#datacenter,
       Segment: '',
-      ...(await askKeys(pool, request)),
+      ...(await runKeyOperation(pool, request)),
     });
-    if (request.Forwarded || request.LocalOnly || wan === undefined) return [await answer(lan, false)];
-    return [await answer(wan, true), await answer(lan, false)];
+    if (request.Forwarded || request.LocalOnly || wan === undefined) return [await queryPool(lan, false)];
+    return [await queryPool(wan, true), await queryPool(lan, false)];
   };
 
   #scheduleFlood(): void {
@@ -263,11 +263,11 @@ export class Membership {
     if (wan === undefined || this.#flooding) return;
     this.#flooding = true;
     queueMicrotask(() => {
-      void this.#inviteServers(wan).finally(() => (this.#flooding = false));
+      void this.#floodJoin(wan).finally(() => (this.#flooding = false));
     });
   }
 
-  async #inviteServers(wan: Serf): Promise<void> {
+  async #floodJoin(wan: Serf): Promise<void> {
     for (const member of this.lan.members()) {
       const server = parseConsulServer(member);
       if (server === null || server.status !== memberStatus.alive || server.datacenter !== this.#datacenter) continue;
@@ -284,7 +284,7 @@ export class Membership {
   }
 }
 
-function hear(event: SerfEvent, pool: PoolKind, hooks: MembershipHooks, logger: Logger): void {
+function dispatchEvent(event: SerfEvent, pool: PoolKind, hooks: MembershipHooks, logger: Logger): void {
   if (event.type === 'query') return;
   if (event.type !== 'user') {
     hooks.onMembers(event, pool);
@@ -306,9 +306,12 @@ function hear(event: SerfEvent, pool: PoolKind, hooks: MembershipHooks, logger: 
   }
 }
 
-type KeyAnswer = Pick<KeyringResponse, 'Messages' | 'Keys' | 'PrimaryKeys' | 'NumNodes' | 'Error'>;
+type KeyOperationResult = Pick<KeyringResponse, 'Messages' | 'Keys' | 'PrimaryKeys' | 'NumNodes' | 'Error'>;
 
-async function askKeys({ keys }: Serf, { Operation, Key, RelayFactor }: KeyringRequest): Promise<KeyAnswer> {
+async function runKeyOperation(
+  { keys }: Serf,
+  { Operation, Key, RelayFactor }: KeyringRequest,
+): Promise<KeyOperationResult> {
   const options = { relayFactor: RelayFactor };
   let result: KeyResult;
   try {

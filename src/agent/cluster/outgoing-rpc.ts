@@ -1,3 +1,4 @@
+/** Creates the dialer and the connection pool for RPCs to the servers (port 8300), with TLS as configured. */
 import type { Config } from '../../config/index.ts';
 import type { Clock, StreamNetwork, TlsClient } from '../../interfaces/index.ts';
 import { nodeTlsVersions, opensslCipherSuite } from '../../lib/index.ts';
@@ -10,7 +11,6 @@ import {
   type RpcDial,
   RpcPool,
 } from '../../rpc/index.ts';
-/** Creates the dialer and the connection pool for RPCs to the servers (port 8300), with TLS as configured. */
 import type { AutoEncrypt } from '../security/auto-encrypt.ts';
 import { serverNameOf } from '../security/server-name.ts';
 
@@ -25,17 +25,17 @@ export interface OutgoingRpc {
  */
 export function createOutgoingRpc(
   config: Config,
-  ports: { readonly clock: Clock; readonly streams: StreamNetwork; readonly tls: TlsClient },
+  deps: { readonly clock: Clock; readonly streams: StreamNetwork; readonly tls: TlsClient },
   auto?: Pick<AutoEncrypt, 'verifyServerHostname'>,
 ): OutgoingRpc {
   const { tls, server } = config;
   const dial = createRpcDialer({
-    network: ports.streams,
+    network: deps.streams,
     // Configured certificates alone do not enable TLS for outgoing connections.
     tls:
       tls.verifyOutgoing || auto !== undefined
         ? {
-            client: ports.tls,
+            client: deps.tls,
             verify: true,
             serverName: (datacenter) =>
               tls.verifyServerHostname || auto?.verifyServerHostname === true ? serverNameOf(config, datacenter) : null,
@@ -43,7 +43,7 @@ export function createOutgoingRpc(
         : null,
   });
   const pool = new RpcPool({
-    clock: ports.clock,
+    clock: deps.clock,
     dial,
     idleStreamsMax: server.enabled ? idleStreamsMaxOfServer : idleStreamsMaxOfClient,
     idleConnectionMs: server.enabled ? idleConnectionMsOfServer : idleConnectionMsOfClient,

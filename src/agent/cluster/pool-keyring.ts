@@ -25,7 +25,7 @@ export interface KeyringOptions {
   readonly logger: Logger;
 }
 
-const untriedText = 'The key beside this file comes from the configuration and has met no other agent yet.\n';
+const unconfirmedMarkerText = 'The key beside this file comes from the configuration and has met no other agent yet.\n';
 
 /**
  * Returns undefined if gossip is not encrypted.
@@ -35,17 +35,17 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
   const { pool, encrypt, files, logger } = options;
   const path = pool === 'lan' ? 'serf/local.keyring' : 'serf/remote.keyring';
   /** This marker file exists as long as the key is unconfirmed. */
-  const untriedPath = `${path}.untried`;
-  const given = encrypt === '' ? undefined : decodeGoBase64(encrypt);
+  const unconfirmedMarkerPath = `${path}.untried`;
+  const configuredKey = encrypt === '' ? undefined : decodeGoBase64(encrypt);
   const stored = await files?.read(path);
-  let isUntried = stored !== undefined && (await files?.read(untriedPath)) !== undefined;
+  let isUnconfirmed = stored !== undefined && (await files?.read(unconfirmedMarkerPath)) !== undefined;
 
   const write = async (keys: readonly Uint8Array[]): Promise<void> =>
     await files?.write(path, formatKeyringFile(keys), { sync: true });
   const confirm = async (): Promise<void> => {
-    if (!isUntried) return;
-    isUntried = false;
-    await files?.remove(untriedPath);
+    if (!isUnconfirmed) return;
+    isUnconfirmed = false;
+    await files?.remove(unconfirmedMarkerPath);
   };
   const opened = (keyring: Keyring): PoolKeyring => ({
     keyring,
@@ -55,23 +55,23 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
     },
     confirm,
   });
-  const begin = async (key: Uint8Array): Promise<PoolKeyring> => {
+  const initialize = async (key: Uint8Array): Promise<PoolKeyring> => {
     const keyring = new Keyring([key]);
     // The marker is written first, because a key without the marker counts as confirmed.
-    await files?.write(untriedPath, untriedText, { sync: true });
+    await files?.write(unconfirmedMarkerPath, unconfirmedMarkerText, { sync: true });
     await write(keyring.keys);
-    isUntried = true;
+    isUnconfirmed = true;
     return opened(keyring);
   };
 
   try {
-    if (stored === undefined) return given && (await begin(given));
+    if (stored === undefined) return configuredKey && (await initialize(configuredKey));
     const keyring = new Keyring(parseKeyringFile(stored));
-    if (given === undefined || keyring.has(given)) return opened(keyring);
+    if (configuredKey === undefined || keyring.has(configuredKey)) return opened(keyring);
     const name = pool.toUpperCase();
-    if (isUntried) {
+    if (isUnconfirmed) {
       logger.info('the key provided with -encrypt takes the place of one that met no other agent', { keyring: name });
-      return await begin(given);
+      return await initialize(configuredKey);
     }
     logger.warn("keyring doesn't include key provided with -encrypt, using keyring", {
       keyring: name,

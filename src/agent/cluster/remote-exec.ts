@@ -1,11 +1,11 @@
-import { parseGoJson } from '../../codec/index.ts';
-import type { Clock, Logger, ProcessRunner, Timer } from '../../interfaces/index.ts';
 /**
  * Implements the agent's side of remote execution. An event names a KV prefix that contains a command. Each targeted
  * agent runs the command and writes an acknowledgement, the output and the exit code under the prefix. All keys belong
  * to the requester's session: when it ends, they are deleted and further writes fail. The feature requires
  * `disable_remote_exec = false`, because it gives shell access to any client that may fire events.
  */
+import { parseGoJson } from '../../codec/index.ts';
+import type { Clock, Logger, ProcessRunner, Timer } from '../../interfaces/index.ts';
 import { byteStringFromUtf8, trimTrailing } from '../../lib/index.ts';
 import type { NamedCaller, UserEvent } from '../../model/index.ts';
 
@@ -112,7 +112,7 @@ export class RemoteExec {
     const script = job.Script ? await this.#options.storeScript(Buffer.from(job.Script, 'base64')) : undefined;
     const ended = new AbortController();
     const signal = AbortSignal.any([this.#stop.signal, ended.signal]);
-    const output = new OutputPieces(clock, job.Wait ? job.Wait / 1e6 : waitMsDefault);
+    const output = new OutputChunker(clock, job.Wait ? job.Wait / 1e6 : waitMsDefault);
     try {
       const argv = job.Args && job.Args.length > 0 ? job.Args : [shell, '-c', script?.path ?? job.Command ?? ''];
       logger.info('remote exec script', { script: argv.join(' ') });
@@ -128,8 +128,8 @@ export class RemoteExec {
         .finally(() => output.end());
       // The rejection is handled below, after the output has been written.
       running.catch(() => undefined);
-      for (let piece = await output.next(); piece !== undefined; piece = await output.next()) {
-        if (!(await folder.writeOutput(piece))) ended.abort(new Error('its session is gone'));
+      for (let chunk = await output.next(); chunk !== undefined; chunk = await output.next()) {
+        if (!(await folder.writeOutput(chunk))) ended.abort(new Error('its session is gone'));
       }
       const { exitCode, startError } = await running;
       if (startError === undefined) return exitCode ?? -1;
@@ -149,7 +149,7 @@ class JobFolder {
   readonly #options: RemoteExecOptions;
   readonly #folder: string;
   readonly #session: string;
-  #pieces = 0;
+  #chunkCount = 0;
 
   constructor(options: RemoteExecOptions, prefix: string, session: string) {
     this.#options = options;
@@ -187,9 +187,9 @@ class JobFolder {
   }
 
   /** Writes the next output chunk. An empty chunk is a heartbeat. */
-  writeOutput(piece: Uint8Array): Promise<boolean> {
-    const number = (this.#pieces++).toString(16).padStart(5, '0');
-    return this.write(`out/${number}`, piece);
+  writeOutput(chunk: Uint8Array): Promise<boolean> {
+    const number = (this.#chunkCount++).toString(16).padStart(5, '0');
+    return this.write(`out/${number}`, chunk);
   }
 
   #target(): { readonly Datacenter: string; readonly Token?: string } {
@@ -202,7 +202,7 @@ class JobFolder {
  * Splits output into chunks. Full chunks are emitted at once, partial ones after an idle time, and empty ones as
  * heartbeats.
  */
-class OutputPieces {
+class OutputChunker {
   readonly #clock: Clock;
   readonly #waitMs: number;
   readonly #waiting: Uint8Array[] = [];
@@ -239,31 +239,31 @@ class OutputPieces {
 
   /** Returns the next chunk, or undefined after the last one. */
   async next(): Promise<Uint8Array | undefined> {
-    let isTimeForLife = false;
-    const life = this.#clock.after(this.#waitMs, () => {
-      isTimeForLife = true;
+    let isHeartbeatDue = false;
+    const heartbeat = this.#clock.after(this.#waitMs, () => {
+      isHeartbeatDue = true;
       this.#wake?.();
     });
     try {
       for (;;) {
         if (this.#bytes >= outputBytes || (this.#bytes > 0 && (this.#due || this.#ended))) return this.#take();
         if (this.#ended) return undefined;
-        if (isTimeForLife) return new Uint8Array();
+        if (isHeartbeatDue) return new Uint8Array();
         await new Promise<void>((resolve) => (this.#wake = resolve));
       }
     } finally {
-      life.cancel();
+      heartbeat.cancel();
     }
   }
 
   #take(): Uint8Array {
     const [first = new Uint8Array(), ...more] = this.#waiting.splice(0);
     const all = more.length === 0 ? first : Buffer.concat([first, ...more]);
-    const piece = all.subarray(0, outputBytes);
+    const chunk = all.subarray(0, outputBytes);
     const rest = all.subarray(outputBytes);
     if (rest.length > 0) this.#waiting.push(rest);
     this.#bytes = rest.length;
     this.#due &&= rest.length > 0;
-    return piece;
+    return chunk;
   }
 }

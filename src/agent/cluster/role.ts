@@ -8,11 +8,11 @@ import type { NamedCaller } from '../../model/index.ts';
 import type { Authorizer, Snapshots } from '../../server/index.ts';
 import type { PoolKind } from './gossip-pool.ts';
 
-export interface ClusterSide {
+export interface ClusterRole {
   readonly caller: NamedCaller;
   readonly snapshots: Snapshots;
   /** Whether reads are currently served from this agent's own copy of the replicated state, without an RPC. */
-  answersReads(allowStale: boolean): boolean;
+  servesReadsLocally(allowStale: boolean): boolean;
   /**
    * Returns the permissions of a token, or null while ACLs are disabled.
    * @throws CallError `ACL not found`.
@@ -21,7 +21,7 @@ export interface ClusterSide {
   /** Returns the accessor ID of a token for the log, or "" if it is unknown. */
   accessorOf(secret: string): Promise<string>;
   /** Increases whenever a token's permissions may have changed. It is undefined while tokens are resolved remotely. */
-  rightsEdition(): number | undefined;
+  aclGeneration(): number | undefined;
   /**
    * Returns the PEM roots to trust in addition to the configured CAs: the mesh roots, if they sign client certificates.
    */

@@ -40,7 +40,7 @@ import {
   SegmentedLog,
 } from '../../raft/index.ts';
 import {
-  callServerBy,
+  toCallServer,
   createRpcClient,
   createRpcServer,
   insecureMethods,
@@ -64,13 +64,13 @@ import { serverNameOf } from '../security/server-name.ts';
 import { autopilotSettings } from './autopilot-config.ts';
 import type { Membership } from './membership.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
-import type { ClusterSide } from './role.ts';
+import type { ClusterRole } from './role.ts';
 import { WanMap } from './wan-map.ts';
 
 /** Raft's subdirectory in the data directory. */
 const raftDirectory = 'raft';
 
-export interface ServerSideOptions {
+export interface ServerRoleOptions {
   readonly config: Config;
   readonly nodeId: string;
   /** Address that this server advertises. */
@@ -103,13 +103,13 @@ export interface ServerSideOptions {
 }
 
 /** @throws Error if the data on disk is corrupt or `peers.json` is invalid. */
-export async function openServerSide(options: ServerSideOptions): Promise<ClusterSide> {
+export async function openServerRole(options: ServerRoleOptions): Promise<ClusterRole> {
   const { config, nodeId, address, clock, random, logger, metrics, streams, tls } = options;
   const { datacenter, ports } = config;
   const store = new StateStore(options.onClusterChange);
   const rpc = createOutgoingRpc(config, { clock, streams, tls: tls.client });
   const wan = new WanMap({ pool: () => options.membership()?.wan, datacenter, random });
-  const own = hostPort(address, ports.server);
+  const localAddress = hostPort(address, ports.server);
   const members = (): readonly Member[] => options.membership()?.members({ wan: false }) ?? [];
 
   const transport = new NetworkTransport({
@@ -123,8 +123,11 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
   });
   const backing =
     options.disk === undefined
-      ? { log: new MemoryLog({ store, id: nodeId, address: own, clock, metrics }), close: () => Promise.resolve() }
-      : await openRaftLog({ ...options, disk: options.disk }, store, own, transport);
+      ? {
+          log: new MemoryLog({ store, id: nodeId, address: localAddress, clock, metrics }),
+          close: () => Promise.resolve(),
+        }
+      : await openRaftLog({ ...options, disk: options.disk }, store, localAddress, transport);
 
   backing.log.onLeadership(options.onClusterChange);
   const server = createServer({
@@ -144,7 +147,7 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
     log: backing.log,
     cluster: {
       members,
-      callServer: callServerBy(createRpcClient({ pool: rpc.pool, shapes: serverMethods, clock })),
+      callServer: toCallServer(createRpcClient({ pool: rpc.pool, shapes: serverMethods, clock })),
       dialSnapshot: (to) => rpc.dial(to, selectors.snapshot),
       forceLeave: async (name) => {
         await options.membership()?.forceLeave(name, false);
@@ -192,9 +195,9 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
     keyring: (request) => options.membership()!.keyring(request),
     autopilot: autopilotSettings(config),
     connectEnabled: config.connect.enabled,
-    connectSettings: authoritySettings(config),
+    connectSettings: connectCaSettings(config),
     // An in-memory server creates its CA root lazily, unless auto-encrypt needs the root to issue agent certificates.
-    connectRootWhenAsked: options.disk === undefined && !config.autoEncrypt.allowTls,
+    lazyConnectRoot: options.disk === undefined && !config.autoEncrypt.allowTls,
     coordinatePeriodMs: config.server.coordinateUpdatePeriodMs,
     disableCoordinates: config.disableCoordinates,
   });
@@ -215,7 +218,7 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
   const acceptor = new RpcAcceptor({
     clock,
     logger: logger.named('server'),
-    doors: {
+    handlers: {
       rpc: (stream) => rpcServer.serve(stream),
       raft: (stream) => transport.accept(stream),
       snapshot: (stream) => void serveSnapshot(stream, server.rpc.snapshotHandler, { clock, logger }),
@@ -240,10 +243,10 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
   return {
     caller: server.caller,
     snapshots: server.snapshots,
-    answersReads: (allowStale) => server.answersReads(allowStale),
+    servesReadsLocally: (allowStale) => server.servesReads(allowStale),
     resolveToken: (secret) => server.resolveToken(secret),
     accessorOf: (secret) => server.accessorOf(secret),
-    rightsEdition: () => server.rightsEdition,
+    aclGeneration: () => server.aclGeneration,
     trustedRoots: () =>
       config.autoEncrypt.allowTls ? store.connectCa.roots().result.map(({ RootCert }) => RootCert) : [],
     stats: () => server.stats(),
@@ -259,11 +262,13 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
     start: async () => {
       await server.start();
       const { log } = backing;
-      if (log instanceof MemoryLog && config.dataDir !== null) log.onKeepsake(() => warnOfMemory(config, logger));
+      if (log instanceof MemoryLog && config.dataDir !== null)
+        log.onFirstUserWrite(() => warnOfInMemoryState(config, logger));
     },
     prepareLeave: () => server.prepareLeave(),
     finishLeave: async () => {
-      if (hasOthers(members(), config.nodeName)) await server.finishLeave(config.performance.leaveDrainTimeMs);
+      if (hasOtherAliveMembers(members(), config.nodeName))
+        await server.finishLeave(config.performance.leaveDrainTimeMs);
     },
     stop: async () => {
       server.stop();
@@ -276,7 +281,7 @@ export async function openServerSide(options: ServerSideOptions): Promise<Cluste
 }
 
 /** A user who sets a data directory, or runs an image that has one as a volume, expects data to be persisted. */
-function warnOfMemory({ dataDir }: Config, logger: Logger): void {
+function warnOfInMemoryState({ dataDir }: Config, logger: Logger): void {
   logger.warn(
     'with -dev keys, sessions and ACLs are kept in memory and gone after a restart; to keep them in the data directory ' +
       'start a server instead: agent -server -bootstrap-expect=1',
@@ -299,7 +304,7 @@ export function bootstrapEntries({ server }: Config): readonly ConfigEntryBody[]
 }
 
 /** @throws ConfigError if the CA settings are invalid. */
-export function authoritySettings({ connect }: Config): Config['connect']['caConfig'] {
+export function connectCaSettings({ connect }: Config): Config['connect']['caConfig'] {
   if (!connect.enabled) return {};
   try {
     requireUsableCaSettings(connect.caConfig);
@@ -311,12 +316,12 @@ export function authoritySettings({ connect }: Config): Config['connect']['caCon
   }
 }
 
-function hasOthers(members: readonly Member[], self: string): boolean {
+function hasOtherAliveMembers(members: readonly Member[], self: string): boolean {
   return members.some(({ Name, Status }) => Name !== self && Status === memberStatus.alive);
 }
 
 async function openRaftLog(
-  options: ServerSideOptions & { readonly disk: Disk },
+  options: ServerRoleOptions & { readonly disk: Disk },
   store: StateStore,
   address: string,
   transport: NetworkTransport,

@@ -11,7 +11,7 @@ import {
   UserEventError,
 } from '../../codec/index.ts';
 import type { UserEventMessage } from '../../gossip/index.ts';
-import type { EventDoor } from '../../http/index.ts';
+import type { EventApi } from '../../http/index.ts';
 import type { Logger, Random } from '../../interfaces/index.ts';
 import {
   CallError,
@@ -30,7 +30,7 @@ export const userEventsMax = 256;
 /** The regular expression step budget for the filters of one event. It is enough for thousands of services. */
 const filterStepsMax = 5_000_000;
 
-export class UserEvents implements EventDoor {
+export class UserEvents implements EventApi {
   readonly #nodeName: string;
   readonly #services: () => Iterable<readonly [id: string, service: NodeService]>;
   readonly #caller: NamedCaller;
@@ -70,10 +70,10 @@ export class UserEvents implements EventDoor {
     };
   }
 
-  async fire(wanted: Omit<UserEvent, 'ID' | 'Version' | 'LTime'>, target: WriteRequest): Promise<UserEvent> {
-    const problem = filterProblem(wanted);
+  async fire(fields: Omit<UserEvent, 'ID' | 'Version' | 'LTime'>, target: WriteRequest): Promise<UserEvent> {
+    const problem = filterProblem(fields);
     if (problem !== null) throw new CallError(problem);
-    const event: UserEvent = { ...wanted, ID: this.#random.uuid(), Version: userEventVersion, LTime: 0 };
+    const event: UserEvent = { ...fields, ID: this.#random.uuid(), Version: userEventVersion, LTime: 0 };
     await this.#caller.call('Internal.EventFire', { ...target, Name: event.Name, Payload: encodeUserEvent(event) });
     return event;
   }
@@ -83,9 +83,9 @@ export class UserEvents implements EventDoor {
     if (!name.startsWith(userEventPrefix)) return;
     try {
       const event: UserEvent = { ...decodeUserEvent(payload), LTime: lTime };
-      if (!this.#isForUs(event)) return;
+      if (!this.#matchesFilters(event)) return;
       if (event.Name === remoteExecEvent) this.#onRemoteExec(event);
-      else this.#remember(event);
+      else this.#store(event);
     } catch (error) {
       if (error instanceof GoRegexpBudgetError) {
         this.#logger.warn('Ignored an event because matching its filters takes too long', { name });
@@ -96,22 +96,22 @@ export class UserEvents implements EventDoor {
     }
   }
 
-  #remember(event: UserEvent): void {
+  #store(event: UserEvent): void {
     this.#events = [...this.#events.slice(1 - userEventsMax), Object.freeze(event)];
     this.#logger.debug('new event', { event_name: event.Name, event_id: event.ID });
     for (const listener of this.#listeners) listener();
   }
 
   /** @throws GoRegexpError if a filter that the sending agent accepted is invalid here. */
-  #isForUs({ Version, NodeFilter, ServiceFilter, TagFilter }: UserEvent): boolean {
+  #matchesFilters({ Version, NodeFilter, ServiceFilter, TagFilter }: UserEvent): boolean {
     if (Version > userEventVersion) return false;
     const budget = { steps: filterStepsMax };
     if (NodeFilter !== '' && !compileGoRegexp(NodeFilter, budget)(this.#nodeName)) return false;
     if (ServiceFilter === '') return true;
-    const isWanted = compileGoRegexp(ServiceFilter, budget);
+    const matchesService = compileGoRegexp(ServiceFilter, budget);
     const hasTag = TagFilter === '' ? null : compileGoRegexp(TagFilter, budget);
     for (const [id, { Tags }] of this.#services()) {
-      if (isWanted(id) && (hasTag === null || (Tags ?? []).some(hasTag))) return true;
+      if (matchesService(id) && (hasTag === null || (Tags ?? []).some(hasTag))) return true;
     }
     return false;
   }

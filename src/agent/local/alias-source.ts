@@ -34,7 +34,7 @@ export function createAliasSource(dependencies: {
         const request = { Datacenter: datacenter, Node: node, AllowStale: true, Token: token?.() ?? '' };
         const checks = await caller.call('Health.NodeChecks', { ...request, MinQueryIndex: index }, signal);
         const services = await caller.call('Catalog.NodeServices', request, signal);
-        const isNews = checks.Index !== index;
+        const hasChanged = checks.Index !== index;
         // The index can go backwards after a snapshot restore.
         index = checks.Index < index ? 0 : checks.Index;
         onView(
@@ -46,7 +46,7 @@ export function createAliasSource(dependencies: {
               ),
         );
         // The delay prevents a busy loop if the server returns without a change.
-        if (!isNews) await sleep(clock, idlePauseMs, signal);
+        if (!hasChanged) await sleep(clock, idlePauseMs, signal);
       } catch {
         if (signal.aborted) return;
         await sleep(clock, retryMs, signal).catch(() => undefined);

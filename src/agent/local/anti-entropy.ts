@@ -6,7 +6,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../codec/index.ts';
-import { type Clock, type Logger, pacer, type Random, type Timer, visitInTurns } from '../../interfaces/index.ts';
+import { type Clock, type Logger, pacer, type Random, type Timer, forEachSliced } from '../../interfaces/index.ts';
 import {
   CallError,
   consulServiceId,
@@ -16,10 +16,10 @@ import {
   serfHealthCheckId,
   type Unindexed,
 } from '../../model/index.ts';
-import { isServersFault } from '../../router/index.ts';
-import { refusalText } from '../../rpc/index.ts';
+import { isServerFault } from '../../router/index.ts';
+import { originalErrorText } from '../../rpc/index.ts';
 import { FailedItems } from '../failed-items.ts';
-import { isBlocked } from '../security/acl.ts';
+import { isAclDenial } from '../security/acl.ts';
 import type { LocalState, Origin, Removal } from './local-state.ts';
 
 /** The interval between full syncs, in ms. A random jitter of up to the same length is added. */
@@ -34,12 +34,12 @@ const retryMsMax = 15_000;
 /** The maximum random delay after the set of servers changes, so that the agents do not all sync at once, in ms. */
 const serversChangedMs = 3_000;
 /** How long a registration waits for its sync, so that the client can read its own write, in ms. */
-const answerWaitMs = 2_000;
+const syncWaitMs = 2_000;
 /**
  * The limit of concurrent service or check RPCs. Servers batch concurrent writes into one disk write. The limit is half
  * of the streams that a connection keeps open, which leaves streams for other calls.
  */
-const callsMax = 16;
+const concurrentCallsMax = 16;
 /** Above this cluster size, the jitter factor grows by one for each doubling. */
 const scaleThreshold = 128;
 
@@ -92,7 +92,7 @@ export class AntiEntropy {
   /** The number of consecutive failed syncs. */
   #failures = 0;
   /** The rejections that have been logged, with their reasons, so that each is logged once. */
-  readonly #refusals = new Map<string, string>();
+  readonly #loggedRejections = new Map<string, string>();
   readonly #failedItems = new FailedItems();
   #started = false;
   readonly #stopped = new AbortController();
@@ -123,7 +123,7 @@ export class AntiEntropy {
     this.#memberCount = dependencies.memberCount;
     this.#isLimited = dependencies.isLimited ?? (() => false);
     // Each call in flight adds a listener, and Node.js warns above ten.
-    setMaxListeners(2 * callsMax, this.#stopped.signal);
+    setMaxListeners(2 * concurrentCallsMax, this.#stopped.signal);
   }
 
   /** Begins with a full sync, so that entries that the servers still have from a previous run are not sent again. */
@@ -192,11 +192,11 @@ export class AntiEntropy {
    * Like {@link syncChanges}, but for API requests: it waits for a limited time, and not at all while syncs are
    * failing.
    */
-  async settled(): Promise<void> {
+  async waitForSync(): Promise<void> {
     const sent = this.syncChanges();
     if (this.#failures > 0) return;
     await new Promise<void>((resolve) => {
-      const timer = this.#clock.after(answerWaitMs, resolve);
+      const timer = this.#clock.after(syncWaitMs, resolve);
       void sent.then(() => {
         timer.cancel();
         resolve();
@@ -286,23 +286,24 @@ export class AntiEntropy {
   async #compareServices(remote: readonly NodeService[]): Promise<void> {
     const state = this.#state;
     const remoteIds = new Set<string>();
-    await visitInTurns(this.#clock, remote, ({ ID }) => remoteIds.add(ID));
-    forgetGone(state.removedServices, remoteIds);
-    await visitInTurns(this.#clock, state.services.keys(), (id) => {
+    await forEachSliced(this.#clock, remote, ({ ID }) => remoteIds.add(ID));
+    dropObsoleteRemovals(state.removedServices, remoteIds);
+    await forEachSliced(this.#clock, state.services.keys(), (id) => {
       if (!remoteIds.has(id)) state.markServiceDirty(id);
     });
-    await visitInTurns(this.#clock, remote, (service) => {
+    await forEachSliced(this.#clock, remote, (service) => {
       const local = state.services.get(service.ID);
       if (!local) {
         // The leader manages the `consul` service.
-        if (service.ID !== consulServiceId) stillThere(state.removedServices, service.ID);
+        if (service.ID !== consulServiceId) queueRemoval(state.removedServices, service.ID);
         return;
       }
       if (local.service.EnableTagOverride && !sameValue(local.service.Tags, service.Tags)) {
-        state.takeOver(service.ID, { Tags: service.Tags });
+        state.adoptCatalogFields(service.ID, { Tags: service.Tags });
       }
-      const TaggedAddresses = { ...local.service.TaggedAddresses, ...addressesOfServers(service) };
-      if (!sameValue(local.service.TaggedAddresses, TaggedAddresses)) state.takeOver(service.ID, { TaggedAddresses });
+      const TaggedAddresses = { ...local.service.TaggedAddresses, ...serverAssignedAddresses(service) };
+      if (!sameValue(local.service.TaggedAddresses, TaggedAddresses))
+        state.adoptCatalogFields(service.ID, { TaggedAddresses });
       const current = state.services.get(service.ID)!.service;
       if (sameService(current, service)) {
         state.markServiceInSync(service.ID, current);
@@ -314,18 +315,18 @@ export class AntiEntropy {
   async #compareChecks(remote: readonly HealthCheck[]): Promise<void> {
     const state = this.#state;
     const remoteIds = new Set<string>();
-    await visitInTurns(this.#clock, remote, ({ CheckID }) => remoteIds.add(CheckID));
-    forgetGone(state.removedChecks, remoteIds);
-    await visitInTurns(this.#clock, state.checks.keys(), (id) => {
+    await forEachSliced(this.#clock, remote, ({ CheckID }) => remoteIds.add(CheckID));
+    dropObsoleteRemovals(state.removedChecks, remoteIds);
+    await forEachSliced(this.#clock, state.checks.keys(), (id) => {
       if (!remoteIds.has(id)) state.markCheckDirty(id);
     });
     const moved: string[] = [];
-    await visitInTurns(this.#clock, remote, (check) => {
+    await forEachSliced(this.#clock, remote, (check) => {
       const local = state.checks.get(check.CheckID);
       if (!local) {
         if (check.CheckID === serfHealthCheckId) {
           this.#logger.trace('Skipping remote check since it is managed automatically', { check: serfHealthCheckId });
-        } else stillThere(state.removedChecks, check.CheckID);
+        } else queueRemoval(state.removedChecks, check.CheckID);
         return;
       }
       if (local.check.ServiceID !== check.ServiceID) moved.push(check.CheckID);
@@ -338,7 +339,7 @@ export class AntiEntropy {
     });
     // The token of a check's new owner may not replace the previous owner's check, so that one is removed first.
     await this.#sendEach(moved, async (id) => {
-      await this.#deregister('check', id, { token: '', origin: 'api', isRefused: false });
+      await this.#deregister('check', id, { token: '', origin: 'api', isRejected: false });
       state.markCheckDirty(id);
     });
   }
@@ -384,30 +385,30 @@ export class AntiEntropy {
    * the next round cannot overtake them.
    */
   async #sendEach<T>(items: Iterable<T>, send: (item: T) => Promise<void>): Promise<void> {
-    const left = [...items].values();
+    const remaining = [...items].values();
     // An in-process server responds within the same tick, so many changes would otherwise block the event loop.
     const paced = pacer(this.#clock);
     let failure: unknown;
-    const lane = async (): Promise<void> => {
-      for (const item of left) {
+    const worker = async (): Promise<void> => {
+      for (const item of remaining) {
         if (failure !== undefined) return;
         await send(item).catch((error: unknown) => void (failure ??= error));
         await paced();
       }
     };
-    await Promise.all(Array.from({ length: this.#isLimited() ? 1 : callsMax }, lane));
+    await Promise.all(Array.from({ length: this.#isLimited() ? 1 : concurrentCallsMax }, worker));
     if (failure !== undefined) throw failure;
   }
 
   async #syncNodeInfo(): Promise<void> {
     const token = this.#agentToken();
     const version = this.#nodeVersion;
-    const refusal = await this.#attempt(() => this.#register({}, token));
+    const rejection = await this.#attempt(() => this.#register({}, token));
     // If another node has this name, further registrations would be attached to that node, so the round ends.
-    if (refusal !== undefined && !isBlocked(refusal)) throw refusal;
+    if (rejection !== undefined && !isAclDenial(rejection)) throw rejection;
     this.#nodeInfoInSync = version === this.#nodeVersion;
-    if (refusal === undefined) this.#told('node', 'Synced node info', {});
-    else await this.#refused('node', 'Node info update', { node: this.#node().Node }, refusal, token);
+    if (rejection === undefined) this.#logSynced('node', 'Synced node info', {});
+    else await this.#logRejected('node', 'Node info update', { node: this.#node().Node }, rejection, token);
   }
 
   async #syncService(id: string): Promise<void> {
@@ -421,18 +422,19 @@ export class AntiEntropy {
       .filter((entry) => !entry.inSync && this.#tokenOf(entry) === this.#tokenOf(local))
       .map((entry) => entry.check);
     const token = this.#tokenOf(local);
-    const refusal = await this.#attempt(() => this.#register({ Service: service, Checks: checks }, token));
+    const rejection = await this.#attempt(() => this.#register({ Service: service, Checks: checks }, token));
     state.markServiceInSync(id, service);
     // The catalog may hold an earlier version of an invalid service, so its checks are still sent on their own.
-    if (refusal === undefined || isBlocked(refusal)) {
+    if (rejection === undefined || isAclDenial(rejection)) {
       for (const check of checks) state.markCheckInSync(check.CheckID, check);
     }
-    if (refusal !== undefined) {
-      await this.#refused(`service ${id}`, 'Service registration', { service: id }, refusal, token);
+    if (rejection !== undefined) {
+      await this.#logRejected(`service ${id}`, 'Service registration', { service: id }, rejection, token);
       return;
     }
-    this.#told(`service ${id}`, 'Synced service', { service: id }, local.origin);
-    for (const { CheckID } of checks) this.#told(`check ${CheckID}`, 'Synced check', { check: CheckID }, local.origin);
+    this.#logSynced(`service ${id}`, 'Synced service', { service: id }, local.origin);
+    for (const { CheckID } of checks)
+      this.#logSynced(`check ${CheckID}`, 'Synced check', { check: CheckID }, local.origin);
   }
 
   async #syncCheck(id: string): Promise<void> {
@@ -444,24 +446,24 @@ export class AntiEntropy {
     if (state.services.get(check.ServiceID)?.inSync === false) return;
     const token = this.#tokenOf(local);
     // The service is not sent along, because its tags may have been overridden in the catalog.
-    const refusal = await this.#attempt(() => this.#register({ Checks: [check] }, token));
-    if (refusal?.message.includes(missingService) === true && state.services.get(check.ServiceID)?.inSync === true) {
+    const rejection = await this.#attempt(() => this.#register({ Checks: [check] }, token));
+    if (rejection?.message.includes(missingService) === true && state.services.get(check.ServiceID)?.inSync === true) {
       state.markServiceDirty(check.ServiceID);
       await this.#syncService(check.ServiceID);
-      if (this.#refusals.has(`service ${check.ServiceID}`)) state.markCheckInSync(id, check);
+      if (this.#loggedRejections.has(`service ${check.ServiceID}`)) state.markCheckInSync(id, check);
       return;
     }
     state.markCheckInSync(id, check);
-    if (refusal === undefined) this.#told(`check ${id}`, 'Synced check', { check: id }, local.origin);
-    else await this.#refused(`check ${id}`, 'Check registration', { check: id }, refusal, token);
+    if (rejection === undefined) this.#logSynced(`check ${id}`, 'Synced check', { check: id }, local.origin);
+    else await this.#logRejected(`check ${id}`, 'Check registration', { check: id }, rejection, token);
   }
 
   async #sendRemovals(kind: 'service' | 'check', removals: Map<string, Removal>): Promise<void> {
     const send = async (id: string, removal: Removal): Promise<void> => {
-      if (removal.isRefused || removals.get(id) !== removal) return;
-      removal.isRefused = !(await this.#deregister(kind, id, removal));
+      if (removal.isRejected || removals.get(id) !== removal) return;
+      removal.isRejected = !(await this.#deregister(kind, id, removal));
       // The removal is obsolete if the item was registered again in the meantime.
-      if (!removal.isRefused && removals.get(id) === removal) removals.delete(id);
+      if (!removal.isRejected && removals.get(id) === removal) removals.delete(id);
     };
     await this.#sendEach(removals, ([id, removal]) =>
       this.#failedItems.send(`removed ${kind} ${id}`, () => send(id, removal)),
@@ -477,25 +479,26 @@ export class AntiEntropy {
     const { origin } = removal;
     const { Datacenter, Node } = this.#node();
     const what = kind === 'service' ? { ServiceID: id } : { CheckID: id };
-    const ask = async (Token: string): Promise<CallError | undefined> => {
-      const refusal = await this.#attempt(async () => {
+    const deregisterWith = async (Token: string): Promise<CallError | undefined> => {
+      const rejection = await this.#attempt(async () => {
         await this.#caller.call('Catalog.Deregister', { Datacenter, Node, Token, ...what }, this.#stopped.signal);
       });
-      return refusal !== undefined && /Unknown (?:service|check)/.test(refusal.message) ? undefined : refusal;
+      return rejection !== undefined && /Unknown (?:service|check)/.test(rejection.message) ? undefined : rejection;
     };
     const token = this.#tokenOf(removal);
     const agentToken = this.#agentToken();
-    const refusal = await ask(token);
-    const isGone =
-      refusal === undefined || (isBlocked(refusal) && agentToken !== token && (await ask(agentToken)) === undefined);
-    if (isGone) {
-      this.#told(`removed ${kind} ${id}`, `Deregistered ${kind}`, { [kind]: id }, origin);
-      this.#refusals.delete(`${kind} ${id}`);
+    const rejection = await deregisterWith(token);
+    const isRemoved =
+      rejection === undefined ||
+      (isAclDenial(rejection) && agentToken !== token && (await deregisterWith(agentToken)) === undefined);
+    if (isRemoved) {
+      this.#logSynced(`removed ${kind} ${id}`, `Deregistered ${kind}`, { [kind]: id }, origin);
+      this.#loggedRejections.delete(`${kind} ${id}`);
     } else {
       const name = kind === 'service' ? 'Service' : 'Check';
-      await this.#refused(`removed ${kind} ${id}`, `${name} deregistration`, { [kind]: id }, refusal, token);
+      await this.#logRejected(`removed ${kind} ${id}`, `${name} deregistration`, { [kind]: id }, rejection, token);
     }
-    return isGone;
+    return isRemoved;
   }
 
   async #register(
@@ -527,13 +530,13 @@ export class AntiEntropy {
       return undefined;
     } catch (error) {
       if (error instanceof MsgpackError) return new CallError(error.message, { cause: error });
-      if (error instanceof CallError && !isServersFault(error)) return error;
+      if (error instanceof CallError && !isServerFault(error)) return error;
       throw error;
     }
   }
 
-  #told(key: string, text: string, fields: Fields, origin?: Origin): void {
-    this.#refusals.delete(key);
+  #logSynced(key: string, text: string, fields: Fields, origin?: Origin): void {
+    this.#loggedRejections.delete(key);
     // The registrator already logs a line for each container.
     if (origin === 'registrator') this.#logger.trace(text, fields);
     else this.#logger.info(text, fields);
@@ -543,13 +546,15 @@ export class AntiEntropy {
    * Logs a rejection. Retrying is pointless until the permissions or the registration change, so only the next full
    * sync retries. It logs a repeated rejection at debug level.
    */
-  async #refused(key: string, what: string, fields: Fields, refusal: CallError, token: string): Promise<void> {
-    const reason = refusalText(refusal.message);
-    const known = this.#refusals.get(key) === reason;
-    this.#refusals.set(key, reason);
-    const accessorID = isBlocked(refusal) ? ((await this.#acl?.accessorOf(token)) ?? '') : undefined;
+  async #logRejected(key: string, what: string, fields: Fields, rejection: CallError, token: string): Promise<void> {
+    const reason = originalErrorText(rejection.message);
+    const known = this.#loggedRejections.get(key) === reason;
+    this.#loggedRejections.set(key, reason);
+    const accessorID = isAclDenial(rejection) ? ((await this.#acl?.accessorOf(token)) ?? '') : undefined;
     const [text, more] =
-      accessorID === undefined ? [`${what} failed.`, { error: refusal }] : [`${what} blocked by ACLs`, { accessorID }];
+      accessorID === undefined
+        ? [`${what} failed.`, { error: rejection }]
+        : [`${what} blocked by ACLs`, { accessorID }];
     if (known) this.#logger.debug(text, { ...fields, ...more });
     else this.#logger.warn(text, { ...fields, ...more });
   }
@@ -565,19 +570,19 @@ export class AntiEntropy {
 }
 
 /** Queues the removal of an item that only the catalog has. It keeps the item's token if that is still known. */
-function stillThere(removals: Map<string, Removal>, id: string): void {
+function queueRemoval(removals: Map<string, Removal>, id: string): void {
   const removal = removals.get(id);
-  if (removal === undefined) removals.set(id, { token: '', origin: 'api', isRefused: false });
-  else removal.isRefused = false;
+  if (removal === undefined) removals.set(id, { token: '', origin: 'api', isRejected: false });
+  else removal.isRejected = false;
 }
 
 /** Drops the rejected removals of items that the catalog no longer contains. */
-function forgetGone(removals: Map<string, Removal>, remoteIds: ReadonlySet<string>): void {
-  for (const [id, { isRefused }] of removals) if (isRefused && !remoteIds.has(id)) removals.delete(id);
+function dropObsoleteRemovals(removals: Map<string, Removal>, remoteIds: ReadonlySet<string>): void {
+  for (const [id, { isRejected: isRefused }] of removals) if (isRefused && !remoteIds.has(id)) removals.delete(id);
 }
 
 /** Returns the tagged addresses that servers of Consul 1.9 and later add to mesh services, such as `consul-virtual`. */
-function addressesOfServers({ TaggedAddresses }: NodeService): NodeService['TaggedAddresses'] {
+function serverAssignedAddresses({ TaggedAddresses }: NodeService): NodeService['TaggedAddresses'] {
   return Object.fromEntries(Object.entries(TaggedAddresses ?? {}).filter(([name]) => name.startsWith('consul-')));
 }
 
@@ -599,10 +604,10 @@ export function sameValue(a: unknown, b: unknown): boolean {
   if (isEmpty(a) && isEmpty(b)) return true;
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
   if (Array.isArray(a) !== Array.isArray(b)) return false;
-  const left = a as Readonly<Record<string, unknown>>;
+  const remaining = a as Readonly<Record<string, unknown>>;
   const right = b as Readonly<Record<string, unknown>>;
-  for (const key of new Set([...Object.keys(left), ...Object.keys(right)])) {
-    if (!sameValue(left[key], right[key])) return false;
+  for (const key of new Set([...Object.keys(remaining), ...Object.keys(right)])) {
+    if (!sameValue(remaining[key], right[key])) return false;
   }
   return true;
 }

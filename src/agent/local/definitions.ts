@@ -1,5 +1,5 @@
-import { isIPv4, isIPv6 } from 'node:net';
 /** Converts service and check definitions to catalog records, with the same IDs, names and defaults as Consul. */
+import { isIPv4, isIPv6 } from 'node:net';
 import {
   type CheckDefinition,
   checkTypeOf,
@@ -47,8 +47,8 @@ function taggedAddresses({
 }: ServiceDefinition): NodeService['TaggedAddresses'] {
   const family = address === undefined ? undefined : isIPv4(address) ? 'ipv4' : isIPv6(address) ? 'ipv6' : undefined;
   if (address === undefined || family === undefined) return given ?? {};
-  const own: ServiceAddress = { Address: address, Port: port };
-  return { [`lan_${family}`]: own, [`wan_${family}`]: own, ...given };
+  const serviceAddress: ServiceAddress = { Address: address, Port: port };
+  return { [`lan_${family}`]: serviceAddress, [`wan_${family}`]: serviceAddress, ...given };
 }
 
 /** A check record with its final ID, and the definition that runs it. */

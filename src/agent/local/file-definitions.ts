@@ -3,7 +3,7 @@
  * them is registered. A start, a reload and `validate` share it.
  */
 import type { Config } from '../../config/index.ts';
-import { WideSet } from '../../lib/index.ts';
+import { ShardedSet } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -25,7 +25,7 @@ export interface DefinitionProblem {
 }
 
 /** Returns the reason why a check from a configuration file is not allowed, if there is one. */
-export function scriptRefusal(check: CheckDefinition, scripts: boolean): string | undefined {
+export function scriptCheckProblem(check: CheckDefinition, scripts: boolean): string | undefined {
   const type = checkTypeOf(check);
   return !scripts && (type === 'script' || type === 'docker') ? scriptsDisabled : undefined;
 }
@@ -58,8 +58,8 @@ export interface FilePlan {
 }
 
 /** The IDs of the services and sidecars that the files define. Yields after each service. */
-export function* collectFileServiceIds(services: readonly ServiceDefinition[]): Generator<void, WideSet<string>> {
-  const ids = new WideSet<string>();
+export function* collectFileServiceIds(services: readonly ServiceDefinition[]): Generator<void, ShardedSet<string>> {
+  const ids = new ShardedSet<string>();
   for (const { id, name, connect } of services) {
     ids.add(id || name);
     if (connect?.sidecarService !== undefined) ids.add(sidecarIdOf(id || name));
@@ -87,14 +87,14 @@ export function* planFileDefinitions(
   }
   const sidecars: (ServiceDefinition | undefined)[] = [];
   for (const [index, service] of services.entries()) {
-    const refuse = (problem: string): DefinitionProblem => ({
+    const toProblem = (problem: string): DefinitionProblem => ({
       text: `Failed to register service "${service.name}": ${problem}`,
       key: `services[${index}]`,
     });
     const problem = serviceProblem(service, context.scripts);
-    if (problem !== undefined) return refuse(problem);
+    if (problem !== undefined) return toProblem(problem);
     const sidecar = sidecarOf(service, { ...context.sidecarPorts, used, current: currentPort(service) });
-    if (typeof sidecar === 'string') return refuse(sidecar);
+    if (typeof sidecar === 'string') return toProblem(sidecar);
     used.add(sidecar?.port);
     sidecars.push(sidecar);
     yield;
@@ -104,7 +104,7 @@ export function* planFileDefinitions(
     const hasOwner = id === '' || serviceIds.has(id) || others.ids.has(id) || context.isExpected(id);
     const problem =
       checkDefinitionProblem(check) ??
-      scriptRefusal(check, context.scripts) ??
+      scriptCheckProblem(check, context.scripts) ??
       (hasOwner ? undefined : `ServiceID "${id}" does not exist`);
     if (problem !== undefined) {
       return {
@@ -122,7 +122,7 @@ function serviceProblem(service: ServiceDefinition, scripts: boolean): string | 
   return (
     serviceDefinitionProblem(service) ??
     taggedAddressesProblem(service.taggedAddresses ?? {}) ??
-    checks.map((check) => scriptRefusal(check, scripts)).find(Boolean)
+    checks.map((check) => scriptCheckProblem(check, scripts)).find(Boolean)
   );
 }
 
@@ -130,14 +130,14 @@ function serviceProblem(service: ServiceDefinition, scripts: boolean): string | 
 function* collectRemainingServices(
   registered: FileContext['registered'],
   fileIds: FilePlan['serviceIds'],
-): Generator<void, { readonly ids: WideSet<string>; readonly ports: ReadonlySet<number> }> {
+): Generator<void, { readonly ids: ShardedSet<string>; readonly ports: ReadonlySet<number> }> {
   // Removing a service also removes its sidecar, even one that the API registered.
-  const removedSidecars = new WideSet<string>();
+  const removedSidecars = new ShardedSet<string>();
   for (const [id, { origin }] of registered) {
     if (origin === 'file' && !fileIds.has(id)) removedSidecars.add(sidecarIdOf(id));
     yield;
   }
-  const ids = new WideSet<string>();
+  const ids = new ShardedSet<string>();
   const ports = new Set<number>();
   for (const [id, { origin, service }] of registered) {
     yield;

@@ -42,13 +42,13 @@ export interface Removal {
   readonly token: string;
   readonly origin: Origin;
   /** Whether the servers rejected the removal. It is retried if the next full sync still finds the item. */
-  isRefused: boolean;
+  isRejected: boolean;
   /** The checks of a removed service, which the servers delete with it. */
   readonly checks?: ReadonlyMap<string, Removal>;
 }
 
 /** A change to the local state, as reported to the timeline. */
-export type LocalNews =
+export type LocalStateEvent =
   | { readonly kind: 'registered' | 'moved' | 'gone'; readonly service: NodeService }
   | { readonly kind: 'turned'; readonly check: HealthCheck; readonly before: HealthCheck };
 
@@ -61,8 +61,8 @@ export class LocalState {
   readonly #serviceSpellings = new IdSpellings();
   readonly #checkSpellings = new IdSpellings();
   /** The bare records, which the HTTP API reads. */
-  readonly #serviceRecords = new Records<NodeService>();
-  readonly #checkRecords = new Records<HealthCheck>();
+  readonly #serviceRecords = new SnapshotMap<NodeService>();
+  readonly #checkRecords = new SnapshotMap<HealthCheck>();
   readonly #checksOfService = new Map<string, Set<string>>();
   /** The number of services on each port. */
   readonly #ports = new Map<number, number>();
@@ -74,7 +74,7 @@ export class LocalState {
   readonly #listeners = new Set<() => void>();
   readonly #listenersOf = new Map<string, Set<() => void>>();
   readonly #onDirty: () => void;
-  readonly #onNews: (news: LocalNews) => void;
+  readonly #onEvent: (change: LocalStateEvent) => void;
 
   constructor(dependencies: {
     readonly clock: Clock;
@@ -82,13 +82,13 @@ export class LocalState {
     readonly options: LocalStateOptions;
     /** Called when there is a change to sync. */
     readonly onDirty: () => void;
-    readonly onNews?: (news: LocalNews) => void;
+    readonly onEvent?: (change: LocalStateEvent) => void;
   }) {
     this.#clock = dependencies.clock;
     this.#random = dependencies.random;
     this.#options = dependencies.options;
     this.#onDirty = dependencies.onDirty;
-    this.#onNews = dependencies.onNews ?? (() => undefined);
+    this.#onEvent = dependencies.onEvent ?? (() => undefined);
   }
 
   setOptions(options: LocalStateOptions): void {
@@ -120,11 +120,11 @@ export class LocalState {
 
   /** An immutable snapshot of the records, sorted by ID. */
   get serviceRecords(): OrderedMap<NodeService> {
-    return this.#serviceRecords.now;
+    return this.#serviceRecords.snapshot;
   }
 
   get checkRecords(): OrderedMap<HealthCheck> {
-    return this.#checkRecords.now;
+    return this.#checkRecords.snapshot;
   }
 
   /** The keys are the ports that services use. */
@@ -155,7 +155,7 @@ export class LocalState {
   setService(entry: Omit<LocalService, 'inSync'>): void {
     const id = entry.service.ID;
     const known = this.#services.get(id);
-    if (isReadAgain(known, entry)) return;
+    if (isUnchangedFileDefinition(known, entry)) return;
     const before = known?.service;
     this.#services.set(id, { ...entry, inSync: false });
     this.#serviceRecords.set(id, entry.service);
@@ -164,8 +164,8 @@ export class LocalState {
     this.#countPort(entry.service.Port, 1);
     this.#cancelRemoval(id);
     this.dirtyServices.add(id);
-    if (before === undefined) this.#onNews({ kind: 'registered', service: entry.service });
-    else if (isElsewhere(before, entry.service)) this.#onNews({ kind: 'moved', service: entry.service });
+    if (before === undefined) this.#onEvent({ kind: 'registered', service: entry.service });
+    else if (hasMoved(before, entry.service)) this.#onEvent({ kind: 'moved', service: entry.service });
     this.#changed(true, id);
   }
 
@@ -176,8 +176,8 @@ export class LocalState {
     const checks = new Map<string, Removal>();
     for (const checkId of this.checkIdsOf(id)) {
       const { token, origin } = this.#checks.get(checkId)!;
-      checks.set(checkId, { token, origin, isRefused: false });
-      this.#forgetCheck(checkId);
+      checks.set(checkId, { token, origin, isRejected: false });
+      this.#deleteCheck(checkId);
     }
     this.#checksOfService.delete(id);
     this.#services.delete(id);
@@ -185,8 +185,8 @@ export class LocalState {
     this.#serviceSpellings.delete(id);
     this.#countPort(entry.service.Port, -1);
     this.dirtyServices.delete(id);
-    this.removedServices.set(id, { token: entry.token, origin: entry.origin, isRefused: false, checks });
-    this.#onNews({ kind: 'gone', service: entry.service });
+    this.removedServices.set(id, { token: entry.token, origin: entry.origin, isRejected: false, checks });
+    this.#onEvent({ kind: 'gone', service: entry.service });
     this.#changed(true, id);
     return true;
   }
@@ -194,13 +194,13 @@ export class LocalState {
   setCheck(entry: Pick<LocalCheck, 'check' | 'definition' | 'token' | 'origin'>): void {
     const { check } = entry;
     const previous = this.#checks.get(check.CheckID);
-    if (isReadAgain(previous, entry)) return;
+    if (isUnchangedFileDefinition(previous, entry)) return;
     previous?.deferred?.cancel();
     const criticalSinceMs =
       check.Status === 'critical' ? (previous?.criticalSinceMs ?? this.#clock.monotonicMs()) : undefined;
     if (previous && previous.check.ServiceID !== check.ServiceID) {
       this.#checksOfService.get(previous.check.ServiceID)?.delete(check.CheckID);
-      this.#tellThoseOf(previous.check.ServiceID);
+      this.#notifyServiceListeners(previous.check.ServiceID);
     }
     this.#checks.set(check.CheckID, { ...entry, inSync: false, criticalSinceMs, deferred: undefined });
     this.#checkRecords.set(check.CheckID, check);
@@ -217,8 +217,8 @@ export class LocalState {
     const entry = this.#checks.get(id);
     if (!entry) return false;
     this.#checksOfService.get(entry.check.ServiceID)?.delete(id);
-    this.#forgetCheck(id);
-    this.removedChecks.set(id, { token: entry.token, origin: entry.origin, isRefused: false });
+    this.#deleteCheck(id);
+    this.removedChecks.set(id, { token: entry.token, origin: entry.origin, isRejected: false });
     this.#changed(true, entry.check.ServiceID);
     return true;
   }
@@ -233,15 +233,15 @@ export class LocalState {
     if (!entry) return;
     const Output = this.#options.discardCheckOutput ? '' : output;
     if (entry.check.Status === status && entry.check.Output === Output) return;
-    const news = entry.check.Status !== status || entry.check.Output === '';
+    const change = entry.check.Status !== status || entry.check.Output === '';
     if (status !== 'critical') entry.criticalSinceMs = undefined;
     else entry.criticalSinceMs ??= this.#clock.monotonicMs();
     const before = entry.check;
     entry.check = { ...before, Status: status, Output };
     this.#checkRecords.set(id, entry.check);
-    if (before.Status !== status) this.#onNews({ kind: 'turned', check: entry.check, before });
+    if (before.Status !== status) this.#onEvent({ kind: 'turned', check: entry.check, before });
     const interval = this.#options.checkUpdateIntervalMs;
-    if (!news && entry.inSync && interval > 0) {
+    if (!change && entry.inSync && interval > 0) {
       entry.deferred ??= this.#clock.after(interval / 2 + this.#random.next() * interval, () => {
         entry.deferred = undefined;
         if (this.#checks.get(id) !== entry) return;
@@ -260,7 +260,7 @@ export class LocalState {
   }
 
   /** Finds the services with checks that have been critical for longer than their definition allows. */
-  *findingToReap(nowMs: number, minimumMs: number): Generator<void, ReadonlySet<string>> {
+  *findServicesToReap(nowMs: number, minimumMs: number): Generator<void, ReadonlySet<string>> {
     const ids = new Set<string>();
     for (const { check, definition, criticalSinceMs } of this.#checks.values()) {
       yield;
@@ -302,10 +302,10 @@ export class LocalState {
   }
 
   /** Adopts the fields that the catalog controls: tags with `EnableTagOverride`, and server-assigned addresses. */
-  takeOver(id: string, decided: Partial<Pick<NodeService, 'Tags' | 'TaggedAddresses'>>): void {
+  adoptCatalogFields(id: string, fields: Partial<Pick<NodeService, 'Tags' | 'TaggedAddresses'>>): void {
     const entry = this.#services.get(id);
     if (!entry) return;
-    const service = { ...entry.service, ...decided };
+    const service = { ...entry.service, ...fields };
     this.#services.set(id, { ...entry, service });
     this.#serviceRecords.set(id, service);
     this.#changed(false, id);
@@ -325,7 +325,7 @@ export class LocalState {
     else this.#ports.set(port, count);
   }
 
-  #forgetCheck(id: string): void {
+  #deleteCheck(id: string): void {
     this.#checks.get(id)?.deferred?.cancel();
     this.#checks.delete(id);
     this.#checkRecords.delete(id);
@@ -333,7 +333,7 @@ export class LocalState {
     this.dirtyChecks.delete(id);
   }
 
-  #tellThoseOf(serviceId: string): void {
+  #notifyServiceListeners(serviceId: string): void {
     const concerned = serviceId === '' ? [...this.#listenersOf.values()] : [this.#listenersOf.get(serviceId) ?? []];
     for (const listener of concerned.flatMap((listeners) => [...listeners])) listener();
   }
@@ -341,39 +341,39 @@ export class LocalState {
   /** @param serviceId "" for the node */
   #changed(dirty: boolean, serviceId: string): void {
     for (const listener of [...this.#listeners]) listener();
-    this.#tellThoseOf(serviceId);
+    this.#notifyServiceListeners(serviceId);
     if (dirty) this.#onDirty();
   }
 }
 
 /** Whether a reload has read an unchanged definition, which requires no notification. */
-function isReadAgain<T extends { readonly origin: Origin }>(known: T | undefined, entry: T): boolean {
+function isUnchangedFileDefinition<T extends { readonly origin: Origin }>(known: T | undefined, entry: T): boolean {
   if (known?.origin !== 'file') return false;
   return Object.entries(entry).every(([field, value]) => isDeepStrictEqual(known[field as keyof T], value));
 }
 
 /** A mutable record map with cheap immutable snapshots (see ordered-map.ts). */
-class Records<T> {
+class SnapshotMap<T> {
   readonly #map = new OrderedMap<T>();
-  #now: OrderedMap<T> | undefined;
+  #snapshot: OrderedMap<T> | undefined;
 
-  get now(): OrderedMap<T> {
-    return (this.#now ??= this.#map.clone());
+  get snapshot(): OrderedMap<T> {
+    return (this.#snapshot ??= this.#map.clone());
   }
 
   set(id: string, record: T): void {
-    this.#now = undefined;
+    this.#snapshot = undefined;
     this.#map.set(id, record);
   }
 
   delete(id: string): void {
-    this.#now = undefined;
+    this.#snapshot = undefined;
     this.#map.delete(id);
   }
 }
 
 const noIds: ReadonlySet<string> = new Set();
 
-function isElsewhere(before: NodeService, now: NodeService): boolean {
+function hasMoved(before: NodeService, now: NodeService): boolean {
   return before.Service !== now.Service || before.Address !== now.Address || before.Port !== now.Port;
 }

@@ -73,7 +73,7 @@ export class Persistence {
   /** The last pending operation for each path. Operations on one file run in the order of their requests. */
   readonly #pending = new Map<string, Promise<void>>();
   /** Whether the last write of a check state failed. The failure is logged once, not on every update. */
-  #statesFail = false;
+  #stateWriteFailed = false;
 
   constructor(dependencies: { readonly files: FileStore; readonly clock: Clock; readonly logger: Logger }) {
     this.#files = dependencies.files;
@@ -128,10 +128,10 @@ export class Persistence {
     // The file is not fsynced, because every TTL update rewrites it and it is valid for one TTL or interval at most.
     try {
       await this.#inOrder(path, () => this.#files.write(path, document, { sync: false }));
-      this.#statesFail = false;
+      this.#stateWriteFailed = false;
     } catch (error) {
-      if (this.#statesFail) return;
-      this.#statesFail = true;
+      if (this.#stateWriteFailed) return;
+      this.#stateWriteFailed = true;
       this.#logger.error('states of checks cannot be saved; after a restart these checks begin critical', { error });
     }
   }
@@ -242,14 +242,16 @@ export class Persistence {
   async #write(path: string, document: object): Promise<void> {
     const text = encodeGoJson(document);
     // The file is fsynced, because an acknowledged registration must survive a power failure.
-    await this.#said('a registration could not be saved', path, () => this.#files.write(path, text, { sync: true }));
+    await this.#runOrThrow('a registration could not be saved', path, () =>
+      this.#files.write(path, text, { sync: true }),
+    );
   }
 
   async #remove(path: string): Promise<void> {
-    await this.#said('a registration could not be removed', path, () => this.#files.remove(path));
+    await this.#runOrThrow('a registration could not be removed', path, () => this.#files.remove(path));
   }
 
-  async #said(failure: string, path: string, operation: () => Promise<void>): Promise<void> {
+  async #runOrThrow(failure: string, path: string, operation: () => Promise<void>): Promise<void> {
     try {
       await this.#inOrder(path, operation);
     } catch (error) {

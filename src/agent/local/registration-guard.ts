@@ -17,7 +17,7 @@ import {
   type RegistrationView,
 } from '../../server/index.ts';
 import type { CheckRegistration } from './definitions.ts';
-import { scriptRefusal } from './file-definitions.ts';
+import { scriptCheckProblem } from './file-definitions.ts';
 import type { LocalState, Origin } from './local-state.ts';
 import { sidecarIdOf } from './sidecar.ts';
 
@@ -72,19 +72,19 @@ export class RegistrationGuard {
       throw new AgentRequestError(403, `Permission denied: Missing ${missing.right} on ${missing.name}`);
     }
     for (const { definition } of changes.checks ?? []) {
-      const refusal = this.scriptRefusal(definition, origin);
-      if (refusal !== undefined) throw new AgentRequestError(500, refusal);
+      const problem = this.scriptCheckProblem(definition, origin);
+      if (problem !== undefined) throw new AgentRequestError(500, problem);
     }
   }
 
   /** The reason why the configuration forbids this check, if it does. */
-  scriptRefusal(definition: CheckDefinition, origin: Origin): string | undefined {
+  scriptCheckProblem(definition: CheckDefinition, origin: Origin): string | undefined {
     const type = checkTypeOf(definition);
     if (type !== 'script' && type !== 'docker') return undefined;
     // The registrator's Docker checks run inside the container that defines them, with that container's privileges
     // only.
     if (origin === 'registrator' && type === 'docker') return undefined;
-    if (origin === 'file') return scriptRefusal(definition, this.#scripts.fromFiles);
+    if (origin === 'file') return scriptCheckProblem(definition, this.#scripts.fromFiles);
     return this.#scripts.fromApi ? undefined : remoteScriptsDisabled;
   }
 

@@ -6,7 +6,7 @@ import { isIPv6 } from 'node:net';
 import type { LogFields } from '../../interfaces/index.ts';
 import { type NodeService, serviceNameDnsProblem, serviceTagDnsProblem } from '../../model/index.ts';
 
-export interface Advice {
+export interface RegistrationWarning {
   readonly message: string;
   readonly fields: LogFields;
 }
@@ -14,17 +14,20 @@ export interface Advice {
 const portMax = 65_535;
 
 /** @param before the replaced service with the same ID. */
-export function registrationAdvice(service: NodeService, before: NodeService | undefined): readonly Advice[] {
-  const known = new Set(before === undefined ? [] : adviceOn(before).map(keyOf));
-  return adviceOn(service).filter((advice) => !known.has(keyOf(advice)));
+export function registrationWarnings(
+  service: NodeService,
+  before: NodeService | undefined,
+): readonly RegistrationWarning[] {
+  const known = new Set(before === undefined ? [] : warningsFor(before).map(keyOf));
+  return warningsFor(service).filter((advice) => !known.has(keyOf(advice)));
 }
 
-function keyOf({ message, fields }: Advice): string {
+function keyOf({ message, fields }: RegistrationWarning): string {
   return JSON.stringify([message, fields]);
 }
 
-function adviceOn(service: NodeService): readonly Advice[] {
-  const advice: Advice[] = [];
+function warningsFor(service: NodeService): readonly RegistrationWarning[] {
+  const advice: RegistrationWarning[] = [];
   const add = (message: string, fields: LogFields): void => void advice.push({ message, fields });
   const name = serviceNameDnsProblem(service.Service);
   if (name !== undefined) {
@@ -36,14 +39,14 @@ function adviceOn(service: NodeService): readonly Advice[] {
       add('Service tag will not be discoverable via DNS', { service: service.ID, tag, reason });
     }
   }
-  const places = Object.entries(service.TaggedAddresses ?? {}).map(
+  const endpoints = Object.entries(service.TaggedAddresses ?? {}).map(
     ([tag, { Address, Port }]) => [`tagged address ${tag}`, Address, Port] as const,
   );
   const seen = new Set<string>();
-  for (const [what, address, port] of [['address', service.Address, service.Port] as const, ...places]) {
-    const place = `${address} ${port}`;
-    if (seen.has(place)) continue;
-    seen.add(place);
+  for (const [what, address, port] of [['address', service.Address, service.Port] as const, ...endpoints]) {
+    const endpoint = `${address} ${port}`;
+    if (seen.has(endpoint)) continue;
+    seen.add(endpoint);
     if (port < 0 || port > portMax) {
       add('Service port does not exist, and DNS will answer with another one', {
         service: service.ID,
@@ -51,7 +54,7 @@ function adviceOn(service: NodeService): readonly Advice[] {
         expected: `0 to ${portMax}`,
       });
     }
-    if (isMoreThanHost(address)) {
+    if (isMalformedHost(address)) {
       add(`Service ${what} will not be found`, {
         service: service.ID,
         address,
@@ -63,7 +66,7 @@ function adviceOn(service: NodeService): readonly Advice[] {
 }
 
 /** Detects a URL, `host:port`, a path or whitespace in an address. Unix socket paths are accepted. */
-function isMoreThanHost(address: string): boolean {
+function isMalformedHost(address: string): boolean {
   if (address.startsWith('/') || address.startsWith('unix:') || isIPv6(address)) return false;
   return /[\s/:]/.test(address);
 }

@@ -1,12 +1,12 @@
 /** The registrator backend for the local agent. It calls the registry directly, without HTTP. */
 import { AgentRequestError } from '../../http/index.ts';
 import { type CheckStatus, type ServiceDefinition, serviceMaintenanceCheckPrefix } from '../../model/index.ts';
-import type { HeldService, RegistrationBackend } from '../../registrator/index.ts';
+import type { RegisteredService, RegistrationBackend } from '../../registrator/index.ts';
 import type { LocalState } from './local-state.ts';
 import type { Registry } from './registry.ts';
 
 export function createLocalBackend(state: LocalState, registry: Registry): RegistrationBackend {
-  const held = (id: string): HeldService => {
+  const registeredService = (id: string): RegisteredService => {
     const { service, origin } = state.services.get(id)!;
     const checks = new Map(
       [...state.checkIdsOf(id)]
@@ -30,7 +30,7 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
   return {
     name: 'this agent',
     async list() {
-      return new Map([...state.services.keys()].map((id) => [id, held(id)]));
+      return new Map([...state.services.keys()].map((id) => [id, registeredService(id)]));
     },
     async holders(serviceId, checkIds) {
       const checks = new Map<string, string>();
@@ -38,7 +38,7 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
         const entry = state.checks.get(id);
         if (entry !== undefined) checks.set(id, entry.check.ServiceID);
       }
-      return { service: state.services.has(serviceId) ? held(serviceId) : undefined, checks };
+      return { service: state.services.has(serviceId) ? registeredService(serviceId) : undefined, checks };
     },
     async register(definition: ServiceDefinition, _signal, others) {
       await registry
@@ -48,18 +48,18 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
           origin: 'registrator',
           keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
         })
-        .catch(refuse);
+        .catch(rethrowWithStatus);
     },
     async deregister(serviceId: string) {
-      await registry.deregisterService(serviceId, 'registrator').catch(refuse);
+      await registry.deregisterService(serviceId, 'registrator').catch(rethrowWithStatus);
     },
     async setCheckStatus(checkId: string, status: CheckStatus, output: string) {
-      await registry.updateTtlCheck(checkId, status, output, 'registrator').catch(refuse);
+      await registry.updateTtlCheck(checkId, status, output, 'registrator').catch(rethrowWithStatus);
     },
   };
 }
 
 /** This agent is always reachable. An error without a status would suspend the registration of all containers. */
-function refuse(error: unknown): never {
+function rethrowWithStatus(error: unknown): never {
   throw error instanceof AgentRequestError ? error : new AgentRequestError(500, String(error));
 }

@@ -6,8 +6,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { CheckTypeError, type Checks } from '../../checks/index.ts';
 import { AgentRequestError } from '../../http/index.ts';
-import { type Clock, inTurns, type Logger, pacer, type Timer, visitInTurns } from '../../interfaces/index.ts';
-import { WideSet } from '../../lib/index.ts';
+import { type Clock, runSliced, type Logger, pacer, type Timer, forEachSliced } from '../../interfaces/index.ts';
+import { ShardedSet } from '../../lib/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
@@ -38,7 +38,7 @@ import { collectFileServiceIds, type FilePlan, type FileRules, planFileDefinitio
 import type { LocalState, Origin } from './local-state.ts';
 import { type PersistedCheckState, type PersistedService, type Persistence, PersistenceError } from './persistence.ts';
 import { RegistrationGuard, type ScriptPermissions } from './registration-guard.ts';
-import { registrationAdvice } from './registration-warnings.ts';
+import { registrationWarnings } from './registration-warnings.ts';
 import { sidecarIdOf, sidecarOf } from './sidecar.ts';
 
 /** The interval of the scan for services that have been critical for too long, in ms. */
@@ -87,13 +87,13 @@ export class Registry {
   #reaper: Timer | undefined;
   #stopped = false;
   /** The latest replacement of the file definitions. They are serialized, because concurrent ones would mix. */
-  #exchange: Promise<void> = Promise.resolve();
+  #replacement: Promise<void> = Promise.resolve();
   /**
    * The check results from before the restart, until each check is registered again. Undefined before they are loaded.
    */
-  #remembered: Map<string, PersistedCheckState> | undefined;
+  #restoredStates: Map<string, PersistedCheckState> | undefined;
   /** The checks that have reported a result, in this run or before the restart. */
-  readonly #haveSpoken = new Set<string>();
+  readonly #hasReported = new Set<string>();
 
   constructor(dependencies: {
     readonly state: LocalState;
@@ -149,7 +149,10 @@ export class Registry {
     const registrations = serviceRegistrations(this.#options.nodeName, definition, sidecar, token);
     const services = registrations.map(({ service }) => service);
     this.#guard.admit({ services, checks: registrations.flatMap(({ checks }) => checks) }, origin, authorizer);
-    await this.#saved(origin, Promise.all(registrations.map((registration) => this.#apply(registration, options))));
+    await this.#persistAndSync(
+      origin,
+      Promise.all(registrations.map((registration) => this.#apply(registration, options))),
+    );
   }
 
   /**
@@ -157,12 +160,12 @@ export class Registry {
    * @throws AgentRequestError if the write failed, except for the registrator, which rediscovers containers after a
    * restart.
    */
-  async #saved(origin: Origin, work: Promise<unknown> | undefined): Promise<void> {
+  async #persistAndSync(origin: Origin, work: Promise<unknown> | undefined): Promise<void> {
     const failure = await Promise.resolve(work).then(
       () => undefined,
       (error: unknown) => error,
     );
-    await this.#told(origin);
+    await this.#syncChange(origin);
     if (failure === undefined || (failure instanceof PersistenceError && origin === 'registrator')) return;
     throw failure instanceof PersistenceError
       ? new AgentRequestError(500, failure.message, { cause: failure })
@@ -170,9 +173,9 @@ export class Registry {
   }
 
   /** The registrator does not wait for the sync, because that would delay its next container. */
-  async #told(origin: Origin): Promise<void> {
+  async #syncChange(origin: Origin): Promise<void> {
     if (origin === 'registrator') this.#antiEntropy.trigger();
-    else await this.#antiEntropy.settled();
+    else await this.#antiEntropy.waitForSync();
   }
 
   async #apply(
@@ -181,7 +184,8 @@ export class Registry {
   ): Promise<void> {
     const state = this.#state;
     // The checks of a container would fail the service that replaces it as soon as the container ends.
-    const replacesContainer = isOfContainer(state.services.get(service.ID)?.service) && !isOfContainer(service);
+    const replacesContainer =
+      isContainerService(state.services.get(service.ID)?.service) && !isContainerService(service);
     const isDropped = (id: string): boolean =>
       (replacesContainer && isContainerCheckId(id, service.ID)) ||
       (replaceExistingChecks && !id.startsWith(serviceMaintenanceCheckPrefix) && keepsCheck?.(id) !== true);
@@ -190,17 +194,17 @@ export class Registry {
     );
     // The registrator logs its own warnings about containers and labels. A sidecar would repeat those of its service.
     if (origin !== 'registrator' && service.LocallyRegisteredAsSidecar !== true) {
-      for (const { message, fields } of registrationAdvice(service, state.services.get(service.ID)?.service)) {
+      for (const { message, fields } of registrationWarnings(service, state.services.get(service.ID)?.service)) {
         this.#logger.warn(message, fields);
       }
     }
     state.setService({ service, token, origin });
-    for (const id of dropped) this.#forgetCheck(id);
-    const news = checks.filter(({ check }) => !state.checks.has(check.CheckID));
+    for (const id of dropped) this.#removeCheck(id);
+    const newChecks = checks.filter(({ check }) => !state.checks.has(check.CheckID));
     for (const registration of checks) this.#setCheck(registration, token, origin);
     await Promise.all([
       origin === 'file' ? undefined : this.#persistence?.saveService({ service, token }),
-      ...checks.map((registration) => this.#saveCheck(registration, news.includes(registration), token, origin)),
+      ...checks.map((registration) => this.#saveCheck(registration, newChecks.includes(registration), token, origin)),
       ...dropped.map((id) => this.#persistence?.removeCheck(id)),
     ]);
   }
@@ -238,7 +242,7 @@ export class Registry {
   async restore(services: readonly ServiceDefinition[] = [], checks: readonly CheckDefinition[] = []): Promise<void> {
     const persistence = this.#persistence;
     if (!persistence) return await this.replaceFileDefinitions(services, checks);
-    const fileIds = await inTurns(this.#clock, collectFileServiceIds(services));
+    const fileIds = await runSliced(this.#clock, collectFileServiceIds(services));
     const superseded: string[] = [];
     for (const persisted of await persistence.services()) {
       const { service } = persisted;
@@ -247,7 +251,7 @@ export class Registry {
         continue;
       }
       const token = await this.#restoreToken(persisted, () => persistence.saveService({ service, token: '' }));
-      this.#state.setService({ service, token, origin: isOfContainer(service) ? 'registrator' : 'api' });
+      this.#state.setService({ service, token, origin: isContainerService(service) ? 'registrator' : 'api' });
     }
     this.#foreignServiceIds = new Set(await persistence.foreignServiceIds());
     await this.replaceFileDefinitions(services, checks);
@@ -272,14 +276,15 @@ export class Registry {
     for (const persisted of await persistence.checks()) {
       const { check, definition, fromRegistrator } = persisted;
       const origin = fromRegistrator === true ? 'registrator' : 'api';
-      const serviceGone = check.ServiceID !== '' && !this.#state.services.has(check.ServiceID);
-      const isReplaced = origin === 'registrator' && !isOfContainer(this.#state.services.get(check.ServiceID)?.service);
-      const forbidden = definition !== undefined && this.#guard.scriptRefusal(definition, origin) !== undefined;
+      const isServiceMissing = check.ServiceID !== '' && !this.#state.services.has(check.ServiceID);
+      const isReplaced =
+        origin === 'registrator' && !isContainerService(this.#state.services.get(check.ServiceID)?.service);
+      const forbidden = definition !== undefined && this.#guard.scriptCheckProblem(definition, origin) !== undefined;
       if (this.#state.checks.has(check.CheckID)) {
         await tolerateDiskError(persistence.removeCheckRegistration(check.CheckID));
         continue;
       }
-      if (serviceGone || isReplaced || forbidden) {
+      if (isServiceMissing || isReplaced || forbidden) {
         if (forbidden) {
           this.#logger.warn('check is not allowed any more, purging it', { check: check.CheckID });
         }
@@ -295,8 +300,8 @@ export class Registry {
       this.#state.setCheck({ check: maintenance, definition, token, origin });
     }
     // The remaining states belong to checks that no longer exist.
-    for (const id of this.#remembered?.keys() ?? []) await persistence.removeCheckState(id);
-    this.#remembered = new Map();
+    for (const id of this.#restoredStates?.keys() ?? []) await persistence.removeCheckState(id);
+    this.#restoredStates = new Map();
   }
 
   /** Removes a service with its checks and its sidecar. @returns false when it is unknown. */
@@ -304,7 +309,7 @@ export class Registry {
     const known = this.#state.services.has(id);
     const removedServiceIds = this.#state.isSidecar(sidecarIdOf(id)) ? [id, sidecarIdOf(id)] : [id];
     this.#guard.admit({ removedServiceIds }, origin, authorizer);
-    await this.#saved(origin, Promise.all(removedServiceIds.map((each) => this.#dropService(each))));
+    await this.#persistAndSync(origin, Promise.all(removedServiceIds.map((each) => this.#dropService(each))));
     return known;
   }
 
@@ -312,7 +317,7 @@ export class Registry {
   async #dropService(id: string): Promise<void> {
     if (!this.#state.services.has(id)) return;
     const checkIds = [...this.#state.checkIdsOf(id)];
-    for (const checkId of checkIds) this.#endCheck(checkId);
+    for (const checkId of checkIds) this.#stopCheck(checkId);
     this.#state.removeService(id);
     const persistence = this.#persistence;
     if (!persistence) return;
@@ -334,14 +339,14 @@ export class Registry {
     const registration = { ...given, check };
     const isNew = !this.#state.checks.has(check.CheckID);
     this.#setCheck(registration, token, origin);
-    await this.#saved(origin, this.#saveCheck(registration, isNew, token, origin));
+    await this.#persistAndSync(origin, this.#saveCheck(registration, isNew, token, origin));
   }
 
   /** @returns false when it is unknown. */
   async deregisterCheck(id: string, authorizer: Authorizer | null = null): Promise<boolean> {
     this.#guard.admit({ changedCheckIds: [id] }, 'api', authorizer);
-    const known = this.#forgetCheck(id);
-    await this.#saved('api', known ? this.#persistence?.removeCheck(id) : undefined);
+    const known = this.#removeCheck(id);
+    await this.#persistAndSync('api', known ? this.#persistence?.removeCheck(id) : undefined);
     return known;
   }
 
@@ -361,7 +366,7 @@ export class Registry {
       throw error;
     }
     await this.#saveState(id);
-    await this.#told(origin);
+    await this.#syncChange(origin);
   }
 
   /** @throws AgentRequestError (404) for an unknown service. */
@@ -436,7 +441,10 @@ export class Registry {
       return;
     }
     this.#state.setCheck({ check, definition: undefined, token: about.token, origin: 'api' });
-    await this.#saved('api', this.#persistence?.saveCheck({ check, definition: undefined, token: about.token }));
+    await this.#persistAndSync(
+      'api',
+      this.#persistence?.saveCheck({ check, definition: undefined, token: about.token }),
+    );
   }
 
   /**
@@ -450,15 +458,15 @@ export class Registry {
     checks: readonly CheckDefinition[],
     nextStart?: FileRules,
   ): Promise<void> {
-    const exchange = async (): Promise<void> => {
+    const replace = async (): Promise<void> => {
       await this.#readStates();
       if (nextStart !== undefined) await this.#plan(services, checks, { ...nextStart, keepsPorts: false });
       const { scripts, sidecarPorts } = this.#options;
       const plan = await this.#plan(services, checks, { scripts: scripts.fromFiles, sidecarPorts, keepsPorts: true });
-      await this.#exchangeFileDefinitions(services, checks, plan);
+      await this.#applyFileDefinitions(services, checks, plan);
     };
-    this.#exchange = this.#exchange.then(exchange, exchange);
-    return this.#exchange;
+    this.#replacement = this.#replacement.then(replace, replace);
+    return this.#replacement;
   }
 
   async #plan(
@@ -468,21 +476,21 @@ export class Registry {
   ): Promise<FilePlan> {
     const isExpected = (id: string): boolean => this.#foreignServiceIds.has(id);
     const context = { ...rules, registered: this.#state.services, isExpected };
-    const plan = await inTurns(this.#clock, planFileDefinitions(services, checks, context));
+    const plan = await runSliced(this.#clock, planFileDefinitions(services, checks, context));
     if ('text' in plan) throw new AgentRequestError(500, plan.text);
     return plan;
   }
 
   /** Applies a validated plan. No step may fail, because the steps before it would stay. */
-  async #exchangeFileDefinitions(
+  async #applyFileDefinitions(
     services: readonly ServiceDefinition[],
     checks: readonly CheckDefinition[],
     { serviceIds: keptServices, sidecars }: FilePlan,
   ): Promise<void> {
     this.#antiEntropy.pause();
     try {
-      const keptChecks = new WideSet<string | undefined>();
-      await visitInTurns(this.#clock, checks, ({ id, name }) => keptChecks.add(id || name));
+      const keptChecks = new ShardedSet<string | undefined>();
+      await forEachSliced(this.#clock, checks, ({ id, name }) => keptChecks.add(id || name));
       // These steps do no I/O, so thousands of definitions would otherwise block the event loop.
       const paced = pacer(this.#clock);
       for (const [id, { origin }] of this.#state.services) {
@@ -539,61 +547,61 @@ export class Registry {
   #setCheck({ check, definition }: CheckRegistration, token: string, origin: Origin): void {
     const id = check.CheckID;
     const previous = this.#state.checks.get(id)?.check;
-    const restored = previous === undefined ? this.#recall(id, definition) : undefined;
-    const ordered = origin === 'registrator' && previous !== undefined ? definition.status : undefined;
-    const Status = ordered || (previous?.Status ?? restored?.status ?? check.Status);
+    const restored = previous === undefined ? this.#takeRestoredState(id, definition) : undefined;
+    const forcedStatus = origin === 'registrator' && previous !== undefined ? definition.status : undefined;
+    const Status = forcedStatus || (previous?.Status ?? restored?.status ?? check.Status);
     const Output = previous?.Output ?? restored?.output ?? check.Output;
     this.#state.setCheck({ check: { ...check, Status, Output }, definition, token, origin });
     // A container that has just started should become discoverable as soon as it responds.
-    const isAwaited = isOfContainer(this.#state.services.get(check.ServiceID)?.service);
+    const isAwaited = isContainerService(this.#state.services.get(check.ServiceID)?.service);
     this.#checks.add(id, definition, {
       status: Status,
       output: Output,
-      isAwaited,
+      runsEagerly: isAwaited,
       ...(restored === undefined ? {} : { restored: true }),
       ...(restored?.expiresAtMs === undefined ? {} : { ttlExpiresAtMs: restored.expiresAtMs }),
     });
   }
 
   async #readStates(): Promise<void> {
-    this.#remembered ??= (await this.#persistence?.checkStates()) ?? new Map<string, PersistedCheckState>();
+    this.#restoredStates ??= (await this.#persistence?.checkStates()) ?? new Map<string, PersistedCheckState>();
   }
 
   /** Returns and removes the result that a check had before the restart. */
-  #recall(id: string, definition: CheckDefinition): PersistedCheckState | undefined {
-    const state = this.#remembered?.get(id);
-    this.#remembered?.delete(id);
+  #takeRestoredState(id: string, definition: CheckDefinition): PersistedCheckState | undefined {
+    const state = this.#restoredStates?.get(id);
+    this.#restoredStates?.delete(id);
     const wasTtl = state?.expiresAtMs !== undefined;
     if (state === undefined || wasTtl !== (checkTypeOf(definition) === 'ttl')) return undefined;
-    this.#haveSpoken.add(id);
+    this.#hasReported.add(id);
     return state;
   }
 
   /** Records a check result. This works even if the disk and all servers are unavailable. */
-  checkSays(id: string, status: CheckStatus, output: string): void {
+  onCheckResult(id: string, status: CheckStatus, output: string): void {
     const before = this.#state.checks.get(id)?.check.Status;
     this.#state.updateCheck(id, status, output);
     // The state of a TTL check is saved by `updateTtlCheck`, whose caller waits for the write.
     if (before === undefined || this.#checks.ttlExpiresAt(id) !== undefined) return;
-    const isFirst = !this.#haveSpoken.has(id);
-    this.#haveSpoken.add(id);
+    const isFirst = !this.#hasReported.has(id);
+    this.#hasReported.add(id);
     if (isFirst || before !== status) void this.#saveState(id);
   }
 
-  #forgetCheck(id: string): boolean {
-    this.#endCheck(id);
+  #removeCheck(id: string): boolean {
+    this.#stopCheck(id);
     return this.#state.removeCheck(id);
   }
 
-  #endCheck(id: string): void {
+  #stopCheck(id: string): void {
     this.#checks.remove(id);
-    this.#haveSpoken.delete(id);
+    this.#hasReported.delete(id);
   }
 
   async #reap(): Promise<void> {
     try {
-      const finding = this.#state.findingToReap(this.#clock.monotonicMs(), reapAfterMinimumMs);
-      for (const id of await inTurns(this.#clock, finding)) {
+      const finding = this.#state.findServicesToReap(this.#clock.monotonicMs(), reapAfterMinimumMs);
+      for (const id of await runSliced(this.#clock, finding)) {
         await this.deregisterService(id);
         this.#logger.info('Check for service has been critical for too long; deregistered service', { service: id });
       }
@@ -614,6 +622,6 @@ async function tolerateDiskError(work: Promise<unknown> | undefined): Promise<vo
 }
 
 /** Whether a registrator, built-in or standalone, registered the service for a container. */
-function isOfContainer(service: NodeService | undefined): boolean {
+function isContainerService(service: NodeService | undefined): boolean {
   return ownershipOf({ meta: service?.Meta ?? {} }) !== undefined;
 }

@@ -27,15 +27,15 @@ export function sidecarOf(
     readonly current: number | undefined;
   },
 ): ServiceDefinition | string | undefined {
-  const asked = definition.connect?.sidecarService;
-  if (asked === undefined) return undefined;
+  const requested = definition.connect?.sidecarService;
+  if (requested === undefined) return undefined;
   const serviceId = definition.id || definition.name;
-  const port = asked.port || ports.current || firstFree(ports);
+  const port = requested.port || ports.current || firstFree(ports);
   if (port === undefined) {
     return `sidecar auto-assignment failed: no free ports between ${ports.min} and ${ports.max}; deregister sidecars, or widen ports.sidecar_min_port and ports.sidecar_max_port`;
   }
-  const host = asked.address || localServiceAddress;
-  const given = asked.proxy;
+  const host = requested.address || localServiceAddress;
+  const given = requested.proxy;
   const defaultChecks: readonly CheckDefinition[] = [
     {
       name: 'Connect Sidecar Listening',
@@ -45,14 +45,14 @@ export function sidecarOf(
     { name: `Connect Sidecar Aliasing ${serviceId}`, aliasService: serviceId },
   ];
   return {
-    ...asked,
+    ...requested,
     id: sidecarIdOf(serviceId),
-    name: asked.name || `${definition.name}-sidecar-proxy`,
+    name: requested.name || `${definition.name}-sidecar-proxy`,
     kind: 'connect-proxy',
     port,
-    tags: asked.tags ?? definition.tags ?? null,
-    meta: asked.meta ?? definition.meta ?? null,
-    checks: asked.checks?.length ? asked.checks : defaultChecks,
+    tags: requested.tags ?? definition.tags ?? null,
+    meta: requested.meta ?? definition.meta ?? null,
+    checks: requested.checks?.length ? requested.checks : defaultChecks,
     proxy: {
       ...given,
       MeshGateway: given?.MeshGateway ?? {},

@@ -1,13 +1,13 @@
-import type { Clock, EngineEvent } from '../../interfaces/index.ts';
 /**
  * Records recent events on this host: container starts and exits, service registrations, changes and removals, and
  * check status changes with the output before and after. It helps to find out what changed before an incident, so it
  * holds only the last few hours of a busy host and is not persisted.
  */
-import { Changes } from '../../lib/index.ts';
+import type { Clock, EngineEvent } from '../../interfaces/index.ts';
+import { ChangeIndex } from '../../lib/index.ts';
 import type { NodeService, TimelineEvent } from '../../model/index.ts';
 import { ownershipOf } from '../../registrator/index.ts';
-import type { LocalNews } from './local-state.ts';
+import type { LocalStateEvent } from './local-state.ts';
 
 /** The number of stored events. They take 8 MB with the longest outputs, and usually less than 0.5 MB. */
 const eventsMax = 2_000;
@@ -18,7 +18,7 @@ const namesMax = 1_000;
 
 export class Timeline {
   readonly #clock: Clock;
-  readonly #changes = new Changes();
+  readonly #changes = new ChangeIndex();
   /** A ring buffer that stores event i at position i modulo its length. */
   readonly #events: TimelineEvent[] = [];
   #last = 0;
@@ -57,7 +57,7 @@ export class Timeline {
   }
 
   /** Records a container lifecycle event and ignores other engine events. */
-  hearEngine({ Type: type, Action: action, Actor: { ID: id, Attributes: attributes } }: EngineEvent): void {
+  recordEngineEvent({ Type: type, Action: action, Actor: { ID: id, Attributes: attributes } }: EngineEvent): void {
     if (type !== 'container') return;
     const kind = kinds.get(action);
     if (kind === undefined) return;
@@ -75,18 +75,18 @@ export class Timeline {
     });
   }
 
-  hearLocal(news: LocalNews, serviceOf: (id: string) => NodeService | undefined): void {
-    if (news.kind !== 'turned') {
-      const { service } = news;
+  recordLocalEvent(event: LocalStateEvent, serviceOf: (id: string) => NodeService | undefined): void {
+    if (event.kind !== 'turned') {
+      const { service } = event;
       this.#add({
-        kind: news.kind,
+        kind: event.kind,
         container: this.#containerOf(service),
         service: service.Service,
         serviceId: service.ID,
       });
       return;
     }
-    const { check, before } = news;
+    const { check, before } = event;
     const service = serviceOf(check.ServiceID);
     this.#add({
       kind: 'turned',
@@ -104,7 +104,7 @@ export class Timeline {
   #add(event: Omit<TimelineEvent, 'index' | 'at'>): void {
     this.#last++;
     this.#events[this.#last % eventsMax] = { index: this.#last, at: this.#clock.wallMs(), ...event };
-    this.#changes.rise();
+    this.#changes.increment();
   }
 
   /** Returns the container name of a service that the registrator created. */

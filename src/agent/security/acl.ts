@@ -35,7 +35,7 @@ export function remoteAclSettings({ acl }: Config): RemoteAclSettings {
 }
 
 /** Whether the servers rejected a request because of ACLs, which an operator has to fix. */
-export function isBlocked({ message }: Error): boolean {
+export function isAclDenial({ message }: Error): boolean {
   return message.includes('Permission denied') || message.includes('ACL not found');
 }
 
@@ -50,7 +50,7 @@ export function tokensOf({ acl: { tokens } }: Config): AgentTokenSet {
   };
 }
 
-export function agentAcl(parts: {
+export function agentAcl(deps: {
   readonly enabled: boolean;
   readonly defaultAllows: boolean;
   readonly nodeName: string;
@@ -58,7 +58,7 @@ export function agentAcl(parts: {
   /** The token resolver of the server or client role. */
   readonly server: { resolveToken(secret: string): Authorizer | null | Promise<Authorizer | null> };
 }): AgentAcl {
-  const { enabled, defaultAllows, nodeName, tokens, server } = parts;
+  const { enabled, defaultAllows, nodeName, tokens, server } = deps;
   // The agent master token is for outages in which no server can resolve tokens. It can write only to this agent.
   const master = new Authorizer(
     [

@@ -39,14 +39,14 @@ export interface AutoEncryptOptions {
   /** Returns the addresses of the servers to try. */
   readonly servers: () => Promise<readonly string[]>;
   /** Sends the signing request to one server, over TLS without a client certificate. */
-  readonly sign: (address: string, request: CertificateWish, signal: AbortSignal) => Promise<AutoEncryptReply>;
+  readonly sign: (address: string, request: SigningRequest, signal: AbortSignal) => Promise<AutoEncryptReply>;
   readonly token: () => string;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
 }
 
-export interface CertificateWish {
+export interface SigningRequest {
   readonly Datacenter: string;
   /** PEM. */
   readonly CSR: string;
@@ -95,7 +95,7 @@ export class AutoEncrypt {
     const { signal } = this.#stop;
     for (let pauseMs = firstPauseMs; !signal.aborted; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
       try {
-        if (await this.#askAll()) return;
+        if (await this.#tryAllServers()) return;
       } catch (error) {
         if (!signal.aborted) logger.error('auto_encrypt: cannot look for servers', { error });
       }
@@ -106,7 +106,7 @@ export class AutoEncrypt {
   }
 
   /** Renews the certificate before each expiry, until {@link stop} is called. */
-  async keep(caller: NamedCaller): Promise<void> {
+  async renewPeriodically(caller: NamedCaller): Promise<void> {
     const { clock, logger } = this.#options;
     const { signal } = this.#stop;
     while (!signal.aborted) {
@@ -130,14 +130,14 @@ export class AutoEncrypt {
     this.#stop.abort();
   }
 
-  async #askAll(): Promise<boolean> {
+  async #tryAllServers(): Promise<boolean> {
     const { nodeName, servers, sign, logger } = this.#options;
-    const { key, wish } = await this.#wish(unknownTrustDomain);
+    const { key, signingRequest } = await this.#createSigningRequest(unknownTrustDomain);
     for (const address of await servers()) {
       try {
-        const reply = await sign(address, wish, this.#stop.signal);
+        const reply = await sign(address, signingRequest, this.#stop.signal);
         this.#verifyServerHostname = reply.VerifyServerHostname;
-        this.#take(key, reply.IssuedCert, reply.ConnectCARoots.Roots, reply.ManualCARoots ?? []);
+        this.#install(key, reply.IssuedCert, reply.ConnectCARoots.Roots, reply.ManualCARoots ?? []);
         logger.info('auto_encrypt: a server has signed our certificate', { server: address });
         return true;
       } catch (error) {
@@ -157,19 +157,21 @@ export class AutoEncrypt {
   async #renew(caller: NamedCaller, signal: AbortSignal): Promise<void> {
     const { datacenter } = this.#options;
     const { Roots, TrustDomain } = await caller.call('ConnectCA.Roots', { Datacenter: datacenter }, signal);
-    const { key, wish } = await this.#wish(TrustDomain);
-    const issued = await caller.call('ConnectCA.Sign', wish, signal);
-    this.#take(key, issued, Roots, this.#manualRoots);
+    const { key, signingRequest } = await this.#createSigningRequest(TrustDomain);
+    const issued = await caller.call('ConnectCA.Sign', signingRequest, signal);
+    this.#install(key, issued, Roots, this.#manualRoots);
   }
 
-  #take(key: string, issued: IssuedCert, roots: readonly CARoot[], manualRoots: readonly string[]): void {
+  #install(key: string, issued: IssuedCert, roots: readonly CARoot[], manualRoots: readonly string[]): void {
     this.#manualRoots = manualRoots;
     const ca = [...roots.map(({ RootCert }) => RootCert), ...manualRoots].join('\n');
     this.#identity = { ca, cert: issued.CertPEM, key };
     this.#validity = { fromMs: Date.parse(issued.ValidAfter), toMs: Date.parse(issued.ValidBefore) };
   }
 
-  async #wish(trustDomain: string): Promise<{ readonly key: string; readonly wish: CertificateWish }> {
+  async #createSigningRequest(
+    trustDomain: string,
+  ): Promise<{ readonly key: string; readonly signingRequest: SigningRequest }> {
     const { nodeName, datacenter, dnsNames, token } = this.#options;
     const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const CSR = await makeCertificateRequest(privateKey, `${nodeName}.agnt.${trustDomain.split('.')[0]}.consul`, {
@@ -180,7 +182,7 @@ export class AutoEncrypt {
     const secret = token();
     return {
       key: privateKey.export({ type: 'sec1', format: 'pem' }).toString(),
-      wish: {
+      signingRequest: {
         Datacenter: datacenter,
         CSR,
         ...(secret === '' ? {} : { Token: secret }),
@@ -193,15 +195,15 @@ export class AutoEncrypt {
  * Implements {@link AutoEncryptOptions.sign} with one connection for each call.
  * @param deps.tls verifies servers against the configured CAs.
  */
-export function signByServers(
+export function createRemoteSigner(
   config: Config,
-  ports: { readonly clock: Clock; readonly streams: StreamNetwork; readonly tls: TlsClient },
+  deps: { readonly clock: Clock; readonly streams: StreamNetwork; readonly tls: TlsClient },
 ): AutoEncryptOptions['sign'] {
   const { tls, datacenter } = config;
   const dial = createRpcDialer({
-    network: ports.streams,
+    network: deps.streams,
     tls: {
-      client: ports.tls,
+      client: deps.tls,
       // Without a configured CA, the first server that responds is trusted.
       verify: tls.caFile !== '' || tls.caPath !== '',
       serverName: (dc) => (tls.verifyServerHostname ? serverNameOf(config, dc) : null),
@@ -211,7 +213,7 @@ export function signByServers(
     const to = { name: address, datacenter, address, port: config.ports.server };
     const stream = await dial(to, selectors.insecure, signal);
     const method = { name: 'AutoEncrypt.Sign', ...insecureMethods['AutoEncrypt.Sign'] };
-    return callOnce(stream, method, request, { clock: ports.clock, signal });
+    return callOnce(stream, method, request, { clock: deps.clock, signal });
   };
 }
 

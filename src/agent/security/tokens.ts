@@ -22,7 +22,7 @@ export class AgentTokens {
   readonly #files: FileStore | undefined;
   readonly #logger: Logger;
   readonly #onChange: () => void;
-  readonly #exchanged: Partial<Record<AgentTokenName, string>> = {};
+  readonly #setByApi: Partial<Record<AgentTokenName, string>> = {};
   #configured: AgentTokenSet;
   #writing: Promise<void> = Promise.resolve();
 
@@ -53,7 +53,7 @@ export class AgentTokens {
     for (const name of agentTokenNames) {
       const secret = (saved as Readonly<Record<string, unknown>> | null)?.[name];
       if (typeof secret !== 'string' || secret === '') continue;
-      this.#exchanged[name] = secret;
+      this.#setByApi[name] = secret;
       if (this.#configured[name] !== '' && this.#configured[name] !== secret) {
         this.#logger.warn(
           `"${name}" token present in both the configuration and persisted token store, using the persisted token`,
@@ -105,13 +105,13 @@ export class AgentTokens {
 
   /** Resolves when the token is saved, if persistence is enabled. */
   async set(name: AgentTokenName, secret: string): Promise<void> {
-    this.#exchanged[name] = secret;
+    this.#setByApi[name] = secret;
     this.#onChange();
     this.#logger.info("Updated agent's ACL token", { token: name });
     const files = this.#files;
     if (files === undefined) return;
     const text = encodeGoJson(
-      Object.fromEntries(agentTokenNames.map((each) => [each, this.#exchanged[each] || undefined])),
+      Object.fromEntries(agentTokenNames.map((each) => [each, this.#setByApi[each] || undefined])),
     );
     const write = (): Promise<void> => files.write(fileName, text, { sync: true });
     this.#writing = this.#writing.then(write, write);
@@ -119,6 +119,6 @@ export class AgentTokens {
   }
 
   #token(name: AgentTokenName): string {
-    return this.#exchanged[name] ?? this.#configured[name];
+    return this.#setByApi[name] ?? this.#configured[name];
   }
 }

@@ -14,8 +14,8 @@ import {
   type HostAddressSettings,
   HostAddressWatch,
   isDecidedBySettings,
-  isHostAddressGiven,
-  type ProbePorts,
+  isHostAddressConfigured,
+  type ProbeDeps,
 } from '../../environment/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
 
@@ -31,7 +31,7 @@ export interface Addresses {
  * Probes the environment for the addresses that the configuration does not set.
  * @throws Error naming the setting to use if no address is found.
  */
-export async function findAddresses(config: Config, probes: ProbePorts, logger: Logger): Promise<Addresses> {
+export async function findAddresses(config: Config, probes: ProbeDeps, logger: Logger): Promise<Addresses> {
   const { bind, advertise: advertiseAddr } = config.addresses;
   const { serfLan, serfWan, server } = config.ports;
   const nodeSettings = { advertiseAddr, bindAddr: bind, ports: { serfLan, serfWan, server } };
@@ -48,7 +48,7 @@ export async function findAddresses(config: Config, probes: ProbePorts, logger: 
   const first = decideHostAddress(facts, hostSettings);
   const hostAddress = new HostAddressWatch({
     first,
-    ...(!isHostAddressGiven(first) && {
+    ...(!isHostAddressConfigured(first) && {
       decide: async () => decideHostAddress(await collectFacts(probes, { ...options, patient: true }), hostSettings),
     }),
     clock: probes.clock,
@@ -74,7 +74,7 @@ export function describeServiceAddress({ registrator }: Config, hostAddress: Hos
   return registrator.ip === '' ? describeHostAddress(hostAddress) : `${registrator.ip} (registrator: ip)`;
 }
 
-function definedOnly(variables: ProbePorts['variables']): Readonly<Record<string, string>> {
+function definedOnly(variables: ProbeDeps['variables']): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(variables).filter((entry): entry is [string, string] => entry[1] !== undefined),
   );

@@ -1,5 +1,5 @@
 /** Formats the start-up banner with the agent's identity and listen addresses. */
-export interface BannerFacts {
+export interface BannerInfo {
   readonly version: string;
   readonly nodeId: string;
   readonly nodeName: string;
@@ -26,23 +26,23 @@ export interface BannerFacts {
 }
 
 /** The banner's lines, without line feeds. */
-export function bannerLines(facts: BannerFacts): readonly string[] {
-  const { ports } = facts;
+export function bannerLines(info: BannerInfo): readonly string[] {
+  const { ports } = info;
   const rows: readonly (readonly [string, string])[] = [
-    ['Version', `'${facts.version}'`],
-    ['Node ID', `'${facts.nodeId}'`],
-    ['Node name', `'${facts.nodeName}'`],
-    ['Datacenter', `'${facts.datacenter}' (Segment: '${facts.isServer ? '<all>' : ''}')`],
-    ['Server', `${facts.isServer} (Bootstrap: ${facts.bootstrap})`],
+    ['Version', `'${info.version}'`],
+    ['Node ID', `'${info.nodeId}'`],
+    ['Node name', `'${info.nodeName}'`],
+    ['Datacenter', `'${info.datacenter}' (Segment: '${info.isServer ? '<all>' : ''}')`],
+    ['Server', `${info.isServer} (Bootstrap: ${info.bootstrap})`],
     [
       'Client Addr',
-      `[${facts.clientAddresses.join(' ')}] (HTTP: ${ports.http}, HTTPS: ${ports.https}, gRPC: ${ports.grpc}, DNS: ${ports.dns})`,
+      `[${info.clientAddresses.join(' ')}] (HTTP: ${ports.http}, HTTPS: ${ports.https}, gRPC: ${ports.grpc}, DNS: ${ports.dns})`,
     ],
-    ['Cluster Addr', `${facts.clusterAddress} (LAN: ${ports.serfLan}, WAN: ${ports.serfWan})`],
-    ...(facts.serviceAddress === undefined ? [] : [['Service Addr', facts.serviceAddress] as const]),
+    ['Cluster Addr', `${info.clusterAddress} (LAN: ${ports.serfLan}, WAN: ${ports.serfWan})`],
+    ...(info.serviceAddress === undefined ? [] : [['Service Addr', info.serviceAddress] as const]),
     [
       'Encrypt',
-      `Gossip: ${facts.gossipEncrypted}, TLS-Outgoing: ${facts.tlsOutgoing}, TLS-Incoming: ${facts.tlsIncoming}, Auto-Encrypt-TLS: ${facts.autoEncryptTls}`,
+      `Gossip: ${info.gossipEncrypted}, TLS-Outgoing: ${info.tlsOutgoing}, TLS-Incoming: ${info.tlsIncoming}, Auto-Encrypt-TLS: ${info.autoEncryptTls}`,
     ],
   ];
   const width = Math.max(...rows.map(([key]) => key.length)) + 6;

@@ -2,7 +2,7 @@
 import type { Config } from '../../config/index.ts';
 
 /** Binding a port below this number requires privileges. */
-const firstFreePort = 1024;
+const firstUnprivilegedPort = 1024;
 
 const flagOfPort = {
   http: '-http-port',
@@ -14,7 +14,7 @@ const flagOfPort = {
   serfWan: '-serf-wan-port',
 } as const satisfies Partial<Record<keyof Config['ports'], string>>;
 
-export function startAdvice(error: unknown, { ports }: Pick<Config, 'ports'>): string | undefined {
+export function startupErrorHint(error: unknown, { ports }: Pick<Config, 'ports'>): string | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, path }: NodeJS.ErrnoException = error;
   const port = Number(/^listen .*:(\d+)(?::|$)/.exec(error.message)?.[1]);
@@ -23,8 +23,8 @@ export function startAdvice(error: unknown, { ports }: Pick<Config, 'ports'>): s
     if (error.message.includes('address already in use')) {
       return `another program has port ${port}, perhaps an agent that runs already: end it, or choose another port with ${flag}`;
     }
-    if (error.message.includes('permission denied') && port < firstFreePort) {
-      return `ports below ${firstFreePort} take root or CAP_NET_BIND_SERVICE: give the agent that, or choose another port with ${flag}`;
+    if (error.message.includes('permission denied') && port < firstUnprivilegedPort) {
+      return `ports below ${firstUnprivilegedPort} take root or CAP_NET_BIND_SERVICE: give the agent that, or choose another port with ${flag}`;
     }
   }
   if (path !== undefined && (code === 'EACCES' || code === 'EPERM' || code === 'EROFS')) {

@@ -16,19 +16,19 @@ function problemOf(id: string): string | undefined {
 }
 
 /**
- * @param given the configured `node_id`, or "" for none. It is never written to disk.
+ * @param configuredId the configured `node_id`, or "" for none. It is never written to disk.
  * @param files the data directory. It is undefined in dev mode, where every start generates a new ID.
  * @param hostId the machine UUID to derive the ID from (`disable_host_node_id=false`). If undefined, the ID is random.
  * @throws Error `failed to setup node ID: …`
  */
 export async function resolveNodeId(
-  given: string,
+  configuredId: string,
   files: FileStore | undefined,
   random: Random,
   hostId?: string,
 ): Promise<string> {
-  if (given !== '') {
-    const id = given.toLowerCase();
+  if (configuredId !== '') {
+    const id = configuredId.toLowerCase();
     const problem = problemOf(id);
     if (problem !== undefined) throw new Error(`failed to setup node ID: specified NodeID is invalid: ${problem}`);
     return id;
@@ -43,13 +43,13 @@ export async function resolveNodeId(
     }
     return stored;
   }
-  const id = hostId === undefined ? random.uuid() : distributed(hostId);
+  const id = hostId === undefined ? random.uuid() : hashHostId(hostId);
   await files?.write(fileName, id, { sync: true });
   return id;
 }
 
 /** Hashes the UUID like Consul, because machines from one batch have very similar UUIDs. */
-function distributed(hostId: string): string {
+function hashHostId(hostId: string): string {
   const digits = createHash('sha512').update(hostId).digest('hex');
   return [
     digits.slice(0, 8),

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { type Config, ConfigError, logLevelProblem } from '../../config/index.ts';
 import { Keyring, KeyringError } from '../../gossip/index.ts';
-import { atOnce } from '../../interfaces/index.ts';
+import { runSync } from '../../interfaces/index.ts';
 import { validateRegistratorOptions } from '../../registrator/index.ts';
-import { authoritySettings, bootstrapEntries } from '../cluster/server-role.ts';
+import { connectCaSettings, bootstrapEntries } from '../cluster/server-role.ts';
 import { registratorOptionsOf } from '../component-options.ts';
 import { fileRulesOf, planFileDefinitions } from '../local/file-definitions.ts';
 import { remoteAclSettings } from '../security/acl.ts';
@@ -18,7 +18,7 @@ import { readTlsFiles } from '../security/tls-files.ts';
 export function requireStartable(config: Config): void {
   requireStartableSettings(config);
   const { dataDir } = config;
-  const plan = atOnce(
+  const plan = runSync(
     planFileDefinitions(config.services, config.checks, {
       ...fileRulesOf(config),
       registered: new Map(),
@@ -37,7 +37,7 @@ export function requireStartableSettings(config: Config): void {
   readTlsFiles(config);
   if (config.server.enabled) {
     bootstrapEntries(config);
-    authoritySettings(config);
+    connectCaSettings(config);
   } else remoteAclSettings(config);
   requireKey(config.gossip.encrypt);
   if (config.registrator.enabled !== false) {

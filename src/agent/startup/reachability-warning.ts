@@ -4,11 +4,11 @@ import type { MemberEvent } from '../../gossip/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
 import type { Addresses } from './addresses.ts';
 
-export class PoolReach {
+export class ReachabilityWarning {
   readonly #addresses: Addresses;
   readonly #registersPorts: boolean;
   readonly #logger: Logger;
-  #isSaid = false;
+  #hasWarned = false;
 
   /** @param registersPorts whether published ports are registered with the host's address */
   constructor(addresses: Addresses, registersPorts: boolean, logger: Logger) {
@@ -19,17 +19,17 @@ export class PoolReach {
 
   /** Gossip calls this synchronously, so it must be cheap and must not throw. */
   membersChanged({ type, members }: MemberEvent): void {
-    if (type === 'member-join') this.look(members.map(({ Addr }) => Addr));
+    if (type === 'member-join') this.checkMembers(members.map(({ Addr }) => Addr));
   }
 
   /** @param members the addresses of the new members, or of all members after a local address has changed. */
-  look(members: readonly string[]): void {
-    if (this.#isSaid) return;
+  checkMembers(members: readonly string[]): void {
+    if (this.#hasWarned) return;
     const { facts, advertise, hostAddress } = this.#addresses;
     const service = this.#registersPorts ? hostAddress.current : undefined;
     const warning = poolReachWarning(members, facts, advertise, service);
     if (warning === undefined) return;
-    this.#isSaid = true;
+    this.#hasWarned = true;
     this.#logger.warn(warning.text, { fix: warning.fix });
   }
 }

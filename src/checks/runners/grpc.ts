@@ -33,7 +33,7 @@ const codeNames = [
 /** `HealthCheckResponse.ServingStatus.SERVING`. */
 const serving = 1;
 /** The library always sends an SNI name, and Node.js rejects an IP address as that name. */
-const nameOfAddresses = 'localhost';
+const placeholderServerName = 'localhost';
 /** A health response has 2 bytes; the rest is room for fields of later versions. */
 const responseBytesMax = 64 * 1024;
 
@@ -68,7 +68,7 @@ export function grpcRunner(options: {
               : {}),
           })
         : grpc.credentials.createInsecure();
-      const serverName = options.serverName ?? (isAddress ? nameOfAddresses : undefined);
+      const serverName = options.serverName ?? (isAddress ? placeholderServerName : undefined);
       const destroySockets = trackSockets(credentials);
       const client = new grpc.Client(address, credentials, {
         'grpc.primary_user_agent': options.userAgent,

@@ -2,7 +2,7 @@
 import type { Clock } from '../../interfaces/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText, splitHostPort } from './dial-error.ts';
-import { look } from './network-probe.ts';
+import { runProbe } from './network-probe.ts';
 import { openHttp2Session } from './target-socket.ts';
 import type { CheckTls } from './tls-options.ts';
 
@@ -27,7 +27,7 @@ export function h2pingRunner(options: {
         status: 'critical',
         output: `Failed to send ping to ${target}: no answer in time`,
       });
-      await look({ ...options, onTimeout, report, signal }, (end) => {
+      await runProbe({ ...options, onTimeout, report, signal }, (end) => {
         const fail = (error: unknown): void => end({ status: 'critical', output: dialErrorText(error, target) });
         const { session, close } = openHttp2Session(address, useTls ? options : undefined, fail);
         session.once('connect', () => {

@@ -13,7 +13,7 @@ import { TailBuffer, hostPort, redactUrl } from '../../lib/index.ts';
 import type { CheckStatus } from '../../model/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText } from './dial-error.ts';
-import { look } from './network-probe.ts';
+import { runProbe } from './network-probe.ts';
 import { type CheckTls, secureContextOf } from './tls-options.ts';
 
 export const userAgentDefault = 'Consul Health Check';
@@ -60,17 +60,17 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
           output: `HTTP ${method} ${url}: ${statusCode} ${statusMessage} Output: ${body}`,
         };
       };
-      return look({ ...options, onTimeout: result, report, signal }, (end) => {
-        const cut = new AbortController();
+      return runProbe({ ...options, onTimeout: result, report, signal }, (end) => {
+        const abort = new AbortController();
         const exchange = async (): Promise<void> => {
-          response = await follow(options, cut.signal);
+          response = await requestWithRedirects(options, abort.signal);
           await readTail(response, tail);
         };
         exchange().then(
           () => end(result()),
           (error: Error) => end(failure(error.message)),
         );
-        return () => cut.abort();
+        return () => abort.abort();
       });
     },
   };
@@ -81,7 +81,7 @@ function statusOf(code: number): CheckStatus {
   return code === 429 ? 'warning' : 'critical';
 }
 
-async function follow(options: HttpCheckOptions, signal: AbortSignal): Promise<IncomingMessage> {
+async function requestWithRedirects(options: HttpCheckOptions, signal: AbortSignal): Promise<IncomingMessage> {
   let url = parseUrl(options.url);
   let { method, body } = options;
   const first = url;
@@ -89,8 +89,8 @@ async function follow(options: HttpCheckOptions, signal: AbortSignal): Promise<I
     const response = await send({ ...options, method, body }, url, url.host === first.host, signal);
     const code = response.statusCode ?? 0;
     const { location } = response.headers;
-    const isElsewhere = [301, 302, 303, 307, 308].includes(code) && location !== undefined;
-    if (!isElsewhere || options.disableRedirects === true) return response;
+    const isRedirect = [301, 302, 303, 307, 308].includes(code) && location !== undefined;
+    if (!isRedirect || options.disableRedirects === true) return response;
     response.destroy();
     url = parseUrl(new URL(location, url).href);
     if (code < 307) {

@@ -5,7 +5,7 @@ import type { CheckResult } from '../runner.ts';
 /** The default timeout of network checks, in ms. */
 export const networkTimeoutMsDefault = 10_000;
 
-export interface LookOptions {
+export interface ProbeOptions {
   readonly clock: Clock;
   readonly timeoutMs: number;
   /** Returns the result to report on a timeout. */
@@ -18,14 +18,17 @@ export interface LookOptions {
  * @param start starts the probe, calls `end` with the result, and returns a cleanup function.
  * @returns a promise that resolves after the report, or rejects if `signal` aborts.
  */
-export function look(options: LookOptions, start: (end: (result: CheckResult) => void) => () => void): Promise<void> {
+export function runProbe(
+  options: ProbeOptions,
+  start: (end: (result: CheckResult) => void) => () => void,
+): Promise<void> {
   const { clock, timeoutMs, onTimeout, report, signal } = options;
   return new Promise((resolve, reject) => {
-    let isOver = false;
+    let isFinished = false;
     let close = (): void => undefined;
     const finish = (result: CheckResult | undefined): void => {
-      if (isOver) return;
-      isOver = true;
+      if (isFinished) return;
+      isFinished = true;
       timer.cancel();
       signal.removeEventListener('abort', onAbort);
       close();
@@ -44,6 +47,6 @@ export function look(options: LookOptions, start: (end: (result: CheckResult) =>
       finish({ status: 'critical', output: (error as Error).message });
     }
     // The probe may have finished synchronously.
-    if (isOver) close();
+    if (isFinished) close();
   });
 }

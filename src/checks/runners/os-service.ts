@@ -1,5 +1,5 @@
-import type { ProcessRunner } from '../../interfaces/index.ts';
 /** OS service checks query the state of a systemd unit. */
+import type { ProcessRunner } from '../../interfaces/index.ts';
 import type { CheckStatus } from '../../model/index.ts';
 import type { CheckRunner } from '../runner.ts';
 

@@ -24,12 +24,12 @@ export function scriptRunner(options: {
         onTimeout: (output) => {
           reported = true;
           const text = Buffer.from(output).toString('utf8');
-          report({ status: 'critical', output: timeoutOutput(timeoutMs, text), atOnce: true });
+          report({ status: 'critical', output: timeoutOutput(timeoutMs, text), bypassesThresholds: true });
         },
       });
       if (reported) return;
       if (result.startError !== undefined) {
-        report({ status: 'critical', output: result.startError, atOnce: true });
+        report({ status: 'critical', output: result.startError, bypassesThresholds: true });
         return;
       }
       const output = programOutput(result.output, result.outputBytesTotal);

@@ -2,7 +2,7 @@
 import type { Clock } from '../../interfaces/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText, splitHostPort } from './dial-error.ts';
-import { look } from './network-probe.ts';
+import { runProbe } from './network-probe.ts';
 import { connectToTarget, type TargetTls } from './target-socket.ts';
 
 export function tcpRunner(options: {
@@ -21,7 +21,7 @@ export function tcpRunner(options: {
         return Promise.resolve();
       }
       const onTimeout = (): CheckResult => ({ status: 'critical', output: `dial tcp ${target}: i/o timeout` });
-      return look({ ...options, onTimeout, report, signal }, (end) => {
+      return runProbe({ ...options, onTimeout, report, signal }, (end) => {
         const socket = connectToTarget(address, secure);
         const kind = secure === undefined ? 'TCP' : 'TCP+TLS';
         socket.once(secure === undefined ? 'connect' : 'secureConnect', () =>

@@ -15,9 +15,9 @@ const contexts = new WeakMap<CheckTls, Map<boolean, SecureContext>>();
 
 /** @param skipVerify disables verification. As in Consul, old TLS versions and ciphers are then accepted too. */
 export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureContext {
-  const made = contexts.get(tls) ?? new Map<boolean, SecureContext>();
-  contexts.set(tls, made);
-  const known = made.get(skipVerify);
+  const cached = contexts.get(tls) ?? new Map<boolean, SecureContext>();
+  contexts.set(tls, cached);
+  const known = cached.get(skipVerify);
   if (known !== undefined) return known;
   const { ca = skipVerify ? undefined : tls.roots?.(), cert, key } = tls;
   const context = createSecureContext({
@@ -26,6 +26,6 @@ export function secureContextOf(tls: CheckTls, skipVerify: boolean): SecureConte
     key,
     ...(skipVerify ? { minVersion: 'TLSv1', ciphers: 'DEFAULT:@SECLEVEL=0' } : {}),
   });
-  made.set(skipVerify, context);
+  cached.set(skipVerify, context);
   return context;
 }

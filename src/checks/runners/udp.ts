@@ -7,7 +7,7 @@ import { lookup } from 'node:dns';
 import type { Clock } from '../../interfaces/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
 import { dialErrorText, splitHostPort } from './dial-error.ts';
-import { look } from './network-probe.ts';
+import { runProbe } from './network-probe.ts';
 
 export function udpRunner(options: {
   readonly target: string;
@@ -26,7 +26,7 @@ export function udpRunner(options: {
       let isSent = false;
       const onTimeout = (): CheckResult =>
         isSent ? passing : { status: 'critical', output: `dial udp: lookup ${address.host}: i/o timeout` };
-      return look({ ...options, onTimeout, report, signal }, (end) => {
+      return runProbe({ ...options, onTimeout, report, signal }, (end) => {
         let close = (): void => undefined;
         let isOver = false;
         const fail = (error: Error): void => {

@@ -3,7 +3,7 @@ import { formatGoDurationMs } from '../../codec/index.ts';
 import { attempt, CliError, type CliIo, command, type FlagSpecs } from '../command.ts';
 import { loadText, parseJsonText } from '../input.ts';
 import { indentedJson } from '../json-output.ts';
-import { aclFlags, type AclMeta, field, metaFields, orMissing, show, shownAclFlags } from '../shared/acl.ts';
+import { aclFlags, type AclMeta, field, metaFields, orMissing, printAclResult, aclOutputFlags } from '../shared/acl.ts';
 
 interface AuthMethod extends AclMeta {
   readonly Name: string;
@@ -109,7 +109,7 @@ const create = command({
   summary: 'Make an auth method',
   description: ['Makes an auth method: whose word is taken for who logs in.'],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...nameFlag,
     ...contentFlags,
     type: { kind: 'string', value: 'TYPE', help: 'jwt or kubernetes. Required.' },
@@ -136,7 +136,7 @@ const create = command({
         }),
       }),
     );
-    show(io, values.format, method, fields, () => formatAuthMethod(method, values.meta ?? false));
+    printAclResult(io, values.format, method, fields, () => formatAuthMethod(method, values.meta ?? false));
     return 0;
   },
 });
@@ -145,7 +145,7 @@ const read = command({
   name: 'acl auth-method read',
   summary: 'Print an auth method',
   description: ['Prints an auth method with its settings.'],
-  flags: { ...shownAclFlags, ...nameFlag },
+  flags: { ...aclOutputFlags, ...nameFlag },
   async run({ io, values, client }) {
     if (!values.name) throw new CliError('Must specify the -name parameter');
     const method = await attempt(
@@ -153,7 +153,7 @@ const read = command({
       orMissing(client().json<AuthMethod>('GET', `/v1/acl/auth-method/${values.name}`)),
     );
     if (method === undefined) throw new CliError(`Auth method not found with name "${values.name}"`);
-    show(io, values.format, method, fields, () => formatAuthMethod(method, values.meta ?? false));
+    printAclResult(io, values.format, method, fields, () => formatAuthMethod(method, values.meta ?? false));
     return 0;
   },
 });
@@ -163,7 +163,7 @@ const update = command({
   summary: 'Change an auth method',
   description: ['Changes what is given and keeps the rest.'],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...nameFlag,
     ...contentFlags,
     'no-merge': { kind: 'bool', help: 'Do not keep the rest: what is not given becomes empty.' },
@@ -194,7 +194,7 @@ const update = command({
         }),
       }),
     );
-    show(io, values.format, method, fields, () => formatAuthMethod(method, values.meta ?? false));
+    printAclResult(io, values.format, method, fields, () => formatAuthMethod(method, values.meta ?? false));
     return 0;
   },
 });
@@ -216,13 +216,13 @@ const list = command({
   name: 'acl auth-method list',
   summary: 'List the auth methods',
   description: ['Prints all auth methods, without their settings.'],
-  flags: shownAclFlags,
+  flags: aclOutputFlags,
   async run({ io, values, client }) {
     const methods = await attempt(
       'Failed to retrieve the auth method list',
       client().json<readonly AuthMethod[]>('GET', '/v1/acl/auth-methods', { query: { stale: values.stale } }),
     );
-    show(io, values.format, methods, fields, () =>
+    printAclResult(io, values.format, methods, fields, () =>
       methods.map((method) => formatListed(method, values.meta ?? false)).join(''),
     );
     return 0;

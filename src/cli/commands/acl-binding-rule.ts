@@ -1,5 +1,5 @@
-import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 /** The `acl binding-rule` commands manage the rules that grant permissions to logins through an auth method. */
+import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import {
   aclFlags,
   aclKinds,
@@ -8,8 +8,8 @@ import {
   idFromPrefix,
   metaFields,
   orMissing,
-  show,
-  shownAclFlags,
+  printAclResult,
+  aclOutputFlags,
 } from '../shared/acl.ts';
 
 interface BindingRule extends AclMeta {
@@ -58,7 +58,7 @@ const create = command({
   summary: 'Make a binding rule',
   description: ['Makes a rule that grants something to those who log in by an auth method.'],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...contentFlags,
     method: { kind: 'string', value: 'NAME', help: 'The auth method. Required.' },
   },
@@ -77,7 +77,7 @@ const create = command({
         }),
       }),
     );
-    show(io, values.format, rule, fields, () => formatBindingRule(rule, values.meta ?? false));
+    printAclResult(io, values.format, rule, fields, () => formatBindingRule(rule, values.meta ?? false));
     return 0;
   },
 });
@@ -86,7 +86,7 @@ const read = command({
   name: 'acl binding-rule read',
   summary: 'Print a binding rule',
   description: ['Prints a binding rule.'],
-  flags: { ...shownAclFlags, ...idFlag },
+  flags: { ...aclOutputFlags, ...idFlag },
   async run({ io, values, client }) {
     if (!values.id) throw new CliError('Must specify the -id parameter.');
     const agent = client();
@@ -96,7 +96,7 @@ const read = command({
       orMissing(agent.json<BindingRule>('GET', `/v1/acl/binding-rule/${id}`)),
     );
     if (rule === undefined) throw new CliError(`Binding rule not found with ID "${id}"`);
-    show(io, values.format, rule, fields, () => formatBindingRule(rule, values.meta ?? false));
+    printAclResult(io, values.format, rule, fields, () => formatBindingRule(rule, values.meta ?? false));
     return 0;
   },
 });
@@ -106,7 +106,7 @@ const update = command({
   summary: 'Change a binding rule',
   description: ['Changes what is given and keeps the rest.'],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...idFlag,
     ...contentFlags,
     'no-merge': { kind: 'bool', help: 'Do not keep the rest: what is not given becomes empty.' },
@@ -135,7 +135,7 @@ const update = command({
         }),
       }),
     );
-    show(io, values.format, rule, fields, () => formatBindingRule(rule, values.meta ?? false));
+    printAclResult(io, values.format, rule, fields, () => formatBindingRule(rule, values.meta ?? false));
     return 0;
   },
 });
@@ -159,7 +159,7 @@ const list = command({
   name: 'acl binding-rule list',
   summary: 'List the binding rules',
   description: ['Prints all binding rules, or those of one auth method.'],
-  flags: { ...shownAclFlags, method: { kind: 'string', value: 'NAME', help: 'Only rules of this auth method.' } },
+  flags: { ...aclOutputFlags, method: { kind: 'string', value: 'NAME', help: 'Only rules of this auth method.' } },
   async run({ io, values, client }) {
     const rules = await attempt(
       'Failed to retrieve the binding rule list',
@@ -167,7 +167,7 @@ const list = command({
         query: { stale: values.stale, ...(values.method && { authmethod: values.method }) },
       }),
     );
-    show(io, values.format, rules, fields, () =>
+    printAclResult(io, values.format, rules, fields, () =>
       rules.map((rule) => `${rule.ID}:\n${content(rule, values.meta ?? false, '   ')}`).join(''),
     );
     return 0;

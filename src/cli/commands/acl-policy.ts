@@ -1,7 +1,7 @@
+/** The `acl policy` commands manage named sets of ACL rules. */
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { loadText } from '../input.ts';
-import { idleRules } from '../shared/acl-rules.ts';
-/** The `acl policy` commands manage named sets of ACL rules. */
+import { ruleWarnings } from '../shared/acl-rules.ts';
 import {
   aclFlags,
   aclKinds,
@@ -10,8 +10,8 @@ import {
   idOf,
   legacyRules,
   metaFields,
-  show,
-  shownAclFlags,
+  printAclResult,
+  aclOutputFlags,
 } from '../shared/acl.ts';
 
 export interface Policy extends AclMeta {
@@ -36,7 +36,7 @@ export const policyFields = [
   'Namespace',
 ];
 
-const whichFlags = {
+const selectorFlags = {
   id: { kind: 'string', value: 'ID', help: 'ID of the policy, or its beginning.' },
   name: { kind: 'string', value: 'NAME', help: 'Name of the policy.' },
 } as const satisfies FlagSpecs;
@@ -91,7 +91,7 @@ const create = command({
   summary: 'Make a policy',
   description: ['Makes a policy of rules, or of those of a legacy token.'],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...contentFlags,
     name: { kind: 'string', value: 'NAME', help: 'Name of the policy. Required.' },
     'from-token': {
@@ -112,7 +112,7 @@ const create = command({
           legacyRules(agent, await loadText('Error loading rules', from, io), values['token-secret'] ?? false),
         )
       : await loadText('Error loading rules', values.rules ?? '', io);
-    if (values.rules) for (const line of idleRules(Rules)) warn(line);
+    if (values.rules) for (const line of ruleWarnings(Rules)) warn(line);
     const policy = await attempt(
       'Failed to create new policy',
       agent.json<Policy>('PUT', '/v1/acl/policy', {
@@ -124,7 +124,9 @@ const create = command({
         }),
       }),
     );
-    show(io, values.format, withDatacenters(policy), policyFields, () => formatPolicy(policy, values.meta ?? false));
+    printAclResult(io, values.format, withDatacenters(policy), policyFields, () =>
+      formatPolicy(policy, values.meta ?? false),
+    );
     return 0;
   },
 });
@@ -133,7 +135,7 @@ const read = command({
   name: 'acl policy read',
   summary: 'Print a policy',
   description: ['Prints a policy with its rules.'],
-  flags: { ...shownAclFlags, ...whichFlags },
+  flags: { ...aclOutputFlags, ...selectorFlags },
   async run({ io, values: { id = '', name = '', format, meta = false }, client }) {
     if (id === '' && name === '') throw new CliError('Must specify either the -id or -name parameters');
     const agent = client();
@@ -142,7 +144,7 @@ const read = command({
       `Error reading policy "${found}"`,
       agent.json<Policy>('GET', `/v1/acl/policy/${found}`),
     );
-    show(io, format, withDatacenters(policy), policyFields, () => formatPolicy(policy, meta));
+    printAclResult(io, format, withDatacenters(policy), policyFields, () => formatPolicy(policy, meta));
     return 0;
   },
 });
@@ -152,8 +154,8 @@ const update = command({
   summary: 'Change a policy',
   description: ['Changes what is given and keeps the rest. With -id, -name is the new name.'],
   flags: {
-    ...shownAclFlags,
-    ...whichFlags,
+    ...aclOutputFlags,
+    ...selectorFlags,
     ...contentFlags,
     'no-merge': { kind: 'bool', help: 'Do not keep the rest: what is not given becomes empty.' },
   },
@@ -163,7 +165,7 @@ const update = command({
     const agent = client();
     const ID = await idOf(agent, aclKinds.policy, id, name);
     const Rules = values.rules === undefined ? undefined : await loadText('Error loading rules', values.rules, io);
-    if (Rules !== undefined) for (const line of idleRules(Rules)) warn(line);
+    if (Rules !== undefined) for (const line of ruleWarnings(Rules)) warn(line);
     const before = noMerge
       ? undefined
       : await attempt(`Error reading policy "${ID}"`, agent.json<Policy>('GET', `/v1/acl/policy/${ID}`));
@@ -179,7 +181,9 @@ const update = command({
         }),
       }),
     );
-    show(io, values.format, withDatacenters(policy), policyFields, () => formatPolicy(policy, values.meta ?? false));
+    printAclResult(io, values.format, withDatacenters(policy), policyFields, () =>
+      formatPolicy(policy, values.meta ?? false),
+    );
     return 0;
   },
 });
@@ -188,7 +192,7 @@ const remove = command({
   name: 'acl policy delete',
   summary: 'Delete a policy',
   description: ['Deletes a policy; tokens and roles that have it lose it.'],
-  flags: { ...aclFlags, ...whichFlags },
+  flags: { ...aclFlags, ...selectorFlags },
   async run({ values: { id = '', name = '' }, out, client }) {
     if (id === '' && name === '') throw new CliError('Must specify either the -id or -name parameters');
     const agent = client();
@@ -203,13 +207,13 @@ const list = command({
   name: 'acl policy list',
   summary: 'List the policies',
   description: ['Prints all policies, without their rules.'],
-  flags: shownAclFlags,
+  flags: aclOutputFlags,
   async run({ io, values, client }) {
     const policies = await attempt(
       'Failed to retrieve the policy list',
       client().json<readonly Policy[]>('GET', '/v1/acl/policies', { query: { stale: values.stale } }),
     );
-    show(io, values.format, policies.map(withDatacenters), policyFields, () =>
+    printAclResult(io, values.format, policies.map(withDatacenters), policyFields, () =>
       policies.map((policy) => formatListed(policy, values.meta ?? false)).join(''),
     );
     return 0;

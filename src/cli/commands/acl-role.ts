@@ -1,5 +1,5 @@
-import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 /** The `acl role` commands manage named sets of policies and identities. */
+import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import {
   aclFlags,
   aclKinds,
@@ -15,8 +15,8 @@ import {
   nodeIdentities,
   orMissing,
   serviceIdentities,
-  show,
-  shownAclFlags,
+  printAclResult,
+  aclOutputFlags,
   templatedPolicies,
 } from '../shared/acl.ts';
 
@@ -33,7 +33,7 @@ const fields = [
   ...['Hash', 'CreateIndex', 'ModifyIndex', 'Namespace'],
 ];
 
-const whichFlags = {
+const selectorFlags = {
   id: { kind: 'string', value: 'ID', help: 'ID of the role, or its beginning.' },
   name: { kind: 'string', value: 'NAME', help: 'Name of the role.' },
 } as const satisfies FlagSpecs;
@@ -65,15 +65,21 @@ const create = command({
   summary: 'Make a role',
   description: ['Makes a role of policies and identities.'],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...grantFlags,
     ...descriptionFlag,
     name: { kind: 'string', value: 'NAME', help: 'Name of the role. Required.' },
   },
   async run({ io, values, client }) {
     if (!values.name) throw new CliError("Missing require '-name' flag", { usage: true });
-    const named = ['policy-name', 'policy-id', 'service-identity', 'node-identity', 'templated-policy'] as const;
-    if (named.every((flag) => values[flag] === undefined)) {
+    const grantFlagNames = [
+      'policy-name',
+      'policy-id',
+      'service-identity',
+      'node-identity',
+      'templated-policy',
+    ] as const;
+    if (grantFlagNames.every((flag) => values[flag] === undefined)) {
       throw new CliError(
         'Cannot create a role without specifying -policy-name, -policy-id, -service-identity, or -node-identity at least once',
       );
@@ -89,7 +95,7 @@ const create = command({
         }),
       }),
     );
-    show(io, values.format, role, fields, () => formatRole(role, values.meta ?? false));
+    printAclResult(io, values.format, role, fields, () => formatRole(role, values.meta ?? false));
     return 0;
   },
 });
@@ -98,19 +104,19 @@ const read = command({
   name: 'acl role read',
   summary: 'Print a role',
   description: ['Prints a role.'],
-  flags: { ...shownAclFlags, ...whichFlags },
+  flags: { ...aclOutputFlags, ...selectorFlags },
   async run({ io, values: { id = '', name = '', format, meta = false }, client }) {
     if (id === '' && name === '') throw new CliError('Must specify either the -id or -name parameters');
     const agent = client();
-    const [path, what] =
+    const [path, description] =
       id === ''
         ? [`/v1/acl/role/name/${name}`, `name "${name}"`]
         : await attempt('Error determining role ID', idFromPrefix(agent, aclKinds.role, id)).then(
             (found) => [`/v1/acl/role/${found}`, `ID "${found}"`] as const,
           );
     const role = await attempt(`Error reading role "${id || name}"`, orMissing(agent.json<Role>('GET', path)));
-    if (role === undefined) throw new CliError(`Role not found with ${what}`);
-    show(io, format, role, fields, () => formatRole(role, meta));
+    if (role === undefined) throw new CliError(`Role not found with ${description}`);
+    printAclResult(io, format, role, fields, () => formatRole(role, meta));
     return 0;
   },
 });
@@ -120,8 +126,8 @@ const update = command({
   summary: 'Change a role',
   description: ['Adds what is given to what the role has.'],
   flags: {
-    ...shownAclFlags,
-    ...whichFlags,
+    ...aclOutputFlags,
+    ...selectorFlags,
     ...grantFlags,
     ...descriptionFlag,
     name: { kind: 'string', value: 'NAME', help: 'New name. Default: the old one.' },
@@ -154,7 +160,7 @@ const update = command({
         }),
       }),
     );
-    show(io, values.format, role, fields, () => formatRole(role, values.meta ?? false));
+    printAclResult(io, values.format, role, fields, () => formatRole(role, values.meta ?? false));
     return 0;
   },
 });
@@ -163,7 +169,7 @@ const remove = command({
   name: 'acl role delete',
   summary: 'Delete a role',
   description: ['Deletes a role; tokens that have it lose it.'],
-  flags: { ...aclFlags, ...whichFlags },
+  flags: { ...aclFlags, ...selectorFlags },
   async run({ values: { id = '', name = '' }, out, client }) {
     if (id === '' && name === '') throw new CliError('Must specify the -id or -name parameters');
     const agent = client();
@@ -178,13 +184,13 @@ const list = command({
   name: 'acl role list',
   summary: 'List the roles',
   description: ['Prints all roles.'],
-  flags: shownAclFlags,
+  flags: aclOutputFlags,
   async run({ io, values, client }) {
     const roles = await attempt(
       'Failed to retrieve the role list',
       client().json<readonly Role[]>('GET', '/v1/acl/roles', { query: { stale: values.stale } }),
     );
-    show(io, values.format, roles, fields, () =>
+    printAclResult(io, values.format, roles, fields, () =>
       roles.map((role) => formatListed(role, values.meta ?? false)).join(''),
     );
     return 0;

@@ -1,8 +1,8 @@
+/** The `acl templated-policy` commands show policy templates, which take a name as their variable. */
 import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import { formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
-/** The `acl templated-policy` commands show policy templates, which take a name as their variable. */
-import { aclFlags, field, show, shownAclFlags, templateVariables, variableFlag } from '../shared/acl.ts';
+import { aclFlags, field, printAclResult, aclOutputFlags, templateVariables, variableFlag } from '../shared/acl.ts';
 import { formatPolicy, type Policy, policyFields } from './acl-policy.ts';
 
 interface Template {
@@ -49,7 +49,7 @@ const read = command({
       client().json<Template>('GET', `/v1/acl/templated-policy/name/${name}`),
     );
     const usage = `portolan acl token create -templated-policy=${name}${found.Schema === '' ? '' : ' -var=name:NAME'}`;
-    show(
+    printAclResult(
       io,
       format,
       found,
@@ -69,7 +69,7 @@ const preview = command({
   name: 'acl templated-policy preview',
   summary: 'Print the rules that come of a template',
   description: ['Prints the policy that a token gets with this template and these variables.'],
-  flags: { ...shownAclFlags, ...nameFlag, ...variableFlag },
+  flags: { ...aclOutputFlags, ...nameFlag, ...variableFlag },
   async run({ io, values: { name, format, meta = false, var: variables }, client }) {
     if (!name) throw new CliError('Must specify the -name parameter');
     const body = JSON.stringify(templateVariables(variables) ?? {});
@@ -77,7 +77,7 @@ const preview = command({
       'Failed to generate the templated policy preview',
       client().json<Policy>('POST', `/v1/acl/templated-policy/preview/${name}`, { body }),
     );
-    show(io, format, policy, policyFields, () => formatPolicy(policy, meta));
+    printAclResult(io, format, policy, policyFields, () => formatPolicy(policy, meta));
     return 0;
   },
 });

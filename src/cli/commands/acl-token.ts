@@ -1,5 +1,5 @@
-import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 /** The `acl token` commands manage tokens by accessor ID. */
+import { attempt, CliError, command, type FlagSpecs } from '../command.ts';
 import {
   aclFlags,
   type AclLink,
@@ -17,8 +17,8 @@ import {
   metaFields,
   nodeIdentities,
   serviceIdentities,
-  show,
-  shownAclFlags,
+  printAclResult,
+  aclOutputFlags,
   templatedPolicies,
 } from '../shared/acl.ts';
 import { formatPolicy, type Policy } from './acl-policy.ts';
@@ -64,7 +64,7 @@ const roleFlags = {
 } as const satisfies FlagSpecs;
 
 /** Formats the scalar fields, which are printed above the lists. */
-function head(token: Token, meta: boolean, isListed: boolean): string {
+function formatScalarFields(token: Token, meta: boolean, isListed: boolean): string {
   return (
     field('AccessorID', token.AccessorID, width) +
     (isListed ? '' : field('SecretID', token.SecretID ?? '', width)) +
@@ -81,7 +81,7 @@ function head(token: Token, meta: boolean, isListed: boolean): string {
 /** Formats a token, including its secret. */
 export function formatToken(token: Token, meta: boolean): string {
   return (
-    head(token, meta, false) +
+    formatScalarFields(token, meta, false) +
     links('Policies', token.Policies) +
     links('Roles', token.Roles) +
     serviceIdentities(token.ServiceIdentities) +
@@ -119,7 +119,7 @@ function formatExpanded(token: Expanded, meta: boolean): string {
  */
 function formatListed(token: Token, meta: boolean): string {
   return (
-    head(token, meta, true) +
+    formatScalarFields(token, meta, true) +
     links('Policies', token.Policies) +
     links('Roles', token.Roles) +
     serviceIdentities(token.ServiceIdentities) +
@@ -131,10 +131,10 @@ export const aclBootstrap = command({
   name: 'acl bootstrap',
   summary: 'Make the first management token',
   description: ['Makes the first token of the ACL system, once, and prints it with its secret.'],
-  flags: shownAclFlags,
+  flags: aclOutputFlags,
   async run({ io, values, client }) {
     const token = await attempt('Failed ACL bootstrapping', client().json<Token>('PUT', '/v1/acl/bootstrap'));
-    show(io, values.format, token, fields, () => formatToken(token, values.meta ?? false));
+    printAclResult(io, values.format, token, fields, () => formatToken(token, values.meta ?? false));
     return 0;
   },
 });
@@ -146,7 +146,7 @@ const create = command({
     'Makes a token that may do what its policies, roles and identities say, and prints it with its secret.',
   ],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...grantFlags,
     ...roleFlags,
     accessor: { kind: 'string', value: 'ID', help: 'Accessor ID (UUID). Default: a random one.' },
@@ -157,11 +157,11 @@ const create = command({
   },
   async run({ io, values, client }) {
     const agent = client();
-    const named = [
+    const grantFlagNames = [
       ...(['policy-name', 'policy-id', 'role-name', 'role-id'] as const),
       ...(['service-identity', 'node-identity', 'templated-policy'] as const),
     ];
-    if (named.every((flag) => values[flag] === undefined)) {
+    if (grantFlagNames.every((flag) => values[flag] === undefined)) {
       throw new CliError(
         'Cannot create a token without specifying -policy-name, -policy-id, -role-name, -role-id, -service-identity, or -node-identity at least once',
       );
@@ -180,7 +180,7 @@ const create = command({
         }),
       }),
     );
-    show(io, values.format, token, fields, () => formatToken(token, values.meta ?? false));
+    printAclResult(io, values.format, token, fields, () => formatToken(token, values.meta ?? false));
     return 0;
   },
 });
@@ -190,7 +190,7 @@ const read = command({
   summary: 'Print a token',
   description: ['Prints a token with its secret.'],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...idFlag,
     self: { kind: 'bool', help: 'The token with which you ask.' },
     expanded: { kind: 'bool', help: 'Print the roles and policies behind it too, with their rules.' },
@@ -211,7 +211,9 @@ const read = command({
       );
     }
     const format = expanded ? formatExpanded : formatToken;
-    show(io, values.format, token, expanded ? expandedFields : fields, () => format(token, values.meta ?? false));
+    printAclResult(io, values.format, token, expanded ? expandedFields : fields, () =>
+      format(token, values.meta ?? false),
+    );
     return 0;
   },
 });
@@ -223,7 +225,7 @@ const update = command({
     'Changes a token. What is granted is replaced by what is given here, and what is not given is taken away, unless the -merge flag of its kind is set. Templated policies are only added.',
   ],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...grantFlags,
     ...roleFlags,
     ...idFlag,
@@ -266,7 +268,7 @@ const update = command({
         }),
       }),
     );
-    show(io, values.format, token, fields, () => formatToken(token, values.meta ?? false));
+    printAclResult(io, values.format, token, fields, () => formatToken(token, values.meta ?? false));
     return 0;
   },
 });
@@ -276,7 +278,7 @@ const clone = command({
   summary: 'Make another token with the same rights',
   description: ['Makes a token that may do the same as another one, and prints it with its secret.'],
   flags: {
-    ...shownAclFlags,
+    ...aclOutputFlags,
     ...idFlag,
     description: { kind: 'string', value: 'TEXT', help: 'Description. Default: that of the other token.' },
   },
@@ -290,7 +292,7 @@ const clone = command({
         body: JSON.stringify({ Description: values.description ?? '' }),
       }),
     );
-    show(io, values.format, token, fields, () => formatToken(token, values.meta ?? false));
+    printAclResult(io, values.format, token, fields, () => formatToken(token, values.meta ?? false));
     return 0;
   },
 });
@@ -314,14 +316,14 @@ const list = command({
   name: 'acl token list',
   summary: 'List the tokens',
   description: ['Prints all tokens, without their secrets.'],
-  flags: shownAclFlags,
+  flags: aclOutputFlags,
   async run({ io, values, client }) {
     const tokens = await attempt(
       'Failed to retrieve the token list',
       client().json<readonly Token[]>('GET', '/v1/acl/tokens', { query: { stale: values.stale } }),
     );
     const listed = tokens.map((token) => ({ Legacy: false, ...token }));
-    show(io, values.format, listed, listFields, () =>
+    printAclResult(io, values.format, listed, listFields, () =>
       listed.map((token) => formatListed(token, values.meta ?? false)).join('\n'),
     );
     return 0;

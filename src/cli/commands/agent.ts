@@ -1,5 +1,5 @@
 import { agentFlags, isFlagError } from '../../config/index.ts';
-import { asksForHelp, type Command, helpOf, wrongFlagText } from '../command.ts';
+import { hasHelpFlag, type Command, formatHelp, formatFlagError } from '../command.ts';
 
 const summary = 'Run an agent';
 
@@ -105,7 +105,7 @@ const definition = {
     Object.entries(agentFlags).map(([name, kind]) => [name, { kind, help: flagHelp[name as keyof typeof agentFlags] }]),
   ),
 };
-const help = (): string => helpOf(definition, mostUsed);
+const help = (): string => formatHelp(definition, mostUsed);
 
 /** The agent parses its flags itself, because they are part of its configuration. */
 export const agent: Command = {
@@ -116,7 +116,7 @@ export const agent: Command = {
   },
   flags: Object.entries(flagHelp).map(([name, text]) => ({ name, help: text })),
   async execute(argv, io, { runAgent }) {
-    if (asksForHelp(argv)) {
+    if (hasHelpFlag(argv)) {
       io.stdout.write(`${help()}\n`);
       return 0;
     }
@@ -124,7 +124,7 @@ export const agent: Command = {
       return await runAgent(argv, io);
     } catch (error) {
       if (!isFlagError(error)) throw error;
-      io.stderr.write(wrongFlagText(error, help(), Object.keys(agentFlags)));
+      io.stderr.write(formatFlagError(error, help(), Object.keys(agentFlags)));
       return 1;
     }
   },

@@ -3,21 +3,21 @@ import { sleep } from '../../interfaces/index.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import {
-  byCause,
-  causeOf,
+  groupByCause,
+  causeKey,
   compare as compareServices,
   type Comparison,
-  createSurveyor,
+  createDryRunner,
   type Difference,
 } from '../../registrator/index.ts';
 import { CliError, command, expectNoArgs } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
-import { causeText, othersText, verdictOf } from '../shared/compare-output.ts';
-import { mappingFlags, registratorWorld } from '../shared/registrator-flags.ts';
+import { causeText, othersText, summaryLine } from '../shared/compare-output.ts';
+import { mappingFlags, createRegistratorContext } from '../shared/registrator-flags.ts';
 
 /** The exit codes for no difference that clients can see, for differences, and for an unreachable agent or engine. */
-const exitCodes = { same: 0, different: 1, silent: 2 } as const;
+const exitCodes = { same: 0, different: 1, unreachable: 2 } as const;
 /**
  * The delay before differences are confirmed, in ms. One side sees a container start or stop first, which causes
  * transient differences.
@@ -27,7 +27,7 @@ const settleMs = 1_000;
  * The maximum number of reported causes that `-watch` stores, so that short-lived containers do not fill the memory
  * over days. The oldest are evicted first.
  */
-const toldMax = 10_000;
+const reportedMax = 10_000;
 
 export const compare = command({
   name: 'compare',
@@ -36,7 +36,7 @@ export const compare = command({
     'For a host with Consul and gliderlabs/registrator. It reads the containers and what the agent holds, and changes nothing. Each difference comes with its cause, and with the setting that keeps things as they are; a setting that is a flag can be given here, to see that the difference goes.',
     'Exit code 0 when a client could not tell the two apart, 1 when it could, 2 when the agent or the engine does not answer. The order of tags, weights, the marks of Portolan in the metadata and the settings of checks that registrator copies there are not counted.',
   ],
-  usageExitCode: exitCodes.silent,
+  usageExitCode: exitCodes.unreachable,
   flags: {
     ...mappingFlags,
     ...clientFlags,
@@ -55,69 +55,69 @@ export const compare = command({
     try {
       expectNoArgs(args);
       const json = wantsJson(values.format);
-      const { hostAddress, ...world } = await registratorWorld(values, io.env, logger);
+      const { hostAddress, ...context } = await createRegistratorContext(values, io.env, logger);
       stopWatching = () => hostAddress.stop();
       await hostAddress.start(() => undefined, { isNeeded: false });
       const agent = createHttpBackend(client());
-      const survey = createSurveyor(world, stop.signal);
-      const lookOnce = async (): Promise<Comparison> => {
+      const dryRun = createDryRunner(context, stop.signal);
+      const compareOnce = async (): Promise<Comparison> => {
         const registered = await agent.list(stop.signal).catch((error: unknown) => {
           throw new CliError(`No answer from the agent at ${agent.name}: ${(error as Error).message}`, {
             cause: error,
           });
         });
-        const wanted = await survey().catch((error: unknown) => {
-          const { endpoint } = world.engine;
+        const desired = await dryRun().catch((error: unknown) => {
+          const { endpoint } = context.engine;
           throw new CliError(`No answer from the engine at ${endpoint}: ${(error as Error).message}`, { cause: error });
         });
-        return compareServices(wanted, registered);
+        return compareServices(desired, registered);
       };
-      const look = async (): Promise<Comparison> => {
-        const first = await lookOnce();
+      const compareConfirmed = async (): Promise<Comparison> => {
+        const first = await compareOnce();
         if (first.differences.length === 0) return first;
         await sleep(clock, settleMs, stop.signal);
-        const second = await lookOnce();
+        const second = await compareOnce();
         const seen = new Set(first.differences.map(keyOf));
         return { ...second, differences: second.differences.filter((each) => seen.has(keyOf(each))) };
       };
 
-      const first = await look();
+      const first = await compareConfirmed();
       if (values.watch !== true) {
-        if (json) writeJson(io, { agent: agent.name, engine: world.engine.endpoint, ...asData(first) });
+        if (json) writeJson(io, { agent: agent.name, engine: context.engine.endpoint, ...toJson(first) });
         else for (const line of report(first, agent.name, color)) out(line);
         return first.differences.length === 0 ? exitCodes.same : exitCodes.different;
       }
 
-      const told = new Set<string>();
-      const tell = ({ differences }: Comparison): void => {
-        const news = byCause(differences.filter((each) => !told.has(causeOf(each))));
-        for (const each of differences) remember(told, causeOf(each));
+      const reported = new Set<string>();
+      const reportNew = ({ differences }: Comparison): void => {
+        const newCauses = groupByCause(differences.filter((each) => !reported.has(causeKey(each))));
+        for (const each of differences) markReported(reported, causeKey(each));
         const at = new Date(clock.wallMs()).toISOString();
-        for (const cause of news) {
+        for (const cause of newCauses) {
           if (json) out(JSON.stringify({ at, ...cause }));
           else for (const line of ['', at, ...causeText(cause, color)]) out(line);
         }
       };
-      if (!json) out(verdictOf(first, agent.name, color));
-      tell(first);
-      let isLost = false;
+      if (!json) out(summaryLine(first, agent.name, color));
+      reportNew(first);
+      let isDisconnected = false;
       while (!stop.signal.aborted) {
         try {
-          await sleep(clock, world.options.resyncMs, stop.signal);
-          tell(await look());
-          isLost = false;
+          await sleep(clock, context.options.resyncMs, stop.signal);
+          reportNew(await compareConfirmed());
+          isDisconnected = false;
         } catch (error) {
           if (stop.signal.aborted) break;
           if (!(error instanceof CliError)) throw error;
-          if (!isLost) warn(`${error.message}; trying again`);
-          isLost = true;
+          if (!isDisconnected) warn(`${error.message}; trying again`);
+          isDisconnected = true;
         }
       }
-      return told.size === 0 ? exitCodes.same : exitCodes.different;
+      return reported.size === 0 ? exitCodes.same : exitCodes.different;
     } catch (error) {
-      if (stop.signal.aborted) return exitCodes.silent;
+      if (stop.signal.aborted) return exitCodes.unreachable;
       if (!(error instanceof CliError)) throw error;
-      throw new CliError(error.message, { exitCode: exitCodes.silent, cause: error });
+      throw new CliError(error.message, { exitCode: exitCodes.unreachable, cause: error });
     } finally {
       stopWatching();
       removeHandler();
@@ -125,30 +125,30 @@ export const compare = command({
   },
 });
 
-const keyOf = (difference: Difference): string => `${difference.service} ${causeOf(difference)}`;
+const keyOf = (difference: Difference): string => `${difference.service} ${causeKey(difference)}`;
 
-function remember(told: Set<string>, cause: string): void {
+function markReported(reported: Set<string>, cause: string): void {
   // Reinsertion marks the cause as the newest, so that a persisting difference is not evicted and reported again.
-  told.delete(cause);
-  told.add(cause);
-  const [oldest] = told;
-  if (told.size > toldMax && oldest !== undefined) told.delete(oldest);
+  reported.delete(cause);
+  reported.add(cause);
+  const [oldest] = reported;
+  if (reported.size > reportedMax && oldest !== undefined) reported.delete(oldest);
 }
 
 function report(comparison: Comparison, agent: string, color: boolean): readonly string[] {
   const others = othersText(comparison);
   return [
-    verdictOf(comparison, agent, color),
-    ...byCause(comparison.differences).flatMap((cause) => ['', ...causeText(cause, color)]),
+    summaryLine(comparison, agent, color),
+    ...groupByCause(comparison.differences).flatMap((cause) => ['', ...causeText(cause, color)]),
     ...(others.length === 0 ? [] : ['', ...others]),
   ];
 }
 
-function asData({ wanted, same, differences, others }: Comparison): Readonly<Record<string, unknown>> {
+function toJson({ wanted: desired, same, differences, others }: Comparison): Readonly<Record<string, unknown>> {
   return {
-    wanted,
+    wanted: desired,
     same,
-    differences: byCause(differences),
+    differences: groupByCause(differences),
     others: others.map(({ id, name, address, port }) => ({ id, name, address, port })),
   };
 }

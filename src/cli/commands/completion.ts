@@ -4,7 +4,7 @@ import { CliError, type CliIo, type Command, command } from '../command.ts';
 import { type CompletionNode, completionScript, shells } from '../completion.ts';
 
 /** Marks the line that this command adds to a shell startup file. */
-const mark = '# portolan completion';
+const marker = '# portolan completion';
 
 /** Creates the command. `nodes` is injected because it comes from the command table, which contains this command. */
 export function completion(nodes: () => readonly CompletionNode[]): Command {
@@ -32,7 +32,7 @@ export function setUpCompletion(io: CliIo, install: boolean, nodes: readonly Com
     io.stderr.write('HOME is not set: it is not known where the start files of the shells are\n');
     return 1;
   }
-  const done: string[] = [];
+  const changedFiles: string[] = [];
   for (const [shell, file] of [
     ['bash', '.bashrc'],
     ['zsh', '.zshrc'],
@@ -40,18 +40,18 @@ export function setUpCompletion(io: CliIo, install: boolean, nodes: readonly Com
     const path = join(home, file);
     if (!existsSync(path)) continue;
     const lines = readFileSync(path, 'utf8').split('\n');
-    const others = lines.filter((line) => !line.endsWith(mark));
+    const others = lines.filter((line) => !line.endsWith(marker));
     if (install && others.length === lines.length) {
       const separator = lines.at(-1) === '' ? '' : '\n';
       appendFileSync(
         path,
-        `${separator}command -v portolan >/dev/null && source <(portolan completion ${shell}) ${mark}\n`,
+        `${separator}command -v portolan >/dev/null && source <(portolan completion ${shell}) ${marker}\n`,
       );
-      done.push(path);
+      changedFiles.push(path);
     }
     if (!install && others.length < lines.length) {
       writeFileSync(path, others.join('\n'));
-      done.push(path);
+      changedFiles.push(path);
     }
   }
   const fishFolder = join(io.env.XDG_CONFIG_HOME ?? join(home, '.config'), 'fish');
@@ -59,15 +59,17 @@ export function setUpCompletion(io: CliIo, install: boolean, nodes: readonly Com
   if (install && existsSync(fishFolder)) {
     mkdirSync(dirname(fishFile), { recursive: true });
     writeFileSync(fishFile, completionScript('fish', nodes));
-    done.push(fishFile);
+    changedFiles.push(fishFile);
   }
   if (!install && existsSync(fishFile)) {
     rmSync(fishFile);
-    done.push(fishFile);
+    changedFiles.push(fishFile);
   }
-  const nothing = install
+  const noChangeMessage = install
     ? 'Nothing to do: no start file of bash, zsh or fish without completion was found'
     : 'Nothing to do: completion is not installed';
-  io.stdout.write(done.length === 0 ? `${nothing}\n` : done.map((path) => `Changed ${path}\n`).join(''));
+  io.stdout.write(
+    changedFiles.length === 0 ? `${noChangeMessage}\n` : changedFiles.map((path) => `Changed ${path}\n`).join(''),
+  );
   return 0;
 }

@@ -33,9 +33,10 @@ export const configWrite = command({
       written = body.includes('true');
     } catch (error) {
       // A body that the agent cannot decode is an input error, so it is reported like a local decoding error.
-      const refusal = error instanceof UnexpectedResponseError && error.status === 400 ? error.text : undefined;
-      const unread = refusal === undefined ? null : /^(?:Bad request: )?Request deco\w+ failed: ([^]*)$/.exec(refusal);
-      if (unread !== null) throw notDecoded(new Error(unread[1]));
+      const errorText = error instanceof UnexpectedResponseError && error.status === 400 ? error.text : undefined;
+      const decodeError =
+        errorText === undefined ? null : /^(?:Bad request: )?Request deco\w+ failed: ([^]*)$/.exec(errorText);
+      if (decodeError !== null) throw decodeFailure(new Error(decodeError[1]));
       throw new CliError(`Error writing config entry ${kind}/${name}: ${(error as Error).message}`, { cause: error });
     }
     if (!written) throw new CliError(`Config entry not updated: ${kind}/${name}`);
@@ -44,7 +45,7 @@ export const configWrite = command({
   },
 });
 
-function notDecoded(error: Error): CliError {
+function decodeFailure(error: Error): CliError {
   return new CliError(`Failed to decode config entry input: ${error.message}`, { cause: error });
 }
 
@@ -68,14 +69,14 @@ export function readConfigEntry(text: string): {
     if (!isConfigEntryKind(kind) && kind !== serviceIntentionsKind) throw new Error(unknownKindText(kind));
     return { entry, kind, name: field('name') };
   } catch (error) {
-    throw notDecoded(error as Error);
+    throw decodeFailure(error as Error);
   }
 }
 
 function parseEntry(text: string): object {
   try {
     const value = parseHclOrJson(text);
-    return (isJsonInHcl(text) ? value : withoutLists(value as HclValue, '')) as object;
+    return (isJsonInHcl(text) ? value : unwrapBlocks(value as HclValue, '')) as object;
   } catch (error) {
     if (error instanceof GoJsonError) {
       throw new Error(`${error.message} (line ${error.line}, column ${error.column})`, { cause: error });
@@ -108,13 +109,13 @@ const listFields = new Set([
  * HCL parses every block as a list of blocks. This unwraps single-element lists, except in the fields that really are
  * lists.
  */
-function withoutLists(value: HclValue, name: string): unknown {
+function unwrapBlocks(value: HclValue, name: string): unknown {
   if (Array.isArray(value)) {
     const [first] = value;
     const isBlock = value.length === 1 && typeof first === 'object' && !Array.isArray(first);
-    if (isBlock && !listFields.has(name.toLowerCase().replaceAll('_', ''))) return withoutLists(first, '');
-    return value.map((item) => withoutLists(item, ''));
+    if (isBlock && !listFields.has(name.toLowerCase().replaceAll('_', ''))) return unwrapBlocks(first, '');
+    return value.map((item) => unwrapBlocks(item, ''));
   }
   if (typeof value !== 'object') return value;
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, withoutLists(item, key)]));
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, unwrapBlocks(item, key)]));
 }

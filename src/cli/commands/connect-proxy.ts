@@ -6,14 +6,14 @@ import type { AgentClient } from '../../api-client/index.ts';
 import { CliError, command, type FlagSpecs } from '../command.ts';
 import { clientFlags, namespaceFlag, serverFlags } from '../flags.ts';
 
-const unused = (kind: 'string' | 'bool' | 'int' | 'list') => ({ kind, help: 'Taken, without effect.' }) as const;
+const ignoredFlag = (kind: 'string' | 'bool' | 'int' | 'list') => ({ kind, help: 'Taken, without effect.' }) as const;
 
-const whichFlags = {
+const selectorFlags = {
   'proxy-id': { kind: 'string', value: 'ID', help: 'Service ID of the proxy.' },
   'sidecar-for': { kind: 'string', value: 'ID', help: 'Service ID of what the proxy stands before.' },
 } as const satisfies FlagSpecs;
 
-const refusal =
+const unsupportedMessage =
   'Portolan runs no proxies and does not serve their configuration (xDS). Services, intentions, certificates and discovery chains are served: run the proxy with a Consul agent, or let the application itself use the certificates of /v1/agent/connect/ca/leaf/SERVICE.';
 
 interface ProxyService {
@@ -49,27 +49,27 @@ async function findSidecar(agent: AgentClient, service: string): Promise<string>
 const envoy = command({
   name: 'connect envoy',
   summary: 'Not part of Portolan',
-  description: [refusal],
+  description: [unsupportedMessage],
   flags: {
     ...clientFlags,
     ...namespaceFlag,
-    ...whichFlags,
-    gateway: unused('string'),
-    'mesh-gateway': unused('bool'),
-    register: unused('bool'),
-    service: unused('string'),
-    address: unused('string'),
-    'wan-address': unused('string'),
-    'bind-address': unused('list'),
-    'expose-servers': unused('bool'),
-    'deregister-after-critical': unused('string'),
-    'grpc-addr': unused('string'),
-    'admin-bind': unused('string'),
-    'admin-access-log-path': unused('string'),
-    'envoy-binary': unused('string'),
-    'envoy-version': unused('string'),
-    bootstrap: unused('bool'),
-    'no-central-config': unused('bool'),
+    ...selectorFlags,
+    gateway: ignoredFlag('string'),
+    'mesh-gateway': ignoredFlag('bool'),
+    register: ignoredFlag('bool'),
+    service: ignoredFlag('string'),
+    address: ignoredFlag('string'),
+    'wan-address': ignoredFlag('string'),
+    'bind-address': ignoredFlag('list'),
+    'expose-servers': ignoredFlag('bool'),
+    'deregister-after-critical': ignoredFlag('string'),
+    'grpc-addr': ignoredFlag('string'),
+    'admin-bind': ignoredFlag('string'),
+    'admin-access-log-path': ignoredFlag('string'),
+    'envoy-binary': ignoredFlag('string'),
+    'envoy-version': ignoredFlag('string'),
+    bootstrap: ignoredFlag('bool'),
+    'no-central-config': ignoredFlag('bool'),
   },
   async run({ io, values, client }) {
     const {
@@ -84,26 +84,26 @@ const envoy = command({
         throw new CliError(`==> ${(error as Error).message}`, { cause: error });
       });
     }
-    throw new CliError(`==> ${refusal}`);
+    throw new CliError(`==> ${unsupportedMessage}`);
   },
 });
 
 const proxy = command({
   name: 'connect proxy',
   summary: 'Not part of Portolan',
-  description: [refusal],
+  description: [unsupportedMessage],
   flags: {
     ...serverFlags,
-    ...whichFlags,
-    service: unused('string'),
-    'service-addr': unused('string'),
-    listen: unused('string'),
-    upstream: unused('list'),
-    register: unused('bool'),
-    'register-id': unused('string'),
-    'log-level': unused('string'),
-    'log-json': unused('bool'),
-    'pprof-addr': unused('string'),
+    ...selectorFlags,
+    service: ignoredFlag('string'),
+    'service-addr': ignoredFlag('string'),
+    listen: ignoredFlag('string'),
+    upstream: ignoredFlag('list'),
+    register: ignoredFlag('bool'),
+    'register-id': ignoredFlag('string'),
+    'log-level': ignoredFlag('string'),
+    'log-json': ignoredFlag('bool'),
+    'pprof-addr': ignoredFlag('string'),
   },
   async run({ io, values, out, client }) {
     out('==> Consul Connect proxy starting...');
@@ -121,7 +121,7 @@ const proxy = command({
         throw new CliError(`==> Error preparing configuration: ${(error as Error).message}`, { cause: error });
       });
     }
-    throw new CliError(`==> ${refusal}`);
+    throw new CliError(`==> ${unsupportedMessage}`);
   },
 });
 

@@ -69,21 +69,21 @@ export const debug = command({
     } = values;
     const folder = values.output ?? `consul-debug-${unixSeconds(clock)}`;
     const agent = client();
-    const { self, wanted } = await attempt(
+    const { self, selectedTargets } = await attempt(
       '==> Capture validation failed',
       validate(agent, durationMs, intervalMs, folder, values.capture ?? []),
     );
-    const isProfiled = wanted.includes('pprof') && self.DebugConfig.EnableDebug === true;
-    const shown = { Interval: formatGoDurationMs(intervalMs), Duration: formatGoDurationMs(durationMs) };
+    const isProfiled = selectedTargets.includes('pprof') && self.DebugConfig.EnableDebug === true;
+    const timing = { Interval: formatGoDurationMs(intervalMs), Duration: formatGoDurationMs(durationMs) };
     out('==> Starting debugger and capturing static information...');
-    const facts = {
+    const summary = {
       'Agent Version': self.Config.Version,
-      ...shown,
+      ...timing,
       Output: archive ? `${folder}.tar.gz` : folder,
-      Capture: wanted.join(', '),
+      Capture: selectedTargets.join(', '),
     };
-    for (const [name, value] of Object.entries(facts)) out(`${name.padStart(18)}: '${value}'`);
-    if (wanted.includes('pprof') && !isProfiled) {
+    for (const [name, value] of Object.entries(summary)) out(`${name.padStart(18)}: '${value}'`);
+    if (selectedTargets.includes('pprof') && !isProfiled) {
       warn('No profiles: set enable_debug to true on the agent to have them.');
     }
 
@@ -91,17 +91,17 @@ export const debug = command({
     const removeHandler = io.onSignal(() => stop.abort());
     try {
       const save = (name: string, content: unknown): void =>
-        writeFileSync(join(folder, name), jsonFile(content), saved);
+        writeFileSync(join(folder, name), jsonFile(content), fileOptions);
       mkdirSync(folder, { mode: folderMode });
       save('index.json', {
         Version: formatVersion,
         AgentVersion: self.Config.Version,
-        ...shown,
-        Targets: wanted,
+        ...timing,
+        Targets: selectedTargets,
       });
-      if (wanted.includes('agent')) save('agent.json', self);
-      if (wanted.includes('host')) save('host.json', await agent.json('GET', '/v1/agent/host'));
-      if (wanted.includes('cluster')) {
+      if (selectedTargets.includes('agent')) save('agent.json', self);
+      if (selectedTargets.includes('host')) save('host.json', await agent.json('GET', '/v1/agent/host'));
+      if (selectedTargets.includes('cluster')) {
         save('cluster.json', await agent.json('GET', '/v1/agent/members', { query: { wan: '1' } }));
       }
       out(`==> Beginning capture interval ${goTimeText(clock)} (0)`);
@@ -111,14 +111,14 @@ export const debug = command({
         mkdirSync(into, { mode: folderMode });
         const recording = { agent, clock, into, intervalMs, signal: stop.signal, warn };
         const running = [sleep(clock, intervalMs, stop.signal).catch(() => undefined)];
-        if (wanted.includes('logs')) running.push(recordLog(recording));
+        if (selectedTargets.includes('logs')) running.push(recordLog(recording));
         if (isProfiled) running.push(recordProfiles(recording, round === 1));
-        if (wanted.includes('metrics')) await recordMetrics(recording);
+        if (selectedTargets.includes('metrics')) await recordMetrics(recording);
         out(`==> Capture successful ${goTimeText(clock).replace(/\.\d+/, '')} (${round})`);
         await Promise.all(running);
       }
       if (archive) {
-        writeFileSync(`${folder}.tar.gz`, gzipSync(archiveOf(folder)), saved);
+        writeFileSync(`${folder}.tar.gz`, gzipSync(archiveOf(folder)), fileOptions);
         rmSync(folder, { recursive: true });
       }
     } catch (error) {
@@ -134,7 +134,7 @@ export const debug = command({
   },
 });
 
-const saved = { mode: fileMode } as const;
+const fileOptions = { mode: fileMode } as const;
 
 async function validate(
   agent: AgentClient,
@@ -142,7 +142,7 @@ async function validate(
   intervalMs: number,
   folder: string,
   capture: readonly string[],
-): Promise<{ readonly self: Self; readonly wanted: readonly Target[] }> {
+): Promise<{ readonly self: Self; readonly selectedTargets: readonly Target[] }> {
   if (durationMs < durationMsMin) throw new Error(`duration must be longer than ${formatGoDurationMs(durationMsMin)}`);
   if (intervalMs < intervalMsMin) throw new Error(`interval must be longer than ${formatGoDurationMs(intervalMsMin)}`);
   if (durationMs < intervalMs) {
@@ -150,7 +150,7 @@ async function validate(
       `duration (${formatGoDurationMs(durationMs)}) must be longer than interval (${formatGoDurationMs(intervalMs)})`,
     );
   }
-  const wanted = capture.map((text) => {
+  const selectedTargets = capture.map((text) => {
     const target = targets.find((one) => one === text);
     if (target === undefined) throw new Error(`target not found: ${text}`);
     return target;
@@ -165,7 +165,7 @@ async function validate(
   }
   if (existsSync(folder)) throw new Error(`output directory already exists: ${folder}`);
   if (existsSync(`${folder}.tar.gz`)) throw new Error(`archive already exists: ${folder}.tar.gz`);
-  return { self, wanted: wanted.length === 0 ? targets : wanted };
+  return { self, selectedTargets: selectedTargets.length === 0 ? targets : selectedTargets };
 }
 
 interface Recording {
@@ -179,7 +179,7 @@ interface Recording {
 
 async function recordMetrics({ agent, into, warn }: Recording): Promise<void> {
   try {
-    writeFileSync(join(into, 'metrics.json'), jsonFile(await agent.json('GET', '/v1/agent/metrics')), saved);
+    writeFileSync(join(into, 'metrics.json'), jsonFile(await agent.json('GET', '/v1/agent/metrics')), fileOptions);
   } catch (error) {
     warn(`No metrics: ${(error as Error).message}`);
   }
@@ -189,12 +189,15 @@ async function recordMetrics({ agent, into, warn }: Recording): Promise<void> {
 async function recordLog({ agent, clock, into, intervalMs, signal, warn }: Recording): Promise<void> {
   const end = new AbortController();
   const timer = clock.after(intervalMs, () => end.abort());
-  const either = AbortSignal.any([signal, end.signal]);
+  const combinedSignal = AbortSignal.any([signal, end.signal]);
   try {
-    const { body } = await agent.stream('GET', '/v1/agent/monitor', { query: { loglevel: 'DEBUG' }, signal: either });
-    await pipeline(body, createWriteStream(join(into, 'consul.log'), saved));
+    const { body } = await agent.stream('GET', '/v1/agent/monitor', {
+      query: { loglevel: 'DEBUG' },
+      signal: combinedSignal,
+    });
+    await pipeline(body, createWriteStream(join(into, 'consul.log'), fileOptions));
   } catch (error) {
-    if (!either.aborted) warn(`No log: ${(error as Error).message}`);
+    if (!combinedSignal.aborted) warn(`No log: ${(error as Error).message}`);
   } finally {
     timer.cancel();
   }
@@ -217,7 +220,7 @@ async function recordProfiles({ agent, into, intervalMs, signal, warn }: Recordi
           timeoutMs: intervalMs + profileGraceMs,
           signal,
         });
-        writeFileSync(join(into, file), body, saved);
+        writeFileSync(join(into, file), body, fileOptions);
       } catch (error) {
         // Only agents written in Go serve profiles, so the warning is printed once.
         if (isFirst && !signal.aborted) warn(`No ${file}: ${(error as Error).message}`);

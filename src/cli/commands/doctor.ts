@@ -3,11 +3,11 @@ import { collectDoctorReport, type DoctorSettings, formatDoctor } from '../../en
 import { type Member, memberStatus } from '../../model/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint.ts';
-import { createProbePorts } from '../../platform/environment-probes.ts';
+import { createProbeDeps } from '../../platform/environment-probes.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
-import { command, expectNoArgs, settle } from '../command.ts';
+import { command, expectNoArgs, orCliError } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../flags.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
 
@@ -44,10 +44,10 @@ export const doctor = command({
     const format = wantsJson(values.format) ? 'json' : 'table';
     const clock = new SystemClock();
     const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock });
-    const endpoint = settle(() => engineEndpoint(io.env));
+    const endpoint = orCliError(() => engineEndpoint(io.env));
     const engine = new DockerodeEngine({ endpoint, clock, random: new SystemRandom(), logger, metrics: noMetrics });
-    const pool = await poolOf(client);
-    const report = await collectDoctorReport(createProbePorts(clock, engine), {
+    const pool = await fetchPool(client);
+    const report = await collectDoctorReport(createProbeDeps(clock, engine), {
       advertise: {
         advertiseAddr: values.advertise ?? null,
         bindAddr: values.bind ?? '0.0.0.0',
@@ -70,7 +70,7 @@ export const doctor = command({
 });
 
 /** Returns the agent's live members, or undefined if the agent is unreachable or denies access. */
-async function poolOf(connect: () => AgentClient): Promise<DoctorSettings['pool']> {
+async function fetchPool(connect: () => AgentClient): Promise<DoctorSettings['pool']> {
   try {
     const client = connect();
     const members = await client.json<readonly Member[] | null>('GET', '/v1/agent/members', {

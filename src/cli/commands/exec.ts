@@ -1,4 +1,4 @@
-import { RemoteExecution, type RemoteNews } from '../../api-client/index.ts';
+import { RemoteExecution, type RemoteExecEvent } from '../../api-client/index.ts';
 import { compileGoRegexp } from '../../codec/index.ts';
 import { sleep } from '../../interfaces/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
@@ -59,31 +59,31 @@ export const exec = command({
       'Error querying Consul agent',
       agent.json<{ Config: { Datacenter: string; NodeName: string } }>('GET', '/v1/agent/self'),
     );
-    const isForeign = values.datacenter !== undefined && values.datacenter !== local.Datacenter;
+    const isRemoteDatacenter = values.datacenter !== undefined && values.datacenter !== local.Datacenter;
     const execution = await attempt(
       'Failed to create session',
       RemoteExecution.begin(
         agent,
         clock,
         prefix,
-        isForeign ? { node: local.NodeName, datacenter: local.Datacenter } : undefined,
+        isRemoteDatacenter ? { node: local.NodeName, datacenter: local.Datacenter } : undefined,
       ),
     );
     const stop = new AbortController();
     const removeHandler = io.onSignal(() => stop.abort());
-    const say = (line: string): void => void (verbose && out(line));
+    const logVerbose = (line: string): void => void (verbose && out(line));
     try {
-      say(`Created remote execution session: ${execution.session}`);
+      logVerbose(`Created remote execution session: ${execution.session}`);
       const job = { command: fromStdin || !shell ? '' : args.join(' '), args: shell ? [] : args, script, waitMs };
       await attempt('Failed to create job file', execution.upload(job));
-      say('Uploaded remote execution spec');
+      logVerbose('Uploaded remote execution spec');
       await sleep(clock, values['wait-repl'] ?? replicationMsDefault, stop.signal);
       const id = await attempt('Failed to fire event', execution.fire({ node, service, tag }));
-      say(`Fired remote execution event: ${id}`);
+      logVerbose(`Fired remote execution event: ${id}`);
       const startMs = clock.monotonicMs();
-      const tally = await followResults(execution, clock, waitMs, stop.signal, (news) => print(news, verbose, out));
+      const tally = await followResults(execution, clock, waitMs, stop.signal, (event) => print(event, verbose, out));
       out(`${tally.completed} / ${tally.acknowledged} node(s) completed / acknowledged`);
-      say(`Completed in ${((clock.monotonicMs() - startMs) / 1000).toFixed(2)} seconds`);
+      logVerbose(`Completed in ${((clock.monotonicMs() - startMs) / 1000).toFixed(2)} seconds`);
       return tally.failed || tally.completed < tally.acknowledged ? failedExitCode : 0;
     } catch (error) {
       if (!stop.signal.aborted) throw error;
@@ -117,52 +117,52 @@ async function followResults(
   clock: SystemClock,
   waitMs: number,
   signal: AbortSignal,
-  tell: (news: RemoteNews) => void,
+  onEvent: (event: RemoteExecEvent) => void,
 ): Promise<Tally> {
   const tally: Tally = { acknowledged: 0, completed: 0, failed: false };
-  const silence = new AbortController();
-  const either = AbortSignal.any([signal, silence.signal]);
+  const idle = new AbortController();
+  const combinedSignal = AbortSignal.any([signal, idle.signal]);
   const restart = (): (() => void) => {
-    const timer = clock.after(tally.acknowledged > tally.completed ? 2 * waitMs : waitMs, () => silence.abort());
+    const timer = clock.after(tally.acknowledged > tally.completed ? 2 * waitMs : waitMs, () => idle.abort());
     return () => timer.cancel();
   };
   let cancel = restart();
   let index = '';
   try {
     for (;;) {
-      const results = await execution.results(index, waitMs, either);
+      const results = await execution.results(index, waitMs, combinedSignal);
       ({ index } = results);
-      for (const news of results.news) {
-        if (news.kind === 'acknowledged') tally.acknowledged++;
-        if (news.kind === 'exit') {
+      for (const event of results.events) {
+        if (event.kind === 'acknowledged') tally.acknowledged++;
+        if (event.kind === 'exit') {
           tally.completed++;
-          if (news.code !== 0) tally.failed = true;
+          if (event.code !== 0) tally.failed = true;
         }
-        tell(news);
+        onEvent(event);
         cancel();
         cancel = restart();
       }
     }
   } catch (error) {
-    if (silence.signal.aborted && !signal.aborted) return tally;
+    if (idle.signal.aborted && !signal.aborted) return tally;
     throw new CliError(`Failed to read results: ${(error as Error).message}`, { cause: error });
   } finally {
     cancel();
   }
 }
 
-function print(news: RemoteNews, verbose: boolean, out: (line: string) => void): void {
-  switch (news.kind) {
+function print(event: RemoteExecEvent, verbose: boolean, out: (line: string) => void): void {
+  switch (event.kind) {
     case 'acknowledged':
-      if (verbose) out(`==> ${news.node}: acknowledged`);
+      if (verbose) out(`==> ${event.node}: acknowledged`);
       return;
     case 'alive':
-      if (verbose) out(`==> ${news.node}: heartbeat received`);
+      if (verbose) out(`==> ${event.node}: heartbeat received`);
       return;
     case 'output':
-      for (const line of news.output.toString('utf8').split('\n')) out(`    ${news.node}: ${line}`.trimEnd());
+      for (const line of event.output.toString('utf8').split('\n')) out(`    ${event.node}: ${line}`.trimEnd());
       return;
     case 'exit':
-      out(`==> ${news.node}: finished with exit code ${news.code}`);
+      out(`==> ${event.node}: finished with exit code ${event.code}`);
   }
 }

@@ -25,7 +25,7 @@ export const health = command({
     if (values.leader !== true) {
       await attempt(
         'Error querying agent',
-        isAlive(client().ok('GET', '/', { timeoutMs: healthTimeoutMs, isLone: true })),
+        requireAlive(client().ok('GET', '/', { timeoutMs: healthTimeoutMs, isLone: true })),
       );
       out('The agent answers');
       return 0;
@@ -41,11 +41,11 @@ export const health = command({
 });
 
 /** Accepts any response below 500. The root path is used because it needs neither a server nor an ACL token. */
-async function isAlive(asked: Promise<unknown>): Promise<void> {
+async function requireAlive(request: Promise<unknown>): Promise<void> {
   try {
-    await asked;
+    await request;
   } catch (error) {
-    const answered = error instanceof UnexpectedResponseError && error.status < serverErrorMin;
-    if (!answered) throw error;
+    const hasResponded = error instanceof UnexpectedResponseError && error.status < serverErrorMin;
+    if (!hasResponded) throw error;
   }
 }

@@ -21,12 +21,12 @@ export const intentionCreate = command({
   },
   async run({ values, args, out, client }) {
     if (values.allow && values.deny) throw new CliError('Only one of -allow or -deny may be specified.');
-    const wanted = values.file
+    const intentions = values.file
       ? args.map((file) => readIntention(file))
       : [fromOperands(args, values.deny ? 'deny' : 'allow', values.meta)];
-    if (wanted.length === 0) throw new CliError('Error: Must specify at least one file');
+    if (intentions.length === 0) throw new CliError('Error: Must specify at least one file');
     const agent = client();
-    for (const intention of wanted) {
+    for (const intention of intentions) {
       const description = describeIntention(intention);
       const { SourceName, DestinationName } = intention;
       if (values.replace) {

@@ -41,12 +41,12 @@ export const keyring = command({
   async run({ io, values, out, help, warn, client }) {
     const { list = false, 'list-primary': listPrimary = false, install = '', use = '', remove = '' } = values;
     const { 'relay-factor': relayFactor = 0, 'local-only': localOnly = false } = values;
-    const wanted = [list, listPrimary, install, use, remove].filter(Boolean).length;
-    if (wanted === 0) {
+    const actionCount = [list, listPrimary, install, use, remove].filter(Boolean).length;
+    if (actionCount === 0) {
       warn(help);
       return 1;
     }
-    if (wanted > 1) throw new CliError('Only a single action is allowed');
+    if (actionCount > 1) throw new CliError('Only a single action is allowed');
     if (relayFactor < 0 || relayFactor > relayFactorMax) {
       throw new CliError(`Error parsing relay factor: Relay factor must be in range: [0, ${relayFactorMax}]`);
     }

@@ -45,24 +45,24 @@ export const kvImport = command({
 });
 
 function readEntries(text: string): readonly ImportEntry[] {
-  const refuse = (reason: string, cause?: unknown): CliError =>
+  const invalidData = (reason: string, cause?: unknown): CliError =>
     new CliError(`Cannot unmarshal data: ${reason}`, { cause });
   let parsed: unknown;
   try {
     parsed = parseJsonText(text);
   } catch (error) {
-    throw refuse((error as Error).message, error);
+    throw invalidData((error as Error).message, error);
   }
   if (parsed === null) return [];
-  if (!Array.isArray(parsed)) throw refuse('expected a list of {"key", "flags", "value"} objects');
+  if (!Array.isArray(parsed)) throw invalidData('expected a list of {"key", "flags", "value"} objects');
   return parsed.map((item: unknown, i) => {
     const key = fieldOf(item, 'key') ?? '';
     const flags = fieldOf(item, 'flags') ?? 0;
     const value = fieldOf(item, 'value') ?? '';
-    if (typeof key !== 'string') throw refuse(`"key" of entry ${i + 1} must be a string`);
-    if (typeof value !== 'string') throw refuse(`"value" of entry ${i + 1} must be a base64 string`);
+    if (typeof key !== 'string') throw invalidData(`"key" of entry ${i + 1} must be a string`);
+    if (typeof value !== 'string') throw invalidData(`"value" of entry ${i + 1} must be a base64 string`);
     if ((typeof flags !== 'number' && typeof flags !== 'bigint') || !isUint64(flags)) {
-      throw refuse(`"flags" of entry ${i + 1} must be a whole number from 0 to 2^64-1`);
+      throw invalidData(`"flags" of entry ${i + 1} must be a whole number from 0 to 2^64-1`);
     }
     return { key, flags, value };
   });

@@ -42,17 +42,17 @@ export const lock = command({
     if (monitorRetries < 0) throw new CliError("Number for 'monitor-retry' must be >= 0");
     const timeoutMs = values.timeout ?? values.try ?? 0;
     if (timeoutMs < 0) throw new CliError('Timeout must be positive');
-    const say = (line: string): void => void (values.verbose && out(line));
+    const logVerbose = (line: string): void => void (values.verbose && out(line));
     const agent = client();
     const clock = new SystemClock();
     const stop = new AbortController();
     const removeHandler = io.onSignal(() => stop.abort());
     const timer = timeoutMs > 0 ? clock.after(timeoutMs, () => stop.abort()) : undefined;
     try {
-      say(
+      logVerbose(
         `Setting up ${limit === 1 ? 'lock at path: ' : `semaphore (limit ${limit}) at prefix: `}${limit === 1 ? lockKey(prefix) : prefix}`,
       );
-      say(`Attempting ${limit === 1 ? 'lock' : 'semaphore'} acquisition`);
+      logVerbose(`Attempting ${limit === 1 ? 'lock' : 'semaphore'} acquisition`);
       const held = await attempt(
         'Lock acquisition failed',
         acquireLock(
@@ -69,19 +69,19 @@ export const lock = command({
       );
       if (held === undefined) throw new CliError('Shutdown triggered or timeout during lock acquisition');
       timer?.cancel();
-      say('Starting handler');
+      logVerbose('Starting handler');
       const child = startChild(io, words, {
         shell: values.shell ?? true,
         inheritStdin: values['pass-stdin'] ?? false,
         env: { CONSUL_LOCK_HELD: 'true' },
       });
-      const failure = await supervise(child, held, stop.signal, clock, say).catch(
+      const failure = await supervise(child, held, stop.signal, clock, logVerbose).catch(
         (error: unknown) => (error as Error).message,
       );
       if (failure !== undefined) warn(`Error running handler: ${failure}`);
-      say('Child terminated, releasing lock');
+      logVerbose('Child terminated, releasing lock');
       await attempt('Lock release failed', held.release());
-      say(
+      logVerbose(
         (await attempt('Lock cleanup failed', held.cleanup())) ? 'Cleanup succeeded' : 'Cleanup aborted, lock in use',
       );
       return failure !== undefined && values['child-exit-code'] ? childFailedExitCode : 0;
@@ -98,7 +98,7 @@ async function supervise(
   held: HeldLock,
   signal: AbortSignal,
   clock: SystemClock,
-  say: (line: string) => void,
+  logVerbose: (line: string) => void,
 ): Promise<string | undefined> {
   const interrupted = new Promise<'interrupt'>((resolve) => {
     if (signal.aborted) resolve('interrupt');
@@ -110,7 +110,7 @@ async function supervise(
     interrupted,
   ]);
   if (typeof first === 'object') return first.end;
-  say(first === 'lost' ? 'Lock lost, killing child' : 'Shutdown triggered, killing child');
+  logVerbose(first === 'lost' ? 'Lock lost, killing child' : 'Shutdown triggered, killing child');
   child.kill('SIGTERM');
   const timer = clock.after(killGraceMs, () => child.kill('SIGKILL'));
   await child.ended;

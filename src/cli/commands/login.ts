@@ -37,9 +37,9 @@ export const login = command({
     );
     try {
       // The rename is atomic, so a concurrent reader never sees a partial token.
-      const part = `${sink}.${process.pid}`;
-      writeFileSync(part, token.SecretID, { mode: sinkMode });
-      renameSync(part, sink);
+      const temporaryPath = `${sink}.${process.pid}`;
+      writeFileSync(temporaryPath, token.SecretID, { mode: sinkMode });
+      renameSync(temporaryPath, sink);
     } catch (error) {
       throw new CliError(`Error writing token to file sink: ${goFileError('open', sink, error)}`, { cause: error });
     }

@@ -71,6 +71,6 @@ function underMaintenance(
     .filter(({ CheckID }) => CheckID.startsWith(serviceMaintenanceCheckPrefix))
     .sort((a, b) => byBytes(a.ServiceID, b.ServiceID))
     .map(({ ServiceID, Notes }) => ({ ID: ServiceID, Reason: Notes }));
-  const own = checks.find(({ CheckID }) => CheckID === nodeMaintenanceCheckId);
-  return own === undefined ? services : [{ Name: node, Reason: own.Notes }, ...services];
+  const nodeCheck = checks.find(({ CheckID }) => CheckID === nodeMaintenanceCheckId);
+  return nodeCheck === undefined ? services : [{ Name: node, Reason: nodeCheck.Notes }, ...services];
 }

@@ -34,7 +34,7 @@ export const members = command({
   },
   async run({ io, values, out, warn, color, client }) {
     const json = wantsJson(values.format);
-    const wanted = values.status === undefined ? () => true : await statusFilter(values.status);
+    const matchesStatus = values.status === undefined ? () => true : await statusFilter(values.status);
     const listed = await attempt(
       'Error retrieving members',
       client().json<readonly Member[] | null>('GET', '/v1/agent/members', {
@@ -48,7 +48,7 @@ export const members = command({
         const segment = member.Tags.role === 'consul' ? '<all>' : member.Tags.segment || '<default>';
         return { ...member, Tags: { ...member.Tags, segment }, status: statusNames.get(member.Status) ?? 'none' };
       })
-      .filter(({ status }) => wanted(status))
+      .filter(({ status }) => matchesStatus(status))
       .sort((a, b) => byBytes(a.Tags.segment, b.Tags.segment) || byBytes(a.Name, b.Name));
     // The LAN pool always contains the agent itself, so an empty list means that ACLs filtered it. Only terminals get
     // the warning, because scripts expect no output, as from Consul.

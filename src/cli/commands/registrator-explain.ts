@@ -13,7 +13,7 @@ import { createRegistrator, type Explanation, formatExplanation } from '../../re
 import { attempt, CliError, type CliIo, command, type ValuesOf } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
-import { mappingFlags, noMetrics, registratorWorld } from '../shared/registrator-flags.ts';
+import { mappingFlags, noMetrics, createRegistratorContext } from '../shared/registrator-flags.ts';
 
 /** The timeout for querying the agent, in ms. It is long because listing thousands of containers takes time. */
 const agentTimeoutMs = 20_000;
@@ -34,25 +34,26 @@ export const registratorExplain = command({
     const given = Object.entries(values).find(
       ([flag, value]) => Object.hasOwn(mappingFlags, flag) && value !== undefined,
     );
-    const told = given === undefined ? await askAgent(client(), args[0]) : `asked with -${given[0]}`;
-    const derived = typeof told === 'string' ? [await derive(io, values, client(), args[0])] : [];
-    const explanations = typeof told === 'string' ? derived : told.explanations;
+    const agentResult = given === undefined ? await queryAgent(client(), args[0]) : `asked with -${given[0]}`;
+    const derived = typeof agentResult === 'string' ? [await explainLocally(io, values, client(), args[0])] : [];
+    const explanations = typeof agentResult === 'string' ? derived : agentResult.explanations;
     if (json) {
       const containers = explanations.flatMap((each) => each.containers);
-      const whose = typeof told === 'string' ? { agent: null, because: told } : { agent: told.agent };
-      writeJson(io, { ...whose, engine: explanations[0]?.engine ?? '', containers });
+      const source =
+        typeof agentResult === 'string' ? { agent: null, because: agentResult } : { agent: agentResult.agent };
+      writeJson(io, { ...source, engine: explanations[0]?.engine ?? '', containers });
       return 0;
     }
-    const whose =
-      typeof told === 'string'
-        ? `What a registrator with these flags would do (${told}):`
-        : `What the agent at ${told.agent} does (registrator: ${told.settings || 'no setting changed'}):`;
-    io.stdout.write(`${whose}\n\n${explanations.map(formatExplanation).join('\n')}`);
+    const source =
+      typeof agentResult === 'string'
+        ? `What a registrator with these flags would do (${agentResult}):`
+        : `What the agent at ${agentResult.agent} does (registrator: ${agentResult.settings || 'no setting changed'}):`;
+    io.stdout.write(`${source}\n\n${explanations.map(formatExplanation).join('\n')}`);
     return 0;
   },
 });
 
-interface Told {
+interface AgentExplanations {
   /** The agent's address. */
   readonly agent: string;
   /** The non-default settings, in configuration file syntax. */
@@ -64,7 +65,7 @@ interface Told {
  * Returns the running agent's explanations, or the reason why they are unavailable.
  * @throws CliError if the container does not exist.
  */
-async function askAgent(client: AgentClient, container: string | undefined): Promise<Told | string> {
+async function queryAgent(client: AgentClient, container: string | undefined): Promise<AgentExplanations | string> {
   const path = `/v1/agent/registrator${container === undefined ? '' : `/${container}`}`;
   let view: RegistratorView;
   try {
@@ -109,16 +110,16 @@ function changedSettings(settings: RegistratorConfig): string {
 /**
  * Runs the registrator's mapping locally with the settings of this command line. It sends no request through `client`.
  */
-async function derive(
+async function explainLocally(
   io: CliIo,
   values: ValuesOf<typeof mappingFlags>,
   client: AgentClient,
   container: string | undefined,
 ): Promise<Explanation> {
   const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock: new SystemClock() });
-  const { hostAddress, ...world } = await registratorWorld(values, io.env, logger);
+  const { hostAddress, ...context } = await createRegistratorContext(values, io.env, logger);
   await hostAddress.start(() => undefined, { isNeeded: false });
   hostAddress.stop();
-  const registrator = createRegistrator({ ...world, backend: createHttpBackend(client), logger, metrics: noMetrics });
+  const registrator = createRegistrator({ ...context, backend: createHttpBackend(client), logger, metrics: noMetrics });
   return attempt('Error asking the Docker engine', registrator.explain(container));
 }

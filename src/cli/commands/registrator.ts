@@ -3,9 +3,9 @@ import { type Logger, logLevels, sleep } from '../../interfaces/index.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { createRegistrator } from '../../registrator/index.ts';
-import { CliError, type CliIo, command, settle } from '../command.ts';
+import { CliError, type CliIo, command, orCliError } from '../command.ts';
 import { oneOf } from '../flags.ts';
-import { mappingFlags, noMetrics, registratorWorld } from '../shared/registrator-flags.ts';
+import { mappingFlags, noMetrics, createRegistratorContext } from '../shared/registrator-flags.ts';
 import { writeVersion } from './version.ts';
 
 /** The exit code for an invalid command line, as in gliderlabs/registrator. */
@@ -13,7 +13,7 @@ const usageExitCode = 2;
 /** The default delay between attempts to reach the agent at startup, in ms. */
 const retryIntervalMsDefault = 2000;
 /** The interval of the no-op timer that keeps the process alive, in ms. */
-const aliveMs = 60_000;
+const keepAliveMs = 60_000;
 
 export const registrator = command({
   name: 'registrator',
@@ -64,37 +64,37 @@ export const registrator = command({
     });
     const logger = log.logger.named('registrator');
     const client = backendClient(io, uri, clock);
-    const ending = new AbortController();
-    const removeHandler = io.onSignal((signal) => ending.abort(new Error(signal)));
+    const shutdown = new AbortController();
+    const removeHandler = io.onSignal((signal) => shutdown.abort(new Error(signal)));
     // The clock's timers are unreferenced, so this interval keeps the process alive while it waits for a retry or for
     // containers.
-    const alive = setInterval(() => undefined, aliveMs);
+    const keepAliveTimer = setInterval(() => undefined, keepAliveMs);
     try {
-      const world = await registratorWorld(values, io.env, logger);
-      await reachAgent(client, values['retry-attempts'] ?? 0, intervalMs, clock, logger, ending.signal);
+      const context = await createRegistratorContext(values, io.env, logger);
+      await waitForAgent(client, values['retry-attempts'] ?? 0, intervalMs, clock, logger, shutdown.signal);
       const service = createRegistrator({
-        ...world,
+        ...context,
         backend: createHttpBackend(client),
         logger,
         metrics: noMetrics,
-        onEngineUp: () => world.hostAddress.engineAnswers(),
+        onEngineUp: () => context.hostAddress.onEngineConnected(),
       });
-      const isNeeded = world.options.ip === '' && !world.options.internal;
-      await world.hostAddress.start(() => service.reconcile(), { isNeeded });
+      const isNeeded = context.options.ip === '' && !context.options.internal;
+      await context.hostAddress.start(() => service.reconcile(), { isNeeded });
       service.start();
       await new Promise<void>((resolve) => {
-        if (ending.signal.aborted) resolve();
-        else ending.signal.addEventListener('abort', () => resolve(), { once: true });
+        if (shutdown.signal.aborted) resolve();
+        else shutdown.signal.addEventListener('abort', () => resolve(), { once: true });
       });
-      world.hostAddress.stop();
-      logger.info('Stopping', { signal: (ending.signal.reason as Error).message });
+      context.hostAddress.stop();
+      logger.info('Stopping', { signal: (shutdown.signal.reason as Error).message });
       await service.stop(onExit === 'leave' ? 'leave-services' : 'deregister-all');
       return 0;
     } catch (error) {
-      if (ending.signal.aborted) return 0;
+      if (shutdown.signal.aborted) return 0;
       throw error;
     } finally {
-      clearInterval(alive);
+      clearInterval(keepAliveTimer);
       removeHandler();
       client.close();
       log.close();
@@ -124,13 +124,13 @@ function backendClient({ env }: CliIo, uri: string, clock: SystemClock): AgentCl
     );
   }
   return new AgentClient(
-    settle(() => resolveClientOptions(env, flags)),
+    orCliError(() => resolveClientOptions(env, flags)),
     clock,
   );
 }
 
 /** Waits until the agent responds to `/v1/status/leader`, like the startup ping of gliderlabs/registrator. */
-async function reachAgent(
+async function waitForAgent(
   client: AgentClient,
   attempts: number,
   intervalMs: number,

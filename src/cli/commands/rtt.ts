@@ -3,7 +3,7 @@ import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
 
-interface NodeAt {
+interface NodeCoordinate {
   readonly Node: string;
   readonly Coord: Coordinate;
 }
@@ -27,14 +27,14 @@ export const rtt = command({
     }
     const json = wantsJson(values.format);
     const agent = client();
-    const other = second ?? (await attempt('Unable to look up agent info', ownName(values.wan ?? false)));
+    const other = second ?? (await attempt('Unable to look up agent info', localNodeName(values.wan ?? false)));
     const nodes = await attempt('Error getting coordinates', values.wan ? readServers() : readNodes());
-    const at = (name: string): Coordinate => {
+    const coordinateOf = (name: string): Coordinate => {
       const found = nodes.get(name);
       if (found === undefined) throw new CliError(`Could not find a coordinate for node ${JSON.stringify(name)}`);
       return found;
     };
-    const milliseconds = coordinateDistance(at(first), at(other)) * 1000;
+    const milliseconds = coordinateDistance(coordinateOf(first), coordinateOf(other)) * 1000;
     if (json) {
       writeJson(io, { Node1: first, Node2: other, Milliseconds: milliseconds, WAN: values.wan ?? false });
       return 0;
@@ -44,19 +44,19 @@ export const rtt = command({
     );
     return 0;
 
-    async function ownName(wan: boolean): Promise<string> {
+    async function localNodeName(wan: boolean): Promise<string> {
       const { Config } = await agent.json<{
         readonly Config: { readonly NodeName: string; readonly Datacenter: string };
       }>('GET', '/v1/agent/self');
       return wan ? `${Config.NodeName}.${Config.Datacenter}` : Config.NodeName;
     }
     async function readNodes(): Promise<ReadonlyMap<string, Coordinate>> {
-      const found = await agent.json<readonly NodeAt[] | null>('GET', '/v1/coordinate/nodes');
+      const found = await agent.json<readonly NodeCoordinate[] | null>('GET', '/v1/coordinate/nodes');
       return new Map(found?.map(({ Node, Coord }) => [Node, Coord]));
     }
     async function readServers(): Promise<ReadonlyMap<string, Coordinate>> {
       const found = await agent.json<
-        readonly { readonly Datacenter: string; readonly Coordinates: readonly NodeAt[] }[]
+        readonly { readonly Datacenter: string; readonly Coordinates: readonly NodeCoordinate[] }[]
       >('GET', '/v1/coordinate/datacenters');
       return new Map(
         found.flatMap(({ Datacenter, Coordinates }) =>

@@ -40,23 +40,23 @@ const save = command({
       client().stream('GET', path, { query: { stale: values.stale } }),
     );
     // The download goes to a temporary file, so the target file is always a complete, verified snapshot.
-    const part = `${file}.unverified.tmp${process.pid}`;
+    const temporaryPath = `${file}.unverified.tmp${process.pid}`;
     try {
-      await pipeline(body, createWriteStream(part, { mode: snapshotMode })).catch((error: unknown) => {
+      await pipeline(body, createWriteStream(temporaryPath, { mode: snapshotMode })).catch((error: unknown) => {
         const isFile = (error as NodeJS.ErrnoException).syscall !== undefined;
-        const reason = isFile ? goFileError('open', part, error) : (error as Error).message;
+        const reason = isFile ? goFileError('open', temporaryPath, error) : (error as Error).message;
         throw new CliError(`Error writing unverified snapshot file: ${reason}`, { cause: error });
       });
-      const { Index } = await attempt('Error verifying snapshot', verifySnapshot(part));
+      const { Index } = await attempt('Error verifying snapshot', verifySnapshot(temporaryPath));
       try {
-        renameSync(part, file);
+        renameSync(temporaryPath, file);
       } catch (error) {
         throw new CliError(`Error writing snapshot file: ${goFileError('rename', file, error)}`, { cause: error });
       }
       out(`Saved and verified snapshot to index ${Index}`);
       return 0;
     } finally {
-      rmSync(part, { force: true });
+      rmSync(temporaryPath, { force: true });
     }
   },
 });
@@ -95,12 +95,12 @@ const inspect = command({
       Promise.resolve().then(() => checkReadable(file)),
     );
     const { ID, Size, Index, Term, Version } = await attempt('Error verifying snapshot', verifySnapshot(file));
-    const shown = { ID, Size, Index, Term, Version };
-    if (json) writeJson(io, shown);
+    const summary = { ID, Size, Index, Term, Version };
+    if (json) writeJson(io, summary);
     else
       out(
         `${formatTable(
-          Object.entries(shown).map(([name, value]) => [name, String(value)]),
+          Object.entries(summary).map(([name, value]) => [name, String(value)]),
           6,
         )}\n`,
       );

@@ -40,7 +40,7 @@ const createCa = command({
     },
   },
   async run({ values, out }) {
-    const { domain = 'consul', days = caDaysDefault, 'additional-name-constraint': more = [] } = values;
+    const { domain = 'consul', days = caDaysDefault, 'additional-name-constraint': extraDomains = [] } = values;
     const files = [`${domain}-agent-ca.pem`, `${domain}-agent-ca-key.pem`] as const;
     for (const file of files) if (existsSync(file)) throw new CliError(`${file} already exists.`);
     const key = newKey();
@@ -55,7 +55,7 @@ const createCa = command({
       publicKey: createPublicKey(key),
       signingKey: key,
       isAuthority: true,
-      ...(values['name-constraint'] && { permittedDomains: [...more, domain, 'localhost'] }),
+      ...(values['name-constraint'] && { permittedDomains: [...extraDomains, domain, 'localhost'] }),
     });
     save(files, certificate, key, out);
     return 0;
@@ -91,7 +91,7 @@ const createCert = command({
     if (node !== '' && kind !== 'server') throw new CliError('-node requires -server');
     const ca = values.ca ?? `${domain}-agent-ca.pem`;
     const caKey = values.key ?? `${domain}-agent-ca-key.pem`;
-    const files = freeFiles(`${dc}-${kind}-${domain}`);
+    const files = unusedFileNames(`${dc}-${kind}-${domain}`);
     if (kind === 'server') {
       out(
         '==> WARNING: who holds this certificate can act as a server, and so reach\n    everything in the cluster, root keys and ACL tokens included. Keep it on\n    servers only, and its key as safe as that of the authority.',
@@ -142,7 +142,7 @@ function newSerial(): bigint {
 type FilePair = readonly [certificate: string, key: string];
 
 /** Returns the first numbered pair of file names with this prefix that does not exist yet. */
-function freeFiles(prefix: string): FilePair {
+function unusedFileNames(prefix: string): FilePair {
   for (let number = 0; number < certificatesMax; number++) {
     const files: FilePair = [`${prefix}-${number}.pem`, `${prefix}-${number}-key.pem`];
     if (!files.some((file) => existsSync(file))) return files;

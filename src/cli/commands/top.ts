@@ -1,17 +1,17 @@
 import { SystemClock } from '../../platform/system-clock.ts';
 import { CliError, command, expectNoArgs } from '../command.ts';
 import { clientFlags } from '../flags.ts';
-import { marksFor, readHost, whyNoAnswer, write } from '../host-view/index.ts';
+import { glyphsFor, fetchHost, formatQueryError, toAnsi } from '../host-view/index.ts';
 import {
   drawScreen,
-  firstState,
-  followCluster,
-  followHost,
-  keysOf,
-  Painter,
-  press,
+  initialState,
+  watchCluster,
+  watchHost,
+  parseKeys,
+  ScreenDiffer,
+  handleKey,
   type ScreenOptions,
-  scrolled,
+  clampScroll,
   toClipboard,
   withCluster,
   withHost,
@@ -38,63 +38,63 @@ export const top = command({
     }
     const agent = client();
     const clock = new SystemClock();
-    const first = await readHost(agent).catch((error: unknown) => {
-      throw new CliError(whyNoAnswer(error), { cause: error });
+    const first = await fetchHost(agent).catch((error: unknown) => {
+      throw new CliError(formatQueryError(error), { cause: error });
     });
 
-    let state = firstState(first);
-    const marks = marksFor(io.env);
-    const painter = new Painter();
-    const options = (): ScreenOptions => ({ ...terminal.size(), marks, nowMs: clock.wallMs() });
+    let state = initialState(first);
+    const glyphs = glyphsFor(io.env);
+    const painter = new ScreenDiffer();
+    const options = (): ScreenOptions => ({ ...terminal.size(), glyphs, nowMs: clock.wallMs() });
     let drawnMs = -drawMs;
-    let isPlanned = false;
+    let isDrawScheduled = false;
     const draw = (): void => {
       drawnMs = clock.monotonicMs();
-      const bytes = painter.paint(drawScreen(state, options()).map((line) => write(line, color)));
+      const bytes = painter.paint(drawScreen(state, options()).map((line) => toAnsi(line, color)));
       if (bytes !== '') screen.write(bytes);
     };
-    const drawSoon = (): void => {
-      if (isPlanned) return;
-      isPlanned = true;
+    const scheduleDraw = (): void => {
+      if (isDrawScheduled) return;
+      isDrawScheduled = true;
       clock.after(Math.max(0, drawnMs + drawMs - clock.monotonicMs()), () => {
-        isPlanned = false;
+        isDrawScheduled = false;
         if (!end.signal.aborted) draw();
       });
     };
     const end = new AbortController();
     /** Cancels the cluster queries, which run only while a cluster list is shown. */
     let cluster: AbortController | undefined;
-    const followWhatIsShown = (): void => {
+    const updateClusterWatch = (): void => {
       if (state.list === 'host') {
         cluster?.abort();
         cluster = undefined;
       } else if (cluster === undefined) {
         cluster = new AbortController();
         const signal = AbortSignal.any([cluster.signal, end.signal]);
-        const onCluster = (news: Parameters<typeof withCluster>[1]): void => {
-          state = withCluster(state, news);
-          followWhatIsShown();
-          drawSoon();
+        const onCluster = (update: Parameters<typeof withCluster>[1]): void => {
+          state = withCluster(state, update);
+          updateClusterWatch();
+          scheduleDraw();
         };
-        void followCluster(agent, clock, onCluster, signal);
+        void watchCluster(agent, clock, onCluster, signal);
       }
     };
     const screen = terminal.takeOver({
       onInput(text) {
-        for (const key of keysOf(text)) {
-          const { state: next, deed } = press(state, key);
-          state = scrolled(next, options());
-          if (deed?.what === 'copy') screen.write(toClipboard(deed.text));
-          if (deed?.what === 'quit') {
+        for (const key of parseKeys(text)) {
+          const { state: next, action } = handleKey(state, key);
+          state = clampScroll(next, options());
+          if (action?.what === 'copy') screen.write(toClipboard(action.text));
+          if (action?.what === 'quit') {
             end.abort();
             return;
           }
         }
-        followWhatIsShown();
+        updateClusterWatch();
         draw();
       },
       onRedraw() {
-        screen.write(painter.forget());
+        screen.write(painter.clear());
         draw();
       },
       onEnd: () => end.abort(),
@@ -103,21 +103,21 @@ export const top = command({
       draw();
       const tick = (): void => {
         if (end.signal.aborted) return;
-        drawSoon();
+        scheduleDraw();
         clock.after(tickMs, tick);
       };
       tick();
-      await followHost(
+      await watchHost(
         agent,
         clock,
         {
           onHost(host) {
             state = withHost(state, host);
-            drawSoon();
+            scheduleDraw();
           },
-          onLost(isRefusal) {
-            state = { ...state, lost: state.lost ?? { sinceMs: clock.wallMs(), isRefusal } };
-            drawSoon();
+          onFailure(isDenied) {
+            state = { ...state, failure: state.failure ?? { sinceMs: clock.wallMs(), isDenied } };
+            scheduleDraw();
           },
         },
         end.signal,

@@ -1,4 +1,4 @@
-import { type AgentFlags, ConfigError, configFormats, type LoadedConfig, withPlace } from '../../config/index.ts';
+import { type AgentFlags, ConfigError, configFormats, type LoadedConfig, withLocation } from '../../config/index.ts';
 import { readConfig } from '../../platform/fs/config-sources.ts';
 import { CliError, command } from '../command.ts';
 
@@ -29,7 +29,7 @@ export const validate = command({
       } catch (error) {
         // In the bundle, the agent's chunk has its own copy of ConfigError, so `instanceof` would fail.
         const isConfigError = error instanceof Error && error.name === 'ConfigError';
-        throw isConfigError ? withPlace(error as ConfigError, loaded.placeOf) : error;
+        throw isConfigError ? withLocation(error as ConfigError, loaded.locationOf) : error;
       }
     } catch (error) {
       throw new CliError(`Config validation failed: ${(error as Error).message}`, { cause: error });

@@ -1,6 +1,6 @@
-import { askWatch, followWatch, watchPlan } from '../../api-client/index.ts';
+import { queryWatch, runWatch, watchPlan } from '../../api-client/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
-import { attempt, CliError, command, settle } from '../command.ts';
+import { attempt, CliError, command, orCliError } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
 import { startChild } from '../shared/child-process.ts';
@@ -31,7 +31,7 @@ export const watch = command({
   async run({ io, values, args, warn, client }) {
     const { type = '' } = values;
     if (type === '') throw new CliError('Watch type must be specified', { usage: true });
-    const plan = settle(() =>
+    const plan = orCliError(() =>
       watchPlan({
         type,
         key: values.key ?? '',
@@ -47,7 +47,7 @@ export const watch = command({
     await attempt('Error querying Consul agent', agent.ok('GET', '/v1/agent/self'));
     const stale = values.stale ?? false;
     if (args.length === 0) {
-      const { data } = await attempt('Error running watch', askWatch(agent, plan, { stale }));
+      const { data } = await attempt('Error running watch', queryWatch(agent, plan, { stale }));
       writeJson(io, data);
       return 0;
     }
@@ -56,7 +56,7 @@ export const watch = command({
     const { signal } = stop;
     const removeHandler = io.onSignal(() => stop.abort());
     try {
-      await followWatch(
+      await runWatch(
         agent,
         new SystemClock(),
         plan,

@@ -1,4 +1,4 @@
 import { agent } from '../commands/agent.ts';
-import { processOf } from '../process-main.ts';
+import { createEntryPoint } from '../process-main.ts';
 
-export const runProcess = processOf([agent]);
+export const runProcess = createEntryPoint([agent]);

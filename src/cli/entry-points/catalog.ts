@@ -1,5 +1,5 @@
 import { catalogNodes } from '../commands/catalog-nodes.ts';
 import { catalogServices } from '../commands/catalog-services.ts';
-import { processOf } from '../process-main.ts';
+import { createEntryPoint } from '../process-main.ts';
 
-export const runProcess = processOf([catalogNodes, catalogServices]);
+export const runProcess = createEntryPoint([catalogNodes, catalogServices]);

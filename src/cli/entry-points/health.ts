@@ -1,4 +1,4 @@
 import { health } from '../commands/health.ts';
-import { processOf } from '../process-main.ts';
+import { createEntryPoint } from '../process-main.ts';
 
-export const runProcess = processOf([health]);
+export const runProcess = createEntryPoint([health]);

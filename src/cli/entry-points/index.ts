@@ -6,7 +6,7 @@
 import type { RunProcess } from '../process-main.ts';
 
 /** Loads the chunk for a command line that starts with `word`. */
-export function partFor(word: string | undefined): Promise<{ readonly runProcess: RunProcess }> {
+export function loadEntryPoint(word: string | undefined): Promise<{ readonly runProcess: RunProcess }> {
   switch (word) {
     case 'agent':
       return import('./agent.ts');

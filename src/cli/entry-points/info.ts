@@ -1,4 +1,4 @@
 import { info } from '../commands/info.ts';
-import { processOf } from '../process-main.ts';
+import { createEntryPoint } from '../process-main.ts';
 
-export const runProcess = processOf([info]);
+export const runProcess = createEntryPoint([info]);

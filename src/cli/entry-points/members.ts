@@ -1,4 +1,4 @@
 import { members } from '../commands/members.ts';
-import { processOf } from '../process-main.ts';
+import { createEntryPoint } from '../process-main.ts';
 
-export const runProcess = processOf([members]);
+export const runProcess = createEntryPoint([members]);

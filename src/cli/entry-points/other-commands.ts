@@ -1,4 +1,4 @@
 // The entry point for all other commands, which are loaded with the command table.
-import { processOf } from '../process-main.ts';
+import { createEntryPoint } from '../process-main.ts';
 
-export const runProcess = processOf([]);
+export const runProcess = createEntryPoint([]);

@@ -1,4 +1,4 @@
 import { version } from '../commands/version.ts';
-import { processOf } from '../process-main.ts';
+import { createEntryPoint } from '../process-main.ts';
 
-export const runProcess = processOf([version]);
+export const runProcess = createEntryPoint([version]);

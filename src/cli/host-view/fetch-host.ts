@@ -2,10 +2,10 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../http/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../model/index.ts';
-import { type AskedAt, type HostView, hostView } from '../../views/index.ts';
+import { type QueryTarget, type HostView, hostView } from '../../views/index.ts';
 
 /** The unprocessed API responses. */
-export interface HostAnswers {
+export interface HostResponses {
   readonly self: Pick<AgentSelf, 'Config' | 'DebugConfig' | 'Member'>;
   readonly services: Readonly<Record<string, NodeService>>;
   readonly checks: Readonly<Record<string, HealthCheck>>;
@@ -23,33 +23,33 @@ export interface Host {
   readonly events: readonly TimelineEvent[];
   readonly isRegistering: boolean;
   /** One error message for each engine whose containers cannot be listed. */
-  readonly silent: readonly string[];
-  readonly askedAt: AskedAt;
+  readonly engineErrors: readonly string[];
+  readonly queryTarget: QueryTarget;
 }
 
-export async function readHost(agent: AgentClient): Promise<Host> {
+export async function fetchHost(agent: AgentClient): Promise<Host> {
   const [self, services, checks, registrator, timeline] = await Promise.all([
-    agent.json<HostAnswers['self']>('GET', '/v1/agent/self'),
-    agent.json<HostAnswers['services']>('GET', '/v1/agent/services'),
-    agent.json<HostAnswers['checks']>('GET', '/v1/agent/checks'),
-    ifThere(agent.json<RegistratorView>('GET', '/v1/agent/registrator')),
-    ifThere(agent.json<TimelineView>('GET', '/v1/agent/timeline')),
+    agent.json<HostResponses['self']>('GET', '/v1/agent/self'),
+    agent.json<HostResponses['services']>('GET', '/v1/agent/services'),
+    agent.json<HostResponses['checks']>('GET', '/v1/agent/checks'),
+    orMissing(agent.json<RegistratorView>('GET', '/v1/agent/registrator')),
+    orMissing(agent.json<TimelineView>('GET', '/v1/agent/timeline')),
   ]);
   return hostOf({ self, services, checks, registrator, timeline }, agent.endpoint);
 }
 
 /** Resolves to undefined if the agent responds with 404. */
-export async function ifThere<T>(answer: Promise<T>): Promise<T | undefined> {
+export async function orMissing<T>(request: Promise<T>): Promise<T | undefined> {
   try {
-    return await answer;
+    return await request;
   } catch (error) {
     if (error instanceof UnexpectedResponseError && error.status === 404) return undefined;
     throw error;
   }
 }
 
-export function hostOf(answers: HostAnswers, endpoint: string): Host {
-  const { self, services, checks, registrator, timeline } = answers;
+export function hostOf(responses: HostResponses, endpoint: string): Host {
+  const { self, services, checks, registrator, timeline } = responses;
   const engines = registrator?.engines ?? [];
   const containers = engines.flatMap((engine) => engine.containers);
   const events = timeline?.events ?? [];
@@ -68,14 +68,14 @@ export function hostOf(answers: HostAnswers, endpoint: string): Host {
       .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'it does not run' })),
     events,
     isRegistering: engines.length > 0,
-    silent: engines.flatMap(({ status, error }) =>
+    engineErrors: engines.flatMap(({ status, error }) =>
       status.engine.state === 'up' && error === undefined
         ? []
         : [
             `Docker does not answer at ${status.engine.name}: ${error ?? status.engine.lastError ?? 'still connecting'}`,
           ],
     ),
-    askedAt: askedAt(endpoint, self.DebugConfig),
+    queryTarget: queryTargetOf(endpoint, self.DebugConfig),
   };
 }
 
@@ -83,12 +83,12 @@ export function hostOf(answers: HostAnswers, endpoint: string): Host {
  * Returns the target for example queries. The host is the one that was queried, and the ports come from the agent's
  * debug configuration, in Portolan's or Consul's format.
  */
-function askedAt(endpoint: string, debug: Readonly<Record<string, unknown>>): AskedAt {
-  const known = (ours: string, consuls: string): unknown => debug[ours] ?? debug[consuls];
-  const dnsPort = Number(known('ports.dns', 'DNSPort') ?? 0);
-  const domain = known('dns.domain', 'DNSDomain');
+function queryTargetOf(endpoint: string, debug: Readonly<Record<string, unknown>>): QueryTarget {
+  const setting = (portolanKey: string, consulKey: string): unknown => debug[portolanKey] ?? debug[consulKey];
+  const dnsPort = Number(setting('ports.dns', 'DNSPort') ?? 0);
+  const domain = setting('dns.domain', 'DNSDomain');
   const isSocket = endpoint.startsWith('unix:');
-  const http = isSocket ? `localhost:${Number(known('ports.http', 'HTTPPort') ?? 0)}` : endpoint;
+  const http = isSocket ? `localhost:${Number(setting('ports.http', 'HTTPPort') ?? 0)}` : endpoint;
   const host = isSocket ? 'localhost' : new URL(endpoint).hostname;
   return {
     host,
@@ -99,9 +99,9 @@ function askedAt(endpoint: string, debug: Readonly<Record<string, unknown>>): As
 }
 
 /** Formats a failed agent query, and names the required ACL rule if access was denied. */
-export function whyNoAnswer(error: unknown): string {
+export function formatQueryError(error: unknown): string {
   const { message } = error as Error;
-  const refusal = error instanceof UnexpectedResponseError && error.status === 403;
-  const rule = refusal ? '\nA token may see this with the rule: agent_prefix "" { policy = "read" }' : '';
+  const isDenied = error instanceof UnexpectedResponseError && error.status === 403;
+  const rule = isDenied ? '\nA token may see this with the rule: agent_prefix "" { policy = "read" }' : '';
   return `Error querying agent: ${message}${rule}`;
 }

@@ -1,40 +1,40 @@
 /** The characters that draw a split table, which depend on the terminal's locale. */
 import type { State } from '../../views/index.ts';
 
-export interface Marks {
+export interface Glyphs {
   /** The status glyph that replaces the divider, for each state. For `none` the divider continues. */
-  readonly harbours: Readonly<Record<State, string>>;
-  readonly coast: string;
+  readonly status: Readonly<Record<State, string>>;
+  readonly divider: string;
   /** The horizontal rule. The next two fields are its junctions with a divider below it and above it. */
   readonly rule: string;
-  readonly over: string;
-  readonly under: string;
+  readonly topJunction: string;
+  readonly bottomJunction: string;
   /** Marks truncated text. */
-  readonly more: string;
+  readonly ellipsis: string;
 }
 
-const drawn: Marks = {
-  harbours: { passing: '(●', warning: '(▲', critical: '(◆', stopping: '(◐', none: '│ ' },
-  coast: '│',
+const unicodeGlyphs: Glyphs = {
+  status: { passing: '(●', warning: '(▲', critical: '(◆', stopping: '(◐', none: '│ ' },
+  divider: '│',
   rule: '─',
-  over: '┬',
-  under: '┴',
-  more: '…',
+  topJunction: '┬',
+  bottomJunction: '┴',
+  ellipsis: '…',
 };
-const typed: Marks = {
-  harbours: { passing: '(o', warning: '(!', critical: '(X', stopping: '(~', none: '| ' },
-  coast: '|',
+const asciiGlyphs: Glyphs = {
+  status: { passing: '(o', warning: '(!', critical: '(X', stopping: '(~', none: '| ' },
+  divider: '|',
   rule: '-',
-  over: '+',
-  under: '+',
-  more: '~',
+  topJunction: '+',
+  bottomJunction: '+',
+  ellipsis: '~',
 };
 
 /**
  * Returns ASCII glyphs for non-UTF-8 locales, which lack the Unicode ones, and for East Asian locales, which draw them
  * two cells wide.
  */
-export function marksFor(env: NodeJS.ProcessEnv): Marks {
+export function glyphsFor(env: NodeJS.ProcessEnv): Glyphs {
   const locale = env.LC_ALL || env.LC_CTYPE || env.LANG || '';
-  return /utf-?8/i.test(locale) && !/^(?:zh|ja|ko)/i.test(locale) ? drawn : typed;
+  return /utf-?8/i.test(locale) && !/^(?:zh|ja|ko)/i.test(locale) ? unicodeGlyphs : asciiGlyphs;
 }

@@ -1,54 +1,67 @@
 /**
  * Renders a host as a split table, with containers on the left and their services on the right. The functions are pure.
  */
-import { count, gist, type HostLine, type HostView, some, span } from '../../views/index.ts';
+import { count, summarizeOutput, type HostRow, type HostView, formatList, formatDuration } from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, tagsOf } from './host-row.ts';
-import { type Coast, type Column, drawShore, type Look } from './split-table.ts';
+import { type SplitTable, type Column, drawSplitTable, type RenderOptions } from './split-table.ts';
 
 /** The minimum width, in cells, at which the image, age, tags and check output get columns. */
-const wideFrom = 140;
+const wideWidthMin = 140;
 
 /** Output of unlimited width, such as a pipe, uses the narrow layout. */
-export const isWide = (width: number): boolean => width >= wideFrom && width !== Infinity;
+export const isWide = (width: number): boolean => width >= wideWidthMin && width !== Infinity;
 
-const port: Column<HostLine> = { head: 'PORT', text: (line) => line.port };
-const service: Column<HostLine> = { head: 'SERVICE', isSoft: true, text: nameOf };
-const address: Column<HostLine> = { head: 'ADDRESS', text: addressOf };
-const tags: Column<HostLine> = { head: 'TAGS', isSoft: true, text: (line) => tagsOf(line).join(',') };
-const check: Column<HostLine> = { head: 'CHECK', text: saidBy };
+const port: Column<HostRow> = { head: 'PORT', text: (line) => line.port };
+const service: Column<HostRow> = { head: 'SERVICE', isSoft: true, text: nameOf };
+const address: Column<HostRow> = { head: 'ADDRESS', text: addressOf };
+const tags: Column<HostRow> = { head: 'TAGS', isSoft: true, text: (line) => tagsOf(line).join(',') };
+const check: Column<HostRow> = { head: 'CHECK', text: checkSummary };
 
-function saidBy({ checks, state }: HostLine): string {
+function checkSummary({ checks, state }: HostRow): string {
   const worst = checks.find(({ Status }) => Status === state) ?? checks[0];
-  return worst === undefined ? 'no check' : gist(worst).trimEnd();
+  return worst === undefined ? 'no check' : summarizeOutput(worst).trimEnd();
 }
 
-export function drawCoast({ lines, meant, ended }: HostView, look: Look): Coast {
+export function drawHostTable(
+  { rows: lines, meant: excluded, ended }: HostView,
+  renderOptions: RenderOptions,
+): SplitTable {
   /** A column for a container attribute. It is shown only in the first row of a container with several ports. */
-  const ofContainer = (head: string, text: (container: NonNullable<HostLine['container']>) => string) => ({
+  const containerColumn = (head: string, text: (container: NonNullable<HostRow['container']>) => string) => ({
     head,
-    text: ({ isFirst, container }: HostLine) => (isFirst && container !== undefined ? text(container) : ''),
+    text: ({ isFirst, container }: HostRow) => (isFirst && container !== undefined ? text(container) : ''),
   });
-  const container = { ...ofContainer('CONTAINER', ({ name }) => name), isSoft: true };
-  const image = { ...ofContainer('IMAGE', (it) => it.image), isSoft: true };
-  const age = (since: number): string => span(look.nowMs - since);
-  const up = ofContainer('UP', ({ startedAt }) => (startedAt === '' ? '' : age(Date.parse(startedAt))));
-  const health: Column<HostLine> = {
+  const container = { ...containerColumn('CONTAINER', ({ name }) => name), isSoft: true };
+  const image = { ...containerColumn('IMAGE', (it) => it.image), isSoft: true };
+  const age = (since: number): string => formatDuration(renderOptions.nowMs - since);
+  const up = containerColumn('UP', ({ startedAt }) => (startedAt === '' ? '' : age(Date.parse(startedAt))));
+  const health: Column<HostRow> = {
     head: 'HEALTH',
     isHealth: true,
     text: ({ state, since }) => (since === undefined ? state : `${state} ${age(since)}`),
   };
-  const last = [
-    ...(meant.length > 0 ? [`left out on purpose: ${some(meant.map(({ name }) => name))}`] : []),
+  const footer = [
+    ...(excluded.length > 0 ? [`left out on purpose: ${formatList(excluded.map(({ name }) => name))}`] : []),
     ...(ended > 0 ? [`${count(ended, 'container')} not running`] : []),
   ].join('; ');
-  const what = {
-    stateOf: ({ state }: HostLine) => state,
-    instead: (line: HostLine) => (line.skipped === undefined ? undefined : `not registered: ${reasonOf(line)}`),
+  const rowOptions = {
+    stateOf: ({ state }: HostRow) => state,
+    rightOverride: (line: HostRow) => (line.skipped === undefined ? undefined : `not registered: ${reasonOf(line)}`),
   };
-  if (isWide(look.width)) {
-    const land = [image, up, container, port];
-    return drawShore(lines, { ...what, land, sea: [service, address, tags, health], tail: check }, last, look);
+  if (isWide(renderOptions.width)) {
+    const left = [image, up, container, port];
+    return drawSplitTable(
+      lines,
+      { ...rowOptions, left, right: [service, address, tags, health], tail: check },
+      footer,
+      renderOptions,
+    );
   }
-  const below = (line: HostLine): string => (line.state === 'passing' ? '' : saidBy(line));
-  return drawShore(lines, { ...what, land: [container, port], sea: [service, address, health], below }, last, look);
+  const below = (line: HostRow): string => (line.state === 'passing' ? '' : checkSummary(line));
+  return drawSplitTable(
+    lines,
+    { ...rowOptions, left: [container, port], right: [service, address, health], below },
+    footer,
+    renderOptions,
+  );
 }

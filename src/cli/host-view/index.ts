@@ -1,11 +1,11 @@
 /** Fetches and renders the host view for `ps` and `top`. */
-export { cutLine, type Line, padLine, printable, say, widthOfLine, write } from './styled-text.ts';
-export { drawCoast, isWide } from './host-table.ts';
-export { explanation, type ExplanationOptions, joined, type Section } from './row-details.ts';
-export { type Host, type HostAnswers, hostOf, readHost, whyNoAnswer } from './fetch-host.ts';
-export { matterOf, nameOf, toneOf } from './host-row.ts';
-export { type Marks, marksFor } from './glyphs.ts';
-export { containerPage, hostPage, isWell, linesOf } from './ps-output.ts';
-export { rowData } from './json-row.ts';
+export { truncateLine, type Line, padLine, printable, styled, widthOfLine, toAnsi } from './styled-text.ts';
+export { drawHostTable, isWide } from './host-table.ts';
+export { rowDetails, type RowDetailsOptions, joinSections, type Section } from './row-details.ts';
+export { type Host, type HostResponses, hostOf, fetchHost, formatQueryError } from './fetch-host.ts';
+export { healthSummary, nameOf, styleOf } from './host-row.ts';
+export { type Glyphs, glyphsFor } from './glyphs.ts';
+export { containerPage, hostPage, allPassing, matchingRows } from './ps-output.ts';
+export { toJsonRow } from './json-row.ts';
 export { timeline } from './timeline.ts';
-export { type Coast, drawShore, type Look } from './split-table.ts';
+export { type SplitTable, drawSplitTable, type RenderOptions } from './split-table.ts';

@@ -1,8 +1,8 @@
 /** Converts a host row to the data that `-format=json` prints. */
-import type { HostLine } from '../../views/index.ts';
+import type { HostRow } from '../../views/index.ts';
 import { addressOf, nameOf, tagsOf } from './host-row.ts';
 
-export function rowData(line: HostLine): object {
+export function toJsonRow(line: HostRow): object {
   const { container, port, state, since, checks, skipped } = line;
   return {
     container: container?.name ?? null,

@@ -1,91 +1,97 @@
 /**
  * Renders the output of `ps`, which is either all containers of the host or the details of one. The functions are pure.
  */
-import { curlLine, digLine, type HostLine, shell } from '../../views/index.ts';
+import { curlCommand, digCommand, type HostRow, shellQuote } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
-import { matterOf, nameOf } from './host-row.ts';
-import { drawCoast, isWide } from './host-table.ts';
-import { explanation, joined } from './row-details.ts';
-import type { Look } from './split-table.ts';
-import { type Line, printable, say, wrapped } from './styled-text.ts';
+import { healthSummary, nameOf } from './host-row.ts';
+import { drawHostTable, isWide } from './host-table.ts';
+import { rowDetails, joinSections } from './row-details.ts';
+import type { RenderOptions } from './split-table.ts';
+import { type Line, printable, styled, wrapText } from './styled-text.ts';
 
 /** The maximum width of wrapped text, in cells. */
 const textWidthMax = 80;
 /** The gap between two example commands on the footer line, in cells. */
-const footGap = 6;
+const footerGap = 6;
 
 const paragraph = (text: string, width: number): Line[] =>
-  wrapped(printable(text), Math.min(width, textWidthMax)).map((part) => [say(part)]);
+  wrapText(printable(text), Math.min(width, textWidthMax)).map((part) => [styled(part)]);
 
 /** @param flags The connection flags to include in example commands, so that they reach the same agent. */
-export function hostPage(host: Host, look: Look, flags: string): readonly Line[] {
-  const { view, isRegistering, silent } = host;
-  const matter: Line = [say(`${host.name}: `), ...matterOf(view, isRegistering, isWide(look.width))];
-  const engines = silent.flatMap((text) => paragraph(text, look.width));
-  const [first] = view.lines;
+export function hostPage(host: Host, renderOptions: RenderOptions, flags: string): readonly Line[] {
+  const { view, isRegistering, engineErrors } = host;
+  const summary: Line = [styled(`${host.name}: `), ...healthSummary(view, isRegistering, isWide(renderOptions.width))];
+  const engines = engineErrors.flatMap((text) => paragraph(text, renderOptions.width));
+  const [first] = view.rows;
   if (first === undefined) {
-    if (silent.length > 0) return [matter, ...engines];
+    if (engineErrors.length > 0) return [summary, ...engines];
     const start = isRegistering
-      ? [[...matter, say(' Start one:')], [], [say('  docker run -d --name hello -p 8080:80 nginx')]]
-      : [matter, ...paragraph('This agent registers no containers; its option -registrator makes it.', look.width)];
+      ? [[...summary, styled(' Start one:')], [], [styled('  docker run -d --name hello -p 8080:80 nginx')]]
+      : [
+          summary,
+          ...paragraph('This agent registers no containers; its option -registrator makes it.', renderOptions.width),
+        ];
     return start;
   }
-  const { head, rows } = drawCoast(view, look);
-  const why = `Why: portolan ps ${flags}${shell(printable(first.container?.name ?? nameOf(first)))}`;
-  const known = view.lines.find(({ skipped }) => skipped === undefined);
-  const foot = known === undefined ? [why] : [why, `Ask: ${askLine(nameOf(known), host)}`];
-  const inOne = foot.join(' '.repeat(footGap));
-  const isShort = inOne.length <= Math.min(look.width, textWidthMax);
+  const { head, rows } = drawHostTable(view, renderOptions);
+  const detailsHint = `Why: portolan ps ${flags}${shellQuote(printable(first.container?.name ?? nameOf(first)))}`;
+  const registered = view.rows.find(({ skipped }) => skipped === undefined);
+  const footer =
+    registered === undefined ? [detailsHint] : [detailsHint, `Ask: ${exampleQuery(nameOf(registered), host)}`];
+  const singleLine = footer.join(' '.repeat(footerGap));
+  const isShort = singleLine.length <= Math.min(renderOptions.width, textWidthMax);
   return [
-    matter,
+    summary,
     ...engines,
     [],
     head,
     ...rows.map(({ line }) => line),
     [],
-    ...(isShort ? [inOne] : foot).map((text) => [say(text)]),
+    ...(isShort ? [singleLine] : footer).map((text) => [styled(text)]),
   ];
 }
 
-export const askLine = (name: string, { askedAt }: Host): string => digLine(name, askedAt) ?? curlLine(name, askedAt);
+export const exampleQuery = (name: string, { queryTarget }: Host): string =>
+  digCommand(name, queryTarget) ?? curlCommand(name, queryTarget);
 
 /**
  * Returns the rows of the container with this name or ID, or else those of the service. The result is empty if neither
  * exists.
  */
-export function linesOf({ view }: Host, wanted: string): readonly HostLine[] {
-  const ofContainer = view.lines.filter(({ container }) => {
-    return container !== undefined && (container.name === wanted || wanted.startsWith(container.id));
+export function matchingRows({ view }: Host, target: string): readonly HostRow[] {
+  const ofContainer = view.rows.filter(({ container }) => {
+    return container !== undefined && (container.name === target || target.startsWith(container.id));
   });
   return ofContainer.length > 0
     ? ofContainer
-    : view.lines.filter((line) => {
-        return nameOf(line) === wanted || (line.service?.id ?? line.own?.ID) === wanted;
+    : view.rows.filter((line) => {
+        return nameOf(line) === target || (line.service?.id ?? line.own?.ID) === target;
       });
 }
 
 /** Returns whether all rows pass, either on the whole host or for the given container or service. */
-export function isWell(host: Host, wanted: string | undefined): boolean {
-  const lines = wanted === undefined ? host.view.lines : linesOf(host, wanted);
-  const hasEnded = lines.length === 0 && host.ended.some(({ name }) => name === wanted);
+export function allPassing(host: Host, target: string | undefined): boolean {
+  const lines = target === undefined ? host.view.rows : matchingRows(host, target);
+  const hasEnded = lines.length === 0 && host.ended.some(({ name }) => name === target);
   return !hasEnded && lines.every(({ state }) => state === 'passing');
 }
 
 /** Renders the details of a container or service, or returns undefined if none has this name. */
-export function containerPage(host: Host, wanted: string, look: Look): readonly Line[] | undefined {
-  const { events, askedAt } = host;
-  const lines = linesOf(host, wanted);
+export function containerPage(host: Host, target: string, renderOptions: RenderOptions): readonly Line[] | undefined {
+  const { events, queryTarget } = host;
+  const lines = matchingRows(host, target);
   if (lines.length === 0) {
-    const called = ({ name }: { readonly name: string }): boolean => name === wanted;
-    const [meant, ended] = [host.view.meant.find(called), host.ended.find(called)];
-    if (meant !== undefined) return paragraph(`${wanted} is left out on purpose: ${meant.reason}.`, look.width);
+    const hasName = ({ name }: { readonly name: string }): boolean => name === target;
+    const [excluded, ended] = [host.view.meant.find(hasName), host.ended.find(hasName)];
+    if (excluded !== undefined)
+      return paragraph(`${target} is left out on purpose: ${excluded.reason}.`, renderOptions.width);
     if (ended === undefined) return undefined;
-    const last = `Its last words: docker logs --tail 20 ${shell(ended.name)}`;
-    return [...paragraph(`${wanted} is not registered: ${ended.reason}.`, look.width), [say(last)]];
+    const last = `Its last words: docker logs --tail 20 ${shellQuote(ended.name)}`;
+    return [...paragraph(`${target} is not registered: ${ended.reason}.`, renderOptions.width), [styled(last)]];
   }
-  const width = Math.min(look.width, textWidthMax);
+  const width = Math.min(renderOptions.width, textWidthMax);
   return lines.flatMap((line, index) => {
-    const page = joined(explanation(line, { events, askedAt, nowMs: look.nowMs, width }), true);
+    const page = joinSections(rowDetails(line, { events, queryTarget, nowMs: renderOptions.nowMs, width }), true);
     return index === 0 ? page : [[], ...page];
   });
 }

@@ -6,25 +6,25 @@
 import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
 import type { Setting } from '../../registrator/index.ts';
 import {
-  applyLine,
-  type AskedAt,
-  capital,
-  clockOf,
-  curlLine,
-  digLine,
-  happened,
-  type HostLine,
-  justBefore,
-  shell,
+  composeUpCommand,
+  type QueryTarget,
+  capitalize,
+  formatTime,
+  curlCommand,
+  digCommand,
+  describeEvent,
+  type HostRow,
+  precedingEvents,
+  shellQuote,
   snippetOf,
-  span,
+  formatDuration,
 } from '../../views/index.ts';
-import { addressOf, nameOf, reasonOf, toneOf } from './host-row.ts';
-import { type Line, printable, say, widthOf, wrapped } from './styled-text.ts';
+import { addressOf, nameOf, reasonOf, styleOf } from './host-row.ts';
+import { type Line, printable, styled, widthOf, wrapText } from './styled-text.ts';
 
-export interface ExplanationOptions {
+export interface RowDetailsOptions {
   readonly events: readonly TimelineEvent[];
-  readonly askedAt: AskedAt;
+  readonly queryTarget: QueryTarget;
   readonly nowMs: number;
   /** The maximum line width, in cells. Lines meant for copying are never wrapped. */
   readonly width: number;
@@ -33,58 +33,60 @@ export interface ExplanationOptions {
 /** The maximum width of wrapped text, in cells, even on a wider terminal. */
 const textWidthMax = 100;
 /** The minimum width of the reason column, in cells. */
-const becauseWidthMin = 20;
+const reasonWidthMin = 20;
 /** A value wider than this, in cells, gets its own line so that it does not push the reason column to the right. */
 const valueWidthMax = 32;
 
 export type Section = readonly Line[];
 
-export function explanation(line: HostLine, options: ExplanationOptions): readonly Section[] {
+export function rowDetails(line: HostRow, options: RowDetailsOptions): readonly Section[] {
   const width = Math.min(options.width, textWidthMax);
   const sections =
     line.skipped === undefined ? registered(line, options, width) : notRegistered(line, line.skipped.set, width);
-  const notes = (line.container?.notes ?? []).flatMap((note) => paragraph(`${capital(note)}.`, width));
+  const notes = (line.container?.notes ?? []).flatMap((note) => paragraph(`${capitalize(note)}.`, width));
   return [...sections, notes].filter(({ length }) => length > 0);
 }
 
 const paragraph = (text: string, width: number, indent = 0): Line[] =>
-  wrapped(printable(text), width - indent).map((part) => [say(`${' '.repeat(indent)}${part}`)]);
+  wrapText(printable(text), width - indent).map((part) => [styled(`${' '.repeat(indent)}${part}`)]);
 
-const copied = (text: string): Line[] => text.split('\n').map((part) => [say(`  ${part}`)]);
+const snippetLines = (text: string): Line[] => text.split('\n').map((part) => [styled(`  ${part}`)]);
 
-function registered(line: HostLine, { events, askedAt, nowMs }: ExplanationOptions, width: number): Section[] {
-  const { state, since, checks, service, own } = line;
+function registered(line: HostRow, { events, queryTarget, nowMs }: RowDetailsOptions, width: number): Section[] {
+  const { state, since, checks, service, own: agentService } = line;
   const name = nameOf(line);
-  const at = since === undefined ? '' : ` since ${clockOf(since, nowMs)}, ${span(nowMs - since)}`;
-  const head: Line = [say(`${name} is `), say(state, toneOf(state)), say(at)];
-  const before = state === 'passing' ? [] : justBefore(service?.id ?? own?.ID ?? '', events);
+  const at = since === undefined ? '' : ` since ${formatTime(since, nowMs)}, ${formatDuration(nowMs - since)}`;
+  const head: Line = [styled(`${name} is `), styled(state, styleOf(state)), styled(at)];
+  const before = state === 'passing' ? [] : precedingEvents(service?.id ?? agentService?.ID ?? '', events);
   const earlier = before.flatMap(({ event, seconds }) =>
-    paragraph(`${seconds} s earlier: ${event.container || event.service} ${happened(event)}`, width, 2),
+    paragraph(`${seconds} s earlier: ${event.container || event.service} ${describeEvent(event)}`, width, 2),
   );
-  const said = checks.flatMap((check) => saidBy(check, checks.length > 1, width));
+  const checkLines = checks.flatMap((check) => checkOutputLines(check, checks.length > 1, width));
   const decisions =
     service === undefined
       ? [
           ['address', addressOf(line) || 'that of the node', 'registered over the API'],
-          ['tags', (own?.Tags ?? []).join(',') || 'none', 'registered over the API'],
+          ['tags', (agentService?.Tags ?? []).join(',') || 'none', 'registered over the API'],
         ]
       : service.decisions.map(({ what, value, because, set }) => {
           const [setting] = set;
-          const isTold = setting === undefined || because.includes(setting.name);
-          const change = isTold ? '' : `; ${assignment(setting).replace(/=.*/, '')} changes it`;
+          const isMentioned = setting === undefined || because.includes(setting.name);
+          const change = isMentioned ? '' : `; ${assignment(setting).replace(/=.*/, '')} changes it`;
           return [what.replace(/^check .*/, 'check'), value || 'none', `${because}${change}`];
         });
-  const ask = [digLine(name, askedAt), curlLine(name, askedAt)].filter((each) => each !== undefined);
-  return [[head, ...said, ...earlier], table(decisions, width), ask.map((each) => [say(each)])];
+  const exampleQueries = [digCommand(name, queryTarget), curlCommand(name, queryTarget)].filter(
+    (each) => each !== undefined,
+  );
+  return [[head, ...checkLines, ...earlier], table(decisions, width), exampleQueries.map((each) => [styled(each)])];
 }
 
 /** Formats a check's output, with the check's name if the service has several checks. */
-function saidBy({ Name, Status, Output }: HealthCheck, isNamed: boolean, width: number): Line[] {
+function checkOutputLines({ Name, Status, Output }: HealthCheck, isNamed: boolean, width: number): Line[] {
   const lines = Output.trim()
     .split(/\r\n|\r|\n/)
     .flatMap((part) => paragraph(part, width, 2));
-  const output = Output.trim() === '' ? [[say('  nothing', 'dim')]] : lines;
-  return isNamed ? [[say(`  ${Name}, `), say(Status, toneOf(Status)), say(':')], ...output] : output;
+  const output = Output.trim() === '' ? [[styled('  nothing', 'dim')]] : lines;
+  return isNamed ? [[styled(`  ${Name}, `), styled(Status, styleOf(Status)), styled(':')], ...output] : output;
 }
 
 /** Formats rows of field, value and reason. Long reasons wrap within their column. */
@@ -98,47 +100,50 @@ function table(rows: readonly (readonly string[])[], width: number): Line[] {
     const pad = (text: string, to: number): string => text + ' '.repeat(Math.max(0, to - widthOf(text)));
     const start = `  ${pad(what, whatWidth)}  ${pad(value, valueWidth)}  `;
     const isLong = widthOf(value) > valueWidth;
-    const [first = '', ...rest] = wrapped(because, Math.max(width - left, becauseWidthMin));
-    const below = (isLong ? [first, ...rest] : rest).map((text): Line => [say(' '.repeat(left)), say(text, 'dim')]);
-    return [[say(start), ...(isLong ? [] : [say(first, 'dim')])], ...below];
+    const [first = '', ...rest] = wrapText(because, Math.max(width - left, reasonWidthMin));
+    const below = (isLong ? [first, ...rest] : rest).map((text): Line => [
+      styled(' '.repeat(left)),
+      styled(text, 'dim'),
+    ]);
+    return [[styled(start), ...(isLong ? [] : [styled(first, 'dim')])], ...below];
   });
 }
 
-function notRegistered(line: HostLine, set: readonly Setting[], width: number): Section[] {
+function notRegistered(line: HostRow, set: readonly Setting[], width: number): Section[] {
   const container = line.container!;
   const [best, ...others] = set;
   const head = paragraph(`${container.name} is not registered: ${reasonOf(line)}.`, width);
-  if (best === undefined) return [head, paragraph(`${capital(line.skipped!.hint)}.`, width)];
+  if (best === undefined) return [head, paragraph(`${capitalize(line.skipped!.hint)}.`, width)];
   const effect = best.effect ?? 'changes it';
-  const apply = applyLine(container);
+  const apply = composeUpCommand(container);
   const isInFile = apply !== undefined && best.what !== 'flag' && best.container === undefined;
   const where = isInFile
     ? `In its compose file, this ${effect}:`
     : best.what === 'flag'
       ? `In the agent's configuration, this ${effect}:`
       : `As an option of docker run, this ${effect}; start ${best.container ?? container.name} anew with it:`;
-  const instead = others.flatMap((setting) =>
+  const alternatives = others.flatMap((setting) =>
     paragraph(`${assignment(setting)} instead ${setting.effect ?? 'changes it, too'}.`, width),
   );
-  const then: Line[] = isInFile ? [[say(`Then: ${apply}`)]] : [];
-  return [head, paragraph(where, width), copied(snippetOf(best, container)), then, instead];
+  const then: Line[] = isInFile ? [[styled(`Then: ${apply}`)]] : [];
+  return [head, paragraph(where, width), snippetLines(snippetOf(best, container)), then, alternatives];
 }
 
 /** Formats a setting in short form, such as `SERVICE_INTERNAL=true`. */
 function assignment({ what, name, value = 'VALUE', key }: Setting): string {
   switch (what) {
     case 'label':
-      return `${name}=${shell(value)}`;
+      return `${name}=${shellQuote(value)}`;
     case 'port':
       return `--publish ${value}:${name.replace(/\/tcp$/, '')}`;
     case 'network':
-      return `--network ${shell(name)}`;
+      return `--network ${shellQuote(name)}`;
     case 'flag':
-      return `${key ?? name}=${shell(value)}`;
+      return `${key ?? name}=${shellQuote(value)}`;
   }
 }
 
 /** Concatenates the sections, optionally separated by blank lines. */
-export function joined(sections: readonly Section[], isAiry: boolean): Line[] {
-  return sections.flatMap((section, index) => (isAiry && index > 0 ? [[], ...section] : section));
+export function joinSections(sections: readonly Section[], withBlankLines: boolean): Line[] {
+  return sections.flatMap((section, index) => (withBlankLines && index > 0 ? [[], ...section] : section));
 }

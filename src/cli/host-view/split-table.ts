@@ -3,9 +3,18 @@
  * and left-aligned columns. The functions are pure.
  */
 import type { State } from '../../views/index.ts';
-import type { Marks } from './glyphs.ts';
-import { toneOf } from './host-row.ts';
-import { cut, cutLine, type Line, type Piece, printable, say, type Tone, widthOf } from './styled-text.ts';
+import type { Glyphs } from './glyphs.ts';
+import { styleOf } from './host-row.ts';
+import {
+  truncate,
+  truncateLine,
+  type Line,
+  type Span,
+  printable,
+  styled,
+  type TextStyle,
+  widthOf,
+} from './styled-text.ts';
 
 /** The minimum width of a column that is shrunk to fit, in cells. */
 const shrunkMin = 12;
@@ -13,13 +22,13 @@ const shrunkMin = 12;
 const tailMin = 24;
 const gap = 2;
 
-export interface Look {
-  readonly marks: Marks;
+export interface RenderOptions {
+  readonly glyphs: Glyphs;
   /** The terminal width in cells, or Infinity for no limit. */
   readonly width: number;
   readonly nowMs: number;
   /** The range of items to draw, with an exclusive end. The other items still affect the column widths. */
-  readonly part?: readonly [number, number];
+  readonly range?: readonly [number, number];
 }
 
 export interface Column<T> {
@@ -32,8 +41,8 @@ export interface Column<T> {
 }
 
 export interface Columns<T> {
-  readonly land: readonly Column<T>[];
-  readonly sea: readonly Column<T>[];
+  readonly left: readonly Column<T>[];
+  readonly right: readonly Column<T>[];
   /** A column after the last one that fills the remaining width. */
   readonly tail?: Column<T>;
   readonly stateOf: (item: T) => State;
@@ -43,81 +52,86 @@ export interface Columns<T> {
   readonly below?: (item: T) => string;
 }
 
-export interface CoastRow {
+export interface SplitTableRow {
   /** The index of the row's item, or -1 for the footer row. */
   readonly at: number;
   readonly line: Line;
 }
 
-export interface Coast {
+export interface SplitTable {
   readonly head: Line;
-  readonly rows: readonly CoastRow[];
+  readonly rows: readonly SplitTableRow[];
   /** The zero-based cell position of the divider. */
-  readonly shore: number;
+  readonly dividerColumn: number;
 }
 
 /** @param last The text of a footer row, or "" for none. */
-export function drawShore<T>(items: readonly T[], what: Columns<T>, last: string, look: Look): Coast {
-  const { marks, width, part: [from, to] = [0, items.length] } = look;
-  const { land, sea, tail, stateOf, instead, below } = what;
-  const columns = [...land, ...sea];
-  const others = items.map((item) => instead?.(item));
+export function drawSplitTable<T>(
+  items: readonly T[],
+  layout: Columns<T>,
+  last: string,
+  renderOptions: RenderOptions,
+): SplitTable {
+  const { glyphs, width, range: [from, to] = [0, items.length] } = renderOptions;
+  const { left, right, tail, stateOf, instead: rightOverride, below } = layout;
+  const columns = [...left, ...right];
+  const overrides = items.map((item) => rightOverride?.(item));
   const texts = items.map((item) => columns.map(({ text }) => printable(text(item))));
   const widths = columns.map(({ head }, index) => {
-    const own = texts.filter((_, at) => index < land.length || others[at] === undefined);
-    return own.reduce((most, cells) => Math.max(most, widthOf(cells[index]!)), head.length);
+    const measuredCells = texts.filter((_, at) => index < left.length || overrides[at] === undefined);
+    return measuredCells.reduce((most, cells) => Math.max(most, widthOf(cells[index]!)), head.length);
   });
   // The space for a gap before each column and for the divider with its glyph.
-  const around = gap * columns.length + 2;
-  fit(columns, widths, width - around - (tail === undefined ? 0 : gap + tailMin));
+  const spacing = gap * columns.length + 2;
+  fit(columns, widths, width - spacing - (tail === undefined ? 0 : gap + tailMin));
 
-  const onLand = (cells: readonly string[], tone?: Tone): Piece[] =>
-    land.flatMap((_, index) => {
-      const text = cut(cells[index] ?? '', widths[index]!, marks.more);
-      return [say(' '.repeat(gap + widths[index]! - widthOf(text))), say(text, tone)];
+  const leftSpans = (cells: readonly string[], tone?: TextStyle): Span[] =>
+    left.flatMap((_, index) => {
+      const text = truncate(cells[index] ?? '', widths[index]!, glyphs.ellipsis);
+      return [styled(' '.repeat(gap + widths[index]! - widthOf(text))), styled(text, tone)];
     });
-  const atSea = (cells: readonly string[], state: State): Piece[] =>
-    sea.flatMap(({ isHealth }, column) => {
-      const index = land.length + column;
-      const text = cut(cells[index] ?? '', widths[index]!, marks.more);
-      const isLast = tail === undefined && column === sea.length - 1;
+  const rightSpans = (cells: readonly string[], state: State): Span[] =>
+    right.flatMap(({ isHealth }, column) => {
+      const index = left.length + column;
+      const text = truncate(cells[index] ?? '', widths[index]!, glyphs.ellipsis);
+      const isLast = tail === undefined && column === right.length - 1;
       // The last column is not padded, so it can use the full width.
-      const space = say(isLast ? '' : ' '.repeat(gap + widths[index]! - widthOf(text)));
-      if (isHealth !== true) return [say(text), space];
-      return [say(text.slice(0, state.length), toneOf(state)), say(text.slice(state.length)), space];
+      const space = styled(isLast ? '' : ' '.repeat(gap + widths[index]! - widthOf(text)));
+      if (isHealth !== true) return [styled(text), space];
+      return [styled(text.slice(0, state.length), styleOf(state)), styled(text.slice(state.length)), space];
     });
   const row = (before: Line, state: State, after: Line): Line =>
-    cutLine([...before, say(` ${marks.harbours[state]} `), ...after], width, marks.more);
+    truncateLine([...before, styled(` ${glyphs.status[state]} `), ...after], width, glyphs.ellipsis);
 
-  const rows = items.slice(from, to).flatMap((item, index): CoastRow[] => {
+  const rows = items.slice(from, to).flatMap((item, index): SplitTableRow[] => {
     const at = from + index;
     const state = stateOf(item);
-    const before = onLand(texts[at]!, 'dim');
-    const other = others[at];
-    if (other !== undefined) return [{ at, line: row(before, 'none', [say(other)]) }];
-    const behind = tail === undefined ? [] : [say(tail.text(item), 'dim')];
-    const line = row(before, state, [...atSea(texts[at]!, state), ...behind]);
-    const more = below?.(item) ?? '';
-    if (more === '') return [{ at, line }];
-    const indent = say(' '.repeat(widths[land.length]! + gap));
+    const before = leftSpans(texts[at]!, 'dim');
+    const override = overrides[at];
+    if (override !== undefined) return [{ at, line: row(before, 'none', [styled(override)]) }];
+    const tailSpans = tail === undefined ? [] : [styled(tail.text(item), 'dim')];
+    const line = row(before, state, [...rightSpans(texts[at]!, state), ...tailSpans]);
+    const extraLine = below?.(item) ?? '';
+    if (extraLine === '') return [{ at, line }];
+    const indent = styled(' '.repeat(widths[left.length]! + gap));
     return [
       { at, line },
-      { at, line: row(onLand([]), 'none', [indent, say(more, 'dim')]) },
+      { at, line: row(leftSpans([]), 'none', [indent, styled(extraLine, 'dim')]) },
     ];
   });
-  if (last !== '' && to >= items.length) rows.push({ at: -1, line: row(onLand([]), 'none', [say(last, 'dim')]) });
+  if (last !== '' && to >= items.length) rows.push({ at: -1, line: row(leftSpans([]), 'none', [styled(last, 'dim')]) });
   const heads = columns.map(({ head }) => head);
-  const head = row(onLand(heads), 'none', [...atSea(heads, 'none'), say(tail?.head ?? '')]);
-  return { head, rows, shore: land.reduce((sum, _, index) => sum + gap + widths[index]!, 1) };
+  const head = row(leftSpans(heads), 'none', [...rightSpans(heads, 'none'), styled(tail?.head ?? '')]);
+  return { head, rows, dividerColumn: left.reduce((sum, _, index) => sum + gap + widths[index]!, 1) };
 }
 
 /** Shrinks the widest shrinkable column one cell at a time until the table fits. */
-function fit(columns: readonly { readonly isSoft?: boolean }[], widths: number[], room: number): void {
-  for (const [index, width] of widths.entries()) widths[index] = Math.min(width, Math.max(room, shrunkMin));
-  for (let missing = widths.reduce((sum, width) => sum + width, 0) - room; missing > 0; missing--) {
-    const soft = widths.map((width, index) => (columns[index]!.isSoft ? width : 0));
-    const widest = Math.max(...soft);
+function fit(columns: readonly { readonly isSoft?: boolean }[], widths: number[], available: number): void {
+  for (const [index, width] of widths.entries()) widths[index] = Math.min(width, Math.max(available, shrunkMin));
+  for (let missing = widths.reduce((sum, width) => sum + width, 0) - available; missing > 0; missing--) {
+    const shrinkable = widths.map((width, index) => (columns[index]!.isSoft ? width : 0));
+    const widest = Math.max(...shrinkable);
     if (widest <= shrunkMin) return;
-    widths[soft.indexOf(widest)]!--;
+    widths[shrinkable.indexOf(widest)]!--;
   }
 }

@@ -4,15 +4,15 @@
  */
 
 /** Only problems are coloured. Other text is dim, bold or plain. */
-export type Tone = 'critical' | 'warning' | 'dim' | 'strong';
+export type TextStyle = 'critical' | 'warning' | 'dim' | 'strong';
 
-export interface Piece {
+export interface Span {
   readonly text: string;
-  readonly tone?: Tone;
+  readonly tone?: TextStyle;
 }
-export type Line = readonly Piece[];
+export type Line = readonly Span[];
 
-const codes: Readonly<Record<Tone, string>> = { critical: '1;31', warning: '33', dim: '2', strong: '1' };
+const codes: Readonly<Record<TextStyle, string>> = { critical: '1;31', warning: '33', dim: '2', strong: '1' };
 
 /**
  * Control and format characters, lone surrogates and line separators. They have no width and many act as terminal
@@ -20,7 +20,7 @@ const codes: Readonly<Record<Tone, string>> = { critical: '1;31', warning: '33',
  */
 const unprintable = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu;
 /** Combining marks, which have zero width. */
-const marks = /[\p{Mn}\p{Me}]/u;
+const combiningMarks = /[\p{Mn}\p{Me}]/u;
 /** Characters that are two cells wide: East Asian scripts, fullwidth forms and emoji. */
 const wide =
   /[\p{Emoji_Presentation}\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe10-\ufe19\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{17000}-\u{18cff}\u{1b000}-\u{1b2ff}\u{20000}-\u{3fffd}]/u;
@@ -31,13 +31,13 @@ export function printable(text: string): string {
   return ascii.test(text) ? text : text.replaceAll('\t', ' ').replaceAll(unprintable, '?');
 }
 
-export function say(text: string, tone?: Tone): Piece {
+export function styled(text: string, tone?: TextStyle): Span {
   const shown = printable(text);
   return tone === undefined ? { text: shown } : { text: shown, tone };
 }
 
 function cellsOf(character: string): number {
-  return wide.test(character) ? 2 : marks.test(character) ? 0 : 1;
+  return wide.test(character) ? 2 : combiningMarks.test(character) ? 0 : 1;
 }
 
 /** Returns the width of printable text, in cells. */
@@ -49,7 +49,7 @@ export function widthOf(text: string): number {
 }
 
 /** Returns the longest prefix of `text` that fits into `width` cells. */
-function fitting(text: string, width: number): string {
+function prefixThatFits(text: string, width: number): string {
   if (ascii.test(text)) return text.slice(0, Math.max(0, width));
   let used = 0;
   let shown = '';
@@ -62,26 +62,26 @@ function fitting(text: string, width: number): string {
 }
 
 /** Truncates `text` to `width` cells and marks the truncation with `more`. */
-export function cut(text: string, width: number, more: string): string {
-  return widthOf(text) <= width ? text : fitting(text, width - more.length) + fitting(more, width);
+export function truncate(text: string, width: number, more: string): string {
+  return widthOf(text) <= width ? text : prefixThatFits(text, width - more.length) + prefixThatFits(more, width);
 }
 
 export function widthOfLine(line: Line): number {
   return line.reduce((sum, { text }) => sum + widthOf(text), 0);
 }
 
-export function cutLine(line: Line, width: number, more: string): Line {
+export function truncateLine(line: Line, width: number, more: string): Line {
   if (widthOfLine(line) <= width) return line;
-  const shown: Piece[] = [];
+  const shown: Span[] = [];
   let left = width;
-  for (const piece of line) {
-    const size = widthOf(piece.text);
+  for (const span of line) {
+    const size = widthOf(span.text);
     // This span would leave no room for the truncation mark, so the line is cut here.
     if (size > left - more.length) {
-      shown.push({ ...piece, text: cut(`${piece.text}${more}`, left, more) });
+      shown.push({ ...span, text: truncate(`${span.text}${more}`, left, more) });
       break;
     }
-    shown.push(piece);
+    shown.push(span);
     left -= size;
   }
   return shown;
@@ -93,7 +93,7 @@ export function padLine(line: Line, width: number): Line {
 }
 
 /** Converts the line to terminal output, without trailing spaces. */
-export function write(line: Line, color: boolean): string {
+export function toAnsi(line: Line, color: boolean): string {
   const last = line.findLastIndex(({ text }) => text.trimEnd() !== '');
   return line
     .slice(0, last + 1)
@@ -105,7 +105,7 @@ export function write(line: Line, color: boolean): string {
 }
 
 /** Wraps text at spaces into lines of at most `width` cells. A longer word gets its own line. */
-export function wrapped(text: string, width: number): string[] {
+export function wrapText(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = '';
   for (const word of text.split(' ')) {

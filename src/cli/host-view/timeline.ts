@@ -1,32 +1,37 @@
 /** Renders the host's events, newest first, with one line for each event. The function is pure. */
 import type { TimelineEvent } from '../../model/index.ts';
-import { clockOf, happened } from '../../views/index.ts';
-import { toneOf } from './host-row.ts';
-import { type Line, say, widthOf } from './styled-text.ts';
+import { formatTime, describeEvent } from '../../views/index.ts';
+import { styleOf } from './host-row.ts';
+import { type Line, styled, widthOf } from './styled-text.ts';
 
 /** The maximum number of events to draw. The agent stores more, and the web UI shows them. */
 const shownMax = 300;
 
 export function timeline(events: readonly TimelineEvent[], nowMs: number): readonly Line[] {
   const shown = events.slice(-shownMax).reverse();
-  if (shown.length === 0) return [[say('Nothing since this agent started.', 'dim')]];
+  if (shown.length === 0) return [[styled('Nothing since this agent started.', 'dim')]];
   const rows = shown.map((event) => {
     // A container event has no service or check name.
-    const who = event.service || event.check || '';
-    return { event, time: say(clockOf(event.at, nowMs), 'dim'), land: say(event.container, 'dim'), who };
+    const subject = event.service || event.check || '';
+    return {
+      event,
+      time: styled(formatTime(event.at, nowMs), 'dim'),
+      container: styled(event.container, 'dim'),
+      who: subject,
+    };
   });
   const timeWidth = Math.max(...rows.map(({ time }) => widthOf(time.text)));
-  const landWidth = Math.max(...rows.map(({ land }) => widthOf(land.text)));
-  return rows.map(({ event, time, land, who }) => {
+  const containerWidth = Math.max(...rows.map(({ container }) => widthOf(container.text)));
+  return rows.map(({ event, time, container, who: subject }) => {
     const before = ' '.repeat(timeWidth - widthOf(time.text));
-    const between = ' '.repeat(2 + landWidth - widthOf(land.text));
+    const between = ' '.repeat(2 + containerWidth - widthOf(container.text));
     return [
-      say(before),
+      styled(before),
       time,
-      say(between),
-      land,
-      say(who === '' ? '  ' : `  ${who} `),
-      say(happened(event), toneOf(event.to ?? '')),
+      styled(between),
+      container,
+      styled(subject === '' ? '  ' : `  ${subject} `),
+      styled(describeEvent(event), styleOf(event.to ?? '')),
     ];
   });
 }

@@ -3,12 +3,12 @@ import { parseHclOrJson } from '../../codec/index.ts';
 import { namedResources, singleResources } from '../../model/index.ts';
 import { suggestion } from '../suggest-command.ts';
 
-const words = [...singleResources, ...namedResources.flatMap((name) => [name, `${name}_prefix`])];
+const resources = [...singleResources, ...namedResources.flatMap((name) => [name, `${name}_prefix`])];
 
 /**
  * Returns one warning for each top-level key that is not a resource. Syntax errors are left to the servers to reject.
  */
-export function idleRules(text: string): readonly string[] {
+export function ruleWarnings(text: string): readonly string[] {
   if (text.trim() === '') return ['Warning: the rules are empty, so the policy gives and denies nothing.'];
   let document: unknown;
   try {
@@ -17,9 +17,9 @@ export function idleRules(text: string): readonly string[] {
     return [];
   }
   return Object.keys(document as object)
-    .filter((word) => !(words as readonly string[]).includes(word.toLowerCase()))
+    .filter((word) => !(resources as readonly string[]).includes(word.toLowerCase()))
     .map((word) => {
-      const meant = suggestion(word, words);
-      return `Warning: "${word}" is no resource, so that rule gives and denies nothing.${meant === undefined ? '' : ` Did you mean "${meant}"?`}`;
+      const suggested = suggestion(word, resources);
+      return `Warning: "${word}" is no resource, so that rule gives and denies nothing.${suggested === undefined ? '' : ` Did you mean "${suggested}"?`}`;
     });
 }

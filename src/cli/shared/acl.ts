@@ -45,7 +45,7 @@ export interface AclMeta {
 export const aclFlags = { ...serverFlags, ...namespaceFlag } as const satisfies FlagSpecs;
 
 /** The flags of commands that print an ACL object. */
-export const shownAclFlags = {
+export const aclOutputFlags = {
   ...aclFlags,
   ...formatFlag,
   meta: { kind: 'bool', help: 'Print hash and indexes too.' },
@@ -85,7 +85,7 @@ export const grantFlags = {
  * Prints JSON with the fields in the order of `fields`, or the text from `pretty` and a newline. Empty text prints
  * nothing.
  */
-export function show<T extends object>(
+export function printAclResult<T extends object>(
   io: CliIo,
   format: string | undefined,
   found: T | readonly T[],
@@ -165,7 +165,7 @@ export function goTime(text: string): string {
 const idLength = 36;
 
 /** A kind of ACL object that has an ID. */
-interface Kind {
+interface AclKind {
   /** The name used in messages, such as `token`. */
   readonly name: string;
   readonly path: string;
@@ -189,13 +189,13 @@ export const aclKinds = {
   },
   role: { name: 'role', path: '/v1/acl/roles', id: 'ID' },
   rule: { name: 'rule', path: '/v1/acl/binding-rules', id: 'ID' },
-} as const satisfies Readonly<Record<string, Kind>>;
+} as const satisfies Readonly<Record<string, AclKind>>;
 
 /**
  * Resolves a full ID or an ID prefix.
  * @throws Error unless exactly one object matches.
  */
-export async function idFromPrefix(agent: AgentClient, kind: Kind, text: string): Promise<string> {
+export async function idFromPrefix(agent: AgentClient, kind: AclKind, text: string): Promise<string> {
   if (text === kind.alias?.[0]) return kind.alias[1];
   if (text.length === idLength) return text;
   const all = await agent.json<readonly Readonly<Record<string, string>>[] | null>('GET', kind.path);
@@ -209,7 +209,7 @@ export async function idFromPrefix(agent: AgentClient, kind: Kind, text: string)
  * Returns the ID of the object with this name.
  * @throws Error if there is none.
  */
-export async function idFromName(agent: AgentClient, kind: Kind, name: string): Promise<string> {
+export async function idFromName(agent: AgentClient, kind: AclKind, name: string): Promise<string> {
   const all = await agent.json<readonly { readonly ID: string; readonly Name: string }[] | null>('GET', kind.path);
   const found = all?.find((one) => one.Name === name);
   if (found === undefined) throw new Error(`No such ${kind.name} with name ${name}`);
@@ -220,7 +220,7 @@ export async function idFromName(agent: AgentClient, kind: Kind, name: string): 
  * Resolves `-id` or `-name` to an ID.
  * @throws CliError
  */
-export function idOf(agent: AgentClient, kind: Kind, id: string, name: string): Promise<string> {
+export function idOf(agent: AgentClient, kind: AclKind, id: string, name: string): Promise<string> {
   const found = id === '' ? idFromName(agent, kind, name) : idFromPrefix(agent, kind, id);
   return attempt(`Error determining ${kind.name} ID`, found);
 }
@@ -228,7 +228,7 @@ export function idOf(agent: AgentClient, kind: Kind, id: string, name: string): 
 /** Builds links from names, followed by links from IDs or ID prefixes. */
 export async function linksOf(
   agent: AgentClient,
-  kind: Kind,
+  kind: AclKind,
   names: readonly string[] = [],
   ids: readonly string[] = [],
 ): Promise<readonly AclLink[]> {
@@ -285,8 +285,8 @@ export function mergeBy<T extends object>(
 ): readonly T[] {
   const merged = [...(before ?? [])];
   for (const one of added) {
-    const isThere = merged.some((other) => keys.some((key) => one[key] !== undefined && one[key] === other[key]));
-    if (!isThere) merged.push(one);
+    const isPresent = merged.some((other) => keys.some((key) => one[key] !== undefined && one[key] === other[key]));
+    if (!isPresent) merged.push(one);
   }
   return merged;
 }
@@ -372,9 +372,9 @@ export async function translateRules(agent: AgentClient, rules: string): Promise
 }
 
 /** Resolves to the response, or to undefined for a 404. */
-export async function orMissing<T>(asked: Promise<T>): Promise<T | undefined> {
+export async function orMissing<T>(request: Promise<T>): Promise<T | undefined> {
   try {
-    return await asked;
+    return await request;
   } catch (error) {
     if (error instanceof UnexpectedResponseError && error.status === 404) return undefined;
     throw error;

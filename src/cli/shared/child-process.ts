@@ -63,7 +63,7 @@ export function startChild(
           : `fork/exec ${program}: ${error.message}`;
       reject(new CliError(reason, { cause: error }));
     });
-    child.once('close', (code, signal) => resolve(endOf(code, signal)));
+    child.once('close', (code, signal) => resolve(describeExit(code, signal)));
   });
   return {
     ended,
@@ -78,7 +78,7 @@ export function startChild(
   };
 }
 
-function endOf(code: number | null, signal: NodeJS.Signals | null): string | undefined {
+function describeExit(code: number | null, signal: NodeJS.Signals | null): string | undefined {
   if (signal !== null) return `signal: ${signalNames[signal] ?? `signal ${constants.signals[signal]}`}`;
   return code === 0 ? undefined : `exit status ${code}`;
 }

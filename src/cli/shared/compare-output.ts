@@ -3,7 +3,7 @@
  * preserves the current behaviour.
  */
 import type { Cause, Comparison, Setting } from '../../registrator/index.ts';
-import { shell } from '../../views/index.ts';
+import { shellQuote } from '../../views/index.ts';
 import { printable } from '../host-view/index.ts';
 import { paint } from '../terminal-text.ts';
 
@@ -11,7 +11,7 @@ import { paint } from '../terminal-text.ts';
 const servicesMax = 5;
 
 /** Returns the first line of the report, which states whether clients would see a difference. */
-export function verdictOf({ wanted, same, differences }: Comparison, agent: string, color: boolean): string {
+export function summaryLine({ wanted, same, differences }: Comparison, agent: string, color: boolean): string {
   const services = wanted === 1 ? '1 service' : `${wanted} services`;
   return differences.length === 0
     ? `${paint('No difference', 'green', color)} at ${agent}: Portolan would register the same ${services}.`
@@ -45,12 +45,12 @@ export function othersText({ others }: Comparison): readonly string[] {
 function settingText({ what, name, value, key, effect, container: other }: Setting, container: string): string {
   const where = other ?? container;
   const on = where === '' ? '' : ` on ${where}`;
-  const given = value === undefined ? 'VALUE' : shell(value);
+  const given = value === undefined ? 'VALUE' : shellQuote(value);
   const then = effect === undefined ? '' : `, which ${effect}`;
   const written = {
     label: `label ${name}=${given}${on}`,
     port: `--publish ${given}:${name}${on}`,
-    network: `--network ${shell(name)}${on}`,
+    network: `--network ${shellQuote(name)}${on}`,
     flag: `${name}=${given}${key === undefined ? '' : `, in the agent's configuration ${key}`}`,
   };
   return printable(`${written[what]}${then}`);

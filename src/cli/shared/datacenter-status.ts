@@ -1,7 +1,7 @@
 /** The status of a datacenter as reported by one agent, both as raw data and in the wording of the web UI. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { DatacenterView } from '../../http/index.ts';
-import { datacenterLines } from '../../views/index.ts';
+import { datacenterRows } from '../../views/index.ts';
 import { CliError } from '../command.ts';
 
 export interface DatacenterState {
@@ -19,7 +19,7 @@ export async function datacenterStates(client: AgentClient): Promise<readonly Da
       if (!(error instanceof UnexpectedResponseError) || error.status !== 404) throw error;
       throw new CliError('this agent is one of Consul, which cannot tell; name one of Portolan with -http-addr');
     });
-  return datacenterLines(views, Date.now()).map(({ servers, copy, why }, at) => ({
+  return datacenterRows(views, Date.now()).map(({ servers, copy, why }, at) => ({
     view: views[at]!,
     servers,
     shared: [copy, why].filter(Boolean).join(': '),

@@ -32,8 +32,8 @@ export function optionalKey(args: readonly string[]): string {
  */
 export async function readKv<T>(client: AgentClient, key: string, query: ClientQuery): Promise<T | null> {
   // A recursive read may have a large response.
-  const isLone = query.recurse === true ? {} : ({ isLone: true } as const);
-  const { status, body } = await client.request('GET', `/v1/kv/${key}`, { query, ...isLone });
+  const simpleGetOption = query.recurse === true ? {} : ({ isSimpleGet: true } as const);
+  const { status, body } = await client.request('GET', `/v1/kv/${key}`, { query, ...simpleGetOption });
   if (status === 404) return null;
   if (status !== 200) throw new Error(`Unexpected response code: ${status}`);
   return parseGoJson(body) as T;

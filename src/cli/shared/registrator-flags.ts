@@ -15,27 +15,27 @@ import {
 import type { Logger, Metrics } from '../../interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint.ts';
-import { createProbePorts } from '../../platform/environment-probes.ts';
+import { createProbeDeps } from '../../platform/environment-probes.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
 import {
   checkTargets,
-  healthStartings,
+  healthStartingStatuses,
   nameSources,
   namingPolicies,
   parseDeregisterMode,
   type RegistratorOptions,
   registratorOptions,
-  type RegistratorParts,
+  type RegistratorDeps,
   splitSelectorFlag,
   stopReactions,
   validateRegistratorOptions,
 } from '../../registrator/index.ts';
-import { CliError, type FlagSpecs, settle, type ValuesOf } from '../command.ts';
+import { CliError, type FlagSpecs, orCliError, type ValuesOf } from '../command.ts';
 import { oneOf } from '../flags.ts';
 
 /** The path at which users of the gliderlabs/registrator image mount the Docker socket. */
-const engineSocketOfReference = '/tmp/docker.sock';
+const gliderlabsSocketPath = '/tmp/docker.sock';
 /** This process does not gossip. The port only selects which port mapping of its own container the probes inspect. */
 const gossipPort = 8301;
 
@@ -80,20 +80,20 @@ export const mappingFlags = {
   'health-starting': {
     kind: 'string',
     value: 'STATUS',
-    help: `Status until a container's HEALTHCHECK has decided: ${healthStartings.join(', ')}. Default critical.`,
+    help: `Status until a container's HEALTHCHECK has decided: ${healthStartingStatuses.join(', ')}. Default critical.`,
   },
   'delay-until-healthy': { kind: 'bool', help: 'Register a container with HEALTHCHECK only when it is healthy.' },
   'on-stop': { kind: 'string', value: 'REACTION', help: `What a stop signal does: ${stopReactions.join(', ')}.` },
 } as const satisfies FlagSpecs;
 
-export interface RegistratorWorld {
+export interface RegistratorContext {
   readonly engine: DockerodeEngine;
   readonly options: RegistratorOptions;
   /** The caller must start the watch. The address may be unknown at first if the engine is slow to respond. */
   readonly hostAddress: HostAddressWatch;
   readonly clock: SystemClock;
   readonly random: SystemRandom;
-  readonly taskAddress: NonNullable<RegistratorParts['taskAddress']>;
+  readonly taskAddress: NonNullable<RegistratorDeps['taskAddress']>;
 }
 
 /** No-op metrics for a process that does not export any. */
@@ -103,32 +103,32 @@ export const noMetrics: Metrics = { count: () => undefined, gauge: () => undefin
  * Resolves the options and the engine endpoint, and detects the host address.
  * @throws CliError for invalid values.
  */
-export async function registratorWorld(
+export async function createRegistratorContext(
   values: ValuesOf<typeof mappingFlags>,
   env: NodeJS.ProcessEnv,
   logger: Logger,
-): Promise<RegistratorWorld> {
+): Promise<RegistratorContext> {
   const clock = new SystemClock();
   const random = new SystemRandom();
   const engine = new DockerodeEngine({
-    endpoint: settle(() => engineEndpoint(env, values['docker-host'] ?? engineUrl(env))),
+    endpoint: orCliError(() => engineEndpoint(env, values['docker-host'] ?? engineUrl(env))),
     clock,
     random,
     logger,
     metrics: noMetrics,
   });
   const settings = { advertiseAddr: values.advertise ?? null, bindAddr: '0.0.0.0', gossipPort };
-  const probes = createProbePorts(clock, engine);
-  const look = (patient: boolean): Promise<EnvironmentFacts> =>
+  const probes = createProbeDeps(clock, engine);
+  const probeEnvironment = (patient: boolean): Promise<EnvironmentFacts> =>
     collectFacts(probes, { decided: true, metadata: 'auto', gossipPort, hostAddress: settings, patient });
-  const facts = await look(false);
+  const facts = await probeEnvironment(false);
   const hostAddress = new HostAddressWatch({
     first: decideHostAddress(facts, settings),
-    decide: async () => decideHostAddress(await look(true), settings),
+    decide: async () => decideHostAddress(await probeEnvironment(true), settings),
     clock,
     logger,
   });
-  const options = settle(() =>
+  const options = orCliError(() =>
     registratorOptions({
       hostname: values.hostname ?? hostname(),
       hostAddress: () => hostAddress.current,
@@ -156,7 +156,7 @@ export async function registratorWorld(
       ...optional('autoMeta', values['auto-meta']),
       ...optional('loopback', values.loopback),
       ...optional('checkTarget', oneOf('check-target', values['check-target'], checkTargets)),
-      ...optional('healthStarting', oneOf('health-starting', values['health-starting'], healthStartings)),
+      ...optional('healthStarting', oneOf('health-starting', values['health-starting'], healthStartingStatuses)),
       ...optional('delayUntilHealthy', values['delay-until-healthy']),
       ...optional('onStop', oneOf('on-stop', values['on-stop'], stopReactions)),
     }),
@@ -169,7 +169,7 @@ export async function registratorWorld(
 
 /** Returns the socket path of the gliderlabs/registrator image if it is mounted and DOCKER_HOST is not set. */
 function engineUrl(env: NodeJS.ProcessEnv): string | undefined {
-  return !env.DOCKER_HOST && existsSync(engineSocketOfReference) ? `unix://${engineSocketOfReference}` : undefined;
+  return !env.DOCKER_HOST && existsSync(gliderlabsSocketPath) ? `unix://${gliderlabsSocketPath}` : undefined;
 }
 
 function optional<K extends keyof RegistratorOptions>(

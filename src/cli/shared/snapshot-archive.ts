@@ -27,7 +27,7 @@ export interface SnapshotMeta {
  */
 export async function verifySnapshot(path: string): Promise<SnapshotMeta> {
   const hashes = new Map<string, Hash>();
-  const kept = new Map<string, Buffer[]>();
+  const buffered = new Map<string, Buffer[]>();
   let current = '';
   let bytes = 0;
   const reader = new TarReader({
@@ -38,42 +38,42 @@ export async function verifySnapshot(path: string): Promise<SnapshotMeta> {
       current = name;
       bytes = 0;
       if (name !== 'SHA256SUMS') hashes.set(name, createHash('sha256'));
-      if (name !== 'state.bin') kept.set(name, []);
+      if (name !== 'state.bin') buffered.set(name, []);
     },
     onData(chunk) {
       bytes += chunk.length;
       hashes.get(current)?.update(chunk);
       if (current === 'state.bin') return;
       if (bytes > smallFileBytesMax) throw new Error(`"${current}" is larger than ${smallFileBytesMax} bytes`);
-      kept.get(current)!.push(Buffer.from(chunk));
+      buffered.get(current)!.push(Buffer.from(chunk));
     },
   });
   const file = createReadStream(path);
   const archive = file.pipe(createGunzip());
-  let hasBegun = false;
+  let hasReceivedData = false;
   try {
     for await (const chunk of archive as AsyncIterable<Uint8Array>) {
-      hasBegun = true;
+      hasReceivedData = true;
       reader.push(chunk);
     }
     reader.end();
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === 'Z_DATA_ERROR' && !hasBegun) {
+    if (code === 'Z_DATA_ERROR' && !hasReceivedData) {
       throw new Error('failed to decompress snapshot: gzip: invalid header', { cause: error });
     }
-    const isCut = code === 'Z_BUF_ERROR';
-    throw notRead(isCut ? 'failed to read or write snapshot data: unexpected EOF' : messageOf(error));
+    const isTruncated = code === 'Z_BUF_ERROR';
+    throw readError(isTruncated ? 'failed to read or write snapshot data: unexpected EOF' : messageOf(error));
   } finally {
     file.destroy();
     archive.destroy();
   }
-  const text = (name: string): string => Buffer.concat(kept.get(name) ?? []).toString('utf8');
+  const text = (name: string): string => Buffer.concat(buffered.get(name) ?? []).toString('utf8');
   checkSums(text('SHA256SUMS'), new Map([...hashes].map(([name, hash]) => [name, hash.digest('hex')])));
   try {
     return parseGoJson(text('meta.json')) as SnapshotMeta;
   } catch (error) {
-    throw notRead(`failed to read snapshot metadata: ${messageOf(error)}`);
+    throw readError(`failed to read snapshot metadata: ${messageOf(error)}`);
   }
 }
 
@@ -87,22 +87,22 @@ export function checkReadable(path: string): void {
 }
 
 function checkSums(text: string, found: ReadonlyMap<string, string>): void {
-  const wanted = new Map(
+  const expected = new Map(
     text
       .split('\n')
       .filter((line) => line !== '')
       .map((line) => [line.slice(line.indexOf(' ')).trim(), line.slice(0, line.indexOf(' '))]),
   );
-  const wrong = [...found].find(([name, sum]) => wanted.get(name) !== sum);
-  if (wrong !== undefined) {
-    throw notRead(`failed checking integrity of snapshot: hash check failed for "${wrong[0]}"`);
+  const mismatch = [...found].find(([name, sum]) => expected.get(name) !== sum);
+  if (mismatch !== undefined) {
+    throw readError(`failed checking integrity of snapshot: hash check failed for "${mismatch[0]}"`);
   }
   for (const name of ['meta.json', 'state.bin']) {
-    if (!found.has(name)) throw notRead(`failed checking integrity of snapshot: file missing for "${name}"`);
+    if (!found.has(name)) throw readError(`failed checking integrity of snapshot: file missing for "${name}"`);
   }
 }
 
-function notRead(message: string): Error {
+function readError(message: string): Error {
   return new Error(`failed to read snapshot file: ${message}`);
 }
 

@@ -27,6 +27,6 @@ const sequences: Readonly<Record<string, string>> = {
 const key = /\u001b(?:\[[0-?]*[ -/]*[@-~]|O[ -~])|[^]/gu;
 
 /** Splits terminal input into key names and plain characters, in the order typed. */
-export function keysOf(input: string): string[] {
+export function parseKeys(input: string): string[] {
   return (input.match(key) ?? []).map((text) => sequences[text] ?? text).filter((name) => !name.startsWith('\u001b'));
 }

@@ -1,5 +1,5 @@
 /** Converts each screen to terminal output that redraws only the changed lines. */
-export class Painter {
+export class ScreenDiffer {
   #shown: readonly string[] = [];
 
   /** @param lines One line for each row. No line may be wider than the screen. */
@@ -13,7 +13,7 @@ export class Painter {
   }
 
   /** Returns the sequence that clears the screen, and makes the next paint redraw every line. */
-  forget(): string {
+  clear(): string {
     this.#shown = [];
     return '\u001b[2J';
   }

@@ -2,25 +2,25 @@
  * Renders the screen of `top`, which is a split table with the details of the selected row below or beside it. The
  * functions are pure and return one line for each screen row.
  */
-import { clockOf } from '../../views/index.ts';
+import { formatTime } from '../../views/index.ts';
 import {
-  type Coast,
-  cutLine,
+  type SplitTable,
+  truncateLine,
   isWide,
-  joined,
+  joinSections,
   type Line,
-  type Marks,
+  type Glyphs,
   padLine,
-  say,
+  styled,
   timeline,
   widthOfLine,
 } from '../host-view/index.ts';
-import { listingOf, shownOf, type TopState } from './state.ts';
+import { listingOf, visibleEntries, type TopState } from './state.ts';
 
 export interface ScreenOptions {
   readonly columns: number;
   readonly rows: number;
-  readonly marks: Marks;
+  readonly glyphs: Glyphs;
   readonly nowMs: number;
 }
 
@@ -28,10 +28,10 @@ export interface ScreenOptions {
  * The minimum screen width for the side-by-side layout, and the list's width at that size, in cells. Both panes grow
  * with the screen.
  */
-const besideFrom = 140;
-const listWidthFrom = 81;
+const sideBySideWidthMin = 140;
+const listWidthMin = 81;
 /** The minimum height of the details pane below the list, if the screen is tall enough. */
-const asideRowsMin = 9;
+const detailsRowsMin = 9;
 /** The maximum number of lines of state and check output below the list. The Enter key shows all of them. */
 const headLinesMax = 5;
 
@@ -57,140 +57,158 @@ const keyList: readonly (readonly [string, string])[] = [
 ];
 
 export function drawScreen(state: TopState, options: ScreenOptions): readonly Line[] {
-  const { columns, rows, marks } = options;
+  const { columns, rows, glyphs } = options;
   const head = header(state, options);
   const foot = footer(state, columns);
-  const silent = state.host.silent.map((text): Line => [say(text, 'warning')]);
-  const room = Math.max(0, rows - 2 - silent.length);
+  const engineErrors = state.host.engineErrors.map((text): Line => [styled(text, 'warning')]);
+  const room = Math.max(0, rows - 2 - engineErrors.length);
   const body = state.isOpen
-    ? opened(state, options, room)
-    : columns >= besideFrom
-      ? beside(state, options, room)
-      : below(state, options, room);
+    ? drawFullDetails(state, options, room)
+    : columns >= sideBySideWidthMin
+      ? drawSideBySide(state, options, room)
+      : drawStacked(state, options, room);
   const filled = [...body.slice(0, room), ...Array.from({ length: Math.max(0, room - body.length) }, (): Line => [])];
-  return [head, ...silent, ...filled, foot].slice(0, rows).map((line) => cutLine(line, columns, marks.more));
+  return [head, ...engineErrors, ...filled, foot]
+    .slice(0, rows)
+    .map((line) => truncateLine(line, columns, glyphs.ellipsis));
 }
 
-function header(state: TopState, { columns, nowMs, marks }: ScreenOptions): Line {
-  const { lost } = state;
-  const { title, matter } = listingOf(state);
+function header(state: TopState, { columns, nowMs, glyphs }: ScreenOptions): Line {
+  const { failure: lost } = state;
+  const { title, summary } = listingOf(state);
   const right: Line =
     lost === undefined
-      ? [say(`live  ${clockOf(nowMs, nowMs)}`)]
-      : [say(`${lost.isRefusal ? 'Refused' : 'No answer'} since ${clockOf(lost.sinceMs, nowMs)}`, 'critical')];
-  const left: Line = [say(title, 'strong'), say('   '), ...matter(isWide(columns))];
+      ? [styled(`live  ${formatTime(nowMs, nowMs)}`)]
+      : [styled(`${lost.isDenied ? 'Refused' : 'No answer'} since ${formatTime(lost.sinceMs, nowMs)}`, 'critical')];
+  const left: Line = [styled(title, 'strong'), styled('   '), ...summary(isWide(columns))];
   const width = columns - widthOfLine(right) - 2;
-  return [...padLine(cutLine(left, width, marks.more), width), say('  '), ...right];
+  return [...padLine(truncateLine(left, width, glyphs.ellipsis), width), styled('  '), ...right];
 }
 
 function footer(state: TopState, columns: number): Line {
   const { note, isTyping, isOpen, filter, list } = state;
-  if (note !== '') return [say(note, 'strong')];
-  if (isTyping) return [say(`/${filter}_`, 'strong'), say(`   ${keys.typing}`)];
-  const ofList = list !== 'host' ? keys.cluster : columns >= besideFrom ? keys.wide : keys.narrow;
-  const usual = isOpen ? keys.open : ofList;
-  if (filter === '') return [say(usual)];
+  if (note !== '') return [styled(note, 'strong')];
+  if (isTyping) return [styled(`/${filter}_`, 'strong'), styled(`   ${keys.typing}`)];
+  const ofList = list !== 'host' ? keys.cluster : columns >= sideBySideWidthMin ? keys.wide : keys.narrow;
+  const keyHelp = isOpen ? keys.open : ofList;
+  if (filter === '') return [styled(keyHelp)];
   const listing = listingOf(state);
-  const { length } = shownOf(state, listing).places;
-  return [say(`/${filter}`, 'strong'), say(`  ${length} of ${listing.entries.length}, esc for all   ${usual}`)];
+  const { length } = visibleEntries(state, listing).indexes;
+  return [styled(`/${filter}`, 'strong'), styled(`  ${length} of ${listing.entries.length}, esc for all   ${keyHelp}`)];
 }
 
 /** Renders at most `room` rows of the list, including the selected row with its marker. */
 function list(
   state: TopState,
-  { marks, nowMs }: ScreenOptions,
+  { glyphs, nowMs }: ScreenOptions,
   width: number,
   room: number,
-): { readonly coast: Coast; readonly listed: readonly Line[] } {
+): { readonly table: SplitTable; readonly listed: readonly Line[] } {
   const listing = listingOf(state);
-  const { places, at } = shownOf(state, listing);
+  const { indexes, at } = visibleEntries(state, listing);
   // Rows outside this range cannot be visible.
-  const part = [Math.max(0, at - room), at + room + 1] as const;
-  const coast = listing.draw(places, { marks, width, nowMs, part });
-  const selected = coast.rows.findIndex((row) => row.at === at);
-  const drawn = coast.rows.map(({ line }, index): Line => {
+  const range = [Math.max(0, at - room), at + room + 1] as const;
+  const table = listing.draw(indexes, { glyphs, width, nowMs, range });
+  const selected = table.rows.findIndex((row) => row.at === at);
+  const drawn = table.rows.map(({ line }, index): Line => {
     const [first, ...rest] = line;
     const shown =
-      index === selected && first !== undefined ? [say('>', 'strong'), say(first.text.slice(1)), ...rest] : line;
-    return state.lost === undefined ? shown : shown.map(({ text }) => say(text, 'dim'));
+      index === selected && first !== undefined ? [styled('>', 'strong'), styled(first.text.slice(1)), ...rest] : line;
+    return state.failure === undefined ? shown : shown.map(({ text }) => styled(text, 'dim'));
   });
   const above = Math.max(0, Math.min(selected - Math.floor(room / 2), drawn.length - room));
-  return { coast, listed: drawn.slice(above, above + Math.max(0, room)) };
+  return { table, listed: drawn.slice(above, above + Math.max(0, room)) };
 }
 
 /** Returns the hint that replaces the list while the host has no containers. */
-function firstSteps({ host, list }: TopState): readonly Line[] | undefined {
-  if (list !== 'host' || host.view.lines.length > 0) return undefined;
+function emptyHostHint({ host, list }: TopState): readonly Line[] | undefined {
+  if (list !== 'host' || host.view.rows.length > 0) return undefined;
   // The engine error is already shown above and must be fixed first.
-  if (host.silent.length > 0) return [];
+  if (host.engineErrors.length > 0) return [];
   return host.isRegistering
-    ? [[], [say('Start one:')], [], [say('  docker run -d --name hello -p 8080:80 nginx')]]
-    : [[], [say('This agent registers no containers; its option -registrator makes it.')]];
+    ? [[], [styled('Start one:')], [], [styled('  docker run -d --name hello -p 8080:80 nginx')]]
+    : [[], [styled('This agent registers no containers; its option -registrator makes it.')]];
 }
 
-function below(state: TopState, options: ScreenOptions, room: number): readonly Line[] {
-  const { columns, marks } = options;
-  const steps = state.aside === 'why' ? firstSteps(state) : undefined;
+function drawStacked(state: TopState, options: ScreenOptions, room: number): readonly Line[] {
+  const { columns, glyphs } = options;
+  const steps = state.pane === 'why' ? emptyHostHint(state) : undefined;
   if (steps !== undefined) return steps;
   // Three rows are used by a blank line, the column headings and the separator.
   const left = room - 3;
-  const asideRows = left >= 2 * asideRowsMin ? asideRowsMin : Math.floor(left / 2);
-  const { coast, listed } = list(state, options, columns, Math.max(1, left - asideRows));
-  const rule = say(
-    marks.rule.repeat(coast.shore) + marks.under + marks.rule.repeat(Math.max(0, columns - coast.shore - 1)),
+  const detailsRows = left >= 2 * detailsRowsMin ? detailsRowsMin : Math.floor(left / 2);
+  const { table, listed } = list(state, options, columns, Math.max(1, left - detailsRows));
+  const rule = styled(
+    glyphs.rule.repeat(table.dividerColumn) +
+      glyphs.bottomJunction +
+      glyphs.rule.repeat(Math.max(0, columns - table.dividerColumn - 1)),
   );
   const free = left - listed.length;
-  return [[], coast.head, ...listed, [rule], ...clipped(aside(state, options, columns, false), free, options)];
+  return [
+    [],
+    table.head,
+    ...listed,
+    [rule],
+    ...clipped(drawDetailsPane(state, options, columns, false), free, options),
+  ];
 }
 
-function beside(state: TopState, options: ScreenOptions, room: number): readonly Line[] {
-  const { columns, marks } = options;
-  const width = listWidthFrom + Math.floor((columns - besideFrom) / 2);
-  const { coast, listed } = list(state, options, width, room - 2);
-  const steps = firstSteps(state);
-  const left = steps ?? [coast.head, ...listed];
-  const right = clipped(aside(state, options, columns - width - 2, true), room - 1, options);
-  const shore: Line = steps === undefined ? [say(' '.repeat(coast.shore)), say(marks.coast)] : [];
-  const line = Array.from(marks.rule.repeat(columns));
-  line[width] = marks.over;
-  if (steps === undefined) line[coast.shore] = marks.over;
+function drawSideBySide(state: TopState, options: ScreenOptions, room: number): readonly Line[] {
+  const { columns, glyphs } = options;
+  const width = listWidthMin + Math.floor((columns - sideBySideWidthMin) / 2);
+  const { table, listed } = list(state, options, width, room - 2);
+  const steps = emptyHostHint(state);
+  const left = steps ?? [table.head, ...listed];
+  const right = clipped(drawDetailsPane(state, options, columns - width - 2, true), room - 1, options);
+  const divider: Line = steps === undefined ? [styled(' '.repeat(table.dividerColumn)), styled(glyphs.divider)] : [];
+  const line = Array.from(glyphs.rule.repeat(columns));
+  line[width] = glyphs.topJunction;
+  if (steps === undefined) line[table.dividerColumn] = glyphs.topJunction;
   const body = Array.from({ length: room - 1 }, (_, row): Line => {
-    const land = padLine(cutLine(left[row] ?? shore, width, marks.more), width);
-    return [...land, say(`${marks.coast} `), ...(right[row] ?? [])];
+    const listLine = padLine(truncateLine(left[row] ?? divider, width, glyphs.ellipsis), width);
+    return [...listLine, styled(`${glyphs.divider} `), ...(right[row] ?? [])];
   });
-  return [[say(line.join(''))], ...body];
+  return [[styled(line.join(''))], ...body];
 }
 
-function opened(state: TopState, options: ScreenOptions, room: number): readonly Line[] {
-  const lines = aside(state, options, options.columns, true);
+function drawFullDetails(state: TopState, options: ScreenOptions, room: number): readonly Line[] {
+  const lines = drawDetailsPane(state, options, options.columns, true);
   return [[], ...lines.slice(state.above, state.above + room - 1)];
 }
 
 /** Limits the scroll offset so that the view does not scroll past the last line. */
-export function scrolled(state: TopState, options: ScreenOptions): TopState {
+export function clampScroll(state: TopState, options: ScreenOptions): TopState {
   if (state.above === 0) return state;
-  const { length } = aside(state, options, options.columns, true);
+  const { length } = drawDetailsPane(state, options, options.columns, true);
   // Three rows are used by the header, a blank line and the key help.
-  return { ...state, above: Math.max(0, Math.min(state.above, length - options.rows + 3 + state.host.silent.length)) };
+  return {
+    ...state,
+    above: Math.max(0, Math.min(state.above, length - options.rows + 3 + state.host.engineErrors.length)),
+  };
 }
 
 /** Renders the details pane. */
-function aside(state: TopState, { nowMs }: ScreenOptions, width: number, isAiry: boolean): readonly Line[] {
+function drawDetailsPane(
+  state: TopState,
+  { nowMs }: ScreenOptions,
+  width: number,
+  withBlankLines: boolean,
+): readonly Line[] {
   const { host } = state;
-  if (state.aside === 'log') return timeline(host.events, nowMs);
-  if (state.aside === 'keys') return keyList.map(([key, text]) => [say(key.padEnd(7), 'strong'), say(text)]);
+  if (state.pane === 'log') return timeline(host.events, nowMs);
+  if (state.pane === 'keys') return keyList.map(([key, text]) => [styled(key.padEnd(7), 'strong'), styled(text)]);
   const listing = listingOf(state);
-  const { places, at } = shownOf(state, listing);
-  const { events, askedAt } = host;
-  const sections = listing.entries[places[at] ?? -1]?.explain({ events, askedAt, nowMs, width }) ?? [];
+  const { indexes, at } = visibleEntries(state, listing);
+  const { events, queryTarget } = host;
+  const sections = listing.entries[indexes[at] ?? -1]?.explain({ events, queryTarget, nowMs, width }) ?? [];
   const [head = [], ...rest] = sections;
-  return joined([isAiry ? head : head.slice(0, headLinesMax), ...rest], isAiry);
+  return joinSections([withBlankLines ? head : head.slice(0, headLinesMax), ...rest], withBlankLines);
 }
 
 /** Truncates `lines` to the available rows and shows how many were omitted. */
-function clipped(lines: readonly Line[], room: number, { marks }: ScreenOptions): readonly Line[] {
+function clipped(lines: readonly Line[], room: number, { glyphs }: ScreenOptions): readonly Line[] {
   // With a single row, one line of content is more useful than the count.
   if (lines.length <= room || room <= 1) return lines.slice(0, Math.max(0, room));
   const more = lines.length - room + 1;
-  return [...lines.slice(0, room - 1), [say(`${marks.more} ${more} more lines: enter`, 'dim')]];
+  return [...lines.slice(0, room - 1), [styled(`${glyphs.ellipsis} ${more} more lines: enter`, 'dim')]];
 }

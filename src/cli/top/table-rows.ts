@@ -3,21 +3,30 @@
  * functions are pure.
  */
 import type { HealthCheck, NodeSummary, ServiceSummary } from '../../model/index.ts';
-import { type AskedAt, count, curlLine, digLine, gist, some, snippetOf, type State } from '../../views/index.ts';
 import {
-  type Coast,
-  drawCoast,
-  drawShore,
-  explanation,
-  type ExplanationOptions,
+  type QueryTarget,
+  count,
+  curlCommand,
+  digCommand,
+  summarizeOutput,
+  formatList,
+  snippetOf,
+  type State,
+} from '../../views/index.ts';
+import {
+  type SplitTable,
+  drawHostTable,
+  drawSplitTable,
+  rowDetails,
+  type RowDetailsOptions,
   type Host,
   type Line,
-  type Look,
-  matterOf,
+  type RenderOptions,
+  healthSummary,
   nameOf,
-  say,
+  styled,
   type Section,
-  toneOf,
+  styleOf,
 } from '../host-view/index.ts';
 
 /** The agent's summary of its datacenter. */
@@ -25,7 +34,7 @@ export interface Cluster {
   readonly services: readonly ServiceSummary[];
   readonly nodes: readonly NodeSummary[];
   /** The checks that are not passing, with critical ones first. */
-  readonly trouble: readonly HealthCheck[];
+  readonly failingChecks: readonly HealthCheck[];
 }
 
 export interface Entry {
@@ -36,25 +45,25 @@ export interface Entry {
   readonly service: string | undefined;
   /** A configuration snippet for the first setting that applies to the entry. */
   readonly setting?: string | undefined;
-  readonly explain: (options: ExplanationOptions) => readonly Section[];
+  readonly explain: (options: RowDetailsOptions) => readonly Section[];
 }
 
 export interface Listing {
   readonly title: string;
-  readonly matter: (isWide: boolean) => Line;
+  readonly summary: (isWide: boolean) => Line;
   readonly entries: readonly Entry[];
   /** Draws the entries at these indexes. */
-  readonly draw: (places: readonly number[], look: Look) => Coast;
+  readonly draw: (indexes: readonly number[], renderOptions: RenderOptions) => SplitTable;
 }
 
 export function hostListing(host: Host): Listing {
   const { view, isRegistering } = host;
   return {
     title: host.name,
-    matter: (isWide) => matterOf(view, isRegistering, isWide),
-    entries: view.lines.map((line) => {
-      const { container, port, state, service, own, skipped } = line;
-      const tags = service?.tags ?? own?.Tags ?? [];
+    summary: (isWide) => healthSummary(view, isRegistering, isWide),
+    entries: view.rows.map((line) => {
+      const { container, port, state, service, own: agentService, skipped } = line;
+      const tags = service?.tags ?? agentService?.Tags ?? [];
       const status = state === 'none' ? 'not registered' : state;
       // This is the setting that would register the port, or else the one that changes the service name.
       const set = skipped?.set[0] ?? service?.decisions.find((decision) => decision.set.length > 0)?.set[0];
@@ -63,19 +72,19 @@ export function hostListing(host: Host): Listing {
         words: [container?.name, container?.image, port, nameOf(line), status, ...tags].join(' ').toLowerCase(),
         service: skipped === undefined ? nameOf(line) : undefined,
         setting: set === undefined || container === undefined ? undefined : snippetOf(set, container),
-        explain: (options) => explanation(line, options),
+        explain: (options) => rowDetails(line, options),
       };
     }),
-    draw(places, look) {
-      const lines = places.map((place, index) => {
-        const line = view.lines[place]!;
-        const before = view.lines[places[index - 1] ?? -1];
+    draw(indexes, renderOptions) {
+      const lines = indexes.map((place, index) => {
+        const line = view.rows[place]!;
+        const before = view.rows[indexes[index - 1] ?? -1];
         // After filtering, the first remaining row of a container shows its name.
         return { ...line, isFirst: line.container === undefined || line.container !== before?.container };
       });
       // A filtered list omits the footer about excluded and stopped containers.
-      const isWhole = places.length === view.lines.length;
-      return drawCoast(isWhole ? view : { lines, meant: [], ended: 0 }, look);
+      const isUnfiltered = indexes.length === view.rows.length;
+      return drawHostTable(isUnfiltered ? view : { rows: lines, meant: [], ended: 0 }, renderOptions);
     },
   };
 }
@@ -90,30 +99,31 @@ const healthOf = (it: ServiceSummary): string => {
 };
 
 const ranks = { critical: 0, warning: 1 } as Readonly<Partial<Record<State, number>>>;
-const troubleFirst = <T extends Pick<ServiceSummary, 'Critical' | 'Warning'>>(items: readonly T[]): readonly T[] =>
+const worstFirst = <T extends Pick<ServiceSummary, 'Critical' | 'Warning'>>(items: readonly T[]): readonly T[] =>
   [...items].sort((a, b) => (ranks[stateOf(a)] ?? 2) - (ranks[stateOf(b)] ?? 2));
 
-function matterOfAll(items: readonly Pick<ServiceSummary, 'Critical' | 'Warning'>[], one: string): Line {
+function summarizeStates(items: readonly Pick<ServiceSummary, 'Critical' | 'Warning'>[], one: string): Line {
   const of = (state: State): number => items.filter((item) => stateOf(item) === state).length;
   const states = (['critical', 'warning', 'passing'] as const).filter((state) => of(state) > 0);
   const parts = states.flatMap((state, index) => [
-    say(`${index === 0 ? '' : ', '}${of(state)} `),
-    say(state, toneOf(state)),
+    styled(`${index === 0 ? '' : ', '}${of(state)} `),
+    styled(state, styleOf(state)),
   ]);
-  return [say(`${count(items.length, one)}${parts.length === 0 ? '' : ': '}`), ...parts];
+  return [styled(`${count(items.length, one)}${parts.length === 0 ? '' : ': '}`), ...parts];
 }
 
 /** Formats the output of each check, prefixed with its node or service. */
-const saidBy = (checks: readonly HealthCheck[], who: (check: HealthCheck) => string): Line[] =>
-  checks.map((check) => [say(`  ${who(check)}: `), say(gist(check).trimEnd(), 'dim')]);
+const checkOutputLines = (checks: readonly HealthCheck[], labelOf: (check: HealthCheck) => string): Line[] =>
+  checks.map((check) => [styled(`  ${labelOf(check)}: `), styled(summarizeOutput(check).trimEnd(), 'dim')]);
 
-export function servicesListing(datacenter: string, cluster: Cluster, askedAt: AskedAt): Listing {
-  const services = troubleFirst(cluster.services);
-  const troubleOf = ({ Name }: ServiceSummary) => cluster.trouble.filter(({ ServiceName }) => ServiceName === Name);
+export function servicesListing(datacenter: string, cluster: Cluster, queryTarget: QueryTarget): Listing {
+  const services = worstFirst(cluster.services);
+  const failingChecksOf = ({ Name }: ServiceSummary) =>
+    cluster.failingChecks.filter(({ ServiceName }) => ServiceName === Name);
   const where = ({ Node }: HealthCheck): string => Node;
   return {
     title: datacenter,
-    matter: () => matterOfAll(services, 'service'),
+    summary: () => summarizeStates(services, 'service'),
     entries: services.map((it) => ({
       key: it.Name,
       words: [it.Name, stateOf(it), ...it.Tags].join(' ').toLowerCase(),
@@ -121,21 +131,27 @@ export function servicesListing(datacenter: string, cluster: Cluster, askedAt: A
       explain: () => {
         const state = stateOf(it);
         const rest = healthOf(it).slice(state.length);
-        const head: Line = [say(`${it.Name} is `), say(state, toneOf(state)), say(rest)];
-        const facts = [
-          [say(`  instances  ${it.Instances} on ${count(it.Nodes, 'node')}`)],
-          [say(`  tags       ${it.Tags.join(',') || 'none'}`)],
+        const head: Line = [styled(`${it.Name} is `), styled(state, styleOf(state)), styled(rest)];
+        const details = [
+          [styled(`  instances  ${it.Instances} on ${count(it.Nodes, 'node')}`)],
+          [styled(`  tags       ${it.Tags.join(',') || 'none'}`)],
         ];
-        const ask = [digLine(it.Name, askedAt), curlLine(it.Name, askedAt)].filter((line) => line !== undefined);
-        return [[head, ...saidBy(troubleOf(it), where)], facts, ask.map((line) => [say(line)])];
+        const exampleQueries = [digCommand(it.Name, queryTarget), curlCommand(it.Name, queryTarget)].filter(
+          (line) => line !== undefined,
+        );
+        return [
+          [head, ...checkOutputLines(failingChecksOf(it), where)],
+          details,
+          exampleQueries.map((line) => [styled(line)]),
+        ];
       },
     })),
-    draw: (places, look) =>
-      drawShore(
-        places.map((place) => services[place]!),
+    draw: (indexes, renderOptions) =>
+      drawSplitTable(
+        indexes.map((place) => services[place]!),
         {
-          land: [{ head: 'INSTANCES', text: (it) => `${it.Instances} on ${count(it.Nodes, 'node')}` }],
-          sea: [
+          left: [{ head: 'INSTANCES', text: (it) => `${it.Instances} on ${count(it.Nodes, 'node')}` }],
+          right: [
             { head: 'SERVICE', text: ({ Name }) => Name, isSoft: true },
             { head: 'HEALTH', text: healthOf, isHealth: true },
           ],
@@ -143,46 +159,50 @@ export function servicesListing(datacenter: string, cluster: Cluster, askedAt: A
           stateOf,
         },
         '',
-        look,
+        renderOptions,
       ),
   };
 }
 
 export function nodesListing(datacenter: string, cluster: Cluster): Listing {
-  const nodes = troubleFirst(cluster.nodes);
-  const troubleOf = (it: NodeSummary) => cluster.trouble.filter(({ Node }) => Node === it.Node);
+  const nodes = worstFirst(cluster.nodes);
+  const failingChecksOf = (it: NodeSummary) => cluster.failingChecks.filter(({ Node }) => Node === it.Node);
   const what = ({ ServiceName, Name }: HealthCheck): string => ServiceName || Name;
   return {
     title: datacenter,
-    matter: () => matterOfAll(nodes, 'node'),
+    summary: () => summarizeStates(nodes, 'node'),
     entries: nodes.map((it) => ({
       key: it.Node,
       words: [it.Node, it.Address, stateOf(it), ...it.Services].join(' ').toLowerCase(),
       service: undefined,
       explain: () => {
         const state = stateOf(it);
-        const head: Line = [say(`${it.Node} is `), say(state, toneOf(state))];
-        const facts = [
-          [say(`  address   ${it.Address}`)],
-          [say(`  services  ${some(it.Services, it.ServiceCount) || 'none'}`)],
+        const head: Line = [styled(`${it.Node} is `), styled(state, styleOf(state))];
+        const details = [
+          [styled(`  address   ${it.Address}`)],
+          [styled(`  services  ${formatList(it.Services, it.ServiceCount) || 'none'}`)],
         ];
-        return [[head, ...saidBy(troubleOf(it), what)], facts, [[say(`On that host, portolan ps says why.`)]]];
+        return [
+          [head, ...checkOutputLines(failingChecksOf(it), what)],
+          details,
+          [[styled(`On that host, portolan ps says why.`)]],
+        ];
       },
     })),
-    draw: (places, look) =>
-      drawShore(
-        places.map((place) => nodes[place]!),
+    draw: (indexes, renderOptions) =>
+      drawSplitTable(
+        indexes.map((place) => nodes[place]!),
         {
-          land: [{ head: 'NODE', text: ({ Node }) => Node, isSoft: true }],
-          sea: [
+          left: [{ head: 'NODE', text: ({ Node }) => Node, isSoft: true }],
+          right: [
             { head: 'ADDRESS', text: ({ Address }) => Address },
             { head: 'HEALTH', text: stateOf, isHealth: true },
           ],
-          tail: { head: 'SERVICES', text: (it) => some(it.Services, it.ServiceCount) },
+          tail: { head: 'SERVICES', text: (it) => formatList(it.Services, it.ServiceCount) },
           stateOf,
         },
         '',
-        look,
+        renderOptions,
       ),
   };
 }

@@ -75,7 +75,8 @@ function descend(match: Match, field: FilterField, depth: number): Predicate {
   const part = match.selector[depth];
   if (part === undefined) return test(match, field);
   if (typeof field === 'object') {
-    if ('map' in field) return keyed(part, descend(match, { struct: field.map }, depth + 1), match.operator);
+    if ('map' in field)
+      return mapEntryPredicate(part, descend(match, { struct: field.map }, depth + 1), match.operator);
     const inner = 'struct' in field ? field.struct : field.list;
     const next = Object.hasOwn(inner, part) ? inner[part] : undefined;
     if (next === undefined) throw invalidSelector(match);
@@ -85,7 +86,7 @@ function descend(match: Match, field: FilterField, depth: number): Predicate {
     return 'struct' in field ? ofStruct : (value) => asList(value).some(ofStruct);
   }
   const element = elementsOfMaps.get(field);
-  if (element !== undefined) return keyed(part, descend(match, element, depth + 1), match.operator);
+  if (element !== undefined) return mapEntryPredicate(part, descend(match, element, depth + 1), match.operator);
   throw invalidSelector(match);
 }
 
@@ -99,7 +100,7 @@ function isMap(field: FilterField): boolean {
 }
 
 /** Applies `predicate` to a map entry. If the key is absent, the operator alone determines the result. */
-function keyed(key: string, predicate: Predicate, operator: MatchOperator): Predicate {
+function mapEntryPredicate(key: string, predicate: Predicate, operator: MatchOperator): Predicate {
   const absent = operator !== 'Equal' && operator !== 'In' && operator !== 'Is Not Empty';
   return (value) => {
     const map = asMap(value);
@@ -143,12 +144,12 @@ function equality(match: Match, field: FilterField): Predicate {
     case 'string':
       return (actual) => asText(actual) === value;
     case 'bool': {
-      const wanted = coerceBool(match);
-      return (actual) => (actual === true) === wanted;
+      const expected = coerceBool(match);
+      return (actual) => (actual === true) === expected;
     }
     case 'int': {
-      const wanted = coerceInt(match);
-      return (actual) => BigInt((actual as number | bigint | undefined) ?? 0) === wanted;
+      const expected = coerceInt(match);
+      return (actual) => BigInt((actual as number | bigint | undefined) ?? 0) === expected;
     }
     default:
       throw invalidOperator(match);

@@ -65,10 +65,10 @@ class Parser {
   }
 
   parse(): FilterTree {
-    this.#blank();
+    this.#skipSpace();
     const tree = this.#or();
     if (tree !== undefined) {
-      this.#blank();
+      this.#skipSpace();
       if (this.#at === this.#text.length) return tree;
       this.#fail('end of expression');
     }
@@ -89,7 +89,7 @@ class Parser {
     const operands = [first];
     for (;;) {
       const end = this.#at;
-      const next = this.#blank() && this.#word(op) && this.#gap() ? operand() : undefined;
+      const next = this.#skipSpace() && this.#word(op) && this.#requireSpace() ? operand() : undefined;
       if (next === undefined) {
         this.#at = end;
         return operands.reduceRight((right, left) => ({ op, left, right }));
@@ -101,7 +101,7 @@ class Parser {
   #not(): FilterTree | undefined {
     this.#enter();
     const start = this.#at;
-    if (this.#word('not') && this.#gap()) {
+    if (this.#word('not') && this.#requireSpace()) {
       const operand = this.#not();
       if (operand !== undefined) {
         this.#depth--;
@@ -117,10 +117,10 @@ class Parser {
   #group(): FilterTree | undefined {
     const start = this.#at;
     if (!this.#word('(')) return undefined;
-    this.#blank();
+    this.#skipSpace();
     const tree = this.#or();
     if (tree !== undefined) {
-      this.#blank();
+      this.#skipSpace();
       if (this.#word(')')) return tree;
     }
     this.#at = start;
@@ -141,9 +141,9 @@ class Parser {
     }
     this.#at = start;
     const value = this.#value();
-    if (value !== undefined && this.#blank()) {
-      const negated = this.#word('not') && this.#gap();
-      if (this.#word('in') && this.#gap()) {
+    if (value !== undefined && this.#skipSpace()) {
+      const negated = this.#word('not') && this.#requireSpace();
+      if (this.#word('in') && this.#requireSpace()) {
         const container = this.#selector();
         if (container !== undefined) {
           return { op: 'match', selector: container, operator: negated ? 'Not In' : 'In', value };
@@ -155,25 +155,25 @@ class Parser {
   }
 
   #operator(): MatchOperator | undefined {
-    const spaced = this.#blank();
+    const spaced = this.#skipSpace();
     if (this.#word('==')) {
-      this.#blank();
+      this.#skipSpace();
       return 'Equal';
     }
     if (this.#word('!=')) {
-      this.#blank();
+      this.#skipSpace();
       return 'Not Equal';
     }
     if (!spaced) return undefined;
-    const negated = this.#word('not') && this.#gap();
-    if (this.#word('contains')) return this.#gap() ? (negated ? 'Not In' : 'In') : undefined;
-    if (this.#word('matches')) return this.#gap() ? (negated ? 'Not Matches' : 'Matches') : undefined;
+    const negated = this.#word('not') && this.#requireSpace();
+    if (this.#word('contains')) return this.#requireSpace() ? (negated ? 'Not In' : 'In') : undefined;
+    if (this.#word('matches')) return this.#requireSpace() ? (negated ? 'Not Matches' : 'Matches') : undefined;
     return undefined;
   }
 
   #emptiness(): MatchOperator | undefined {
-    if (!this.#blank() || !this.#word('is') || !this.#gap()) return undefined;
-    const negated = this.#word('not') && this.#gap();
+    if (!this.#skipSpace() || !this.#word('is') || !this.#requireSpace()) return undefined;
+    const negated = this.#word('not') && this.#requireSpace();
     if (!this.#word('empty')) return undefined;
     return negated ? 'Is Not Empty' : 'Is Empty';
   }
@@ -192,10 +192,10 @@ class Parser {
         }
         path.push(part);
       } else if (this.#take('[')) {
-        this.#blank();
+        this.#skipSpace();
         const key = this.#string();
         if (key === undefined) throw this.#error(this.#at, 'rule "index": Invalid index');
-        this.#blank();
+        this.#skipSpace();
         if (!this.#take(']')) throw this.#error(this.#at, 'rule "index": Unclosed index expression');
         path.push(key);
       } else {
@@ -225,12 +225,12 @@ class Parser {
     return text;
   }
 
-  #blank(): boolean {
+  #skipSpace(): boolean {
     return this.#pattern(/[ \t\r\n]+/y, undefined) !== undefined;
   }
 
   /** Consumes required whitespace. */
-  #gap(): boolean {
+  #requireSpace(): boolean {
     return this.#pattern(/[ \t\r\n]+/y, 'a blank') !== undefined;
   }
 

@@ -10,13 +10,13 @@ export function decodeGoBase64(text: string): Buffer {
   const at = text.search(/[^A-Za-z\d+/\r\n]/);
   const digits = (at === -1 ? text : text.slice(0, at)).replaceAll(/[\r\n]/g, '').length;
   /** The number of digits in the last group of four. */
-  const place = digits % 4;
+  const remainder = digits % 4;
   if (at === -1) {
-    if (place !== 0) throw corrupt(text.length - place);
+    if (remainder !== 0) throw corrupt(text.length - remainder);
   } else {
-    if (text[at] !== '=' || place < 2) throw corrupt(at);
+    if (text[at] !== '=' || remainder < 2) throw corrupt(at);
     let end = at + 1;
-    if (place === 2) {
+    if (remainder === 2) {
       end = lineFeedsFrom(end);
       if (end === text.length) throw corrupt(end);
       if (text[end] !== '=') throw corrupt(end - 1);

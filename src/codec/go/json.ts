@@ -4,9 +4,9 @@
  * - In a file, text after the first value is an error.
  * - The encoder escapes HTML characters, writes bytes as base64 and keeps all digits of 64-bit integers.
  */
-import { atOnce } from '../../interfaces/index.ts';
-import { describeOddCharacter } from '../text/lookalike-characters.ts';
-import { join, type TextPlaces } from '../text/source-positions.ts';
+import { runSync } from '../../interfaces/index.ts';
+import { describeLookalike } from '../text/lookalike-characters.ts';
+import { mergeValue, type SourcePositions } from '../text/source-positions.ts';
 
 /** The maximum nesting depth for parsing and encoding. Go's limit is 10,000, far more than any request needs. */
 const depthMax = 512;
@@ -20,12 +20,12 @@ export class GoJsonError extends Error {
   readonly line: number;
   readonly column: number;
 
-  constructor(message: string, place: { offset: number; line: number; column: number }) {
+  constructor(message: string, position: { offset: number; line: number; column: number }) {
     super(message);
     this.name = 'GoJsonError';
-    this.offset = place.offset;
-    this.line = place.line;
-    this.column = place.column;
+    this.offset = position.offset;
+    this.line = position.line;
+    this.column = position.column;
   }
 }
 
@@ -45,9 +45,9 @@ export interface JsonFileOptions {
   /** Allows a trailing comma, as HCL 1 does when it parses JSON. */
   readonly trailingCommas?: boolean;
   /** Ignores any text after the value. */
-  readonly restIgnored?: boolean;
+  readonly ignoreTrailingText?: boolean;
   /** Receives the source position of each value. */
-  readonly places?: TextPlaces;
+  readonly positions?: SourcePositions;
 }
 
 /**
@@ -56,15 +56,15 @@ export interface JsonFileOptions {
  * @throws GoJsonError as {@link parseGoJson}, and `invalid character 'x' after top-level value`.
  */
 export function parseJsonFile(text: string, options: JsonFileOptions = {}): unknown {
-  return atOnce(parsingJsonFile(text, options));
+  return runSync(parseJsonFileSliced(text, options));
 }
 
 /**
  * The time-sliced form of {@link parseJsonFile}. It yields within top-level lists, which are what makes a file long.
  */
-export function parsingJsonFile(text: string, options: JsonFileOptions = {}): Generator<void, unknown> {
-  options.places?.begin(text);
-  return new Parser(text, options).parsingFile();
+export function parseJsonFileSliced(text: string, options: JsonFileOptions = {}): Generator<void, unknown> {
+  options.positions?.begin(text);
+  return new Parser(text, options).parseFileSliced();
 }
 
 class Parser {
@@ -84,10 +84,10 @@ class Parser {
     return this.#value();
   }
 
-  *parsingFile(): Generator<void, unknown> {
+  *parseFileSliced(): Generator<void, unknown> {
     this.#begin();
-    const value = this.#text.charCodeAt(this.#at) === 0x7b ? yield* this.#outermost() : this.#value();
-    if (this.#file?.restIgnored === true) return value;
+    const value = this.#text.charCodeAt(this.#at) === 0x7b ? yield* this.#topLevelObject() : this.#value();
+    if (this.#file?.ignoreTrailingText === true) return value;
     this.#skipSpace();
     if (this.#at < this.#text.length) throw this.#unexpected('after top-level value');
     return value;
@@ -99,25 +99,25 @@ class Parser {
   }
 
   /** Works like {@link #object}, but yields after each element of the object's lists. */
-  *#outermost(): Generator<void, unknown> {
+  *#topLevelObject(): Generator<void, unknown> {
     const object = Object.create(null) as Record<string, unknown>;
-    if (!this.#opens(0x7d)) return object;
+    if (!this.#open(0x7d)) return object;
     do {
       const key = this.#key();
       const from = this.#at;
       const isList = this.#text.charCodeAt(from) === 0x5b;
       this.#put(object, key, from, isList ? yield* this.#elements() : this.#value());
-    } while (this.#goesOn(0x7d, 'after object key:value pair'));
+    } while (this.#hasNextMember(0x7d, 'after object key:value pair'));
     return object;
   }
 
   *#elements(): Generator<void, unknown[]> {
     const array: unknown[] = [];
-    if (!this.#opens(0x5d)) return array;
+    if (!this.#open(0x5d)) return array;
     do {
       this.#element(array);
       yield;
-    } while (this.#goesOn(0x5d, 'after array element'));
+    } while (this.#hasNextMember(0x5d, 'after array element'));
     return array;
   }
 
@@ -146,20 +146,20 @@ class Parser {
 
   #object(): Record<string, unknown> {
     const object = Object.create(null) as Record<string, unknown>;
-    if (!this.#opens(0x7d)) return object;
+    if (!this.#open(0x7d)) return object;
     do {
       const key = this.#key();
       const from = this.#at;
       this.#put(object, key, from, this.#value());
-    } while (this.#goesOn(0x7d, 'after object key:value pair'));
+    } while (this.#hasNextMember(0x7d, 'after object key:value pair'));
     return object;
   }
 
   #array(): unknown[] {
     const array: unknown[] = [];
-    if (!this.#opens(0x5d)) return array;
+    if (!this.#open(0x5d)) return array;
     do this.#element(array);
-    while (this.#goesOn(0x5d, 'after array element'));
+    while (this.#hasNextMember(0x5d, 'after array element'));
     return array;
   }
 
@@ -179,36 +179,36 @@ class Parser {
 
   #put(object: Record<string, unknown>, key: string, from: number, value: unknown): void {
     if (this.#file === undefined) object[key] = value;
-    else join(object, key, value, from, this.#at, this.#file.places);
+    else mergeValue(object, key, value, from, this.#at, this.#file.positions);
   }
 
   #element(array: unknown[]): void {
     this.#skipSpace();
     const from = this.#at;
     array.push(this.#value());
-    this.#file?.places?.note(array, array.length - 1, from, this.#at);
+    this.#file?.positions?.note(array, array.length - 1, from, this.#at);
   }
 
   /** Enters an object or array. @returns false if it is empty, in which case its end is consumed too. */
-  #opens(end: number): boolean {
+  #open(end: number): boolean {
     this.#enter();
     this.#at++;
     this.#skipSpace();
-    return !this.#ends(end);
+    return !this.#tryClose(end);
   }
 
   /** Returns whether another member follows. If none does, consumes the end of the object or array. */
-  #goesOn(end: number, where: string): boolean {
+  #hasNextMember(end: number, where: string): boolean {
     this.#skipSpace();
-    if (this.#ends(end)) return false;
+    if (this.#tryClose(end)) return false;
     if (this.#text.charCodeAt(this.#at) !== 0x2c) throw this.#unexpected(where);
     this.#at++;
     if (this.#file?.trailingCommas !== true) return true;
     this.#skipSpace();
-    return !this.#ends(end);
+    return !this.#tryClose(end);
   }
 
-  #ends(end: number): boolean {
+  #tryClose(end: number): boolean {
     if (this.#text.charCodeAt(this.#at) !== end) return false;
     this.#depth--;
     this.#at++;
@@ -313,15 +313,15 @@ class Parser {
   #unexpected(where: string): GoJsonError {
     const character = this.#text[this.#at];
     if (character === undefined) return this.#error('unexpected EOF');
-    const odd = this.#file === undefined ? undefined : describeOddCharacter(character);
+    const lookalike = this.#file === undefined ? undefined : describeLookalike(character);
     // Go would report only the first byte, which does not help with an invisible or lookalike character.
-    if (odd !== undefined) return this.#error(`invalid character ${where}, ${odd}`);
-    const advice = this.#file === undefined ? '' : this.#adviceOn(character);
-    return this.#error(`invalid character ${quoteCharacter(character)} ${where}${advice}`);
+    if (lookalike !== undefined) return this.#error(`invalid character ${where}, ${lookalike}`);
+    const hint = this.#file === undefined ? '' : this.#hintFor(character);
+    return this.#error(`invalid character ${quoteCharacter(character)} ${where}${hint}`);
   }
 
   /** Returns a hint for syntax that JavaScript or YAML allows but JSON does not. */
-  #adviceOn(character: string): string {
+  #hintFor(character: string): string {
     if ('}]'.includes(character) && /,\s*$/.test(this.#text.slice(Math.max(0, this.#at - 100), this.#at))) {
       return ': remove the comma before it';
     }

@@ -533,10 +533,10 @@ function run({ instructions, start }: Program, text: string, budget: GoRegexpBud
     const code = at < text.length ? text.codePointAt(at)! : -1;
     pending.push(start, ...current);
     waiting.length = 0;
-    let looked = 0;
+    let executed = 0;
     while (pending.length > 0) {
       const index = pending.pop()!;
-      looked++;
+      executed++;
       if (seen[index] === step) continue;
       seen[index] = step;
       const instruction = instructions[index]!;
@@ -544,9 +544,9 @@ function run({ instructions, start }: Program, text: string, budget: GoRegexpBud
       if (instruction.op === 'fork') pending.push(instruction.other, instruction.next);
       else if (instruction.op === 'char') waiting.push(index);
       else if (instruction.op === 'note') pending.push(instruction.next);
-      else if (holds(instruction.kind, before, code)) pending.push(instruction.next);
+      else if (assertionHolds(instruction.kind, before, code)) pending.push(instruction.next);
     }
-    if (budget !== undefined && (budget.steps -= looked) < 0) throw new GoRegexpBudgetError();
+    if (budget !== undefined && (budget.steps -= executed) < 0) throw new GoRegexpBudgetError();
     if (code < 0) return false;
     current.length = 0;
     for (const index of waiting) {
@@ -559,20 +559,20 @@ function run({ instructions, start }: Program, text: string, budget: GoRegexpBud
 }
 
 /** A capture position that a thread recorded. The latest one for a slot wins. */
-interface Note {
+interface Capture {
   readonly slot: number;
   readonly at: number;
-  readonly earlier: Note | null;
+  readonly earlier: Capture | null;
 }
 
 interface Thread {
   readonly index: number;
-  readonly notes: Note | null;
+  readonly captures: Capture | null;
 }
 
 function submatch({ instructions, start }: Program, text: string, groups: number): readonly string[] | null {
   let current: Thread[] = [];
-  let found: Note | null = null;
+  let found: Capture | null = null;
   const seen = new Int32Array(instructions.length).fill(-1);
   let before = -1;
   for (let at = 0, step = 0; ; step++) {
@@ -580,49 +580,49 @@ function submatch({ instructions, start }: Program, text: string, groups: number
     const waiting: Thread[] = [];
     // The highest-priority thread is on top of the stack. A match discards all threads of lower priority.
     const pending = current.toReversed();
-    if (found === null) pending.unshift({ index: start, notes: null });
+    if (found === null) pending.unshift({ index: start, captures: null });
     while (pending.length > 0) {
-      const { index, notes } = pending.pop()!;
+      const { index, captures } = pending.pop()!;
       if (seen[index] === step) continue;
       seen[index] = step;
       const instruction = instructions[index]!;
       if (instruction.op === 'match') {
-        found = notes;
+        found = captures;
         break;
       }
       if (instruction.op === 'fork') {
-        pending.push({ index: instruction.other, notes }, { index: instruction.next, notes });
+        pending.push({ index: instruction.other, captures }, { index: instruction.next, captures });
       } else if (instruction.op === 'char') {
-        waiting.push({ index, notes });
+        waiting.push({ index, captures });
       } else if (instruction.op === 'note') {
-        pending.push({ index: instruction.next, notes: { slot: instruction.slot, at, earlier: notes } });
-      } else if (holds(instruction.kind, before, code)) {
-        pending.push({ index: instruction.next, notes });
+        pending.push({ index: instruction.next, captures: { slot: instruction.slot, at, earlier: captures } });
+      } else if (assertionHolds(instruction.kind, before, code)) {
+        pending.push({ index: instruction.next, captures });
       }
     }
     if (code < 0 || (found !== null && waiting.length === 0)) break;
     current = [];
-    for (const { index, notes } of waiting) {
+    for (const { index, captures } of waiting) {
       const instruction = instructions[index]!;
-      if (instruction.op === 'char' && instruction.test(code)) current.push({ index: instruction.next, notes });
+      if (instruction.op === 'char' && instruction.test(code)) current.push({ index: instruction.next, captures });
     }
     before = code;
     at += code > 0xffff ? 2 : 1;
   }
-  return found === null ? null : takenBy(found, text, groups);
+  return found === null ? null : capturedGroups(found, text, groups);
 }
 
-function takenBy(notes: Note, text: string, groups: number): readonly string[] {
-  const places = new Map<number, number>();
-  for (let note: Note | null = notes; note !== null; note = note.earlier) {
-    if (!places.has(note.slot)) places.set(note.slot, note.at);
+function capturedGroups(captures: Capture, text: string, groups: number): readonly string[] {
+  const offsets = new Map<number, number>();
+  for (let capture: Capture | null = captures; capture !== null; capture = capture.earlier) {
+    if (!offsets.has(capture.slot)) offsets.set(capture.slot, capture.at);
   }
   return Array.from({ length: groups }, (_, group) =>
-    text.slice(places.get(2 * group), places.get(2 * group + 1) ?? 0),
+    text.slice(offsets.get(2 * group), offsets.get(2 * group + 1) ?? 0),
   );
 }
 
-function holds(kind: Assertion, before: number, after: number): boolean {
+function assertionHolds(kind: Assertion, before: number, after: number): boolean {
   switch (kind) {
     case 'text-start':
       return before < 0;

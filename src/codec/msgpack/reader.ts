@@ -4,22 +4,22 @@
  * the remaining input before anything is allocated.
  */
 import { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
-import { recentText, recentTextBytesMax } from './string-cache.ts';
+import { cachedString, cachedStringBytesMax } from './string-cache.ts';
 
 /**
  * The allocation budget, in slots for values (items, pairs and fields). Every input gets `slotsMin` slots, plus one per
  * `bytesPerSlot` bytes. The densest real messages use one slot per three bytes. Without a budget, a million empty
  * records in one megabyte would allocate a gigabyte.
  */
-const placesMin = 1 << 20;
-const bytesPerPlace = 2;
+const slotsMin = 1 << 20;
+const bytesPerSlot = 2;
 /** The budget limit for a message of any length. This many slots take at least 256 MB of memory. */
-const placesMax = 1 << 25;
+const slotsMax = 1 << 25;
 /**
  * The most slots that one byte of encoder output can use: an empty list inside a list uses two. Records use fewer,
  * because the encoder writes their field names. This budget therefore admits every record that can be written.
  */
-const storedPlacesPerByte = 2;
+const storedSlotsPerByte = 2;
 
 export interface ReadOptions {
   /**
@@ -41,15 +41,15 @@ export class MsgpackReader {
   readonly #options: ReadOptions;
   #at: number;
   /** The remaining allocation budget. */
-  #places: number;
+  #slots: number;
 
   constructor(bytes: Uint8Array, position = 0, options = strict) {
     this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#at = position;
     this.#options = options;
-    this.#places = options.stored
-      ? placesMin + bytes.byteLength * storedPlacesPerByte
-      : Math.min(placesMax, placesMin + Math.floor(bytes.byteLength / bytesPerPlace));
+    this.#slots = options.stored
+      ? slotsMin + bytes.byteLength * storedSlotsPerByte
+      : Math.min(slotsMax, slotsMin + Math.floor(bytes.byteLength / bytesPerSlot));
   }
 
   /** Offset of the next value. */
@@ -75,18 +75,18 @@ export class MsgpackReader {
   }
 
   bool(): boolean {
-    const mark = this.#peek();
-    if (mark === 0xc0 || mark === 0xc2 || mark === 0x00) return this.#accept(false);
-    if (mark === 0xc3 || mark === 0x01) return this.#accept(true);
+    const marker = this.#peek();
+    if (marker === 0xc0 || marker === 0xc2 || marker === 0x00) return this.#accept(false);
+    if (marker === 0xc3 || marker === 0x01) return this.#accept(true);
     throw this.#unexpected('a bool');
   }
 
   /** A signed or unsigned integer; nil is 0. @throws MsgpackError beyond ±2^53. */
   int(): number {
-    const mark = this.#peek();
-    if (mark < 0x80) {
+    const marker = this.#peek();
+    if (marker < 0x80) {
       this.#at++;
-      return mark;
+      return marker;
     }
     const value = this.#integer('an integer');
     const number = Number(value);
@@ -110,12 +110,12 @@ export class MsgpackReader {
 
   /** A float of either width, or any integer; nil is 0. */
   float(): number {
-    const mark = this.#peek();
-    if (mark === 0xca) {
+    const marker = this.#peek();
+    if (marker === 0xca) {
       const at = this.#take(5);
       return this.#bytes.readFloatBE(at + 1);
     }
-    if (mark === 0xcb) {
+    if (marker === 0xcb) {
       const at = this.#take(9);
       return this.#bytes.readDoubleBE(at + 1);
     }
@@ -148,21 +148,21 @@ export class MsgpackReader {
 
   /** Number of values that follow; null for nil. */
   arrayHeader(): number | null {
-    const mark = this.#peek();
-    if (mark === 0xc0) return this.#accept(null);
-    const count = this.#count(mark, 0x90, 0xdc, 'a list');
+    const marker = this.#peek();
+    if (marker === 0xc0) return this.#accept(null);
+    const count = this.#count(marker, 0x90, 0xdc, 'a list');
     if (count > this.remaining) throw new MsgpackTruncated();
-    this.fill(count + 1);
+    this.chargeSlots(count + 1);
     return count;
   }
 
   /** Number of pairs that follow; null for nil. */
   mapHeader(): number | null {
-    const mark = this.#peek();
-    if (mark === 0xc0) return this.#accept(null);
-    const count = this.#count(mark, 0x80, 0xde, 'a map');
+    const marker = this.#peek();
+    if (marker === 0xc0) return this.#accept(null);
+    const count = this.#count(marker, 0x80, 0xde, 'a map');
     if (count * 2 > this.remaining) throw new MsgpackTruncated();
-    this.fill(2 * count + 1);
+    this.chargeSlots(2 * count + 1);
     return count;
   }
 
@@ -171,17 +171,17 @@ export class MsgpackReader {
    * input omits them.
    * @throws MsgpackError if the budget is exhausted.
    */
-  fill(places: number): void {
-    this.#places -= places;
-    if (this.#places < 0) throw new MsgpackError('more values than a message of this length may hold');
+  chargeSlots(slots: number): void {
+    this.#slots -= slots;
+    if (this.#slots < 0) throw new MsgpackError('more values than a message of this length may hold');
   }
 
   /** Reads msgpack that is embedded in a value from this reader. Both readers share one budget. */
   nested<T>(bytes: Uint8Array, read: (reader: MsgpackReader) => T): T {
     const inner = new MsgpackReader(bytes, 0, this.#options);
-    inner.#places = this.#places;
+    inner.#slots = this.#slots;
     const value = read(inner);
-    this.#places = inner.#places;
+    this.#slots = inner.#slots;
     return value;
   }
 
@@ -202,8 +202,8 @@ export class MsgpackReader {
   skip(): void {
     // A container adds its children to `pending`. There is no recursion, so no depth limit is needed.
     for (let pending = 1; pending > 0; pending--) {
-      const mark = this.#peek();
-      const head = headOf(mark);
+      const marker = this.#peek();
+      const head = headOf(marker);
       const at = this.#take(head.size);
       const count = head.lengthSize === 0 ? head.fixed : this.#bytes.readUIntBE(at + 1, head.lengthSize);
       if (head.kind === 'bytes') this.#take(count);
@@ -212,19 +212,19 @@ export class MsgpackReader {
     }
   }
 
-  #integer(wanted: string): number | bigint {
-    const mark = this.#peek();
-    if (mark < 0x80 || mark >= 0xe0) {
+  #integer(expected: string): number | bigint {
+    const marker = this.#peek();
+    if (marker < 0x80 || marker >= 0xe0) {
       this.#at++;
-      return mark < 0x80 ? mark : mark - 0x100;
+      return marker < 0x80 ? marker : marker - 0x100;
     }
-    switch (mark) {
+    switch (marker) {
       case 0xc0:
         return this.#accept(0);
       case 0xcc:
       case 0xcd:
       case 0xce: {
-        const size = 1 << (mark - 0xcc);
+        const size = 1 << (marker - 0xcc);
         return this.#bytes.readUIntBE(this.#take(1 + size) + 1, size);
       }
       case 0xcf:
@@ -232,13 +232,13 @@ export class MsgpackReader {
       case 0xd0:
       case 0xd1:
       case 0xd2: {
-        const size = 1 << (mark - 0xd0);
+        const size = 1 << (marker - 0xd0);
         return this.#bytes.readIntBE(this.#take(1 + size) + 1, size);
       }
       case 0xd3:
         return this.#bytes.readBigInt64BE(this.#take(9) + 1);
       default:
-        throw this.#unexpected(wanted);
+        throw this.#unexpected(expected);
     }
   }
 
@@ -246,20 +246,21 @@ export class MsgpackReader {
     if (this.#peek() === 0xc0) return this.#accept('');
     const length = this.#rawLength(false);
     const at = this.#take(length);
-    const recent = length <= recentTextBytesMax ? recentText(this.#bytes, at, length) : undefined;
+    const recent = length <= cachedStringBytesMax ? cachedString(this.#bytes, at, length) : undefined;
     return recent ?? this.#bytes.toString(encoding, at, at + length);
   }
 
   /** Reads the marker and length of a raw value, and stops at its bytes. */
-  #rawLength(binToo: boolean): number {
-    const mark = this.#peek();
-    if (mark >= 0xa0 && mark < 0xc0) {
+  #rawLength(allowBin: boolean): number {
+    const marker = this.#peek();
+    if (marker >= 0xa0 && marker < 0xc0) {
       this.#at++;
-      return mark & 0x1f;
+      return marker & 0x1f;
     }
-    const first = mark >= 0xd9 && mark <= 0xdb ? 0xd9 : binToo && mark >= 0xc4 && mark <= 0xc6 ? 0xc4 : undefined;
-    if (first === undefined) throw this.#unexpected(binToo ? 'bytes' : 'a string');
-    const size = 1 << (mark - first);
+    const first =
+      marker >= 0xd9 && marker <= 0xdb ? 0xd9 : allowBin && marker >= 0xc4 && marker <= 0xc6 ? 0xc4 : undefined;
+    if (first === undefined) throw this.#unexpected(allowBin ? 'bytes' : 'a string');
+    const size = 1 << (marker - first);
     return this.#bytes.readUIntBE(this.#take(1 + size) + 1, size);
   }
 
@@ -273,13 +274,13 @@ export class MsgpackReader {
     return bytes;
   }
 
-  #count(mark: number, fixed: number, wide: number, wanted: string): number {
-    if ((mark & 0xf0) === fixed) {
+  #count(marker: number, fixed: number, wide: number, expected: string): number {
+    if ((marker & 0xf0) === fixed) {
       this.#at++;
-      return mark & 0x0f;
+      return marker & 0x0f;
     }
-    if (mark !== wide && mark !== wide + 1) throw this.#unexpected(wanted);
-    const size = mark === wide ? 2 : 4;
+    if (marker !== wide && marker !== wide + 1) throw this.#unexpected(expected);
+    const size = marker === wide ? 2 : 4;
     return this.#bytes.readUIntBE(this.#take(1 + size) + 1, size);
   }
 
@@ -289,9 +290,9 @@ export class MsgpackReader {
   }
 
   #peek(): number {
-    const mark = this.#bytes[this.#at];
-    if (mark === undefined) throw new MsgpackTruncated();
-    return mark;
+    const marker = this.#bytes[this.#at];
+    if (marker === undefined) throw new MsgpackTruncated();
+    return marker;
   }
 
   /** Advances by `count` bytes. @returns the offset of the first one. */
@@ -302,8 +303,8 @@ export class MsgpackReader {
     return at;
   }
 
-  #unexpected(wanted: string): MsgpackError {
-    return new MsgpackError(`${wanted} was expected, found ${this.peekType()}`);
+  #unexpected(expected: string): MsgpackError {
+    return new MsgpackError(`${expected} was expected, found ${this.peekType()}`);
   }
 }
 
@@ -331,12 +332,12 @@ function head(
   return { size, lengthSize, fixed, kind, perItem };
 }
 
-const heads: readonly (MsgpackHead | undefined)[] = Array.from({ length: 256 }, (_, mark) => {
-  if (mark < 0x80 || mark >= 0xe0) return head(1, 0, 0);
-  if (mark < 0x90) return head(1, 0, mark & 0x0f, 'values', 2);
-  if (mark < 0xa0) return head(1, 0, mark & 0x0f, 'values');
-  if (mark < 0xc0) return head(1, 0, mark & 0x1f);
-  switch (mark) {
+const heads: readonly (MsgpackHead | undefined)[] = Array.from({ length: 256 }, (_, marker) => {
+  if (marker < 0x80 || marker >= 0xe0) return head(1, 0, 0);
+  if (marker < 0x90) return head(1, 0, marker & 0x0f, 'values', 2);
+  if (marker < 0xa0) return head(1, 0, marker & 0x0f, 'values');
+  if (marker < 0xc0) return head(1, 0, marker & 0x1f);
+  switch (marker) {
     case 0xc0:
     case 0xc2:
     case 0xc3:
@@ -378,20 +379,20 @@ const heads: readonly (MsgpackHead | undefined)[] = Array.from({ length: 256 }, 
 });
 
 /** @throws MsgpackError for ext and other markers that Consul does not use. */
-export function headOf(mark: number): MsgpackHead {
-  const found = heads[mark];
-  if (found === undefined) throw new MsgpackError(`the mark 0x${mark.toString(16)} begins no value`);
+export function headOf(marker: number): MsgpackHead {
+  const found = heads[marker];
+  if (found === undefined) throw new MsgpackError(`the mark 0x${marker.toString(16)} begins no value`);
   return found;
 }
 
-function typeOf(mark: number): MsgpackType {
-  if (mark < 0x80 || mark >= 0xe0 || (mark >= 0xcc && mark <= 0xd3)) return 'int';
-  if (mark < 0x90 || mark === 0xde || mark === 0xdf) return 'map';
-  if (mark < 0xa0 || mark === 0xdc || mark === 0xdd) return 'array';
-  if (mark < 0xc0 || (mark >= 0xd9 && mark <= 0xdb)) return 'raw';
-  if (mark === 0xc0) return 'nil';
-  if (mark === 0xc2 || mark === 0xc3) return 'bool';
-  if (mark === 0xca || mark === 0xcb) return 'float';
-  if (mark >= 0xc4 && mark <= 0xc6) return 'bin';
-  throw new MsgpackError(`the mark 0x${mark.toString(16)} begins no value`);
+function typeOf(marker: number): MsgpackType {
+  if (marker < 0x80 || marker >= 0xe0 || (marker >= 0xcc && marker <= 0xd3)) return 'int';
+  if (marker < 0x90 || marker === 0xde || marker === 0xdf) return 'map';
+  if (marker < 0xa0 || marker === 0xdc || marker === 0xdd) return 'array';
+  if (marker < 0xc0 || (marker >= 0xd9 && marker <= 0xdb)) return 'raw';
+  if (marker === 0xc0) return 'nil';
+  if (marker === 0xc2 || marker === 0xc3) return 'bool';
+  if (marker === 0xca || marker === 0xcb) return 'float';
+  if (marker >= 0xc4 && marker <= 0xc6) return 'bin';
+  throw new MsgpackError(`the mark 0x${marker.toString(16)} begins no value`);
 }

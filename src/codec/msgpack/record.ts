@@ -21,7 +21,7 @@ export function opt<T, In>(shape: Shape<T, In>): OptionalShape<Exclude<T, null>,
 }
 
 /** Like {@link opt}, for a field that older peers do not support. The field is sent only if it is not empty. */
-export function newer<T, In>(shape: Shape<T, In>): OptionalShape<Exclude<T, null>, In> {
+export function optOmitEmpty<T, In>(shape: Shape<T, In>): OptionalShape<Exclude<T, null>, In> {
   return { ...opt(shape), omitEmpty: true };
 }
 
@@ -41,15 +41,15 @@ type Row = Readonly<Record<string, unknown>>;
  * @param wireOnly fields that `T` lacks. They are written as zero values and ignored when read.
  */
 export function record<T extends object>(fields: RecordFields<T>, wireOnly: Fields = {}): Shape<T> {
-  let known: Required<Shape<Row>> | undefined;
+  let cached: Required<Shape<Row>> | undefined;
   // The shape is built lazily, as in `structAs`.
   const inner = (): Required<Shape<Row>> =>
-    (known ??= structOf(fields as Record<string, Shape<unknown> | OptionalShape<unknown>>, wireOnly));
+    (cached ??= structOf(fields as Record<string, Shape<unknown> | OptionalShape<unknown>>, wireOnly));
   return {
     write: (writer, value) => inner().write(writer, value as Row),
     read: (reader) => inner().read(reader) as T,
-    writing: (writer, value) => inner().writing(writer, value as Row),
-    reading: (reader) => inner().reading(reader) as Generator<void, T>,
+    writeSliced: (writer, value) => inner().writeSliced(writer, value as Row),
+    readSliced: (reader) => inner().readSliced(reader) as Generator<void, T>,
     get zero() {
       return inner().zero as T;
     },
@@ -125,10 +125,12 @@ export function converted<T, W>(
   return {
     write: (writer, value) => shape.write(writer, to(value)),
     read: (reader) => from(shape.read(reader)),
-    ...(shape.writing && { writing: (writer: MsgpackWriter, value: T) => shape.writing!(writer, to(value)) }),
-    ...(shape.reading && {
-      *reading(reader: MsgpackReader) {
-        return from(yield* shape.reading!(reader));
+    ...(shape.writeSliced && {
+      writeSliced: (writer: MsgpackWriter, value: T) => shape.writeSliced!(writer, to(value)),
+    }),
+    ...(shape.readSliced && {
+      *readSliced(reader: MsgpackReader) {
+        return from(yield* shape.readSliced!(reader));
       },
     }),
     get zero() {

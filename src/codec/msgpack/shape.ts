@@ -14,9 +14,9 @@ export interface Shape<out T, in In = T> {
   /** Go's zero value, which is used for a field that a message omits. */
   readonly zero: T;
   /** The time-sliced form of {@link write}, for large values. */
-  writing?(writer: MsgpackWriter, value: In): Generator<void, void>;
+  writeSliced?(writer: MsgpackWriter, value: In): Generator<void, void>;
   /** The time-sliced form of {@link read}. */
-  reading?(reader: MsgpackReader): Generator<void, T>;
+  readSliced?(reader: MsgpackReader): Generator<void, T>;
 }
 
 /** The type that a shape decodes to. */
@@ -167,7 +167,7 @@ export const any: Shape<MsgpackValue, unknown> = {
 };
 
 /** The number of items between two yields. Large items take 0.5 ms per batch, and several ms before V8 optimizes. */
-const itemsInTurn = 64;
+const itemsPerYield = 64;
 
 /** A Go slice. null maps to nil, which differs from an empty slice. */
 export function list<T, In = T>(item: Shape<T, In>): Shape<readonly T[] | null, readonly In[] | null> {
@@ -178,11 +178,11 @@ export function list<T, In = T>(item: Shape<T, In>): Shape<readonly T[] | null, 
     },
     read: (reader) => readItems(reader, item),
     zero: null,
-    *writing(writer, value) {
+    *writeSliced(writer, value) {
       if (value === null) writer.nil();
-      else yield* writingItems(writer, item, value);
+      else yield* writeItemsSliced(writer, item, value);
     },
-    reading: (reader) => readingItems(reader, item),
+    readSliced: (reader) => readItemsSliced(reader, item),
   };
 }
 
@@ -192,9 +192,9 @@ export function fullList<T, In = T>(item: Shape<T, In>): Shape<readonly T[], rea
     write: (writer, value) => writeItems(writer, item, value),
     read: (reader) => readItems(reader, item) ?? [],
     zero: Object.freeze([]),
-    writing: (writer, value) => writingItems(writer, item, value),
-    *reading(reader) {
-      return (yield* readingItems(reader, item)) ?? [];
+    writeSliced: (writer, value) => writeItemsSliced(writer, item, value),
+    *readSliced(reader) {
+      return (yield* readItemsSliced(reader, item)) ?? [];
     },
   };
 }
@@ -214,7 +214,7 @@ function readItems<T>(reader: MsgpackReader, item: Shape<T, never>): T[] | null 
   return items;
 }
 
-function* writingItems<In>(
+function* writeItemsSliced<In>(
   writer: MsgpackWriter,
   item: Shape<unknown, In>,
   items: readonly In[],
@@ -222,17 +222,17 @@ function* writingItems<In>(
   writer.arrayHeader(items.length);
   for (const [at, value] of items.entries()) {
     item.write(writer, value);
-    if (at % itemsInTurn === itemsInTurn - 1) yield;
+    if (at % itemsPerYield === itemsPerYield - 1) yield;
   }
 }
 
-function* readingItems<T>(reader: MsgpackReader, item: Shape<T, never>): Generator<void, T[] | null> {
+function* readItemsSliced<T>(reader: MsgpackReader, item: Shape<T, never>): Generator<void, T[] | null> {
   const count = reader.arrayHeader();
   if (count === null) return null;
   const items: T[] = [];
   for (let at = 0; at < count; at++) {
     items.push(readAt(at, item, reader));
-    if (at % itemsInTurn === itemsInTurn - 1) yield;
+    if (at % itemsPerYield === itemsPerYield - 1) yield;
   }
   return items;
 }

@@ -6,16 +6,16 @@ import { MsgpackError } from './error.ts';
 import { headOf } from './reader.ts';
 
 /** An incomplete value shorter than this is copied, so that a few bytes do not retain the whole chunk. */
-const ownBytesMax = 512;
+const copyBytesMax = 512;
 /** The buffer for an incomplete value grows up to this size. A longer value is kept as several chunks. */
-const partBytes = 1024 * 1024;
+const chunkBytes = 1024 * 1024;
 
 export class MsgpackStream {
   readonly #valueBytesMax: number;
   readonly #elementsMax: number;
   /** The scanned chunks of a long value that precede the current buffer. */
-  #parts: Uint8Array[] = [];
-  #partsLength = 0;
+  #chunks: Uint8Array[] = [];
+  #chunksLength = 0;
   /** Bytes below `#end` are never overwritten, so returned views stay valid. */
   #buffer: Buffer = Buffer.alloc(0);
   /** Whether this class allocated the buffer and may append to it. Otherwise it is the caller's chunk. */
@@ -41,7 +41,7 @@ export class MsgpackStream {
 
   /** The number of bytes that were pushed but not yet returned. */
   get bufferedBytes(): number {
-    return this.#partsLength + this.#end - this.#start;
+    return this.#chunksLength + this.#end - this.#start;
   }
 
   push(bytes: Uint8Array): void {
@@ -54,9 +54,11 @@ export class MsgpackStream {
       return;
     }
     if (this.#end + bytes.length > this.#buffer.length || !this.#owned) {
-      if (this.#end - this.#start + bytes.length > partBytes) this.#putAway();
+      if (this.#end - this.#start + bytes.length > chunkBytes) this.#storeChunk();
       const live = this.#end - this.#start;
-      this.#own(Math.max(live + bytes.length, this.#parts.length > 0 ? partBytes : Math.min(live * 2, partBytes)));
+      this.#reallocate(
+        Math.max(live + bytes.length, this.#chunks.length > 0 ? chunkBytes : Math.min(live * 2, chunkBytes)),
+      );
     }
     this.#buffer.set(bytes, this.#end);
     this.#end += bytes.length;
@@ -68,23 +70,23 @@ export class MsgpackStream {
    * @throws MsgpackError if the bytes are not msgpack or the value is too long.
    */
   next(bytesMax = this.#valueBytesMax): Uint8Array | undefined {
-    if (!this.#isWhole(bytesMax)) return undefined;
-    return this.#parts.length === 0 ? this.#cut() : Buffer.concat(this.#cutInParts());
+    if (!this.#isComplete(bytesMax)) return undefined;
+    return this.#chunks.length === 0 ? this.#cut() : Buffer.concat(this.#cutChunks());
   }
 
   /** Like {@link next}, but returns the value's chunks, so that the caller can join them in time slices. */
-  nextInParts(): readonly Uint8Array[] | undefined {
-    return this.#isWhole(this.#valueBytesMax) ? this.#cutInParts() : undefined;
+  nextChunks(): readonly Uint8Array[] | undefined {
+    return this.#isComplete(this.#valueBytesMax) ? this.#cutChunks() : undefined;
   }
 
   /** Stops splitting and returns the remaining buffered bytes. */
   rest(): Uint8Array {
     this.#at = this.#end;
-    return this.#parts.length === 0 ? this.#cut() : Buffer.concat(this.#cutInParts());
+    return this.#chunks.length === 0 ? this.#cut() : Buffer.concat(this.#cutChunks());
   }
 
   /** Continues the scan. @returns whether the value is complete. */
-  #isWhole(bytesMax: number): boolean {
+  #isComplete(bytesMax: number): boolean {
     while (this.#pending > 0) {
       if (this.#at >= this.#end) return this.#wait(bytesMax);
       const head = headOf(this.#buffer[this.#at]!);
@@ -102,7 +104,7 @@ export class MsgpackStream {
       }
     }
     if (this.#at > this.#end) return this.#wait(bytesMax);
-    checkLength(this.#partsLength + this.#at - this.#start, bytesMax);
+    checkLength(this.#chunksLength + this.#at - this.#start, bytesMax);
     return true;
   }
 
@@ -115,33 +117,33 @@ export class MsgpackStream {
     return value;
   }
 
-  #cutInParts(): readonly Uint8Array[] {
-    const parts = [...this.#parts, this.#cut()];
-    this.#parts = [];
-    this.#partsLength = 0;
-    return parts;
+  #cutChunks(): readonly Uint8Array[] {
+    const chunks = [...this.#chunks, this.#cut()];
+    this.#chunks = [];
+    this.#chunksLength = 0;
+    return chunks;
   }
 
   #wait(bytesMax: number): false {
     // Each missing value takes at least one byte, so an impossible count is rejected without waiting for more data.
-    const comeTo = Math.max(this.#at, this.#end) - this.#start;
-    checkLength(this.#partsLength + comeTo + this.#pending, bytesMax);
+    const received = Math.max(this.#at, this.#end) - this.#start;
+    checkLength(this.#chunksLength + received + this.#pending, bytesMax);
     const live = this.#end - this.#start;
-    if (!this.#owned && live > 0 && live < ownBytesMax) this.#own(ownBytesMax);
+    if (!this.#owned && live > 0 && live < copyBytesMax) this.#reallocate(copyBytesMax);
     return false;
   }
 
   /** Moves the scanned bytes to the value's list of chunks. */
-  #putAway(): void {
+  #storeChunk(): void {
     const to = Math.min(this.#at, this.#end);
     if (to === this.#start) return;
-    this.#parts.push(this.#buffer.subarray(this.#start, to));
-    this.#partsLength += to - this.#start;
+    this.#chunks.push(this.#buffer.subarray(this.#start, to));
+    this.#chunksLength += to - this.#start;
     this.#start = to;
   }
 
   /** Moves the remaining bytes to a newly allocated buffer with room to append. */
-  #own(bytes: number): void {
+  #reallocate(bytes: number): void {
     const grown = Buffer.allocUnsafe(bytes);
     this.#buffer.copy(grown, 0, this.#start, this.#end);
     this.#buffer = grown;

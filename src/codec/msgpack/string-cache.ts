@@ -4,25 +4,25 @@
  */
 
 /** The maximum size of a cached string in bytes. It covers names, addresses and UUIDs. */
-export const recentTextBytesMax = 40;
+export const cachedStringBytesMax = 40;
 /** The cache size, a power of two. A new string replaces the one with the same hash. */
-const places = 4096;
+const cacheSize = 4096;
 
-const texts: string[] = Array.from({ length: places }, () => '');
+const cache: string[] = Array.from({ length: cacheSize }, () => '');
 
 /** Decodes the bytes through the cache. Returns undefined unless they are ASCII, which all encodings decode alike. */
-export function recentText(bytes: Buffer, start: number, length: number): string | undefined {
+export function cachedString(bytes: Buffer, start: number, length: number): string | undefined {
   let hash = 0;
   for (let i = 0; i < length; i++) {
     const byte = bytes[start + i]!;
     if (byte > 0x7f) return undefined;
-    hash = (hash * 31 + byte) & (places - 1);
+    hash = (hash * 31 + byte) & (cacheSize - 1);
   }
-  const known = texts[hash]!;
-  if (known.length === length) {
+  const cached = cache[hash]!;
+  if (cached.length === length) {
     let same = 0;
-    while (same < length && known.charCodeAt(same) === bytes[start + same]) same++;
-    if (same === length) return known;
+    while (same < length && cached.charCodeAt(same) === bytes[start + same]) same++;
+    if (same === length) return cached;
   }
-  return (texts[hash] = bytes.toString('latin1', start, start + length));
+  return (cache[hash] = bytes.toString('latin1', start, start + length));
 }

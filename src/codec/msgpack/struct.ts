@@ -17,8 +17,8 @@ export type StructInput<F extends Fields> = { readonly [K in keyof F]?: ShapeInp
 export interface StructShape<F extends Fields> extends Shape<StructOf<F>, StructInput<F>> {
   /** For structs that embed this one: `struct({ Datacenter: str, ...queryOptions.fields })`. */
   readonly fields: F;
-  writing(writer: MsgpackWriter, value: StructInput<F>): Generator<void, void>;
-  reading(reader: MsgpackReader): Generator<void, StructOf<F>>;
+  writeSliced(writer: MsgpackWriter, value: StructInput<F>): Generator<void, void>;
+  readSliced(reader: MsgpackReader): Generator<void, StructOf<F>>;
 }
 
 /**
@@ -31,13 +31,13 @@ export function struct<const F extends Fields>(
   options: { readonly omitEmpty?: readonly (keyof F & string)[] } = {},
 ): StructShape<F> {
   let names: readonly string[] | undefined;
-  const made = (values: readonly unknown[]): StructOf<F> => {
+  const build = (values: readonly unknown[]): StructOf<F> => {
     names ??= Object.keys(fields);
     const record: Record<string, unknown> = {};
     for (let at = 0; at < names.length; at++) record[names[at]!] = values[at];
     return record as StructOf<F>;
   };
-  return Object.assign(structAs(fields, options.omitEmpty ?? [], made), { fields });
+  return Object.assign(structAs(fields, options.omitEmpty ?? [], build), { fields });
 }
 
 /**
@@ -47,14 +47,14 @@ export function struct<const F extends Fields>(
 export function structAs<T>(
   fields: Fields,
   omitEmpty: readonly string[],
-  made: (values: readonly unknown[]) => T,
+  build: (values: readonly unknown[]) => T,
 ): Required<Shape<T, Readonly<Record<string, unknown>>>> {
-  let known: Layout | undefined;
+  let cachedLayout: Layout | undefined;
   // The layout is built lazily, because hundreds of structs are declared at startup and few are used early.
-  const layout = (): Layout => (known ??= layoutOf(fields, omitEmpty));
-  let knownZeros: readonly unknown[] | undefined;
+  const layout = (): Layout => (cachedLayout ??= layoutOf(fields, omitEmpty));
+  let cachedZeros: readonly unknown[] | undefined;
   // The zero values are computed lazily, because a struct may contain a `lazy` shape that is not defined yet.
-  const zeros = (): readonly unknown[] => (knownZeros ??= layout().declared.map(({ shape }) => shape.zero));
+  const zeros = (): readonly unknown[] => (cachedZeros ??= layout().declared.map(({ shape }) => shape.zero));
   let zero: T | undefined;
 
   const presentIn = (value: Readonly<Record<string, unknown>>): readonly Field[] => {
@@ -74,14 +74,14 @@ export function structAs<T>(
     }
   };
 
-  function* writing(writer: MsgpackWriter, value: Readonly<Record<string, unknown>>): Generator<void, void> {
+  function* writeSliced(writer: MsgpackWriter, value: Readonly<Record<string, unknown>>): Generator<void, void> {
     const present = presentIn(value);
     writer.mapHeader(present.length);
     for (const { name, shape, key } of present) {
       writer.encoded(key);
       const field = value[name] === undefined ? shape.zero : value[name];
-      if (shape.writing === undefined) writeAt(name, shape, writer, field);
-      else yield* shape.writing(writer, field);
+      if (shape.writeSliced === undefined) writeAt(name, shape, writer, field);
+      else yield* shape.writeSliced(writer, field);
     }
   }
 
@@ -91,7 +91,7 @@ export function structAs<T>(
 
   /** Reads a nil or array-encoded struct completely. @returns the number of pairs that follow for a map, else 0. */
   const begin = (reader: MsgpackReader, values: unknown[]): number => {
-    reader.fill(values.length + 1);
+    reader.chargeSlots(values.length + 1);
     if (reader.peekType() !== 'array') return reader.mapHeader() ?? 0;
     const { declared } = layout();
     const count = reader.arrayHeader() ?? 0;
@@ -104,44 +104,44 @@ export function structAs<T>(
   };
 
   const read = (reader: MsgpackReader): T => {
-    const own = layout();
+    const structLayout = layout();
     const values = zeros().slice();
     for (let rest = begin(reader, values), expected = 0; rest > 0; rest--) {
-      const at = fieldAt(own, reader, expected);
+      const at = fieldAt(structLayout, reader, expected);
       if (at === undefined) {
         reader.skip();
         continue;
       }
-      const { name, shape, place } = own.sorted[at]!;
+      const { name, shape, place } = structLayout.sorted[at]!;
       values[place] = readAt(name, shape, reader);
       expected = at + 1;
     }
-    return made(values);
+    return build(values);
   };
 
-  function* reading(reader: MsgpackReader): Generator<void, T> {
-    const own = layout();
+  function* readSliced(reader: MsgpackReader): Generator<void, T> {
+    const structLayout = layout();
     const values = zeros().slice();
     for (let rest = begin(reader, values), expected = 0; rest > 0; rest--) {
-      const at = fieldAt(own, reader, expected);
+      const at = fieldAt(structLayout, reader, expected);
       if (at === undefined) {
         reader.skip();
         continue;
       }
-      const { name, shape, place } = own.sorted[at]!;
-      values[place] = shape.reading === undefined ? readAt(name, shape, reader) : yield* shape.reading(reader);
+      const { name, shape, place } = structLayout.sorted[at]!;
+      values[place] = shape.readSliced === undefined ? readAt(name, shape, reader) : yield* shape.readSliced(reader);
       expected = at + 1;
     }
-    return made(values);
+    return build(values);
   }
 
   return {
     write,
-    writing,
+    writeSliced,
     read,
-    reading,
+    readSliced,
     get zero() {
-      return (zero ??= Object.freeze(made(zeros())));
+      return (zero ??= Object.freeze(build(zeros())));
     },
   };
 }

@@ -56,22 +56,22 @@ export class MsgpackWriter {
   int(value: number | bigint): void {
     if (typeof value === 'bigint') {
       if (value >= -0x80000000n && value <= 0xffffffffn) this.int(Number(value));
-      else this.#wide(value);
+      else this.#int64(value);
       return;
     }
     if (!Number.isSafeInteger(value))
       throw new MsgpackRangeError(`an integer on the wire is exact, got ${value}`, 'encode');
     if (value >= 0) {
       if (value < 0x80) this.#byte(value);
-      else if (value <= 0xff) this.#marked(0xcc, value, 1);
-      else if (value <= 0xffff) this.#marked(0xcd, value, 2);
-      else if (value <= 0xffffffff) this.#marked(0xce, value, 4);
-      else this.#wide(BigInt(value));
+      else if (value <= 0xff) this.#withMarker(0xcc, value, 1);
+      else if (value <= 0xffff) this.#withMarker(0xcd, value, 2);
+      else if (value <= 0xffffffff) this.#withMarker(0xce, value, 4);
+      else this.#int64(BigInt(value));
     } else if (value >= -0x20) this.#byte(value & 0xff);
-    else if (value >= -0x80) this.#marked(0xd0, value & 0xff, 1);
-    else if (value >= -0x8000) this.#marked(0xd1, value & 0xffff, 2);
-    else if (value >= -0x80000000) this.#marked(0xd2, value >>> 0, 4);
-    else this.#wide(BigInt(value));
+    else if (value >= -0x80) this.#withMarker(0xd0, value & 0xff, 1);
+    else if (value >= -0x8000) this.#withMarker(0xd1, value & 0xffff, 2);
+    else if (value >= -0x80000000) this.#withMarker(0xd2, value >>> 0, 4);
+    else this.#int64(BigInt(value));
   }
 
   float64(value: number): void {
@@ -116,15 +116,15 @@ export class MsgpackWriter {
   /** Writes the header of an array with `count` values. */
   arrayHeader(count: number): void {
     if (count <= fixMapMax) this.#byte(0x90 | count);
-    else if (count <= 0xffff) this.#marked(0xdc, count, 2);
-    else this.#marked(0xdd, count, 4);
+    else if (count <= 0xffff) this.#withMarker(0xdc, count, 2);
+    else this.#withMarker(0xdd, count, 4);
   }
 
   /** Writes the header of a map with `count` pairs. */
   mapHeader(count: number): void {
     if (count <= fixMapMax) this.#byte(0x80 | count);
-    else if (count <= 0xffff) this.#marked(0xde, count, 2);
-    else this.#marked(0xdf, count, 4);
+    else if (count <= 0xffff) this.#withMarker(0xde, count, 2);
+    else this.#withMarker(0xdf, count, 4);
   }
 
   /** Appends bytes that are already encoded, such as a cached record. */
@@ -151,11 +151,11 @@ export class MsgpackWriter {
   #rawHeader(length: number): void {
     this.#reserve(5 + length);
     if (length <= fixRawMax) this.#byte(0xa0 | length);
-    else if (length <= 0xffff) this.#marked(0xda, length, 2);
-    else this.#marked(0xdb, length, 4);
+    else if (length <= 0xffff) this.#withMarker(0xda, length, 2);
+    else this.#withMarker(0xdb, length, 4);
   }
 
-  #wide(value: bigint): void {
+  #int64(value: bigint): void {
     if (value < int64Min || value > uint64Max) {
       throw new MsgpackRangeError(`an integer on the wire has 64 bits, got ${value}`, 'encode');
     }
@@ -170,9 +170,9 @@ export class MsgpackWriter {
     this.#buffer[this.#length++] = value;
   }
 
-  #marked(mark: number, value: number, size: 1 | 2 | 4): void {
+  #withMarker(marker: number, value: number, size: 1 | 2 | 4): void {
     this.#reserve(1 + size);
-    this.#buffer[this.#length] = mark;
+    this.#buffer[this.#length] = marker;
     this.#buffer.writeUIntBE(value, this.#length + 1, size);
     this.#length += 1 + size;
   }

@@ -48,9 +48,9 @@ function fromUtf8(bytes: Buffer): string {
   const line = before.split('\n').length;
   const column = before.length - before.lastIndexOf('\n');
   const byte = bytes[at]!;
-  const meant = byte >= 0xa0 ? `; in Latin-1 it is "${String.fromCharCode(byte)}"` : '';
+  const latin1Hint = byte >= 0xa0 ? `; in Latin-1 it is "${String.fromCharCode(byte)}"` : '';
   throw new TextError(
-    `it is not UTF-8: line ${line}, column ${column} has the byte 0x${byte.toString(16)}${meant}. Save it as UTF-8`,
+    `it is not UTF-8: line ${line}, column ${column} has the byte 0x${byte.toString(16)}${latin1Hint}. Save it as UTF-8`,
   );
 }
 

@@ -7,10 +7,10 @@
  * `js-hcl-parser` is the Go parser compiled to 2 MB of JavaScript. The other libraries parse version 2, which rejects
  * valid version 1 files.
  */
-import { atOnce } from '../../interfaces/index.ts';
-import { type JsonFileOptions, parsingJsonFile } from '../go/json.ts';
-import { describeOddCharacter } from './lookalike-characters.ts';
-import { join, type TextPlaces } from './source-positions.ts';
+import { runSync } from '../../interfaces/index.ts';
+import { type JsonFileOptions, parseJsonFileSliced } from '../go/json.ts';
+import { describeLookalike } from './lookalike-characters.ts';
+import { mergeValue, type SourcePositions } from './source-positions.ts';
 
 /** Deepest nesting of objects and lists. */
 const depthMax = 128;
@@ -37,8 +37,8 @@ export class HclError extends Error {
  * @param positions receives the source position of each value.
  * @throws HclError
  */
-export function parseHcl(text: string, places?: TextPlaces): HclObject {
-  return atOnce(new Parser(text, places).parsing());
+export function parseHcl(text: string, positions?: SourcePositions): HclObject {
+  return runSync(new Parser(text, positions).parseSliced());
 }
 
 /** Returns whether HCL 1 parses the text as JSON. */
@@ -49,16 +49,16 @@ export const isJsonInHcl = (text: string): boolean => /^\s*\{/.test(text);
  * @throws HclError, GoJsonError
  */
 export function parseHclOrJson(text: string, options: Omit<JsonFileOptions, 'trailingCommas'> = {}): unknown {
-  return atOnce(parsingHclOrJson(text, options));
+  return runSync(parseHclOrJsonSliced(text, options));
 }
 
 /** The time-sliced form of {@link parseHclOrJson}. It yields within top-level blocks and lists. */
-export function parsingHclOrJson(
+export function parseHclOrJsonSliced(
   text: string,
   options: Omit<JsonFileOptions, 'trailingCommas'> = {},
 ): Generator<void, unknown> {
-  if (!isJsonInHcl(text)) return new Parser(text, options.places).parsing();
-  return parsingJsonFile(text, { ...options, trailingCommas: true });
+  if (!isJsonInHcl(text)) return new Parser(text, options.positions).parseSliced();
+  return parseJsonFileSliced(text, { ...options, trailingCommas: true });
 }
 
 type TokenKind =
@@ -103,7 +103,7 @@ class Scanner {
   readonly #text: string;
   #at: number;
   /** The end of the last name or number, and how many columns hashicorp/hcl looks ahead from there. */
-  #looked = { from: -1, columns: 0 };
+  #lookahead = { from: -1, columns: 0 };
 
   constructor(text: string) {
     this.#text = text;
@@ -117,27 +117,27 @@ class Scanner {
     const c = text[at];
     // hashicorp/hcl advances one column each time it looks past the end for more of a name or number.
     if (c === undefined) {
-      const end = this.#looked.from === at ? at + this.#looked.columns : at;
+      const end = this.#lookahead.from === at ? at + this.#lookahead.columns : at;
       return { kind: 'EOF', text: '', at: end, end };
     }
     const name = this.#match(/[\p{L}_][\p{L}\p{Nd}_.-]*/uy);
     if (name !== undefined) {
-      this.#looked = { from: this.#at, columns: 1 };
+      this.#lookahead = { from: this.#at, columns: 1 };
       return { kind: name === 'true' || name === 'false' ? 'BOOL' : 'IDENT', text: name, at, end: this.#at };
     }
     const number = this.#match(/-?(?:0[xX][\da-fA-F]+|\d+(?:\.\d*)?(?:[eE][+-]?\d+)?)|\.\d+(?:[eE][+-]?\d+)?/y);
     if (number !== undefined) {
       const integer = /^-?(?:0[xX]|\d+$)/.test(number);
       if (integer && /^-?0\d/.test(number) && /[89]/.test(number)) throw this.error('illegal octal number', at);
-      this.#looked = { from: this.#at, columns: integer ? 2 : 1 };
+      this.#lookahead = { from: this.#at, columns: integer ? 2 : 1 };
       return { kind: integer ? 'NUMBER' : 'FLOAT', text: number, at, end: this.#at };
     }
     if (c === '"') return { kind: 'STRING', text: this.#string(), at, end: this.#at };
     if (c === '<') return { kind: 'HEREDOC', text: this.#heredoc(), at, end: this.#at };
     const kind = punctuation[c];
     if (kind === undefined) {
-      const odd = describeOddCharacter(c);
-      throw this.error(`illegal character${odd === undefined ? '' : `, ${odd}`}`, at);
+      const lookalike = describeLookalike(c);
+      throw this.error(`illegal character${lookalike === undefined ? '' : `, ${lookalike}`}`, at);
     }
     this.#at++;
     return { kind, text: c, at, end: this.#at };
@@ -248,22 +248,22 @@ const simpleEscapes: Readonly<Record<string, string>> = {
 
 class Parser {
   readonly #scanner: Scanner;
-  readonly #places: TextPlaces | undefined;
+  readonly #positions: SourcePositions | undefined;
   #token: Token;
   /** The end offset of the last consumed token. */
   #end = 0;
   #depth = 0;
 
-  constructor(text: string, places?: TextPlaces) {
+  constructor(text: string, positions?: SourcePositions) {
     // Like hashicorp/hcl, normalize Windows line endings so that they do not affect values.
     const normalized = text.replaceAll('\r\n', '\n');
-    places?.begin(normalized);
-    this.#places = places;
+    positions?.begin(normalized);
+    this.#positions = positions;
     this.#scanner = new Scanner(normalized);
     this.#token = this.#scanner.next();
   }
 
-  *parsing(): Generator<void, HclObject> {
+  *parseSliced(): Generator<void, HclObject> {
     const object = yield* this.#entries();
     if (!this.#is('EOF')) throw this.#error(`unexpected token: ${this.#token.kind}`);
     return object;
@@ -316,7 +316,7 @@ class Parser {
           at,
         );
       }
-      join(object, key.text, isText ? text : value, at, this.#end, this.#places);
+      mergeValue(object, key.text, isText ? text : value, at, this.#end, this.#positions);
       return;
     }
     if (this.#is('LBRACE')) {
@@ -330,7 +330,7 @@ class Parser {
         labelled[text] = this.#listOf(within, at);
         return labelled;
       }, inner);
-      join(object, key.text, this.#listOf(block, key.at), key.at, this.#end, this.#places);
+      mergeValue(object, key.text, this.#listOf(block, key.at), key.at, this.#end, this.#positions);
       return;
     }
     if (labels.length > 0) throw this.#error(`nested object expected: LBRACE got: ${this.#token.kind}`);
@@ -340,13 +340,13 @@ class Parser {
   /** Wraps an object in a list, as HCL 1 does. */
   #listOf(object: HclObject, from: number): HclObject[] {
     const list = [object];
-    this.#places?.note(list, 0, from, this.#end);
+    this.#positions?.note(list, 0, from, this.#end);
     return list;
   }
 
   #object(): HclObject {
     this.#advance();
-    const object = atOnce(this.#entries());
+    const object = runSync(this.#entries());
     if (!this.#is('RBRACE')) {
       // At EOF, hashicorp/hcl has advanced one more column.
       const at = this.#token.at + (this.#is('EOF') ? 1 : 0);
@@ -371,7 +371,7 @@ class Parser {
         return this.#listOf(this.#object(), from);
       }
       case 'LBRACK':
-        return atOnce(this.#list());
+        return runSync(this.#list());
       default:
         throw this.#error(`unknown token: ${this.#token.kind} ${this.#token.text}`.trimEnd());
     }
@@ -386,7 +386,7 @@ class Parser {
       if (this.#is('RBRACK')) break;
       const from = this.#token.at;
       list.push(this.#is('LBRACE') ? this.#object() : this.#value());
-      this.#places?.note(list, list.length - 1, from, this.#end);
+      this.#positions?.note(list, list.length - 1, from, this.#end);
       if (!this.#is('COMMA') && !this.#is('RBRACK')) {
         throw this.#error(`error parsing list, expected comma or list end, got: ${this.#token.kind}`);
       }

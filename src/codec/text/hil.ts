@@ -67,7 +67,7 @@ class Parser {
     const parts: (string | Evaluate)[] = [];
     let literal = '';
     while (!ends()) {
-      if (this.#at >= this.#text.length) throw this.#problem('unterminated text');
+      if (this.#at >= this.#text.length) throw this.#error('unterminated text');
       if (this.#take('$${')) literal += '${';
       else if (this.#take('${')) {
         parts.push(literal, this.#expression());
@@ -75,9 +75,11 @@ class Parser {
         this.#expect('}');
       } else if (quoted && this.#take('\\')) {
         const escaped = this.#text[this.#at++];
-        const meant = ({ n: '\n', t: '\t', '"': '"', '\\': '\\' } as Readonly<Record<string, string>>)[escaped ?? ''];
-        if (meant === undefined) throw this.#problem('unknown escape sequence');
-        literal += meant;
+        const unescaped = ({ n: '\n', t: '\t', '"': '"', '\\': '\\' } as Readonly<Record<string, string>>)[
+          escaped ?? ''
+        ];
+        if (unescaped === undefined) throw this.#error('unknown escape sequence');
+        literal += unescaped;
       } else literal += this.#text[this.#at++]!;
     }
     parts.push(literal);
@@ -85,7 +87,7 @@ class Parser {
   }
 
   #expression(): Evaluate {
-    if (++this.#depth > depthMax) throw this.#problem(`nested deeper than ${depthMax}`);
+    if (++this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax}`);
     const condition = this.#binary(0);
     let result = condition;
     if (this.#takeToken('?')) {
@@ -126,14 +128,14 @@ class Parser {
   }
 
   #primary(): Evaluate {
-    this.#skipBlanks();
+    this.#skipSpace();
     if (this.#take('(')) {
       const inner = this.#expression();
       this.#expect(')');
       return inner;
     }
     if (this.#take('"')) {
-      if (++this.#depth > depthMax) throw this.#problem(`nested deeper than ${depthMax}`);
+      if (++this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax}`);
       const inner = this.#template(() => this.#take('"'), true);
       this.#depth--;
       return inner;
@@ -141,11 +143,11 @@ class Parser {
     const number = this.#match(/\d+/y);
     if (number !== null) {
       const value = Number(number);
-      if (!Number.isSafeInteger(value)) throw this.#problem('number out of range');
+      if (!Number.isSafeInteger(value)) throw this.#error('number out of range');
       return () => value;
     }
     const name = this.#match(/[A-Za-z_][\w.-]*/y);
-    if (name === null) throw this.#problem('expected an expression');
+    if (name === null) throw this.#error('expected an expression');
     if (name === 'true' || name === 'false') return () => name === 'true';
     return this.#takeToken('(') ? this.#call(name) : variable(name);
   }
@@ -160,7 +162,7 @@ class Parser {
     };
   }
 
-  #skipBlanks(): void {
+  #skipSpace(): void {
     this.#match(/\s+/y);
   }
 
@@ -179,15 +181,15 @@ class Parser {
   }
 
   #takeToken(text: string): boolean {
-    this.#skipBlanks();
+    this.#skipSpace();
     return this.#take(text);
   }
 
   #expect(text: string): void {
-    if (!this.#takeToken(text)) throw this.#problem(`expected "${text}"`);
+    if (!this.#takeToken(text)) throw this.#error(`expected "${text}"`);
   }
 
-  #problem(reason: string): HilError {
+  #error(reason: string): HilError {
     return new HilError(`parse error at 1:${this.#at + 1}: ${reason}`);
   }
 }

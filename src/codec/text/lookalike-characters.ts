@@ -3,49 +3,49 @@
  * would accept them as ordinary text or fail for no visible reason, so error messages name them.
  */
 
-type Kind = { readonly name: string; readonly instead: string };
+type Kind = { readonly name: string; readonly fix: string };
 
 const kinds: readonly (readonly [characters: string, kind: Kind])[] = [
-  ['\u00a0\u2007\u202f', { name: 'a no-break space', instead: 'type an ordinary blank' }],
-  ['\u200b\u200c\u200d\u2060\ufeff\u00ad', { name: 'an invisible character', instead: 'delete it' }],
+  ['\u00a0\u2007\u202f', { name: 'a no-break space', fix: 'type an ordinary blank' }],
+  ['\u200b\u200c\u200d\u2060\ufeff\u00ad', { name: 'an invisible character', fix: 'delete it' }],
   [
     '\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2008\u2009\u200a\u3000',
-    { name: 'a wide or narrow space', instead: 'type an ordinary blank' },
+    { name: 'a wide or narrow space', fix: 'type an ordinary blank' },
   ],
-  ['\u2028\u2029\u0085', { name: 'a line separator', instead: 'type an ordinary line end' }],
-  ['“”„‟″«»', { name: 'a typographic quote', instead: 'type "' }],
-  ['‘’‚‛′', { name: 'a typographic quote', instead: 'type \' or "' }],
-  ['‐‑‒–—−', { name: 'a typographic dash', instead: 'type -' }],
-  ['\u001b', { name: "the beginning of a terminal's colour code", instead: 'delete it up to the next m' }],
-  ['\u0000', { name: 'a zero byte', instead: 'delete it' }],
-  ['：', { name: 'a full-width colon', instead: 'type :' }],
-  ['，', { name: 'a full-width comma', instead: 'type ,' }],
+  ['\u2028\u2029\u0085', { name: 'a line separator', fix: 'type an ordinary line end' }],
+  ['“”„‟″«»', { name: 'a typographic quote', fix: 'type "' }],
+  ['‘’‚‛′', { name: 'a typographic quote', fix: 'type \' or "' }],
+  ['‐‑‒–—−', { name: 'a typographic dash', fix: 'type -' }],
+  ['\u001b', { name: "the beginning of a terminal's colour code", fix: 'delete it up to the next m' }],
+  ['\u0000', { name: 'a zero byte', fix: 'delete it' }],
+  ['：', { name: 'a full-width colon', fix: 'type :' }],
+  ['，', { name: 'a full-width comma', fix: 'type ,' }],
 ];
 
 /** A backtick is reported only if a parser fails on it, because it is a normal character inside strings. */
-const fence: Kind = { name: 'a mark of a web page or chat', instead: 'remove what they put around the text' };
+const fence: Kind = { name: 'a mark of a web page or chat', fix: 'remove what they put around the text' };
 
 const byCharacter: ReadonlyMap<string, Kind> = new Map(
   kinds.flatMap(([characters, kind]) => Array.from(characters, (character) => [character, kind] as const)),
 );
 
-const odd = new RegExp(`[${[...byCharacter.keys()].join('')}]`, 'u');
+const lookalikePattern = new RegExp(`[${[...byCharacter.keys()].join('')}]`, 'u');
 
 /** Describes a lookalike character and its replacement. Returns undefined for an ordinary character. */
-export function describeOddCharacter(character: string): string | undefined {
+export function describeLookalike(character: string): string | undefined {
   const kind = character === '`' ? fence : byCharacter.get(character);
   if (kind === undefined) return undefined;
   const code = character.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0');
-  return `${kind.name} (U+${code}): ${kind.instead}`;
+  return `${kind.name} (U+${code}): ${kind.fix}`;
 }
 
 /** Returns the index of the first lookalike character at or after `start`, or -1. */
-export function findOddCharacter(text: string, start = 0): number {
-  const found = odd.exec(text.slice(start));
+export function findLookalike(text: string, start = 0): number {
+  const found = lookalikePattern.exec(text.slice(start));
   return found === null ? -1 : start + found.index;
 }
 
 /** Returns whether `text` is enclosed in typographic quotes. */
-export function isOddlyQuoted(text: string): boolean {
+export function hasTypographicQuotes(text: string): boolean {
   return /^[“”„‟″«»‘’‚‛′].*[“”„‟″«»‘’‚‛′"']$/su.test(text);
 }

@@ -7,7 +7,7 @@ import { Composer, type CST, type Document, isMap, isSeq, Lexer, type ParsedNode
 
 const options = { version: '1.2', merge: false, prettyErrors: false, uniqueKeys: true } as const;
 /** The number of tokens between two yields. They take far less than a millisecond. */
-const tokensPerStep = 200;
+const tokensPerYield = 200;
 /** The minimum number of elements that are worth composing as a batch. */
 const elementsMin = 50;
 
@@ -16,7 +16,7 @@ export interface YamlDocument {
   readonly problem: YAMLError | undefined;
 }
 
-export function* parsingYamlDocuments(text: string): Generator<void, readonly YamlDocument[]> {
+export function* parseYamlDocumentsSliced(text: string): Generator<void, readonly YamlDocument[]> {
   const parser = new Parser();
   const composer = new Composer(options);
   const composed: Document.Parsed[] = [];
@@ -31,7 +31,7 @@ export function* parsingYamlDocuments(text: string): Generator<void, readonly Ya
   let count = 0;
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) compose(token);
-    if (++count % tokensPerStep !== 0) continue;
+    if (++count % tokensPerYield !== 0) continue;
     // Directives define tags for a whole document, so its elements cannot be composed separately.
     if (!hasDirectives) elements.at(-1)!.takeFrom(parser.stack);
     yield;

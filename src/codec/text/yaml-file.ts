@@ -3,10 +3,10 @@
  * merge keys (`<<: *name`). Unquoted templates and typographic quotes are reported as errors instead of being misread.
  */
 import { isAlias, isCollection, isMap, isScalar, isSeq, type Node, Scalar, type YAMLMap } from 'yaml';
-import { atOnce } from '../../interfaces/index.ts';
-import { describeOddCharacter, findOddCharacter, isOddlyQuoted } from './lookalike-characters.ts';
-import type { TextPlace, TextPlaces } from './source-positions.ts';
-import { parsingYamlDocuments, type YamlDocument } from './yaml-documents.ts';
+import { runSync } from '../../interfaces/index.ts';
+import { describeLookalike, findLookalike, hasTypographicQuotes } from './lookalike-characters.ts';
+import type { SourcePosition, SourcePositions } from './source-positions.ts';
+import { parseYamlDocumentsSliced, type YamlDocument } from './yaml-documents.ts';
 
 /** Deepest nesting of maps and lists. */
 const depthMax = 128;
@@ -19,7 +19,7 @@ export class YamlFileError extends Error {
   readonly line: number;
   readonly column: number;
 
-  constructor(message: string, { line, column }: TextPlace) {
+  constructor(message: string, { line, column }: SourcePosition) {
     super(message);
     this.name = 'YamlFileError';
     this.line = line;
@@ -31,19 +31,19 @@ export class YamlFileError extends Error {
  * @returns the values of the documents that are not empty.
  * @throws YamlFileError
  */
-export function parseYamlFile(text: string, places: TextPlaces): unknown[] {
-  return atOnce(parsingYamlFile(text, places));
+export function parseYamlFile(text: string, positions: SourcePositions): unknown[] {
+  return runSync(parseYamlFileSliced(text, positions));
 }
 
 /** The time-sliced form of {@link parseYamlFile}. It yields within top-level lists. */
-export function* parsingYamlFile(text: string, places: TextPlaces): Generator<void, unknown[]> {
-  places.begin(text);
-  const fail = (message: string, at: number): YamlFileError => new YamlFileError(message, places.at(at));
-  const deep = yield* findingTooDeep(text);
+export function* parseYamlFileSliced(text: string, positions: SourcePositions): Generator<void, unknown[]> {
+  positions.begin(text);
+  const fail = (message: string, at: number): YamlFileError => new YamlFileError(message, positions.at(at));
+  const deep = yield* findTooDeepSliced(text);
   if (deep >= 0) throw fail('nested too deeply', deep);
   let documents: readonly YamlDocument[];
   try {
-    documents = yield* parsingYamlDocuments(text);
+    documents = yield* parseYamlDocumentsSliced(text);
   } catch (error) {
     if (error instanceof RangeError) throw fail('nested too deeply', 0);
     throw error;
@@ -51,7 +51,7 @@ export function* parsingYamlFile(text: string, places: TextPlaces): Generator<vo
   const values: unknown[] = [];
   for (const { contents, problem } of documents) {
     if (problem !== undefined) throw fail(causeOf(text, problem.message, problem.pos[0]), problem.pos[0]);
-    const value = yield* new Reader(text, places, fail).reading(contents);
+    const value = yield* new Reader(text, positions, fail).readSliced(contents);
     if (value !== null) values.push(value);
   }
   return values;
@@ -61,7 +61,7 @@ export function* parsingYamlFile(text: string, places: TextPlaces): Generator<vo
  * Returns the offset at which brackets, or lists opened on one line, are nested too deeply, or -1. The library recurses
  * for each level and can leave so little stack that Node.js aborts the process.
  */
-function* findingTooDeep(text: string): Generator<void, number> {
+function* findTooDeepSliced(text: string): Generator<void, number> {
   let brackets = 0;
   let entries = 0;
   let isLineStart = true;
@@ -87,12 +87,12 @@ function causeOf(text: string, message: string, at: number): string {
   const line = text.slice(start, end < 0 ? undefined : end);
   const template = line.trimEnd().endsWith('}}') ? /(?:^|[:-]\s+)(\{\{.*)/s.exec(line.trimEnd())?.[1] : undefined;
   if (template !== undefined) return quoteTemplate(template);
-  if (text[at] === '`') return `${message}, ${describeOddCharacter('`')!}`;
-  const odd = findOddCharacter(text.slice(0, end < 0 ? undefined : end));
-  const name = odd < 0 ? undefined : describeOddCharacter(text[odd]!);
+  if (text[at] === '`') return `${message}, ${describeLookalike('`')!}`;
+  const lookalikeAt = findLookalike(text.slice(0, end < 0 ? undefined : end));
+  const name = lookalikeAt < 0 ? undefined : describeLookalike(text[lookalikeAt]!);
   if (name === undefined) return message;
-  const before = text.slice(0, odd);
-  return `${message}. Line ${before.split('\n').length}, column ${odd - before.lastIndexOf('\n')} has ${name}`;
+  const before = text.slice(0, lookalikeAt);
+  return `${message}. Line ${before.split('\n').length}, column ${lookalikeAt - before.lastIndexOf('\n')} has ${name}`;
 }
 
 const quoteTemplate = (template: string): string =>
@@ -100,39 +100,39 @@ const quoteTemplate = (template: string): string =>
 
 class Reader {
   readonly #text: string;
-  readonly #places: TextPlaces;
+  readonly #positions: SourcePositions;
   readonly #fail: (message: string, at: number) => YamlFileError;
   readonly #anchors = new Map<string, Node>();
   #depth = 0;
   /** The number of aliases that are currently being resolved. */
-  #following = 0;
+  #aliasDepth = 0;
   #aliased = 0;
 
-  constructor(text: string, places: TextPlaces, fail: (message: string, at: number) => YamlFileError) {
+  constructor(text: string, positions: SourcePositions, fail: (message: string, at: number) => YamlFileError) {
     this.#text = text;
-    this.#places = places;
+    this.#positions = positions;
     this.#fail = fail;
   }
 
   /** Reads the value of a document, yielding after each element of its top-level lists. */
-  *reading(node: Node | null): Generator<void, unknown> {
+  *readSliced(node: Node | null): Generator<void, unknown> {
     if (!isMap(node) || node.anchor !== undefined) return this.read(node);
     this.#depth++;
-    return yield* this.#mapping(node, node.range![0], true);
+    return yield* this.#readMap(node, node.range![0], true);
   }
 
   read(node: Node | null): unknown {
     if (node === null) return null;
     const at = node.range?.[0] ?? 0;
-    if (this.#following > 0 && ++this.#aliased > aliasedValuesMax) {
+    if (this.#aliasDepth > 0 && ++this.#aliased > aliasedValuesMax) {
       throw this.#fail(`aliases add more than ${aliasedValuesMax} values`, at);
     }
     if (isAlias(node)) {
       const target = this.#anchors.get(node.source);
       if (target === undefined) throw this.#fail(`nothing above is called &${node.source}`, at);
-      this.#following++;
+      this.#aliasDepth++;
       const value = this.#nested(target, at);
-      this.#following--;
+      this.#aliasDepth--;
       return value;
     }
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, node);
@@ -143,54 +143,54 @@ class Reader {
     if (isScalar(node)) return this.#scalar(node, at);
     if (++this.#depth > depthMax) throw this.#fail(`nested deeper than ${depthMax} levels`, at);
     const value: unknown = isSeq(node)
-      ? atOnce(this.#listing(node.items as (Node | null)[]))
-      : atOnce(this.#mapping(node as YAMLMap, at));
+      ? runSync(this.#readList(node.items as (Node | null)[]))
+      : runSync(this.#readMap(node as YAMLMap, at));
     this.#depth--;
     return value;
   }
 
   #scalar(node: Scalar, at: number): unknown {
     const { value } = node;
-    if (node.type === Scalar.PLAIN && typeof value === 'string') this.#requireOrdinary(value, at);
+    if (node.type === Scalar.PLAIN && typeof value === 'string') this.#rejectLookalikes(value, at);
     return value;
   }
 
   /** Rejects typographic quotes and spaces around a plain scalar, which would become part of the string. */
-  #requireOrdinary(text: string, at: number): void {
-    if (isOddlyQuoted(text)) throw this.#fail(`${text} has ${describeOddCharacter(text[0]!)!}`, at);
+  #rejectLookalikes(text: string, at: number): void {
+    if (hasTypographicQuotes(text)) throw this.#fail(`${text} has ${describeLookalike(text[0]!)!}`, at);
     for (const [end, offset] of [
       [text[0], 0],
       [text.at(-1), text.length - 1],
     ] as const) {
-      const name = end === undefined || end.trim() !== '' ? undefined : describeOddCharacter(end);
+      const name = end === undefined || end.trim() !== '' ? undefined : describeLookalike(end);
       if (name !== undefined) throw this.#fail(`${JSON.stringify(text.trim())} has ${name}`, at + offset);
     }
   }
 
-  *#listing(items: readonly (Node | null)[]): Generator<void, unknown[]> {
+  *#readList(items: readonly (Node | null)[]): Generator<void, unknown[]> {
     const list: unknown[] = [];
     for (const item of items) {
-      this.#note(list, list.length, item);
+      this.#recordSpan(list, list.length, item);
       list.push(this.read(item));
       yield;
     }
     return list;
   }
 
-  *#mapping(node: YAMLMap, at: number, isOutermost = false): Generator<void, Record<string, unknown>> {
+  *#readMap(node: YAMLMap, at: number, isOutermost = false): Generator<void, Record<string, unknown>> {
     const map = Object.create(null) as Record<string, unknown>;
     const merged: (Node | null)[] = [];
     for (const pair of node.items) {
       const key = pair.key as Node | null;
       const value = pair.value as Node | null;
-      if (isCollection(key)) throw this.#unreadableKey(node, at);
+      if (isCollection(key)) throw this.#invalidKeyError(node, at);
       if (isScalar(key) && key.value === '<<' && key.type === Scalar.PLAIN) merged.push(value);
       else {
         const name = this.#keyOf(key);
-        this.#note(map, name, value ?? key);
+        this.#recordSpan(map, name, value ?? key);
         if (isOutermost && isSeq(value) && value.anchor === undefined) {
           this.#depth++;
-          map[name] = yield* this.#listing(value.items as (Node | null)[]);
+          map[name] = yield* this.#readList(value.items as (Node | null)[]);
           this.#depth--;
         } else map[name] = this.read(value);
       }
@@ -200,7 +200,7 @@ class Reader {
   }
 
   /** YAML parses an unquoted `{{ GetPrivateIP }}` as a map whose key is a map. */
-  #unreadableKey(node: YAMLMap, at: number): YamlFileError {
+  #invalidKeyError(node: YAMLMap, at: number): YamlFileError {
     const written = this.#text.slice(at, node.range?.[1]).trim();
     if (written.startsWith('{{')) return this.#fail(quoteTemplate(written), at);
     return this.#fail('a key must be a single value', at);
@@ -223,12 +223,12 @@ class Reader {
       for (const [key, field] of Object.entries(source)) {
         if (Object.hasOwn(map, key)) continue;
         map[key] = field;
-        this.#places.carry(source, key, map, key);
+        this.#positions.copySpan(source, key, map, key);
       }
     }
   }
 
-  #note(holder: object, key: string | number, node: Node | null): void {
-    if (node?.range) this.#places.note(holder, key, node.range[0], node.range[1]);
+  #recordSpan(container: object, key: string | number, node: Node | null): void {
+    if (node?.range) this.#positions.note(container, key, node.range[0], node.range[1]);
   }
 }

@@ -3,11 +3,11 @@
  * unknown keys are errors. A one-element list is accepted as its element, because HCL cannot distinguish them, and
  * repeated blocks are merged. Error messages are Consul's, followed by a line with the position and a suggested fix.
  */
-import type { TextPlaces } from '../../codec/index.ts';
-import { atOnce } from '../../interfaces/index.ts';
+import type { SourcePositions } from '../../codec/index.ts';
+import { runSync } from '../../interfaces/index.ts';
 import { multiErrorText } from '../../lib/index.ts';
-import type { Origins, SettingsText } from '../sources/source-locations.ts';
-import { likelyKey, remedyFor } from '../sources/typo-hints.ts';
+import type { Origins, SettingsFile } from '../sources/source-locations.ts';
+import { likelyKey, suggestFix } from '../sources/typo-hints.ts';
 import { ConfigError, mergeValues, type Raw, type Schema, type Spec } from './schema.ts';
 
 /** Maps the lower-case alternative spelling of a key to the key. */
@@ -16,7 +16,7 @@ export type Aliases = Readonly<Record<string, string>>;
 export interface DecodeOptions {
   /** The file path, for error messages. */
   readonly path: string;
-  readonly places: TextPlaces;
+  readonly positions: SourcePositions;
   /** Whether the text has several lines, so that positions are worth reporting. */
   readonly hasLines: boolean;
   /** Extra spellings inside check definitions. */
@@ -25,7 +25,7 @@ export interface DecodeOptions {
   /** Receives the source location of each decoded setting. */
   readonly origins: Origins;
   /** Returns a hint for an unknown key. `isNamed` is true if the same object has a `name` key. */
-  readonly wordOn: (path: string, isNamed: boolean) => string | undefined;
+  readonly hintForKey: (path: string, isNamed: boolean) => string | undefined;
 }
 
 /** A file with more unknown keys than this is probably not an agent config, so further keys get no hints. */
@@ -35,7 +35,7 @@ const explainedKeysMax = 100;
  * Decodes `value`, yielding after each element of its top-level lists.
  * @throws ConfigError listing every type mismatch or, if there is none, every unknown key.
  */
-export function* decoding<const S extends Schema>(
+export function* decodeSliced<const S extends Schema>(
   schema: S,
   value: unknown,
   options: DecodeOptions,
@@ -47,50 +47,51 @@ export function* decoding<const S extends Schema>(
 }
 
 /** An object or a list that contains a value. */
-type Holder = Readonly<Record<string | number, unknown>>;
+type Container = Readonly<Record<string | number, unknown>>;
 type Blocks = Extract<Spec, { readonly blocks: Schema }>;
-type DecodeItem = (list: Holder, index: number, path: string) => unknown;
+type DecodeItem = (list: Container, index: number, path: string) => unknown;
 
 class Decoder {
   readonly #options: DecodeOptions;
-  readonly #text: SettingsText;
-  readonly #wrong: string[] = [];
-  readonly #unknown: string[] = [];
+  readonly #text: SettingsFile;
+  readonly #typeErrors: string[] = [];
+  readonly #unknownKeys: string[] = [];
 
   constructor(options: DecodeOptions) {
     this.#options = options;
-    const { path, places, hasLines } = options;
-    this.#text = { path, places: hasLines ? places : undefined };
+    const { path, positions, hasLines } = options;
+    this.#text = { path, positions: hasLines ? positions : undefined };
   }
 
   finish(): void {
     const { path } = this.#options;
-    if (this.#wrong.length > 0) {
-      const list = this.#wrong.toSorted().map((problem) => `* ${problem}`);
+    if (this.#typeErrors.length > 0) {
+      const list = this.#typeErrors.toSorted().map((problem) => `* ${problem}`);
       throw new ConfigError(`failed to parse ${path}: ${list.length} error(s) decoding:\n\n${list.join('\n')}`);
     }
-    if (this.#unknown.length > 0) throw new ConfigError(`failed to parse ${path}: ${multiErrorText(this.#unknown)}`);
+    if (this.#unknownKeys.length > 0)
+      throw new ConfigError(`failed to parse ${path}: ${multiErrorText(this.#unknownKeys)}`);
   }
 
   /** Decodes the value of `key` as a block. Several objects are merged field by field. */
-  block(schema: Schema, holder: Holder, key: string | number, path: string): unknown {
-    const value = holder[key];
+  block(schema: Schema, container: Container, key: string | number, path: string): unknown {
+    const value = container[key];
     const sources = Array.isArray(value) ? (value as unknown[]) : [value];
     if (sources.length === 0) return undefined;
     if (!sources.every(isObject)) {
-      return this.#expected(path, 'a map', sources.length === 1 ? sources[0] : value, true, holder, key);
+      return this.#expected(path, 'a map', sources.length === 1 ? sources[0] : value, true, container, key);
     }
     return mergeValues(
       { block: schema },
-      sources.map((source) => atOnce(this.fields(schema, source, path))),
+      sources.map((source) => runSync(this.fields(schema, source, path))),
       this.#options.origins,
     );
   }
 
   /** Decodes the fields of one object, yielding after each element of its block lists. */
-  *fields(schema: Schema, source: Holder, path: string): Generator<void, unknown> {
+  *fields(schema: Schema, source: Container, path: string): Generator<void, unknown> {
     const result: Record<string, unknown> = {};
-    this.#noteAll(result, source);
+    this.#recordAll(result, source);
     for (const key of Object.keys(source)) {
       const known = this.#knownKey(schema, source, key, path);
       if (known === undefined) continue;
@@ -104,16 +105,16 @@ class Decoder {
       // The same key may already have occurred in another letter case.
       const before = result[known];
       result[known] = before === undefined ? decoded : mergeValues(spec, [before, decoded], this.#options.origins);
-      if (known !== key || before !== undefined) this.#noteOrigin(result, known, source, key);
+      if (known !== key || before !== undefined) this.#recordOrigin(result, known, source, key);
     }
     return result;
   }
 
   /** Returns the schema's name for `key`. Returns undefined for a null value or an unknown key, which it records. */
-  #knownKey(schema: Schema, source: Holder, key: string, path: string): string | undefined {
+  #knownKey(schema: Schema, source: Container, key: string, path: string): string | undefined {
     const known = this.#keyOf(schema, key);
     if (known === undefined) {
-      this.#unknown.push(this.#unknownKey(schema, source, key, path === '' ? key : `${path}.${key}`));
+      this.#unknownKeys.push(this.#unknownKey(schema, source, key, path === '' ? key : `${path}.${key}`));
       return undefined;
     }
     return source[key] === null || source[key] === undefined ? undefined : known;
@@ -126,109 +127,121 @@ class Decoder {
     return alias !== undefined && 'docker_container_id' in schema ? alias : undefined;
   }
 
-  #value(spec: Exclude<Spec, Blocks>, holder: Holder, key: string | number, path: string): unknown {
-    const value = holder[key];
+  #value(spec: Exclude<Spec, Blocks>, container: Container, key: string | number, path: string): unknown {
+    const value = container[key];
     if (typeof spec === 'object') {
-      if ('block' in spec) return this.block(spec.block, holder, key, path);
-      return this.#map(holder, key, path, (map, name, at) => this.block(spec.mapOf, map, name, at));
+      if ('block' in spec) return this.block(spec.block, container, key, path);
+      return this.#map(container, key, path, (map, name, at) => this.block(spec.mapOf, map, name, at));
     }
     switch (spec) {
       case 'any':
-        return this.#free(value);
+        return this.#freeform(value);
       case 'freeform':
-        return this.#map(holder, key, path, (map, name) => this.#free(map[name]));
+        return this.#map(container, key, path, (map, name) => this.#freeform(map[name]));
       case 'freeforms':
-        return this.#list(holder, key, path, (list, index, at) =>
-          this.#map(list, index, at, (map, name) => this.#free(map[name])),
+        return this.#list(container, key, path, (list, index, at) =>
+          this.#map(list, index, at, (map, name) => this.#freeform(map[name])),
         );
       case 'strings':
-        return this.#list(holder, key, path, (list, index, at) => this.#value('string', list, index, at));
+        return this.#list(container, key, path, (list, index, at) => this.#value('string', list, index, at));
       case 'map':
-        return this.#map(holder, key, path, (map, name, at) => this.#value('string', map, name, at));
+        return this.#map(container, key, path, (map, name, at) => this.#value('string', map, name, at));
       case 'multimap':
-        return this.#map(holder, key, path, (map, name, at) => this.#value('strings', map, name, at));
+        return this.#map(container, key, path, (map, name, at) => this.#value('strings', map, name, at));
       default:
         return Array.isArray(value) && value.length === 1
-          ? this.#scalar(spec, value as unknown as Holder, 0, path)
-          : this.#scalar(spec, holder, key, path);
+          ? this.#scalar(spec, value as unknown as Container, 0, path)
+          : this.#scalar(spec, container, key, path);
     }
   }
 
-  #blocks({ blocks, alone }: Blocks, holder: Holder, key: string | number, path: string): Generator<void, unknown> {
-    const value = holder[key];
+  #blocks(
+    { blocks, alone }: Blocks,
+    container: Container,
+    key: string | number,
+    path: string,
+  ): Generator<void, unknown> {
+    const value = container[key];
     const isOne = alone === true && (!Array.isArray(value) || value.length === 1);
-    return this.#listing(holder, key, path, (list, index, at) => this.block(blocks, list, index, isOne ? path : at));
+    return this.#listSliced(container, key, path, (list, index, at) =>
+      this.block(blocks, list, index, isOne ? path : at),
+    );
   }
 
-  #scalar(spec: 'string' | 'bool' | 'int' | 'float', holder: Holder, key: string | number, path: string): unknown {
-    const value = holder[key];
+  #scalar(
+    spec: 'string' | 'bool' | 'int' | 'float',
+    container: Container,
+    key: string | number,
+    path: string,
+  ): unknown {
+    const value = container[key];
     if (spec === 'string' && typeof value === 'string') return value;
     if (spec === 'bool' && typeof value === 'boolean') return value;
     if (spec === 'float' && typeof value === 'number') return value;
     if (spec === 'int' && typeof value === 'number') return Math.trunc(value);
     if (this.#options.format === 'yaml') {
       // In YAML the expected type decides: a version 1.20 is the string "1.20", and `yes` is true.
-      const written = this.#options.places.written(holder, key) ?? '';
+      const written = this.#options.positions.sourceText(container, key) ?? '';
       if (spec === 'string' && typeof value !== 'object') return written;
       if (spec === 'bool' && /^(?:yes|on)$/i.test(written)) return true;
       if (spec === 'bool' && /^(?:no|off)$/i.test(written)) return false;
     }
     const type = { string: 'string', bool: 'bool', int: 'int', float: 'float64' }[spec];
-    return this.#expected(path, type, value, false, holder, key);
+    return this.#expected(path, type, value, false, container, key);
   }
 
-  #list(holder: Holder, key: string | number, path: string, item: DecodeItem): unknown {
-    return atOnce(this.#listing(holder, key, path, item));
+  #list(container: Container, key: string | number, path: string, item: DecodeItem): unknown {
+    return runSync(this.#listSliced(container, key, path, item));
   }
 
-  *#listing(holder: Holder, key: string | number, path: string, item: DecodeItem): Generator<void, unknown> {
-    const value = holder[key];
+  *#listSliced(container: Container, key: string | number, path: string, item: DecodeItem): Generator<void, unknown> {
+    const value = container[key];
     if (Array.isArray(value) || isObject(value)) {
       // A single block is treated as a one-element list.
       const list = (Array.isArray(value) ? value : [value]) as readonly unknown[];
       const result: unknown[] = [];
-      this.#noteAll(result, list);
+      this.#recordAll(result, list);
       for (let i = 0; i < list.length; i++) {
-        const decoded = item(list as unknown as Holder, i, `${path}[${i}]`);
+        const decoded = item(list as unknown as Container, i, `${path}[${i}]`);
         yield;
         if (decoded === undefined) continue;
-        if (result.length !== i) this.#noteOrigin(result, result.length, list, i);
+        if (result.length !== i) this.#recordOrigin(result, result.length, list, i);
         result.push(decoded);
       }
       return result;
     }
     const type = this.#typeOf(value).split('[')[0];
-    this.#wrong.push(
-      `'${path}': source data must be an array or slice, got ${type}${this.#remark(holder, key, remedyFor('strings', value, path))}`,
+    this.#typeErrors.push(
+      `'${path}': source data must be an array or slice, got ${type}${this.#remark(container, key, suggestFix('strings', value, path))}`,
     );
     return undefined;
   }
 
   #map(
-    holder: Holder,
+    container: Container,
     key: string | number,
     path: string,
-    item: (map: Holder, name: string, path: string) => unknown,
+    item: (map: Container, name: string, path: string) => unknown,
   ): unknown {
-    const value = holder[key];
+    const value = container[key];
     const sources = Array.isArray(value) ? (value as unknown[]) : [value];
     if (!sources.every(isObject)) {
-      return this.#expected(path, 'a map', sources.length === 1 ? sources[0] : value, true, holder, key);
+      return this.#expected(path, 'a map', sources.length === 1 ? sources[0] : value, true, container, key);
     }
     const map = Object.fromEntries(
       sources.flatMap((source) =>
         Object.keys(source).map((name) => [name, item(source, name, `${path}[${name}]`)] as const),
       ),
     );
-    if (sources.length > 0) this.#noteAll(map, sources[0]!);
+    if (sources.length > 0) this.#recordAll(map, sources[0]!);
     for (const source of sources.slice(1)) {
-      for (const name of Object.keys(source)) this.#noteOrigin(map, name, source, name);
+      for (const name of Object.keys(source)) this.#recordOrigin(map, name, source, name);
     }
     return map;
   }
 
   /** Decodes a free-form value, which has no schema. */
-  #free(value: unknown): unknown {
+  #freeform(value: unknown): unknown {
     return this.#options.format === 'hcl' ? unwrapBlocks(value) : plain(value);
   }
 
@@ -236,15 +249,15 @@ class Decoder {
     path: string,
     type: string,
     value: unknown,
-    container: boolean,
-    holder: Holder,
+    expectsContainer: boolean,
+    container: Container,
     key: string | number,
   ): undefined {
     const got = this.#typeOf(value);
-    const problem = container
+    const problem = expectsContainer
       ? `'${path}' expected ${type}, got '${got.startsWith('[]') ? 'slice' : got}'`
       : `'${path}' expected type '${type}', got unconvertible type '${got}'`;
-    this.#wrong.push(problem + this.#remark(holder, key, remedyFor(type, value, path)));
+    this.#typeErrors.push(problem + this.#remark(container, key, suggestFix(type, value, path)));
     return undefined;
   }
 
@@ -258,38 +271,38 @@ class Decoder {
     return typeof value === 'object' ? 'map[string]interface {}' : typeof value;
   }
 
-  #unknownKey(schema: Schema, source: Holder, key: string, path: string): string {
-    if (this.#unknown.length >= explainedKeysMax) return `invalid config key ${path}`;
+  #unknownKey(schema: Schema, source: Container, key: string, path: string): string {
+    if (this.#unknownKeys.length >= explainedKeysMax) return `invalid config key ${path}`;
     const isNamed = Object.keys(source).some((other) => other.toLowerCase() === 'name');
-    const word = this.#options.wordOn(path, isNamed);
-    const likely = word === undefined ? likelyKey(schema, key) : undefined;
-    const hint = word ?? (likely === undefined ? undefined : `did you mean ${likely}?`);
-    const line = this.#options.hasLines || hint ? this.#options.places.of(source, key)?.line : undefined;
+    const knownHint = this.#options.hintForKey(path, isNamed);
+    const likely = knownHint === undefined ? likelyKey(schema, key) : undefined;
+    const hint = knownHint ?? (likely === undefined ? undefined : `did you mean ${likely}?`);
+    const line = this.#options.hasLines || hint ? this.#options.positions.of(source, key)?.line : undefined;
     return `invalid config key ${path}${remark('\t', line === undefined ? '' : `line ${line}`, hint)}`;
   }
 
-  #remark(holder: Holder, key: string | number, remedy: string | undefined): string {
-    const { hasLines, places } = this.#options;
-    const place = hasLines ? places.of(holder, key) : undefined;
-    return remark('', place === undefined ? '' : `line ${place.line}, column ${place.column}`, remedy);
+  #remark(container: Container, key: string | number, remedy: string | undefined): string {
+    const { hasLines, positions } = this.#options;
+    const position = hasLines ? positions.of(container, key) : undefined;
+    return remark('', position === undefined ? '' : `line ${position.line}, column ${position.column}`, remedy);
   }
 
-  #noteAll(holder: object, written: object): void {
-    this.#options.origins.noteAll(holder, { text: this.#text, holder: written });
+  #recordAll(container: object, written: object): void {
+    this.#options.origins.recordAll(container, { text: this.#text, container: written });
   }
 
-  #noteOrigin(holder: object, key: string | number, written: object, writtenKey: string | number): void {
-    this.#options.origins.note(holder, key, { text: this.#text, holder: written, key: writtenKey });
+  #recordOrigin(container: object, key: string | number, written: object, writtenKey: string | number): void {
+    this.#options.origins.record(container, key, { text: this.#text, container: written, key: writtenKey });
   }
 }
 
 /** Formats the position and the suggested fix as a separate line. */
-function remark(indent: string, place: string, remedy = ''): string {
-  const text = [place, remedy].filter((part) => part !== '').join(': ');
+function remark(indent: string, position: string, remedy = ''): string {
+  const text = [position, remedy].filter((part) => part !== '').join(': ');
   return text === '' ? '' : `\n${indent}  ${text}`;
 }
 
-const isObject = (value: unknown): value is Holder =>
+const isObject = (value: unknown): value is Container =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Deep-copies a value into ordinary objects, regardless of the prototypes that the parser used. */

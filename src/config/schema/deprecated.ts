@@ -11,7 +11,8 @@ export function withDeprecated(c: FilledConfig, warn: Warn): FilledConfig {
     warn("The 'acl_datacenter' field is deprecated. Use the 'primary_datacenter' field instead.", 'acl_datacenter');
   }
   const given = c.acl.tokens ?? {};
-  const older = <T>(value: T, preset: T, old: T | undefined): T => (value === preset ? (old ?? value) : value);
+  const withLegacyFallback = <T>(value: T, preset: T, old: T | undefined): T =>
+    value === preset ? (old ?? value) : value;
   const tokens = {
     ...given,
     default: given.default ?? c.acl_token ?? '',
@@ -28,9 +29,9 @@ export function withDeprecated(c: FilledConfig, warn: Warn): FilledConfig {
     acl: {
       ...c.acl,
       enabled: c.acl.enabled ?? c.acl_datacenter !== undefined,
-      default_policy: older<string>(c.acl.default_policy, preset.default_policy, c.acl_default_policy),
-      down_policy: older<string>(c.acl.down_policy, preset.down_policy, c.acl_down_policy),
-      token_ttl: older<string>(c.acl.token_ttl, preset.token_ttl, c.acl_ttl),
+      default_policy: withLegacyFallback<string>(c.acl.default_policy, preset.default_policy, c.acl_default_policy),
+      down_policy: withLegacyFallback<string>(c.acl.down_policy, preset.down_policy, c.acl_down_policy),
+      token_ttl: withLegacyFallback<string>(c.acl.token_ttl, preset.token_ttl, c.acl_ttl),
       enable_key_list_policy: c.acl.enable_key_list_policy || (c.acl_enable_key_list_policy ?? false),
       enable_token_replication: c.acl.enable_token_replication || (c.enable_acl_replication ?? false),
       tokens,
@@ -38,7 +39,7 @@ export function withDeprecated(c: FilledConfig, warn: Warn): FilledConfig {
   };
 }
 
-export function warnOfEnterprise(c: FilledConfig, warn: Warn): void {
+export function warnAboutEnterprise(c: FilledConfig, warn: Warn): void {
   const given: readonly (readonly [string, unknown])[] = [
     ['autopilot.redundancy_zone_tag', c.autopilot.redundancy_zone_tag],
     ['autopilot.upgrade_version_tag', c.autopilot.upgrade_version_tag],

@@ -1,8 +1,8 @@
-import type { Origins } from '../sources/source-locations.ts';
 /**
  * Maps the keys of newer Consul versions to their older equivalents. A setting that has no equivalent and would be
  * unsafe to ignore is rejected, and the error names the key to use instead.
  */
+import type { Origins } from '../sources/source-locations.ts';
 import type { FilledConfig } from './defaults.ts';
 import type { RawConfig, RawTls } from './keys.ts';
 import { ConfigError } from './schema.ts';
@@ -20,17 +20,19 @@ const successors: readonly (readonly [newer: string, older: string])[] = [
  * Moves the values of newer keys to their older equivalents. It runs per file, so that the usual precedence of files
  * and flags applies. It mutates `raw`, which is not shared yet.
  */
-export function takeOver(raw: RawConfig, origins: Origins): RawConfig {
-  const holderOf = (path: readonly string[]): Record<string, unknown> | undefined =>
-    path.slice(0, -1).reduce<unknown>((holder, key) => (holder as Record<string, unknown> | undefined)?.[key], raw) as
+export function applyNewerKeys(raw: RawConfig, origins: Origins): RawConfig {
+  const containerOf = (path: readonly string[]): Record<string, unknown> | undefined =>
+    path
+      .slice(0, -1)
+      .reduce<unknown>((container, key) => (container as Record<string, unknown> | undefined)?.[key], raw) as
       | Record<string, unknown>
       | undefined;
   for (const [newer, older] of successors.map((pair) => pair.map((path) => path.split('.')))) {
-    const [from, to] = [holderOf(newer!), holderOf(older!)];
+    const [from, to] = [containerOf(newer!), containerOf(older!)];
     const [key, oldKey] = [newer!.at(-1)!, older!.at(-1)!];
     if (from?.[key] === undefined || to === undefined) continue;
     to[oldKey] = from[key];
-    origins.carry(from, key, to, oldKey);
+    origins.copyOrigin(from, key, to, oldKey);
     delete from[key];
   }
   return raw;
@@ -86,24 +88,24 @@ export function withTlsBlock(c: FilledConfig): FilledConfig {
 }
 
 /** @throws ConfigError for an unsupported setting that would be unsafe to ignore. */
-export function refuseUnsafe(c: FilledConfig): void {
-  const refuse = (key: string, reason: string): never => {
+export function rejectUnsafeSettings(c: FilledConfig): void {
+  const reject = (key: string, reason: string): never => {
     throw new ConfigError(`${key} ${reason}`, key);
   };
   const intentions = c.default_intention_policy;
   if (intentions !== undefined && intentions !== '' && intentions !== c.acl.default_policy) {
-    refuse(
+    reject(
       'default_intention_policy',
       'does not exist in this version: acl.default_policy decides about intentions, too',
     );
   }
   if (c.partition !== undefined && c.partition !== '' && c.partition !== 'default') {
-    refuse('partition', 'is a Consul Enterprise configuration. Remove it, or write "default"');
+    reject('partition', 'is a Consul Enterprise configuration. Remove it, or write "default"');
   }
 }
 
 /** Hints by path for removed keys and for definition keys that only newer Consul versions have. */
-const words: Readonly<Record<string, string>> = {
+const hints: Readonly<Record<string, string>> = {
   'check.script': 'write args, a list: args = ["/bin/sh", "-c", "…"]',
   recursor: 'write recursors, a list',
   statsd_addr: 'write telemetry { statsd_address = "…" }',
@@ -127,11 +129,11 @@ const words: Readonly<Record<string, string>> = {
 };
 
 /** Returns the hint for an unsupported key, given its path. */
-export function wordOnKey(path: string): string | undefined {
+export function hintForUnsupportedKey(path: string): string | undefined {
   const plain = path
     .replaceAll(/\[[^\]]*\]/g, '')
     .replace(/\bservices\b/g, 'service')
     .replace(/\bchecks\b/g, 'check');
   const parts = plain.split('.');
-  return [plain, parts.slice(-2).join('.'), parts.length === 1 ? plain : ''].map((key) => words[key]).find(Boolean);
+  return [plain, parts.slice(-2).join('.'), parts.length === 1 ? plain : ''].map((key) => hints[key]).find(Boolean);
 }

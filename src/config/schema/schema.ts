@@ -86,7 +86,7 @@ function mergeBlocks(schema: Schema, layers: readonly Fields[], origins?: Origin
       const values = given.get(key);
       if (values === undefined) given.set(key, [value]);
       else values.push(value);
-      origins?.carry(layer, key, result);
+      origins?.copyOrigin(layer, key, result);
     }
   }
   for (const [key, values] of given) result[key] = mergeValues(schema[key]!, values, origins);
@@ -100,7 +100,7 @@ export function mergeValues(spec: Spec, values: readonly unknown[], origins?: Or
     const result: unknown[] = [];
     for (const list of values as readonly (readonly unknown[])[]) {
       for (let i = 0; i < list.length; i++) {
-        origins?.carry(list, i, result, result.length);
+        origins?.copyOrigin(list, i, result, result.length);
         result.push(list[i]);
       }
     }
@@ -109,7 +109,7 @@ export function mergeValues(spec: Spec, values: readonly unknown[], origins?: Or
   if (spec === 'map' || spec === 'multimap' || spec === 'freeform' || (typeof spec === 'object' && 'mapOf' in spec)) {
     const maps = values as readonly Fields[];
     const result = Object.fromEntries(maps.flatMap((map) => Object.entries(map)));
-    for (const map of maps) for (const key of Object.keys(map)) origins?.carry(map, key, result);
+    for (const map of maps) for (const key of Object.keys(map)) origins?.copyOrigin(map, key, result);
     return result;
   }
   if (typeof spec === 'object' && 'block' in spec && spec.whole !== true) {

@@ -2,7 +2,7 @@
  * Lists the valid settings that this version does not implement. Each one causes a warning at startup, so none is
  * ignored silently. A test checks that every key in the schema either has an effect or is listed here.
  */
-import { idleCaSettings } from '../ca-settings.ts';
+import { unsupportedCaSettings } from '../ca-settings.ts';
 import { defaults, type FilledConfig } from './defaults.ts';
 import type { RawConfig } from './keys.ts';
 import type { Warn } from './schema.ts';
@@ -43,8 +43,8 @@ const reasons: Readonly<Record<string, Reason>> = {
     "the mesh has this version's own authority",
   ),
   'connect.ca_config': (_, c) => {
-    const idle = idleCaSettings(c);
-    return idle.length === 0 ? undefined : `there is no ${idle.join(', ')}`;
+    const unsupported = unsupportedCaSettings(c);
+    return unsupported.length === 0 ? undefined : `there is no ${unsupported.join(', ')}`;
   },
   'connect.enable_mesh_gateway_wan_federation': unless(off, 'servers refuse it: name others in retry_join_wan'),
   enable_syslog: unless(off, 'take the log from stdout, or name a log_file'),
@@ -131,28 +131,28 @@ const reasons: Readonly<Record<string, Reason>> = {
 };
 
 /** Non-default sample values, used to obtain the warning text for a key. */
-const anyValues: readonly unknown[] = ['zz', { enabled: true }];
+const sampleValues: readonly unknown[] = ['zz', { enabled: true }];
 
 /** Returns the keys and blocks that have no effect, each with its suggested alternative or "", for the manual. */
-export function idleKeys(): ReadonlyMap<string, string> {
+export function unsupportedKeys(): ReadonlyMap<string, string> {
   const server = { ...defaults, server: true } as unknown as FilledConfig;
-  const said = (reason: Reason): string | undefined =>
+  const textOf = (reason: Reason): string | undefined =>
     typeof reason === 'string'
       ? reason
-      : anyValues.map((value) => reason(value, server)).find((text) => text !== undefined);
+      : sampleValues.map((value) => reason(value, server)).find((text) => text !== undefined);
   return new Map(
     Object.entries(reasons).flatMap(([key, reason]) => {
-      const text = said(reason);
+      const text = textOf(reason);
       return text === undefined ? [] : [[key, text] as const];
     }),
   );
 }
 
-function at(holder: unknown, path: string): unknown {
-  if (typeof holder !== 'object' || holder === null) return undefined;
+function at(container: unknown, path: string): unknown {
+  if (typeof container !== 'object' || container === null) return undefined;
   // One key (`disable_compat_1.9`) contains a dot itself.
-  const [first = '', ...rest] = Object.hasOwn(holder, path) ? [path] : path.split('.');
-  const value = (holder as Readonly<Record<string, unknown>>)[first];
+  const [first = '', ...rest] = Object.hasOwn(container, path) ? [path] : path.split('.');
+  const value = (container as Readonly<Record<string, unknown>>)[first];
   return rest.length === 0 ? value : at(value, rest.join('.'));
 }
 
@@ -161,7 +161,7 @@ function at(holder: unknown, path: string): unknown {
  * @param given the settings from flags and files.
  * @param c `given` merged over the defaults.
  */
-export function warnOfIdle(given: RawConfig, c: FilledConfig, warn: Warn): void {
+export function warnAboutUnsupported(given: RawConfig, c: FilledConfig, warn: Warn): void {
   for (const [key, reason] of Object.entries(reasons)) {
     const value = at(given, key);
     if (value === undefined || value === at(defaults, key)) continue;

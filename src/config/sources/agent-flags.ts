@@ -1,6 +1,6 @@
+/** The flags of `portolan agent` and the config keys that they set. */
 import { agentKeys, type RawConfig } from '../schema/keys.ts';
 import { merge } from '../schema/schema.ts';
-/** The flags of `portolan agent` and the config keys that they set. */
 import type { FlagTable, FlagValues } from './flags.ts';
 
 export const agentFlags = {

@@ -6,17 +6,17 @@ import {
   GoJsonError,
   HclError,
   isJsonInHcl,
-  parsingHclOrJson,
-  parsingJsonFile,
-  parsingYamlFile,
-  TextPlaces,
+  parseHclOrJsonSliced,
+  parseJsonFileSliced,
+  parseYamlFileSliced,
+  SourcePositions,
   YamlFileError,
 } from '../../codec/index.ts';
-import { decoding, type DecodeOptions } from '../schema/decode.ts';
+import { decodeSliced, type DecodeOptions } from '../schema/decode.ts';
 import { agentKeys, checkAliases, type RawConfig, serviceKeyNames } from '../schema/keys.ts';
-import { takeOver, wordOnKey } from '../schema/newer-keys.ts';
+import { applyNewerKeys, hintForUnsupportedKey } from '../schema/newer-keys.ts';
 import { ConfigError, merge } from '../schema/schema.ts';
-import { adviceOnHcl } from './hcl-hints.ts';
+import { hclHint } from './hcl-hints.ts';
 import type { Origins } from './source-locations.ts';
 
 export const configFormats = ['json', 'hcl', 'yaml'] as const;
@@ -30,9 +30,9 @@ export interface ConfigFile {
 
 /** Returns the format for a file's extension, or undefined if it is not a configuration file. */
 export function configFormatOf(path: string): ConfigFormat | undefined {
-  const ending = /\.([^./]+)$/.exec(path)?.[1]?.toLowerCase();
-  if (ending === 'yml') return 'yaml';
-  return configFormats.find((format) => format === ending);
+  const extension = /\.([^./]+)$/.exec(path)?.[1]?.toLowerCase();
+  if (extension === 'yml') return 'yaml';
+  return configFormats.find((format) => format === extension);
 }
 
 /**
@@ -41,7 +41,7 @@ export function configFormatOf(path: string): ConfigFormat | undefined {
  * @param warn is called for a duplicate key, whose first value is lost.
  * @throws ConfigError
  */
-export function* parsingConfigFile(
+export function* parseConfigFileSliced(
   { path, text }: ConfigFile,
   format: ConfigFormat,
   origins: Origins,
@@ -51,24 +51,24 @@ export function* parsingConfigFile(
     warn(`${path} is empty`);
     return {};
   }
-  const places = new TextPlaces();
-  const values = yield* parsing(path, text, format, places);
-  for (const { key, first, last } of places.repeated) {
+  const positions = new SourcePositions();
+  const values = yield* parseSliced(path, text, format, positions);
+  for (const { key, first, last } of positions.repeated) {
     warn(`${path}: ${key} is set in line ${first.line} and again in line ${last.line}: the last one counts`);
   }
   const options: DecodeOptions = {
     path,
-    places,
+    positions,
     hasLines: text.trim().includes('\n'),
     checkAliases,
     // HCL that opens with a brace is JSON, as in HCL 1's own parser: `-hcl '{"datacenter": "dc2"}'`.
     format: format === 'hcl' && isJsonInHcl(text) ? 'json' : format,
     origins,
-    wordOn,
+    hintForKey,
   };
   // Several YAML documents are merged like separate files.
   const documents: RawConfig[] = [];
-  for (const value of values) documents.push(takeOver(yield* decoding(agentKeys, value, options), origins));
+  for (const value of values) documents.push(applyNewerKeys(yield* decodeSliced(agentKeys, value, options), origins));
   const settings = merge(agentKeys, documents, origins);
   const { service = [], check = [] } = settings;
   if (service.length === 0 && check.length === 0) return settings;
@@ -76,33 +76,33 @@ export function* parsingConfigFile(
   return merge(agentKeys, [others, { services: service, checks: check }], origins);
 }
 
-function* parsing(
+function* parseSliced(
   path: string,
   text: string,
   format: ConfigFormat,
-  places: TextPlaces,
+  positions: SourcePositions,
 ): Generator<void, readonly unknown[]> {
   try {
     switch (format) {
       case 'json':
-        return [settingsOf(path, yield* parsingJsonFile(text, { places }))];
+        return [settingsOf(path, yield* parseJsonFileSliced(text, { positions }))];
       case 'hcl':
-        return [yield* parsingHclOrJson(text, { places })];
+        return [yield* parseHclOrJsonSliced(text, { positions })];
       case 'yaml':
-        return (yield* parsingYamlFile(text, places)).map((value) => settingsOf(path, value));
+        return (yield* parseYamlFileSliced(text, positions)).map((value) => settingsOf(path, value));
     }
   } catch (error) {
     if (error instanceof HclError) {
-      throw new ConfigError(`failed to parse ${path}: ${error.message}${adviceOnHcl(text, error)}`);
+      throw new ConfigError(`failed to parse ${path}: ${error.message}${hclHint(text, error)}`);
     }
     if (error instanceof GoJsonError || error instanceof YamlFileError) {
-      const advice = error.message.endsWith('after top-level value')
+      const hint = error.message.endsWith('after top-level value')
         ? '. All settings belong into one { … }'
         : format === 'json' && /^\s*\w+\s*[={]/.test(text)
           ? '. This looks like HCL: name the file .hcl'
           : '';
-      const place = `(line ${error.line}, column ${error.column})`;
-      throw new ConfigError(`failed to parse ${path}: ${error.message} ${place}${advice}`);
+      const position = `(line ${error.line}, column ${error.column})`;
+      throw new ConfigError(`failed to parse ${path}: ${error.message} ${position}${hint}`);
     }
     throw error;
   }
@@ -114,12 +114,12 @@ function settingsOf(path: string, value: unknown): unknown {
 }
 
 /** A top-level `name` most likely means that the file contains a definition written for the HTTP API. */
-function wordOn(path: string, isNamed: boolean): string | undefined {
+function hintForKey(path: string, isNamed: boolean): string | undefined {
   if (!path.includes('.') && isNamed) {
     if (path.toLowerCase() === 'name') {
       return 'this is what the HTTP API takes. Put it into a service: {"service": {"name": …}}, with keys like enable_tag_override';
     }
     if (serviceKeyNames.has(path.toLowerCase())) return '';
   }
-  return wordOnKey(path);
+  return hintForUnsupportedKey(path);
 }

@@ -5,11 +5,11 @@
 import type { HclError } from '../../codec/index.ts';
 
 /** Matches an unquoted value such as `dc1`, `10.0.0.1`, `5m` or `True`. */
-const bare = /^\s*[\w."-]+\s*=\s*([^\s"'`[{<#/,]+)/;
+const unquotedValue = /^\s*[\w."-]+\s*=\s*([^\s"'`[{<#/,]+)/;
 const plainValue = /^(?:true|false|-?(?:0x[\da-f]+|\d+(?:\.\d+)?(?:e[+-]?\d+)?))$/i;
 
 /** Returns a message suffix such as `: put it in quotes: "dc1"`, or "" if there is no likely fix. */
-export function adviceOnHcl(text: string, { line, column, message }: HclError): string {
+export function hclHint(text: string, { line, column, message }: HclError): string {
   const lines = text.split('\n');
   const [before = '', here = ''] = [lines[line - 2], lines[line - 1]];
   if (message.endsWith('literal not terminated')) return ': a closing " is missing';
@@ -20,7 +20,7 @@ export function adviceOnHcl(text: string, { line, column, message }: HclError): 
   if (character === "'") return ': texts have double quotes';
   if (character === ':') return ': write = between key and value';
   // The parser reads the `m` of `5m` as the next key, so the error may be reported on the following line.
-  const value = bare.exec(here)?.[1] ?? bare.exec(before)?.[1];
+  const value = unquotedValue.exec(here)?.[1] ?? unquotedValue.exec(before)?.[1];
   if (value === undefined) return '';
   if (/^(?:true|false)$/i.test(value)) return value === value.toLowerCase() ? '' : `: write ${value.toLowerCase()}`;
   return plainValue.test(value) ? '' : `: put it in quotes: ${JSON.stringify(value)}`;

@@ -2,86 +2,86 @@
  * Tracks the source location of each setting for error messages. A location is looked up by the containing block or
  * list and the key. Defaults and flags have no location; a message about a flag names the flag itself.
  */
-import type { TextPlaces } from '../../codec/index.ts';
-import { WideMap } from '../../lib/index.ts';
+import type { SourcePositions } from '../../codec/index.ts';
+import { ShardedMap } from '../../lib/index.ts';
 
 /** The file or fragment that settings came from. */
-export interface SettingsText {
+export interface SettingsFile {
   readonly path: string;
   /** Undefined if the text has only one line. */
-  readonly places: TextPlaces | undefined;
+  readonly positions: SourcePositions | undefined;
 }
 
 /** A block or list as the parser returned it, with its source file. */
-interface Written {
-  readonly text: SettingsText;
-  readonly holder: object;
+interface ParsedContainer {
+  readonly text: SettingsFile;
+  readonly container: object;
 }
 
-interface Origin extends Written {
+interface Origin extends ParsedContainer {
   readonly key: string | number;
 }
 
 export class Origins {
   /** The sources of blocks and lists whose keys are unchanged from the file, so that no per-key entry is needed. */
-  readonly #written = new WideMap<object, Written>();
+  readonly #sources = new ShardedMap<object, ParsedContainer>();
   /** The origins of single settings, which take precedence. */
-  readonly #origins = new WideMap<object, Map<string | number, Origin>>();
+  readonly #origins = new ShardedMap<object, Map<string | number, Origin>>();
 
   /**
    * Records that the keys of `container` come from the same keys of `source`, unless {@link record} overrides one. Call
    * it only once per container.
    */
-  noteAll(holder: object, written: Written): void {
-    this.#written.add(holder, written);
+  recordAll(container: object, source: ParsedContainer): void {
+    this.#sources.add(container, source);
   }
 
-  note(holder: object, key: string | number, origin: Origin | undefined): void {
+  record(container: object, key: string | number, origin: Origin | undefined): void {
     if (origin === undefined) return;
-    let notes = this.#origins.get(holder);
-    if (notes === undefined) this.#origins.add(holder, (notes = new Map()));
-    notes.set(key, origin);
+    let origins = this.#origins.get(container);
+    if (origins === undefined) this.#origins.add(container, (origins = new Map()));
+    origins.set(key, origin);
   }
 
   /** Copies the origin of a setting that has moved to another container. */
-  carry(holder: object, key: string | number, other: object, otherKey: string | number = key): void {
-    this.note(other, otherKey, this.#originOf(holder, key));
+  copyOrigin(container: object, key: string | number, other: object, otherKey: string | number = key): void {
+    this.record(other, otherKey, this.#originOf(container, key));
   }
 
   /** Copies `container` without the given keys, and keeps the origins of the others. */
-  without<T extends object, K extends keyof T>(holder: T, ...keys: readonly K[]): Omit<T, K> {
-    const copy: Partial<T> = { ...holder };
+  without<T extends object, K extends keyof T>(container: T, ...keys: readonly K[]): Omit<T, K> {
+    const copy: Partial<T> = { ...container };
     for (const key of keys) delete copy[key];
-    for (const key of Object.keys(copy)) this.carry(holder, key, copy);
+    for (const key of Object.keys(copy)) this.copyOrigin(container, key, copy);
     return copy as Omit<T, K>;
   }
 
   /** Returns a location such as `c.hcl, line 3, column 5`, or "" if it is unknown. */
-  of(holder: object, key: string | number): string {
-    const origin = this.#originOf(holder, key);
+  of(container: object, key: string | number): string {
+    const origin = this.#originOf(container, key);
     if (origin === undefined) return '';
-    const { path, places } = origin.text;
-    const place = places?.of(origin.holder, origin.key);
-    return place === undefined ? path : `${path}, line ${place.line}, column ${place.column}`;
+    const { path, positions } = origin.text;
+    const position = positions?.of(origin.container, origin.key);
+    return position === undefined ? path : `${path}, line ${position.line}, column ${position.column}`;
   }
 
   /** Like {@link of}, for a path such as `services[2].port` below `root`. Falls back to the enclosing block. */
   at(root: object, path: string): string {
     let found = '';
-    let holder: unknown = root;
+    let container: unknown = root;
     for (const [, name, index, quoted] of path.matchAll(/([^.[\]"]+(?=\.|\[|$))|\[(\d+)\]|\["(.*?)"\]/g)) {
-      if (typeof holder !== 'object' || holder === null) break;
+      if (typeof container !== 'object' || container === null) break;
       const key = index === undefined ? (name ?? quoted ?? '') : Number(index);
-      found = this.of(holder, key) || found;
-      holder = (holder as Readonly<Record<string, unknown>>)[key];
+      found = this.of(container, key) || found;
+      container = (container as Readonly<Record<string, unknown>>)[key];
     }
     return found;
   }
 
-  #originOf(holder: object, key: string | number): Origin | undefined {
-    const origin = this.#origins.get(holder)?.get(key);
+  #originOf(container: object, key: string | number): Origin | undefined {
+    const origin = this.#origins.get(container)?.get(key);
     if (origin !== undefined) return origin;
-    const written = this.#written.get(holder);
-    return written === undefined || !Object.hasOwn(holder, key) ? undefined : { ...written, key };
+    const source = this.#sources.get(container);
+    return source === undefined || !Object.hasOwn(container, key) ? undefined : { ...source, key };
   }
 }

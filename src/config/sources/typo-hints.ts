@@ -19,7 +19,7 @@ export function likelyKey(schema: Schema, key: string): string | undefined {
 const duration = /interval|timeout|ttl|_time$|stale|_age$|_after$|window|resync|threshold|duration|keep_critical/;
 
 /** Suggests a fix for a value of the wrong type. */
-export function remedyFor(type: string, value: unknown, path: string): string | undefined {
+export function suggestFix(type: string, value: unknown, path: string): string | undefined {
   if (type === 'string' && typeof value === 'number') {
     return duration.test(path.slice(path.lastIndexOf('.') + 1))
       ? `write it with its unit: "${value}s"`

@@ -48,7 +48,7 @@ export class Forwarder {
     const question = query.name.text;
     const outgoing = { packet: query.packet, questionEnd: headerBytes + query.name.wire.length + 4 };
     for (const recursor of this.#recursors) {
-      const askedMs = this.#clock.monotonicMs();
+      const startedMs = this.#clock.monotonicMs();
       try {
         const message = await this.#client.exchange(recursor, outgoing, transport, this.#timeoutMs);
         const code = message[3]! & 0xf;
@@ -57,7 +57,7 @@ export class Forwarder {
           continue;
         }
         const reply = forwarded(message, query, this.#compress);
-        const rtt = formatGoDurationMs(this.#clock.monotonicMs() - askedMs);
+        const rtt = formatGoDurationMs(this.#clock.monotonicMs() - startedMs);
         this.#logger.debug('recurse succeeded for question', { question, rtt, recursor: recursor.text });
         return reply;
       } catch (error) {
@@ -77,11 +77,11 @@ export class Forwarder {
       return [];
     }
     for (const recursor of this.#recursors) {
-      const askedMs = this.#clock.monotonicMs();
+      const startedMs = this.#clock.monotonicMs();
       try {
         const message = await this.#client.exchange(recursor, query, 'udp', this.#timeoutMs);
         const records = answersOf(message);
-        const rtt = formatGoDurationMs(this.#clock.monotonicMs() - askedMs);
+        const rtt = formatGoDurationMs(this.#clock.monotonicMs() - startedMs);
         this.#logger.debug('cname recurse RTT for name', { name: name.text, rtt });
         return records;
       } catch (error) {

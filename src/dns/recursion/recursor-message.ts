@@ -21,19 +21,19 @@ export function answersOf(message: Buffer): ResourceRecord[] {
 /** Prepares a recursor's response for the client. Only its name compression is changed, to match local responses. */
 export function forwarded(message: Buffer, query: Query, compress: boolean): Buffer {
   try {
-    const read = decode(message);
+    const decoded = decode(message);
     // dns-packet never compresses names.
-    const inFull = encode(read);
-    const { questions = [], answers = [], authorities = [], additionals = [] } = read;
+    const uncompressed = encode(decoded);
+    const { questions = [], answers = [], authorities = [], additionals = [] } = decoded;
     if (!compress) {
       // Questions are never compressed. If the question changed, dns-packet cannot represent its name and may have
       // corrupted the records too.
       const questionEnd = headerBytes + (questions.length === 0 ? 0 : query.name.wire.length + 4);
-      const isSame = inFull.subarray(0, questionEnd).equals(message.subarray(0, questionEnd));
-      return isSame && inFull.length <= messageBytesMax ? inFull : message;
+      const isSame = uncompressed.subarray(0, questionEnd).equals(message.subarray(0, questionEnd));
+      return isSame && uncompressed.length <= messageBytesMax ? uncompressed : message;
     }
     // Identical bytes show that no name was compressed and that decoding lost nothing.
-    if (!inFull.equals(message)) return message;
+    if (!uncompressed.equals(message)) return message;
     const sections = {
       answer: answers.map(recordOf),
       authority: authorities.map(recordOf),

@@ -30,18 +30,18 @@ export function interfaceAddresses(family: 4 | 6): ReadonlySet<string> | null {
  * Returns the loopback addresses that local UDP sockets are connected to at `port`, keyed by source port. Unconnected
  * sockets are not included, and the result is empty without /proc/net/udp.
  */
-export async function askedLoopback(port: number): Promise<ReadonlyMap<number, string>> {
+export async function connectedLoopback(port: number): Promise<ReadonlyMap<number, string>> {
   let table: string;
   try {
     table = await readFile('/proc/net/udp', 'utf8');
   } catch {
     return new Map();
   }
-  return readAskedLoopback(table, port);
+  return parseConnectedLoopback(table, port);
 }
 
 /** Parses /proc/net/udp. Its columns are `sl local_address rem_address …`, with hex addresses in host byte order. */
-export function readAskedLoopback(table: string, port: number): ReadonlyMap<number, string> {
+export function parseConnectedLoopback(table: string, port: number): ReadonlyMap<number, string> {
   const found = new Map<number, string>();
   for (const [, from, word, to] of table.matchAll(/^ *\d+: [\dA-F]{8}:([\dA-F]{4}) ([\dA-F]{8}):([\dA-F]{4}) /gm)) {
     if (Number.parseInt(to!, 16) !== port) continue;

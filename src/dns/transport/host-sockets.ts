@@ -7,16 +7,16 @@
 import type { RemoteInfo } from 'node:dgram';
 import { isIPv6 } from 'node:net';
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import { askedLoopback, interfaceAddresses, isLinkLocal, isLoopback } from './host-addresses.ts';
+import { connectedLoopback, interfaceAddresses, isLinkLocal, isLoopback } from './host-addresses.ts';
 import { type OnPacket, openUdpSocket, type UdpSocket } from './udp-socket.ts';
 
 /** The scan interval in ms. Address changes are not signaled, and a scan takes 30 ms with a thousand addresses. */
-const lookEveryMs = 60_000;
+const scanIntervalMs = 60_000;
 /**
  * A query to an address without a socket triggers a scan, except within this time (ms) after a scan that found nothing.
  * It is shorter than the retry timeout of clients.
  */
-const restMs = 3_000;
+const scanCooldownMs = 3_000;
 /** The limit on per-address sockets, each of which takes a file descriptor. Load balancers can have thousands. */
 const addressesMax = 512;
 const tooMany = `the host has more than ${addressesMax} addresses; name those that clients ask in addresses.dns`;
@@ -28,11 +28,11 @@ export interface HostSocketsDependencies {
 }
 
 /** The result of a scan of the host's addresses. */
-interface Look {
+interface ScanResult {
   /** The addresses that got a socket in this scan. */
-  readonly fresh: readonly string[];
+  readonly added: readonly string[];
   /** See {@link connectedLoopback}. */
-  readonly asked: ReadonlyMap<number, string>;
+  readonly loopbackByPort: ReadonlyMap<number, string>;
 }
 
 /** @param host `0.0.0.0` or `::`. Rejects when the port is taken. */
@@ -42,11 +42,11 @@ export async function openHostSockets(
   dependencies: HostSocketsDependencies,
 ): Promise<UdpSocket> {
   // A shared socket could share the port with another process. An exclusive bind first checks that it is free.
-  const alone = await openUdpSocket(host, port, { ...dependencies, shared: false });
-  await alone.close();
-  const forAll = new HostSockets(host, alone.port, dependencies);
-  await forAll.open();
-  return forAll;
+  const exclusive = await openUdpSocket(host, port, { ...dependencies, shared: false });
+  await exclusive.close();
+  const hostSockets = new HostSockets(host, exclusive.port, dependencies);
+  await hostSockets.open();
+  return hostSockets;
 }
 
 class HostSockets implements UdpSocket {
@@ -55,10 +55,10 @@ class HostSockets implements UdpSocket {
   readonly #dependencies: HostSocketsDependencies;
   readonly #byAddress = new Map<string, UdpSocket>();
   /** The addresses without a socket that have already been logged. */
-  readonly #told = new Set<string>();
-  #forAll: UdpSocket | null = null;
-  #looking: Promise<Look> | null = null;
-  #restUntilMs = -Infinity;
+  readonly #logged = new Set<string>();
+  #wildcard: UdpSocket | null = null;
+  #scanning: Promise<ScanResult> | null = null;
+  #cooldownUntilMs = -Infinity;
   #timer: Timer | null = null;
   #isOpen = true;
 
@@ -70,19 +70,19 @@ class HostSockets implements UdpSocket {
 
   async open(): Promise<void> {
     const { logger, onPacket } = this.#dependencies;
-    this.#forAll = await openUdpSocket(this.#host, this.port, {
+    this.#wildcard = await openUdpSocket(this.#host, this.port, {
       shared: true,
       logger,
       onPacket: (packet, from) => onPacket(packet, from, this),
     });
-    await this.#look();
-    this.#lookLater();
+    await this.#scan();
+    this.#scheduleScan();
   }
 
-  #lookLater(): void {
-    this.#timer = this.#dependencies.clock.after(lookEveryMs, () => {
-      void this.#look().then(() => {
-        if (this.#isOpen) this.#lookLater();
+  #scheduleScan(): void {
+    this.#timer = this.#dependencies.clock.after(scanIntervalMs, () => {
+      void this.#scan().then(() => {
+        if (this.#isOpen) this.#scheduleScan();
       });
     });
   }
@@ -95,52 +95,53 @@ class HostSockets implements UdpSocket {
   async close(): Promise<void> {
     this.#isOpen = false;
     this.#timer?.cancel();
-    await this.#looking;
-    const sockets = [...this.#byAddress.values(), ...(this.#forAll === null ? [] : [this.#forAll])];
+    await this.#scanning;
+    const sockets = [...this.#byAddress.values(), ...(this.#wildcard === null ? [] : [this.#wildcard])];
     this.#byAddress.clear();
     await Promise.all(sockets.map((socket) => socket.close()));
   }
 
   async #socketFor({ address, port }: RemoteInfo): Promise<UdpSocket | null> {
-    if (isLinkLocal(address)) return this.#forAll;
+    if (isLinkLocal(address)) return this.#wildcard;
     const { clock } = this.#dependencies;
-    if (this.#looking === null && clock.monotonicMs() < this.#restUntilMs) return this.#forAll;
-    const { fresh, asked } = await this.#look();
-    if (fresh.length === 0) this.#restUntilMs = clock.monotonicMs() + restMs;
+    if (this.#scanning === null && clock.monotonicMs() < this.#cooldownUntilMs) return this.#wildcard;
+    const { added, loopbackByPort } = await this.#scan();
+    if (added.length === 0) this.#cooldownUntilMs = clock.monotonicMs() + scanCooldownMs;
     // With several new addresses the queried one is unknown, so the client may have to retry.
-    const at = (isLoopback(address) ? asked.get(port) : undefined) ?? (fresh.length === 1 ? fresh[0] : undefined);
-    return (at === undefined ? undefined : this.#byAddress.get(at)) ?? this.#forAll;
+    const at =
+      (isLoopback(address) ? loopbackByPort.get(port) : undefined) ?? (added.length === 1 ? added[0] : undefined);
+    return (at === undefined ? undefined : this.#byAddress.get(at)) ?? this.#wildcard;
   }
 
   /** Synchronizes the sockets with the host's addresses. Concurrent callers share one scan. */
-  #look(): Promise<Look> {
-    this.#looking ??= this.#adjust().then((look) => {
-      this.#looking = null;
-      return look;
+  #scan(): Promise<ScanResult> {
+    this.#scanning ??= this.#syncSockets().then((result) => {
+      this.#scanning = null;
+      return result;
     });
-    return this.#looking;
+    return this.#scanning;
   }
 
   /** Opens a socket for each new address and closes the sockets of removed addresses. Never rejects. */
-  async #adjust(): Promise<Look> {
+  async #syncSockets(): Promise<ScanResult> {
     const isV6 = isIPv6(this.#host);
     const onInterfaces = interfaceAddresses(isV6 ? 6 : 4);
-    if (onInterfaces === null) return { fresh: [], asked: new Map() };
-    const asked = isV6 ? new Map<number, string>() : await askedLoopback(this.port);
+    if (onInterfaces === null) return { added: [], loopbackByPort: new Map() };
+    const loopbackByPort = isV6 ? new Map<number, string>() : await connectedLoopback(this.port);
     for (const [address, socket] of this.#byAddress) {
       if (onInterfaces.has(address) || isLoopback(address)) continue;
       this.#byAddress.delete(address);
       void socket.close();
     }
-    const wanted = new Set([...onInterfaces, ...asked.values()]);
-    for (const address of this.#told) if (!wanted.has(address)) this.#told.delete(address);
+    const wanted = new Set([...onInterfaces, ...loopbackByPort.values()]);
+    for (const address of this.#logged) if (!wanted.has(address)) this.#logged.delete(address);
     const missing = [...wanted].filter((address) => !this.#byAddress.has(address));
     const room = addressesMax - this.#byAddress.size;
     const problems = await Promise.all(
       missing.map(async (address, i) => (i < room ? await this.#openAt(address) : tooMany)),
     );
-    this.#tell(missing, problems);
-    return { fresh: missing.filter((address) => this.#byAddress.has(address)), asked };
+    this.#logFailures(missing, problems);
+    return { added: missing.filter((address) => this.#byAddress.has(address)), loopbackByPort };
   }
 
   /** @returns the error to report, or "" if there is none. */
@@ -160,16 +161,16 @@ class HostSockets implements UdpSocket {
   }
 
   /** Logs one warning for all addresses that have no socket and were not logged before. */
-  #tell(addresses: readonly string[], problems: readonly string[]): void {
-    const unknown = addresses.flatMap((address, i) =>
-      problems[i] === '' || this.#told.has(address) ? [] : { address, error: problems[i] },
+  #logFailures(addresses: readonly string[], problems: readonly string[]): void {
+    const unreported = addresses.flatMap((address, i) =>
+      problems[i] === '' || this.#logged.has(address) ? [] : { address, error: problems[i] },
     );
-    const [first] = unknown;
+    const [first] = unreported;
     if (first === undefined) return;
-    for (const { address } of unknown) this.#told.add(address);
+    for (const { address } of unreported) this.#logged.add(address);
     this.#dependencies.logger.warn('Clients may see UDP answers come from another address than they asked', {
       ...first,
-      addresses: unknown.length,
+      addresses: unreported.length,
     });
   }
 }

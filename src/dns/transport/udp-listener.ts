@@ -12,16 +12,16 @@ const queriesMax = 4096;
 export type Respond = (packet: Buffer, transport: Transport, client: string) => Promise<Buffer | null>;
 
 /** A source of cached responses. */
-export interface Memory {
+export interface CachedResponses {
   /** Returns the cached response to a packet, if there is one. */
-  remembered(packet: Buffer): Buffer | undefined;
+  cached(packet: Buffer): Buffer | undefined;
   /** Records metrics for the cached responses that were sent in one tick. */
-  countRemembered(replies: number, latencyMs: number): void;
+  countCached(replies: number, latencyMs: number): void;
 }
 
 export interface ListenerDependencies {
   readonly respond: Respond;
-  readonly memory: () => Memory;
+  readonly cache: () => CachedResponses;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -35,7 +35,7 @@ export interface Listener {
 
 /** Rejects when the address cannot be bound. */
 export async function listenUdp(host: string, port: number, dependencies: ListenerDependencies): Promise<Listener> {
-  const { respond, memory, clock, logger, metrics } = dependencies;
+  const { respond, cache, clock, logger, metrics } = dependencies;
   let waiting = 0;
   /** The cached responses of this event loop tick. Sending them as a batch is cheaper. */
   let ready: { readonly reply: Buffer; readonly to: RemoteInfo; readonly via: ReplySender }[] = [];
@@ -44,10 +44,10 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
     const sending = ready;
     ready = [];
     for (const { reply, to, via } of sending) via.send(reply, to);
-    memory().countRemembered(sending.length, (clock.monotonicMs() - readySinceMs) / sending.length);
+    cache().countCached(sending.length, (clock.monotonicMs() - readySinceMs) / sending.length);
   };
   const onPacket: OnPacket = (packet, from, via) => {
-    const reply = memory().remembered(packet);
+    const reply = cache().cached(packet);
     if (reply !== undefined) {
       if (ready.push({ reply, to: from, via }) === 1) {
         readySinceMs = clock.monotonicMs();

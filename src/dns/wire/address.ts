@@ -10,12 +10,12 @@ export function parseAddress(text: string): Uint8Array | null {
   if (isIPv4(text)) return Uint8Array.from(text.split('.'), Number);
   if (!isIPv6(text) || text.includes('%')) return null;
   // dns-packet misreads a `::` that replaces a single group. The canonical form never has one.
-  const bytes = Uint8Array.from(recordBody({ type: 'AAAA', data: usualText(text) }).data);
+  const bytes = Uint8Array.from(recordBody({ type: 'AAAA', data: canonicalIpv6(text) }).data);
   const mapped = bytes[10] === 0xff && bytes[11] === 0xff && bytes.subarray(0, 10).every((byte) => byte === 0);
   return mapped ? bytes.slice(12) : bytes;
 }
 
-function usualText(ipv6: string): string {
+function canonicalIpv6(ipv6: string): string {
   return new SocketAddress({ address: ipv6, family: 'ipv6' }).address;
 }
 
@@ -28,7 +28,7 @@ export function addressToHex(bytes: Uint8Array): string {
 
 /** Formats an address in its canonical form. */
 export function addressToText(bytes: Uint8Array): string {
-  return bytes.length === 4 ? bytes.join('.') : usualText(addressToHex(bytes).replace(/.{4}(?!$)/g, '$&:'));
+  return bytes.length === 4 ? bytes.join('.') : canonicalIpv6(addressToHex(bytes).replace(/.{4}(?!$)/g, '$&:'));
 }
 
 /**

@@ -88,18 +88,18 @@ export function messageSize(
 /** Returns the flags of a response, combining the bits copied from the query with those of the result. */
 export function replyFlags(
   query: Query,
-  answer: {
+  result: {
     readonly code: number;
     readonly authoritative: boolean;
     readonly recursionAvailable: boolean;
     readonly truncated: boolean;
   },
 ): number {
-  let flags = flagBit.QR | (query.opcode << 11) | answer.code;
+  let flags = flagBit.QR | (query.opcode << 11) | result.code;
   if (query.opcode === opcodeQuery) flags |= query.flags & (flagBit.RD | flagBit.CD);
-  if (answer.authoritative) flags |= flagBit.AA;
-  if (answer.recursionAvailable) flags |= flagBit.RA;
-  if (answer.truncated) flags |= flagBit.TC;
+  if (result.authoritative) flags |= flagBit.AA;
+  if (result.recursionAvailable) flags |= flagBit.RA;
+  if (result.truncated) flags |= flagBit.TC;
   return flags;
 }
 
@@ -174,7 +174,7 @@ function writeName(name: Name, compressible: boolean, hasQuestion: boolean): voi
   if (!tableFilled) {
     tableFilled = true;
     offsets.clear();
-    if (hasQuestion) remember(questionName, 0, questionName.suffixes.length, headerBytes);
+    if (hasQuestion) addSuffixes(questionName, 0, questionName.suffixes.length, headerBytes);
   }
   const { suffixes, starts, wire } = name;
   for (let i = 0; i < suffixes.length; i++) {
@@ -182,20 +182,20 @@ function writeName(name: Name, compressible: boolean, hasQuestion: boolean): voi
     if (offset === undefined) continue;
     if (!compressible) {
       // The name is written in full, but later names can point to its new suffixes.
-      remember(name, 0, i, length);
+      addSuffixes(name, 0, i, length);
       writeBytes(wire);
       return;
     }
-    remember(name, 0, i, length);
+    addSuffixes(name, 0, i, length);
     for (let at = 0; at < starts[i]!; at++) scratch[length++] = wire[at]!;
     length = scratch.writeUInt16BE(0xc000 | offset, length);
     return;
   }
-  remember(name, 0, suffixes.length, length);
+  addSuffixes(name, 0, suffixes.length, length);
   writeBytes(wire);
 }
 
-function remember(name: Name, from: number, to: number, at: number): void {
+function addSuffixes(name: Name, from: number, to: number, at: number): void {
   for (let i = from; i < to; i++) {
     const offset = at + name.starts[i]!;
     if (offset > pointerOffsetMax) return;

@@ -87,7 +87,7 @@ export function receive(packet: Buffer): Received {
   if ((flags & flagBit.QR) !== 0) return ignore;
   const opcode = (flags >> 11) & 0xf;
   if (opcode !== opcodeQuery && opcode !== opcodeNotify) {
-    return { kind: 'reject', reply: bareHeader(packet, flags, opcode, responseCode.NOTIMP) };
+    return { kind: 'reject', reply: headerOnlyReply(packet, flags, opcode, responseCode.NOTIMP) };
   }
   const answers = packet.readUInt16BE(6);
   const authorities = packet.readUInt16BE(8);
@@ -124,11 +124,11 @@ export function receive(packet: Buffer): Received {
     };
   } catch (error) {
     if (!(error instanceof DnsFormatError)) throw error;
-    return { kind: 'reject', reply: bareHeader(packet, flags, opcodeQuery, responseCode.FORMERR) };
+    return { kind: 'reject', reply: headerOnlyReply(packet, flags, opcodeQuery, responseCode.FORMERR) };
   }
 }
 
-function bareHeader(packet: Buffer, flags: number, opcode: number, code: number): Buffer {
+function headerOnlyReply(packet: Buffer, flags: number, opcode: number, code: number): Buffer {
   const reply = Buffer.alloc(headerBytes);
   reply.writeUInt16BE(packet.readUInt16BE(0), 0);
   const kept = flags & (flagBit.TC | flagBit.RD | flagBit.RA | flagBit.AD | flagBit.CD);

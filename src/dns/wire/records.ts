@@ -3,7 +3,7 @@
  * dns-packet encodes the rest, with the root name as a placeholder for each name.
  */
 import type { DnsOptions } from '../options.ts';
-import type { LeaveOut } from '../zones/omitted-records.ts';
+import type { OnOmitted } from '../zones/omitted-records.ts';
 import { clampSeconds } from './message-writer.ts';
 import { classIN, noBytes, recordType, type ResourceRecord } from './message.ts';
 import { DnsFormatError, type Name, parseName } from './name.ts';
@@ -40,7 +40,7 @@ export function isAddress(type: number): boolean {
 }
 
 /** Returns whether an address of this family matches a query of `type`. */
-export function familyFits(type: number, address: Uint8Array): boolean {
+export function familyMatches(type: number, address: Uint8Array): boolean {
   return type === recordType.ANY || type === addressType(address);
 }
 
@@ -79,7 +79,7 @@ export function metaRecords(
   owner: Name | null,
   ttl: number,
   meta: Readonly<Record<string, string>> | null,
-  onOmitted: LeaveOut,
+  onOmitted: OnOmitted,
 ): ResourceRecord[] {
   const pairs = Object.entries(meta ?? {});
   const records = pairs.slice(0, metaRecordsMax).flatMap(([key, value]) => {

@@ -46,7 +46,7 @@ function udpRecordLimit(edns: Edns | null, udpAnswerLimit: number): number {
 const recordBytesMin = 16;
 
 /** Returns the number of records beyond which more records cannot change the result of {@link limitSections}. */
-export function recordsThatMatter(
+export function usefulRecordsMax(
   transport: Transport,
   { type, edns }: Pick<LimitedQuestion, 'type' | 'edns'>,
   udpAnswerLimit: number,

@@ -1,17 +1,17 @@
-import type { Clock, Logger, Random } from '../../interfaces/index.ts';
 /** Builds the zone's SOA and NS records and its negative responses. */
+import type { Clock, Logger, Random } from '../../interfaces/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import type { Domains } from '../parse-query-name.ts';
 import { messageOf } from '../recursion/forwarder.ts';
-import { type Answer, emptyAnswer } from '../response.ts';
+import { type DnsResponse, emptyResponse } from '../response.ts';
 import { parseAddress } from '../wire/address.ts';
 import { recordType, type ResourceRecord } from '../wire/message.ts';
 import { type Name, parseName } from '../wire/name.ts';
 import { addressRecord, nsRecord, soaRecord } from '../wire/records.ts';
 import type { Catalog } from './catalog.ts';
 import { healthy } from './instances.ts';
-import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
+import { type OnOmitted, logOmitted, nameOrNull } from './omitted-records.ts';
 import { inRandomOrder } from './shuffle.ts';
 import { nodeAddress } from './translate.ts';
 
@@ -35,7 +35,7 @@ export class Authority {
   readonly #options: DnsOptions;
   readonly #catalog: Catalog;
   readonly #domains: Domains;
-  readonly #leaveOut: LeaveOut;
+  readonly #onOmitted: OnOmitted;
   readonly #primaryName: Name;
   readonly #nodeTtl: number;
   #soaOfSecond: { readonly unixSeconds: number; readonly record: ResourceRecord } | null = null;
@@ -52,7 +52,7 @@ export class Authority {
     this.#options = options;
     this.#catalog = catalog;
     this.#domains = domains;
-    this.#leaveOut = leavingOut(logger);
+    this.#onOmitted = logOmitted(logger);
     this.#primaryName = parseName(domains.primary);
     this.#nodeTtl = Math.trunc(options.nodeTtlMs / 1000);
   }
@@ -78,7 +78,7 @@ export class Authority {
       }
       const target = nameOrNull(
         `${Node.Node}.node.${datacenter}.${this.#domains.primary}`.toLowerCase(),
-        this.#leaveOut,
+        this.#onOmitted,
       );
       if (target === null) continue;
       records.push(nsRecord(this.#primaryName, this.#nodeTtl, target));
@@ -89,10 +89,10 @@ export class Authority {
     return { records, glue };
   }
 
-  notFound(code: number): Answer {
-    const answer = emptyAnswer(code);
-    answer.authority = [this.soa()];
-    return answer;
+  notFound(code: number): DnsResponse {
+    const response = emptyResponse(code);
+    response.authority = [this.soa()];
+    return response;
   }
 
   /** Returns the SOA record, whose serial changes once per second. */

@@ -1,8 +1,8 @@
-import type { Logger, Metrics } from '../../interfaces/index.ts';
 /**
  * Wraps the RPCs that DNS needs. It applies the agent's token and the stale read limit, and identifies the errors that
  * mean NXDOMAIN.
  */
+import type { Logger, Metrics } from '../../interfaces/index.ts';
 import {
   CallError,
   type CallName,

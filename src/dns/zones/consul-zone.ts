@@ -5,7 +5,7 @@ import type { Node } from '../../model/index.ts';
 import { type DnsOptions, serviceTtlSeconds } from '../options.ts';
 import { type Domains, isApex, type Lookup, lookupLabels, lookupOf, zoneOf } from '../parse-query-name.ts';
 import { type Forwarder, messageOf } from '../recursion/forwarder.ts';
-import { type Answer, emptyAnswer, type MutableSections } from '../response.ts';
+import { type DnsResponse, emptyResponse, type MutableSections } from '../response.ts';
 import { addressToText, parseAddress } from '../wire/address.ts';
 import {
   classIN,
@@ -16,26 +16,26 @@ import {
   responseCode,
 } from '../wire/message.ts';
 import { DnsFormatError, type Name, parseName } from '../wire/name.ts';
-import { addressRecord, cnameRecord, familyFits, isAddress, metaRecords } from '../wire/records.ts';
+import { addressRecord, cnameRecord, familyMatches, isAddress, metaRecords } from '../wire/records.ts';
 import {
   chainLength,
   type LimitedQuestion,
   limitSections,
-  recordsThatMatter,
+  usefulRecordsMax,
   type Transport,
 } from '../wire/truncate.ts';
 import { type Authority, nameServerService } from './authority.ts';
 import { type Catalog, isUnknownDatacenter, isUnknownQuery } from './catalog.ts';
-import { NamesBelow } from './empty-non-terminals.ts';
+import { EmptyNonTerminals } from './empty-non-terminals.ts';
 import {
   type HostName,
   type Instance,
   InstanceCache,
   type InstanceSettings,
   preparedType,
-  preparingInstances,
+  prepareInstances,
 } from './instances.ts';
-import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
+import { type OnOmitted, logOmitted, nameOrNull } from './omitted-records.ts';
 import { inRandomOrder } from './shuffle.ts';
 import { nodeAddress } from './translate.ts';
 
@@ -52,7 +52,7 @@ interface Question extends LimitedQuestion {
   readonly origin: Query;
 }
 
-export interface OwnZoneDependencies {
+export interface ConsulZoneDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -61,7 +61,7 @@ export interface OwnZoneDependencies {
   readonly forwarder: Forwarder;
 }
 
-export class OwnZone {
+export class ConsulZone {
   readonly #options: DnsOptions;
   readonly #domains: Domains;
   readonly #random: Random;
@@ -69,13 +69,13 @@ export class OwnZone {
   readonly #catalog: Catalog;
   readonly #authority: Authority;
   readonly #forwarder: Forwarder;
-  readonly #leaveOut: LeaveOut;
+  readonly #onOmitted: OnOmitted;
   readonly #nodeTtl: number;
   readonly #instances = new InstanceCache();
-  readonly #namesBelow: NamesBelow;
+  readonly #emptyNonTerminals: EmptyNonTerminals;
   readonly #metaByNode = new WeakMap<Node, readonly ResourceRecord[]>();
 
-  constructor(dependencies: OwnZoneDependencies, options: DnsOptions, domains: Domains) {
+  constructor(dependencies: ConsulZoneDependencies, options: DnsOptions, domains: Domains) {
     this.#options = options;
     this.#domains = domains;
     this.#random = dependencies.random;
@@ -83,32 +83,32 @@ export class OwnZone {
     this.#catalog = dependencies.catalog;
     this.#authority = dependencies.authority;
     this.#forwarder = dependencies.forwarder;
-    this.#leaveOut = leavingOut(dependencies.logger);
-    this.#namesBelow = new NamesBelow(dependencies.clock, dependencies.catalog);
+    this.#onOmitted = logOmitted(dependencies.logger);
+    this.#emptyNonTerminals = new EmptyNonTerminals(dependencies.clock, dependencies.catalog);
     this.#nodeTtl = Math.trunc(options.nodeTtlMs / 1000);
   }
 
-  async answer(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<Answer> {
+  async answer(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<DnsResponse> {
     const { name, type, class: klass, edns } = query;
-    if (type === recordType.AXFR) return emptyAnswer(responseCode.NOTIMP);
+    if (type === recordType.AXFR) return emptyResponse(responseCode.NOTIMP);
     // Consul returns the zone's SOA and NS records for every subdomain, but resolvers accept them only at the apex.
-    const ofZone = type === recordType.SOA || type === recordType.NS;
-    if (ofZone && (edns === null || isApex(labels, this.#domains))) return await this.#aboutZone(query);
+    const isZoneQuery = type === recordType.SOA || type === recordType.NS;
+    if (isZoneQuery && (edns === null || isApex(labels, this.#domains))) return await this.#respondSoaOrNs(query);
     const question = { name, type, class: klass, edns, origin: query };
     return await this.#lookUp(question, labels, transport, resolutionDepthMax, client);
   }
 
-  async #aboutZone({ type, edns }: Query): Promise<Answer> {
+  async #respondSoaOrNs({ type, edns }: Query): Promise<DnsResponse> {
     const servers = await this.#authority.nameServers();
-    const answer = emptyAnswer(responseCode.NOERROR);
-    answer.additional = servers.glue;
+    const response = emptyResponse(responseCode.NOERROR);
+    response.additional = servers.glue;
     if (type === recordType.SOA) {
-      answer.answer = [this.#authority.soa()];
-      answer.authority = servers.records;
-    } else answer.answer = servers.records;
+      response.answer = [this.#authority.soa()];
+      response.authority = servers.records;
+    } else response.answer = servers.records;
     // The alternative domain reuses the primary domain's records, and a resolver expects the queried name as owner.
-    if (edns !== null) answer.answer = answer.answer.map((record) => ({ ...record, owner: null }));
-    return answer;
+    if (edns !== null) response.answer = response.answer.map((record) => ({ ...record, owner: null }));
+    return response;
   }
 
   /** Resolves a name in the Consul zone according to its kind of lookup. */
@@ -118,14 +118,14 @@ export class OwnZone {
     transport: Transport,
     depth: number,
     client = '',
-  ): Promise<Answer> {
+  ): Promise<DnsResponse> {
     const lookup = lookupOf(labels, question.type, this.#domains);
     try {
       switch (lookup.kind) {
         case 'node':
-          return this.#ofState(lookup, await this.#lookUpNode(question, lookup, depth));
+          return this.#markCacheable(lookup, await this.#lookUpNode(question, lookup, depth));
         case 'service':
-          return this.#ofState(lookup, await this.#lookUpService(question, lookup, transport, depth));
+          return this.#markCacheable(lookup, await this.#lookUpService(question, lookup, transport, depth));
         case 'query':
           return await this.#lookUpQuery(question, lookup, transport, depth, client);
         case 'address':
@@ -142,54 +142,58 @@ export class OwnZone {
       if (error instanceof DnsFormatError) throw error;
       if (isUnknownDatacenter(error) || isUnknownQuery(error)) return this.#authority.notFound(responseCode.NXDOMAIN);
       this.#logger.error('rpc error', { error: messageOf(error) });
-      return emptyAnswer(responseCode.SERVFAIL);
+      return emptyResponse(responseCode.SERVFAIL);
     }
   }
 
-  #ofState({ datacenter }: { readonly datacenter: string }, answer: Answer): Answer {
-    const isOwn = datacenter === '' || datacenter === this.#options.datacenter;
-    answer.isOfState = isOwn && answer.asksOthers !== true;
-    return answer;
+  #markCacheable({ datacenter }: { readonly datacenter: string }, response: DnsResponse): DnsResponse {
+    const isLocal = datacenter === '' || datacenter === this.#options.datacenter;
+    response.isCacheable = isLocal && response.usesExternalData !== true;
+    return response;
   }
 
-  async #lookUpNode(question: Question, lookup: Extract<Lookup, { kind: 'node' }>, depth: number): Promise<Answer> {
+  async #lookUpNode(
+    question: Question,
+    lookup: Extract<Lookup, { kind: 'node' }>,
+    depth: number,
+  ): Promise<DnsResponse> {
     const { type } = question;
-    const answer = emptyAnswer(responseCode.NOERROR);
+    const response = emptyResponse(responseCode.NOERROR);
     const wantsMeta = type === recordType.ANY || type === recordType.TXT;
     // Consul returns an empty response here without checking whether the node exists.
-    if (!wantsMeta && !isAddress(type) && question.edns === null) return answer;
+    if (!wantsMeta && !isAddress(type) && question.edns === null) return response;
     const datacenter = lookup.datacenter || this.#options.datacenter;
     const node = await this.#catalog.node(datacenter, lookup.node);
     if (node === null) {
-      const isBranch = question.edns !== null && (await this.#namesBelow.ofNode(datacenter, lookup.node));
-      return isBranch ? answer : this.#authority.notFound(responseCode.NXDOMAIN);
+      const isBranch = question.edns !== null && (await this.#emptyNonTerminals.ofNode(datacenter, lookup.node));
+      return isBranch ? response : this.#authority.notFound(responseCode.NXDOMAIN);
     }
 
     if (type !== recordType.TXT) {
       const text = nodeAddress(node, this.#wan(node.Datacenter || lookup.datacenter), type);
       const address = parseAddress(text);
       if (address === null) {
-        const target = nameOrNull(text, this.#leaveOut);
+        const target = nameOrNull(text, this.#onOmitted);
         if (target !== null) {
-          answer.asksOthers = true;
+          response.usesExternalData = true;
           const resolved = await this.#resolve(target, question, depth);
-          answer.answer.push(cnameRecord(null, this.#nodeTtl, target), ...resolved);
+          response.answer.push(cnameRecord(null, this.#nodeTtl, target), ...resolved);
         }
-      } else if (familyFits(type, address)) answer.answer.push(addressRecord(null, this.#nodeTtl, address));
+      } else if (familyMatches(type, address)) response.answer.push(addressRecord(null, this.#nodeTtl, address));
     }
     // Metadata is an unordered map. Shuffling it keeps clients from relying on an order.
     if (wantsMeta || this.#options.nodeMetaTxt) {
       const meta = inRandomOrder(this.#metaOf(node), this.#random);
-      (wantsMeta ? answer.answer : answer.additional).push(...meta);
+      (wantsMeta ? response.answer : response.additional).push(...meta);
     }
-    return answer;
+    return response;
   }
 
   /** The records are cached per node object. A node that changes is replaced by a new object. */
   #metaOf(node: Node): readonly ResourceRecord[] {
     let records = this.#metaByNode.get(node);
     if (records === undefined) {
-      records = metaRecords(null, this.#nodeTtl, node.Meta, this.#leaveOut);
+      records = metaRecords(null, this.#nodeTtl, node.Meta, this.#onOmitted);
       this.#metaByNode.set(node, records);
     }
     return records;
@@ -200,7 +204,7 @@ export class OwnZone {
     lookup: Extract<Lookup, { kind: 'service' }>,
     transport: Transport,
     depth: number,
-  ): Promise<Answer> {
+  ): Promise<DnsResponse> {
     const datacenter = lookup.datacenter || this.#options.datacenter;
     const ttl = serviceTtlSeconds(this.#options.serviceTtlMs, lookup.service);
     const found = await this.#catalog.serviceInstances(datacenter, lookup);
@@ -208,10 +212,10 @@ export class OwnZone {
     const drawn = this.#instances.draw(found, this.#options.onlyPassing, question.type, ttl, settings, this.#random);
     if (drawn === null) {
       const isBranch =
-        question.edns !== null && found.length === 0 && (await this.#namesBelow.ofService(datacenter, lookup));
-      return isBranch ? emptyAnswer(responseCode.NOERROR) : this.#authority.notFound(responseCode.NXDOMAIN);
+        question.edns !== null && found.length === 0 && (await this.#emptyNonTerminals.ofService(datacenter, lookup));
+      return isBranch ? emptyResponse(responseCode.NOERROR) : this.#authority.notFound(responseCode.NXDOMAIN);
     }
-    return await this.#answerInstances(question, drawn, ttl, transport, depth);
+    return await this.#respondWithInstances(question, drawn, ttl, transport, depth);
   }
 
   /** The result of a prepared query is already filtered and sorted. */
@@ -221,7 +225,7 @@ export class OwnZone {
     transport: Transport,
     depth: number,
     client: string,
-  ): Promise<Answer> {
+  ): Promise<DnsResponse> {
     const subnet = question.edns?.clientSubnet;
     const datacenter = lookup.datacenter || this.#options.datacenter;
     let result: Awaited<ReturnType<Catalog['executeQuery']>>;
@@ -233,8 +237,10 @@ export class OwnZone {
       });
     } catch (error) {
       const isBranch =
-        question.edns !== null && isUnknownQuery(error) && (await this.#namesBelow.ofQuery(datacenter, lookup.query));
-      if (isBranch) return emptyAnswer(responseCode.NOERROR);
+        question.edns !== null &&
+        isUnknownQuery(error) &&
+        (await this.#emptyNonTerminals.ofQuery(datacenter, lookup.query));
+      if (isBranch) return emptyResponse(responseCode.NOERROR);
       throw error;
     }
     if (result.Nodes.length === 0) return this.#authority.notFound(responseCode.NXDOMAIN);
@@ -244,9 +250,9 @@ export class OwnZone {
         ? serviceTtlSeconds(this.#options.serviceTtlMs, result.Service)
         : Math.trunc(parseGoDurationMs(TTL) / 1000);
     const settings = this.#instanceSettings(result.Datacenter);
-    const prepared = preparingInstances(result.Nodes, preparedType(question.type), ttl, settings);
-    const answer = await this.#answerInstances(question, prepared, ttl, transport, depth);
-    return { ...answer, dependsOnClient: true };
+    const prepared = prepareInstances(result.Nodes, preparedType(question.type), ttl, settings);
+    const response = await this.#respondWithInstances(question, prepared, ttl, transport, depth);
+    return { ...response, dependsOnClient: true };
   }
 
   #instanceSettings(datacenter: string): InstanceSettings {
@@ -255,30 +261,30 @@ export class OwnZone {
       domain: this.#domains.primary,
       wan: this.#wan(datacenter),
       nodeMetaTxt: this.#options.nodeMetaTxt,
-      onLeftOut: this.#leaveOut,
+      onOmitted: this.#onOmitted,
     };
   }
 
   /** Builds and truncates the response for prepared instances, keeping their order. */
-  async #answerInstances(
+  async #respondWithInstances(
     question: Question,
     prepared: Iterable<Instance>,
     ttl: number,
     transport: Transport,
     depth: number,
-  ): Promise<Answer> {
-    const answer = emptyAnswer(responseCode.NOERROR);
+  ): Promise<DnsResponse> {
+    const response = emptyResponse(responseCode.NOERROR);
     // Any records after the first one over the limit would be truncated anyway.
-    const enough = recordsThatMatter(transport, question, this.#options.udpAnswerLimit);
-    if (question.type === recordType.SRV) await this.#collectSrv(question, prepared, ttl, depth, enough, answer);
-    else await this.#collectAddresses(question, prepared, ttl, depth, enough, answer);
-    const chain = chainLength(answer.answer);
-    const trimmed = limitSections(transport, question, answer, this.#options);
+    const recordsMax = usefulRecordsMax(transport, question, this.#options.udpAnswerLimit);
+    if (question.type === recordType.SRV) await this.#collectSrv(question, prepared, ttl, depth, recordsMax, response);
+    else await this.#collectAddresses(question, prepared, ttl, depth, recordsMax, response);
+    const chain = chainLength(response.answer);
+    const trimmed = limitSections(transport, question, response, this.#options);
     // A CNAME chain without its address is useless, so TC makes the client retry over TCP.
-    answer.truncated =
-      trimmed && (this.#options.enableTruncate || (chain > 1 && answer.answer.at(-1)?.type === recordType.CNAME));
-    if (answer.answer.length === 0 && !answer.truncated) answer.authority = [this.#authority.soa()];
-    return answer;
+    response.truncated =
+      trimmed && (this.#options.enableTruncate || (chain > 1 && response.answer.at(-1)?.type === recordType.CNAME));
+    if (response.answer.length === 0 && !response.truncated) response.authority = [this.#authority.soa()];
+    return response;
   }
 
   async #collectAddresses(
@@ -286,7 +292,7 @@ export class OwnZone {
     prepared: Iterable<Instance>,
     ttl: number,
     depth: number,
-    enough: number,
+    recordsMax: number,
     into: MutableSections,
   ): Promise<void> {
     const seen = new Set<string>();
@@ -302,10 +308,10 @@ export class OwnZone {
       seen.add(target.key);
       into.answer.push(...target.answer);
       instances++;
-      if (instances === this.#options.aRecordLimit || into.answer.length >= enough) return;
+      if (instances === this.#options.aRecordLimit || into.answer.length >= recordsMax) return;
     }
     if (into.answer.length > 0 || hostName === null) return;
-    into.asksOthers = true;
+    into.usesExternalData = true;
     into.answer.push(hostName.first, ...(await this.#resolveForService(hostName.name, question, ttl, depth)));
   }
 
@@ -314,7 +320,7 @@ export class OwnZone {
     prepared: Iterable<Instance>,
     ttl: number,
     depth: number,
-    enough: number,
+    recordsMax: number,
     into: MutableSections,
   ): Promise<void> {
     const seen = new Set<string>();
@@ -328,28 +334,28 @@ export class OwnZone {
         into.additional.push(...target.additional);
       } else {
         into.answer.push(target.first);
-        into.asksOthers = true;
+        into.usesExternalData = true;
         if (resolutions++ < resolutionsMax) {
           into.additional.push(...(await this.#resolveForService(target.name, question, ttl, depth)));
         }
       }
       into.additional.push(...instance.meta);
-      if (into.answer.length >= enough) return;
+      if (into.answer.length >= recordsMax) return;
     }
   }
 
   /** An empty non-terminal exists if its datacenter exists. @throws CallError */
-  async #lookUpBranch({ datacenter }: Extract<Lookup, { kind: 'branch' }>): Promise<Answer> {
+  async #lookUpBranch({ datacenter }: Extract<Lookup, { kind: 'branch' }>): Promise<DnsResponse> {
     if (datacenter !== '' && datacenter !== this.#options.datacenter) {
       await this.#catalog.serviceInstances(datacenter, nameServerService);
     }
-    return emptyAnswer(responseCode.NOERROR);
+    return emptyResponse(responseCode.NOERROR);
   }
 
-  #lookUpAddress({ owner, address }: Extract<Lookup, { kind: 'address' }>): Answer {
-    const answer = emptyAnswer(responseCode.NOERROR);
-    if (address !== null) answer.answer = [addressRecord(parseName(owner), this.#nodeTtl, address)];
-    return answer;
+  #lookUpAddress({ owner, address }: Extract<Lookup, { kind: 'address' }>): DnsResponse {
+    const response = emptyResponse(responseCode.NOERROR);
+    if (address !== null) response.answer = [addressRecord(parseName(owner), this.#nodeTtl, address)];
+    return response;
   }
 
   /** Resolves a host name to the CNAME, A and AAAA records for a service response. */

@@ -8,19 +8,19 @@ import { nameBytesMax } from '../wire/name.ts';
 import type { Catalog } from './catalog.ts';
 
 /** The lists are cached, because nonexistent names are queried often and a client agent must fetch them by RPC. */
-const listsKeptMs = 10_000;
+const cacheTtlMs = 10_000;
 
-interface Kept {
+interface CachedSuffixes {
   readonly untilMs: number;
   /** `dom.example` and `example` for a node `n8.dom.example`. */
-  readonly ends: ReadonlySet<string>;
+  readonly suffixes: ReadonlySet<string>;
 }
 
-export class NamesBelow {
+export class EmptyNonTerminals {
   readonly #clock: Clock;
   readonly #catalog: Catalog;
-  readonly #nodes = new Map<string, Kept>();
-  readonly #queries = new Map<string, Kept>();
+  readonly #nodes = new Map<string, CachedSuffixes>();
+  readonly #queries = new Map<string, CachedSuffixes>();
 
   constructor(clock: Clock, catalog: Catalog) {
     this.#clock = clock;
@@ -29,36 +29,36 @@ export class NamesBelow {
 
   /** Returns whether `node` is a domain suffix of another node's name. @throws CallError */
   async ofNode(datacenter: string, node: string): Promise<boolean> {
-    const ends = await this.#endsOfAll(this.#nodes, datacenter, async () =>
+    const suffixes = await this.#allSuffixes(this.#nodes, datacenter, async () =>
       (await this.#catalog.nodes(datacenter)).map(({ Node }) => Node),
     );
-    return ends.has(node);
+    return suffixes.has(node);
   }
 
   /** Like {@link ofNode}, for the prepared queries that the token can see. @throws CallError */
   async ofQuery(datacenter: string, query: string): Promise<boolean> {
-    const ends = await this.#endsOfAll(this.#queries, datacenter, async () =>
+    const suffixes = await this.#allSuffixes(this.#queries, datacenter, async () =>
       (await this.#catalog.queries(datacenter)).map(({ Name }) => Name),
     );
-    return ends.has(query);
+    return suffixes.has(query);
   }
 
-  async #endsOfAll(
-    lists: Map<string, Kept>,
+  async #allSuffixes(
+    lists: Map<string, CachedSuffixes>,
     datacenter: string,
     names: () => Promise<readonly string[]>,
   ): Promise<ReadonlySet<string>> {
     const now = this.#clock.monotonicMs();
-    let kept = lists.get(datacenter);
-    if (kept === undefined || kept.untilMs <= now) {
+    let cached = lists.get(datacenter);
+    if (cached === undefined || cached.untilMs <= now) {
       const all = await names();
-      kept = {
-        untilMs: now + listsKeptMs,
-        ends: new Set(all.flatMap((name) => endsOf(name))),
+      cached = {
+        untilMs: now + cacheTtlMs,
+        suffixes: new Set(all.flatMap((name) => suffixesOf(name))),
       };
-      lists.set(datacenter, kept);
+      lists.set(datacenter, cached);
     }
-    return kept.ends;
+    return cached.suffixes;
   }
 
   /**
@@ -72,10 +72,10 @@ export class NamesBelow {
 }
 
 /** Returns the lower-case suffix after each dot. A name that is too long for DNS cannot be queried and has none. */
-function endsOf(name: string): string[] {
+function suffixesOf(name: string): string[] {
   if (name.length > nameBytesMax) return [];
   const lower = name.toLowerCase();
-  const ends: string[] = [];
-  for (let dot = lower.indexOf('.'); dot >= 0; dot = lower.indexOf('.', dot + 1)) ends.push(lower.slice(dot + 1));
-  return ends;
+  const suffixes: string[] = [];
+  for (let dot = lower.indexOf('.'); dot >= 0; dot = lower.indexOf('.', dot + 1)) suffixes.push(lower.slice(dot + 1));
+  return suffixes;
 }

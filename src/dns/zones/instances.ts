@@ -1,15 +1,15 @@
-import type { Random } from '../../interfaces/index.ts';
 /**
  * Prepares the DNS records of service instances. An instance's records depend only on the query type and the TTL, so
  * they are built once and cached by the list that the RPC returned. Those lists are immutable, and the same list is
  * returned until the service changes. A query then only shuffles and copies references.
  */
+import type { Random } from '../../interfaces/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
 import { addressToHex, parseAddress } from '../wire/address.ts';
 import { recordType, type ResourceRecord } from '../wire/message.ts';
 import { DnsFormatError, type Name, parseName } from '../wire/name.ts';
-import { addressRecord, cnameRecord, familyFits, metaRecords, srvRecord } from '../wire/records.ts';
-import type { LeaveOut } from './omitted-records.ts';
+import { addressRecord, cnameRecord, familyMatches, metaRecords, srvRecord } from '../wire/records.ts';
+import type { OnOmitted } from './omitted-records.ts';
 import { inRandomOrder } from './shuffle.ts';
 import { nodeAddress, serviceAddress, servicePort } from './translate.ts';
 
@@ -21,7 +21,7 @@ export interface InstanceSettings {
   /** Whether to return WAN addresses. */
   readonly wan: boolean;
   readonly nodeMetaTxt: boolean;
-  readonly onLeftOut: LeaveOut;
+  readonly onOmitted: OnOmitted;
 }
 
 /** The records that one instance adds to a response. */
@@ -74,7 +74,7 @@ function weightOf({ Service, Checks }: CheckServiceNode): number {
  * is an instance whose address or node is not a valid DNS name. Consul sends no response at all in that case, which
  * makes the other instances unreachable too.
  */
-export function* preparingInstances(
+export function* prepareInstances(
   instances: Iterable<CheckServiceNode>,
   type: number,
   ttl: number,
@@ -86,7 +86,7 @@ export function* preparingInstances(
       prepared = prepareInstance(instance, type, ttl, settings);
     } catch (error) {
       if (!(error instanceof DnsFormatError)) throw error;
-      settings.onLeftOut(error);
+      settings.onOmitted(error);
       continue;
     }
     if (prepared !== null) yield prepared;
@@ -110,7 +110,7 @@ function prepareInstance(
   const target = (address: Uint8Array, srvTarget: string): Target => {
     const key = addressToHex(address);
     if (type !== recordType.SRV) {
-      const answer = familyFits(type, address) ? [addressRecord(null, ttl, address)] : [];
+      const answer = familyMatches(type, address) ? [addressRecord(null, ttl, address)] : [];
       return { kind: 'address', key, answer, additional: [] };
     }
     const name = parseName(srvTarget);
@@ -152,13 +152,13 @@ function metaOf(
   nodeName: string,
   ttl: number,
   meta: CheckServiceNode['Node']['Meta'],
-  { onLeftOut }: InstanceSettings,
+  { onOmitted }: InstanceSettings,
 ): readonly ResourceRecord[] {
   try {
-    return metaRecords(parseName(nodeName), ttl, meta, onLeftOut);
+    return metaRecords(parseName(nodeName), ttl, meta, onOmitted);
   } catch (error) {
     if (!(error instanceof DnsFormatError)) throw error;
-    onLeftOut(error);
+    onOmitted(error);
     return [];
   }
 }
@@ -188,7 +188,7 @@ export class InstanceCache {
     }
     if (!instances.some((instance) => isHealthy(instance, onlyPassing))) return null;
     const drawn = healthyOf(inRandomOrder(instances, random), onlyPassing);
-    return preparingInstances(drawn, preparedType(type), ttl, settings);
+    return prepareInstances(drawn, preparedType(type), ttl, settings);
   }
 
   #get(
@@ -198,14 +198,14 @@ export class InstanceCache {
     ttl: number,
     settings: InstanceSettings,
   ): readonly Instance[] | null {
-    const asked = preparedType(type);
-    const variant = `${asked} ${ttl} ${settings.datacenter}`;
+    const variantType = preparedType(type);
+    const variant = `${variantType} ${ttl} ${settings.datacenter}`;
     let variants = this.#prepared.get(instances);
     const found = variants?.get(variant);
     if (found !== undefined) return found;
     const usable = healthy(instances, onlyPassing);
     if (usable.length === 0) return null;
-    const prepared = [...preparingInstances(usable, asked, ttl, settings)];
+    const prepared = [...prepareInstances(usable, variantType, ttl, settings)];
     if (variants === undefined || variants.size >= variantsMax) {
       variants = new Map();
       this.#prepared.set(instances, variants);

@@ -3,20 +3,20 @@ import type { Logger } from '../../interfaces/index.ts';
 import { DnsFormatError, type Name, parseName } from '../wire/name.ts';
 
 /** Called for each record that is omitted because it cannot be encoded. */
-export type LeaveOut = (error: DnsFormatError) => void;
+export type OnOmitted = (error: DnsFormatError) => void;
 
-export function leavingOut(logger: Logger): LeaveOut {
+export function logOmitted(logger: Logger): OnOmitted {
   return (error) =>
     logger.warn('A record was left out of DNS answers because it cannot be written', { error: error.message });
 }
 
 /** Parses a name. If it is not a valid DNS name, reports its record as omitted and returns null. */
-export function nameOrNull(text: string, leaveOut: LeaveOut): Name | null {
+export function nameOrNull(text: string, onOmitted: OnOmitted): Name | null {
   try {
     return parseName(text);
   } catch (error) {
     if (!(error instanceof DnsFormatError)) throw error;
-    leaveOut(error);
+    onOmitted(error);
     return null;
   }
 }

@@ -1,5 +1,5 @@
-import type { Logger } from '../../interfaces/index.ts';
 /** Resolves reverse (PTR) lookups from an address to a node or service name. */
+import type { Logger } from '../../interfaces/index.ts';
 import type { Node } from '../../model/index.ts';
 import type { DnsOptions } from '../options.ts';
 import { messageOf } from '../recursion/forwarder.ts';
@@ -7,7 +7,7 @@ import { addressOfReverseName, addressToHex, addressToText, parseAddress } from 
 import type { ResourceRecord } from '../wire/message.ts';
 import { ptrRecord } from '../wire/records.ts';
 import type { Catalog } from './catalog.ts';
-import { type LeaveOut, leavingOut, nameOrNull } from './omitted-records.ts';
+import { type OnOmitted, logOmitted, nameOrNull } from './omitted-records.ts';
 
 /** An entry in the index of nodes by address. Its record is built lazily. */
 interface ReverseEntry {
@@ -20,7 +20,7 @@ export class ReverseZone {
   readonly #datacenter: string;
   readonly #catalog: Catalog;
   readonly #domain: string;
-  readonly #leaveOut: LeaveOut;
+  readonly #onOmitted: OnOmitted;
   readonly #nodesByAddress = new WeakMap<readonly Node[], ReadonlyMap<string, ReverseEntry>>();
 
   /** @param domain the primary domain, with a final dot. */
@@ -29,7 +29,7 @@ export class ReverseZone {
     this.#datacenter = datacenter;
     this.#catalog = catalog;
     this.#domain = domain;
-    this.#leaveOut = leavingOut(logger);
+    this.#onOmitted = logOmitted(logger);
   }
 
   /** Returns the PTR record for a reverse name. It points to the node at that address, or else to a service. */
@@ -53,7 +53,7 @@ export class ReverseZone {
   }
 
   #pointTo(text: string): ResourceRecord | null {
-    const target = nameOrNull(text, this.#leaveOut);
+    const target = nameOrNull(text, this.#onOmitted);
     return target === null ? null : ptrRecord(null, target);
   }
 

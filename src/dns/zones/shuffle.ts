@@ -5,7 +5,7 @@ import type { Random } from '../../interfaces/index.ts';
 const copiedMax = 2000;
 
 export function* inRandomOrder<T>(items: readonly T[], random: Random): Generator<T> {
-  if (items.length > copiedMax) return yield* drawnOf(items, random);
+  if (items.length > copiedMax) return yield* shuffleWithoutCopy(items, random);
   const pool = items.slice();
   for (let i = 0; i < pool.length; i++) {
     const j = i + Math.floor(random.next() * (pool.length - i));
@@ -16,7 +16,7 @@ export function* inRandomOrder<T>(items: readonly T[], random: Random): Generato
   }
 }
 
-function* drawnOf<T>(items: readonly T[], random: Random): Generator<T> {
+function* shuffleWithoutCopy<T>(items: readonly T[], random: Random): Generator<T> {
   const moved = new Map<number, T>();
   for (let i = 0; i < items.length; i++) {
     const j = i + Math.floor(random.next() * (items.length - i));

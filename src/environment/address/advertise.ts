@@ -11,7 +11,7 @@ import { isIP } from 'node:net';
 import { hopLimitFix } from '../aws/ec2-metadata.ts';
 import type { EnvironmentFacts, Finding, NetworkMode } from '../environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
-import { Ladder, pick, type Rung, setting, variable } from './candidates.ts';
+import { AddressSelector, pickFinding, type AddressCandidate, settingFinding, variableFinding } from './candidates.ts';
 import { interfaceAddress, overlayAddress } from './interface-address.ts';
 import { isUnspecified } from './ip.ts';
 import { type AgentPorts, checkPublishedPorts, type EnvironmentWarning, publishedPorts } from './published-ports.ts';
@@ -36,7 +36,7 @@ export interface AdvertiseDecision {
   /** Usable addresses from lower-priority sources, best first. */
   readonly alternatives: readonly { readonly address: string; readonly source: string }[];
   readonly mode: NetworkMode;
-  readonly rungs: readonly Rung[];
+  readonly rungs: readonly AddressCandidate[];
   /** Host ports to advertise where they differ from the bound ones (`-p 18301:8301`). */
   readonly ports: { readonly serfLan?: number; readonly serfWan?: number; readonly server?: number };
 }
@@ -57,7 +57,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
   const published = nat ? publishedPorts(facts) : null;
   const checks = published === null ? [] : checkPublishedPorts(published, settings.ports);
   const reachable = checks[0] === undefined || checks[0].tcp !== undefined;
-  const ladder = new Ladder();
+  const selector = new AddressSelector();
   /** Skips a host address if there is no NAT or if the gossip port is known to be unpublished. */
   const behindNat = (finding: Finding<string>): Finding<string> => {
     if (!nat) return { state: 'skipped', why: 'the own interface is reachable' };
@@ -65,48 +65,54 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
     return finding;
   };
 
-  ladder.climb('advertise_addr', setting(settings.advertiseAddr), {
+  selector.consider('advertise_addr', settingFinding(settings.advertiseAddr), {
     explicit: true,
     detail: 'set by flag or configuration',
   });
-  ladder.climb('variable PORTOLAN_ADVERTISE_ADDR', variable(facts, 'PORTOLAN_ADVERTISE_ADDR'), { explicit: true });
-  ladder.climb('bind_addr', setting(isUnspecified(settings.bindAddr) ? null : settings.bindAddr), {
+  selector.consider('variable PORTOLAN_ADVERTISE_ADDR', variableFinding(facts, 'PORTOLAN_ADVERTISE_ADDR'), {
+    explicit: true,
+  });
+  selector.consider('bind_addr', settingFinding(isUnspecified(settings.bindAddr) ? null : settings.bindAddr), {
     explicit: true,
     detail: 'set by flag or configuration',
   });
   for (const name of ['HOST_IP', 'NODE_IP', 'POD_IP']) {
-    ladder.climb(
+    selector.consider(
       `variable ${name}`,
-      facts.container.inContainer ? variable(facts, name) : { state: 'skipped', why: 'not in a container' },
+      facts.container.inContainer ? variableFinding(facts, name) : { state: 'skipped', why: 'not in a container' },
     );
   }
-  const own =
+  const local =
     (mode === 'overlay' ? overlayAddress(facts) : undefined) ??
     interfaceAddress(facts, isIP(settings.bindAddr) === 6 ? 6 : 4);
-  ladder.climb(own.source, nat ? { state: 'skipped', why: `network mode ${mode}: ${modeWhy}` } : own.finding, {
-    detail: own.why,
+  selector.consider(local.source, nat ? { state: 'skipped', why: `network mode ${mode}: ${modeWhy}` } : local.finding, {
+    detail: local.why,
   });
-  ladder.climb(
+  selector.consider(
     'ECS metadata file',
     behindNat(
-      pick(facts.ecsFile, ({ hostPrivateAddress }) => hostPrivateAddress, 'the file has no HostPrivateIPv4Address'),
+      pickFinding(
+        facts.ecsFile,
+        ({ hostPrivateAddress }) => hostPrivateAddress,
+        'the file has no HostPrivateIPv4Address',
+      ),
     ),
     { detail: 'HostPrivateIPv4Address' },
   );
-  ladder.climb(
+  selector.consider(
     'ECS task metadata',
-    pick(
+    pickFinding(
       facts.ecsTask,
       ({ networks }) => networks.find((network) => network.mode === 'awsvpc')?.addresses[0],
       'not an awsvpc task: the endpoint knows the bridge address only',
     ),
     { detail: 'address of the task (awsvpc)' },
   );
-  ladder.climb('cloud metadata', behindNat(pick(facts.cloud, ({ address }) => address, '')), {
+  selector.consider('cloud metadata', behindNat(pickFinding(facts.cloud, ({ address }) => address, '')), {
     detail: facts.cloud.state === 'found' ? facts.cloud.value.via : '',
   });
   const specific = checks[0]?.tcp?.hostIp ?? '';
-  ladder.climb(
+  selector.consider(
     'published port',
     behindNat(
       isUnspecified(specific)
@@ -115,30 +121,40 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
     ),
     { detail: 'the host address the gossip port is published on' },
   );
-  ladder.climb(
+  selector.consider(
     'swarm node address',
-    behindNat(pick(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the engine is in no swarm')),
+    behindNat(pickFinding(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the engine is in no swarm')),
     { detail: 'Swarm.NodeAddr' },
   );
-  if (nat) ladder.climb(own.source, own.finding, { detail: own.why });
+  if (nat) selector.consider(local.source, local.finding, { detail: local.why });
 
-  return conclude({ facts, settings, mode, modeWhy, nat, ladder, checks, ownWhy: own.why, ownError: own.error });
+  return buildDecision({
+    facts,
+    settings,
+    mode,
+    modeWhy,
+    nat,
+    ladder: selector,
+    checks,
+    ownWhy: local.why,
+    ownError: local.error,
+  });
 }
 
-function conclude(state: {
+function buildDecision(state: {
   readonly facts: EnvironmentFacts;
   readonly settings: AdvertiseSettings;
   readonly mode: NetworkMode;
   readonly modeWhy: string;
   readonly nat: boolean;
-  readonly ladder: Ladder;
+  readonly ladder: AddressSelector;
   readonly checks: ReturnType<typeof checkPublishedPorts>;
   readonly ownWhy: string;
   readonly ownError: string;
 }): AdvertiseDecision {
   const { facts, settings, mode, nat, checks } = state;
-  const { rungs, chosen } = state.ladder;
-  const warnings: EnvironmentWarning[] = [...sourceWarnings(facts, rungs)];
+  const { rungs: candidates, chosen } = state.ladder;
+  const warnings: EnvironmentWarning[] = [...sourceWarnings(facts, candidates)];
 
   // A machine with only a loopback interface can still run a single-node agent, as with Consul.
   const loopback = facts.interfaces.find(
@@ -164,8 +180,8 @@ function conclude(state: {
   }
   if (nat && address !== null) {
     const isSet = chosen !== undefined && isExplicit(chosen.source);
-    const reach = [...checks.flatMap((check) => check.warnings), ...natWarnings(facts, mode, address, isSet)];
-    warnings.push(...reach.map((warning) => ({ ...warning, forOthers: true }) as const));
+    const reachWarnings = [...checks.flatMap((check) => check.warnings), ...natWarnings(facts, mode, address, isSet)];
+    warnings.push(...reachWarnings.map((warning) => ({ ...warning, forOthers: true }) as const));
   }
 
   return {
@@ -174,11 +190,11 @@ function conclude(state: {
     why,
     error: address === null ? state.ownError : null,
     warnings,
-    alternatives: rungs
+    alternatives: candidates
       .filter(({ verdict, address: other }) => verdict === 'possible' && other !== address)
-      .map((rung) => ({ address: rung.address!, source: rung.source })),
+      .map((candidate) => ({ address: candidate.address!, source: candidate.source })),
     mode,
-    rungs,
+    rungs: candidates,
     ports: nat ? mappedPorts(checks) : {},
   };
 }
@@ -191,13 +207,13 @@ function natWarnings(
   isSet: boolean,
 ): readonly EnvironmentWarning[] {
   const warnings: EnvironmentWarning[] = [];
-  const isOwn = facts.interfaces.some((each) => each.address === address);
-  if (isOwn && mode !== 'unknown') {
+  const isLocal = facts.interfaces.some((each) => each.address === address);
+  if (isLocal && mode !== 'unknown') {
     warnings.push({
       text: `${address} is an address inside the container network: agents on other hosts cannot reach this one there`,
       fix: 'set -advertise (or PORTOLAN_ADVERTISE_ADDR) to the address of the host, or start the container with --network host',
     });
-  } else if (isOwn && !isSet) {
+  } else if (isLocal && !isSet) {
     warnings.push({
       text: `in a container of unknown network mode: agents on other hosts may not reach this one at ${address}`,
       fix: 'mount the Docker socket read-only so that the agent can look, or set -advertise',
@@ -218,14 +234,17 @@ export function describeAdvertise({ address, source, why }: AdvertiseDecision): 
 }
 
 /** Warns about sources that should have provided an address but did not. These warnings also apply on a single host. */
-export function sourceWarnings(facts: EnvironmentFacts, rungs: readonly Rung[]): readonly EnvironmentWarning[] {
-  const warnings = rungs
+export function sourceWarnings(
+  facts: EnvironmentFacts,
+  candidates: readonly AddressCandidate[],
+): readonly EnvironmentWarning[] {
+  const warnings = candidates
     .filter(({ source, verdict }) => verdict === 'refused' && isExplicit(source))
     .map(({ source, detail }) => ({
       text: `${source} is not used: ${detail}`,
       fix: `set ${source} to an IP address that other agents can reach`,
     }));
-  const isSet = rungs.some(({ source, verdict }) => verdict === 'chosen' && isExplicit(source));
+  const isSet = candidates.some(({ source, verdict }) => verdict === 'chosen' && isExplicit(source));
   if (facts.metadataTokenTimedOut && !isSet) {
     warnings.push({
       text: 'the EC2 metadata token did not arrive: its answer dies at the container bridge when the hop limit is 1',

@@ -6,18 +6,18 @@ import { isIP } from 'node:net';
 import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
 import { isUnspecified, whyNotAdvertisable } from './ip.ts';
 
-export interface Rung {
+export interface AddressCandidate {
   readonly source: string;
   readonly verdict: 'chosen' | 'possible' | 'refused' | 'absent' | 'skipped';
   readonly address: string | null;
   readonly detail: string;
 }
 
-export class Ladder {
-  readonly rungs: Rung[] = [];
+export class AddressSelector {
+  readonly rungs: AddressCandidate[] = [];
 
   /** The chosen candidate, or undefined if no source has provided a usable address yet. */
-  get chosen(): Rung | undefined {
+  get chosen(): AddressCandidate | undefined {
     return this.rungs.find(({ verdict }) => verdict === 'chosen');
   }
 
@@ -25,7 +25,7 @@ export class Ladder {
    * @param options.explicit The operator configured the address, so loopback and link-local addresses are accepted.
    * @param options.objection An additional check that returns a reason to reject the address.
    */
-  climb(
+  consider(
     source: string,
     finding: Finding<string>,
     options: {
@@ -39,24 +39,24 @@ export class Ladder {
       return;
     }
     const address = finding.value;
-    const isMeant = options.explicit === true && isIP(address) !== 0 && !isUnspecified(address);
-    const objection = (isMeant ? undefined : whyNotAdvertisable(address)) ?? options.objection?.(address);
+    const isExplicit = options.explicit === true && isIP(address) !== 0 && !isUnspecified(address);
+    const objection = (isExplicit ? undefined : whyNotAdvertisable(address)) ?? options.objection?.(address);
     const verdict = objection !== undefined ? 'refused' : this.chosen === undefined ? 'chosen' : 'possible';
     this.rungs.push({ source, verdict, address, detail: objection ?? options.detail ?? '' });
   }
 }
 
 /** Converts an optional setting to a finding. */
-export function setting(value: string | null): Finding<string> {
+export function settingFinding(value: string | null): Finding<string> {
   return value === null ? { state: 'absent', why: 'not set' } : { state: 'found', value };
 }
 
-export function variable(facts: EnvironmentFacts, name: string): Finding<string> {
-  return setting(facts.variables[name] ?? null);
+export function variableFinding(facts: EnvironmentFacts, name: string): Finding<string> {
+  return settingFinding(facts.variables[name] ?? null);
 }
 
 /** Extracts one value from a finding. */
-export function pick<T>(
+export function pickFinding<T>(
   finding: Finding<T>,
   value: (found: T) => string | undefined,
   otherwise: string,

@@ -3,24 +3,24 @@
  * other hosts. A name is not enough to recognize them, because a Docker network can give its bridge any name.
  */
 import type { EnvironmentFacts } from '../environment-facts.ts';
-import { isInward } from '../network-mode.ts';
-import type { ProbePorts } from '../probe-deps.ts';
+import { isHostOnlyInterface } from '../network-mode.ts';
+import type { ProbeDeps } from '../probe-deps.ts';
 
 /** Every Linux bridge joins the multicast group "all snoopers" (RFC 4286); these are the group's MAC addresses. */
 const allSnoopers = /\s(01005e|333300)00006a$/;
 
 /** The interface with the default route leads to other hosts, whatever its name or type. */
 export function isContainerBridge(facts: EnvironmentFacts, name: string): boolean {
-  return name !== facts.defaultInterface && (isInward(name) || facts.isolatedBridges.includes(name));
+  return name !== facts.defaultInterface && (isHostOnlyInterface(name) || facts.isolatedBridges.includes(name));
 }
 
 /** Lists the bridges among `names` that have no physical interface, bond, VLAN or tunnel as a port. */
 export async function findIsolatedBridges(
-  probes: Pick<ProbePorts, 'readFile' | 'fileExists'>,
+  probes: Pick<ProbeDeps, 'readFile' | 'fileExists'>,
   names: readonly string[],
 ): Promise<readonly string[]> {
   // A busy host has hundreds of veth interfaces. They are recognized by name, so their files need not be read.
-  const unknown = names.filter((name) => name !== 'lo' && !isInward(name));
+  const unknown = names.filter((name) => name !== 'lo' && !isHostOnlyInterface(name));
   const multicast = ((await probes.readFile('/proc/net/dev_mcast')) ?? '').split('\n');
   const snoopers = new Set(multicast.filter((line) => allSnoopers.test(line)).map((line) => line.split(/\s+/)[1]));
   const links = await Promise.all(

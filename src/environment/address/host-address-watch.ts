@@ -10,7 +10,7 @@ import type { HostAddressDecision } from './host-address.ts';
  * The refresh interval, in ms. A refresh reads the interfaces and, if needed, queries the engine and a metadata
  * service.
  */
-const lookIntervalMs = 30_000;
+const refreshIntervalMs = 30_000;
 /**
  * The refresh interval while the address is unknown, in ms. While the engine is unreachable, it backs off to the normal
  * interval: no containers are waiting then, and refreshes are most of the work of an agent without an engine.
@@ -25,9 +25,9 @@ export class HostAddressWatch {
   #current: HostAddressDecision;
   #timer: Timer | undefined;
   /** The delay before the next refresh while the address is unknown. */
-  #missingPauseMs = missingIntervalMs;
+  #missingDelayMs = missingIntervalMs;
   #stopped = false;
-  #hasToWarn = false;
+  #shouldWarn = false;
 
   constructor(dependencies: {
     /** The result from startup. */
@@ -59,18 +59,18 @@ export class HostAddressWatch {
   async start(onChange: () => void, options: { readonly isNeeded: boolean }): Promise<void> {
     if (this.#decide === undefined) return;
     this.#onChange = onChange;
-    this.#hasToWarn = options.isNeeded;
-    if (this.#current.missing !== undefined) await this.#look();
+    this.#shouldWarn = options.isNeeded;
+    if (this.#current.missing !== undefined) await this.#refresh();
     this.#schedule();
   }
 
   /** Refreshes a missing address as soon as the engine is reachable, because the engine may provide it. */
-  engineAnswers(): void {
-    this.#missingPauseMs = missingIntervalMs;
+  onEngineConnected(): void {
+    this.#missingDelayMs = missingIntervalMs;
     // If no timer is set, a refresh is in progress and the next one will follow soon.
     if (this.#current.missing === undefined || this.#timer === undefined) return;
     this.#timer.cancel();
-    this.#lookAndSchedule();
+    this.#refreshAndSchedule();
   }
 
   stop(): void {
@@ -81,17 +81,17 @@ export class HostAddressWatch {
   #schedule(): void {
     if (this.#stopped) return;
     const { missing } = this.#current;
-    const waitMs = missing === undefined ? lookIntervalMs : this.#missingPauseMs;
-    this.#missingPauseMs = missing?.waits ? Math.min(2 * this.#missingPauseMs, lookIntervalMs) : missingIntervalMs;
-    this.#timer = this.#clock.after(waitMs, () => this.#lookAndSchedule());
+    const waitMs = missing === undefined ? refreshIntervalMs : this.#missingDelayMs;
+    this.#missingDelayMs = missing?.waits ? Math.min(2 * this.#missingDelayMs, refreshIntervalMs) : missingIntervalMs;
+    this.#timer = this.#clock.after(waitMs, () => this.#refreshAndSchedule());
   }
 
-  #lookAndSchedule(): void {
+  #refreshAndSchedule(): void {
     this.#timer = undefined;
-    void this.#look().then(() => this.#schedule());
+    void this.#refresh().then(() => this.#schedule());
   }
 
-  async #look(): Promise<void> {
+  async #refresh(): Promise<void> {
     try {
       const next = await this.#decide?.();
       const { current } = this;
@@ -100,13 +100,13 @@ export class HostAddressWatch {
         if (current.missing !== undefined) this.#stillMissing(next, next.missing);
         return;
       }
-      if (!isNews(current, next)) return;
+      if (!shouldReplace(current, next)) return;
       this.#current = next;
-      const fields = { to: textOf(next), source: next.source };
+      const fields = { to: formatAddresses(next), source: next.source };
       if (current.missing !== undefined) this.#logger.info('what this host publishes is reached at', fields);
       else {
         const text = 'the address of this host has changed; its services follow';
-        this.#logger.warn(text, { from: textOf(current), ...fields });
+        this.#logger.warn(text, { from: formatAddresses(current), ...fields });
       }
       this.#onChange();
     } catch (error) {
@@ -117,17 +117,17 @@ export class HostAddressWatch {
   #stillMissing(next: HostAddressDecision, { reason, hint, waits }: NonNullable<HostAddressDecision['missing']>): void {
     this.#current = next;
     // An unreachable engine is logged by the component that subscribes to container events.
-    if (!this.#hasToWarn || waits) return;
-    this.#hasToWarn = false;
+    if (!this.#shouldWarn || waits) return;
+    this.#shouldWarn = false;
     this.#logger.warn(`published ports are not registered: ${reason}`, { fix: hint });
   }
 }
 
-const textOf = ({ ipv4, ipv6 }: HostAddressDecision): string => [ipv4, ipv6].filter(Boolean).join(' and ');
+const formatAddresses = ({ ipv4, ipv6 }: HostAddressDecision): string => [ipv4, ipv6].filter(Boolean).join(' and ');
 
-function isNews(current: HostAddressDecision, next: HostAddressDecision): boolean {
-  if (textOf(next) === textOf(current)) return false;
+function shouldReplace(current: HostAddressDecision, next: HostAddressDecision): boolean {
+  if (formatAddresses(next) === formatAddresses(current)) return false;
   // One failed metadata request does not invalidate the address that the service returned earlier.
-  const isSilent = next.rungs.some(({ source, verdict }) => source === current.source && verdict === 'absent');
-  return !(isSilent && current.reach === 'everyone' && next.reach === 'this-host');
+  const isSourceAbsent = next.rungs.some(({ source, verdict }) => source === current.source && verdict === 'absent');
+  return !(isSourceAbsent && current.reach === 'everyone' && next.reach === 'this-host');
 }

@@ -12,9 +12,9 @@
 import { isIP } from 'node:net';
 import { type ContainerNetwork, type EnvironmentFacts, type Finding, found } from '../environment-facts.ts';
 import { detectNetworkMode, type NetworkModeVerdict } from '../network-mode.ts';
-import { Ladder, pick, type Rung, setting, variable } from './candidates.ts';
+import { AddressSelector, pickFinding, type AddressCandidate, settingFinding, variableFinding } from './candidates.ts';
 import { isContainerBridge } from './container-bridges.ts';
-import { externalAddresses, interfaceAddress, type OwnAddress } from './interface-address.ts';
+import { externalAddresses, interfaceAddress, type LocalAddress } from './interface-address.ts';
 import { isLoopback, isUnspecified } from './ip.ts';
 import { publishedPorts } from './published-ports.ts';
 
@@ -43,7 +43,7 @@ export interface HostAddressDecision {
    * still provide an address.
    */
   readonly missing?: { readonly reason: string; readonly hint: string; readonly waits: boolean };
-  readonly rungs: readonly Rung[];
+  readonly rungs: readonly AddressCandidate[];
 }
 
 /** The advice that all messages about a missing host address share. */
@@ -52,7 +52,7 @@ export const hostAddressFix = "set -advertise to this host's address, or the reg
 const settingNames = ['advertise_addr', 'variable PORTOLAN_ADVERTISE_ADDR', 'bind_addr'];
 
 /** Returns whether a setting determines the address, so that later detection cannot change it. */
-export function isHostAddressGiven({ source }: HostAddressDecision): boolean {
+export function isHostAddressConfigured({ source }: HostAddressDecision): boolean {
   return settingNames.includes(source);
 }
 
@@ -62,78 +62,88 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
   const engine = facts.docker.state === 'found' ? facts.docker.value : undefined;
   const isRootless = facts.container.inContainer && engine?.rootless === true;
   const onHost = network.mode === 'host' && !isRootless;
-  const ladder = new Ladder();
+  const selector = new AddressSelector();
   const objection = (address: string): string | undefined =>
     !onHost && facts.interfaces.some((each) => each.address === address)
       ? 'this container has it, and what the host publishes does not answer there'
       : undefined;
-  const given = { detail: 'set by flag or configuration', objection };
-  const elsewhere = <T>(finding: Finding<T>): Finding<T> =>
+  const configured = { detail: 'set by flag or configuration', objection };
+  const unlessOnHost = <T>(finding: Finding<T>): Finding<T> =>
     onHost ? { state: 'skipped', why: 'this is the host, or its network' } : finding;
 
-  ladder.climb('advertise_addr', setting(settings.advertiseAddr), given);
-  ladder.climb('variable PORTOLAN_ADVERTISE_ADDR', variable(facts, 'PORTOLAN_ADVERTISE_ADDR'), { objection });
-  ladder.climb('bind_addr', setting(isUnspecified(settings.bindAddr) ? null : settings.bindAddr), given);
+  selector.consider('advertise_addr', settingFinding(settings.advertiseAddr), configured);
+  selector.consider('variable PORTOLAN_ADVERTISE_ADDR', variableFinding(facts, 'PORTOLAN_ADVERTISE_ADDR'), {
+    objection,
+  });
+  selector.consider(
+    'bind_addr',
+    settingFinding(isUnspecified(settings.bindAddr) ? null : settings.bindAddr),
+    configured,
+  );
   for (const name of ['HOST_IP', 'NODE_IP']) {
-    const finding = variable(facts, name);
-    ladder.climb(
+    const finding = variableFinding(facts, name);
+    selector.consider(
       `variable ${name}`,
       facts.container.inContainer ? finding : { state: 'skipped', why: 'not in a container' },
       { objection },
     );
   }
-  const own = hostInterfaceAddress(facts, isIP(settings.bindAddr) === 6 ? 6 : 4);
-  if (onHost) ladder.climb(own.source, own.finding, { detail: own.why });
-  ladder.climb(
+  const local = hostInterfaceAddress(facts, isIP(settings.bindAddr) === 6 ? 6 : 4);
+  if (onHost) selector.consider(local.source, local.finding, { detail: local.why });
+  selector.consider(
     'ECS metadata file',
-    elsewhere(pick(facts.ecsFile, (file) => file.hostPrivateAddress, 'the file has no HostPrivateIPv4Address')),
+    unlessOnHost(
+      pickFinding(facts.ecsFile, (file) => file.hostPrivateAddress, 'the file has no HostPrivateIPv4Address'),
+    ),
     { detail: 'HostPrivateIPv4Address' },
   );
-  ladder.climb('cloud metadata', elsewhere(pick(facts.cloud, ({ address }) => address, '')), {
+  selector.consider('cloud metadata', unlessOnHost(pickFinding(facts.cloud, ({ address }) => address, '')), {
     detail: facts.cloud.state === 'found' ? facts.cloud.value.via : '',
   });
-  ladder.climb('published port', elsewhere(publishedOn(facts, settings.gossipPort)), {
+  selector.consider('published port', unlessOnHost(publishedOn(facts, settings.gossipPort)), {
     detail: 'the address of the host that the gossip port is published on',
   });
-  ladder.climb(
+  selector.consider(
     'swarm node address',
-    elsewhere(pick(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the engine is in no swarm')),
+    unlessOnHost(
+      pickFinding(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the engine is in no swarm'),
+    ),
     { detail: 'Swarm.NodeAddr' },
   );
-  const bridge = elsewhere(bridgeOf(facts, network));
+  const bridge = unlessOnHost(bridgeOf(facts, network));
   const gateway = bridge.state === 'found' ? `gateway of network ${bridge.value.name}` : 'gateway of the network';
-  ladder.climb(
+  selector.consider(
     gateway,
-    pick(bridge, (each) => each.gateway || each.gatewayV6, ''),
+    pickFinding(bridge, (each) => each.gateway || each.gatewayV6, ''),
     { detail: 'the host as containers see it' },
   );
 
-  const { chosen, rungs } = ladder;
+  const { chosen, rungs: candidates } = selector;
   if (chosen?.address == null) {
     return {
       source: 'none',
       detail: '',
       reach: 'everyone',
       missing: {
-        reason: whyMissing(facts, network, onHost ? own.error : bridge),
+        reason: whyMissing(facts, network, onHost ? local.error : bridge),
         hint: hostAddressFix,
         waits: !onHost && engine === undefined,
       },
-      rungs,
+      rungs: candidates,
     };
   }
   const isGateway = chosen.source === gateway;
-  const isInside =
+  const isHostLocal =
     facts.interfaces.some(({ name, address }) => address === chosen.address && isContainerBridge(facts, name)) ||
-    (chosen.source === own.source && facts.container.inContainer && engine?.desktop === true);
-  const second = isGateway && bridge.state === 'found' ? bridge.value.gatewayV6 : '';
+    (chosen.source === local.source && facts.container.inContainer && engine?.desktop === true);
+  const gatewayIpv6 = isGateway && bridge.state === 'found' ? bridge.value.gatewayV6 : '';
   return {
     ...(isIP(chosen.address) === 6 ? { ipv6: chosen.address } : { ipv4: chosen.address }),
-    ...(second !== '' && { ipv6: second }),
+    ...(gatewayIpv6 !== '' && { ipv6: gatewayIpv6 }),
     source: chosen.source,
     detail: chosen.detail,
-    reach: isGateway || isInside ? 'this-host' : 'everyone',
-    rungs,
+    reach: isGateway || isHostLocal ? 'this-host' : 'everyone',
+    rungs: candidates,
   };
 }
 
@@ -141,7 +151,7 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
  * Prefers an external address of the other IP family to a container bridge. A bridge is used only if the host has no
  * network.
  */
-function hostInterfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddress {
+function hostInterfaceAddress(facts: EnvironmentFacts, family: 4 | 6): LocalAddress {
   const external = ([family, family === 4 ? 6 : 4] as const).find((each) => externalAddresses(facts, each).length > 0);
   if (external !== undefined) return interfaceAddress(facts, external);
   const bridge = facts.interfaces.find((each) => each.up && each.family === 4 && isContainerBridge(facts, each.name));

@@ -4,7 +4,7 @@ import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
 import { isContainerBridge } from './container-bridges.ts';
 import { inNetwork, isPrivateIpv4, isPublicIpv6, whyNotAdvertisable } from './ip.ts';
 
-export interface OwnAddress {
+export interface LocalAddress {
   readonly source: string;
   readonly finding: Finding<string>;
   readonly why: string;
@@ -15,7 +15,7 @@ export interface OwnAddress {
  * Returns the container's overlay address. The default route is not used, because it leads through the gateway bridge,
  * which other hosts cannot reach.
  */
-export function overlayAddress(facts: EnvironmentFacts): OwnAddress | undefined {
+export function overlayAddress(facts: EnvironmentFacts): LocalAddress | undefined {
   const networks = facts.docker.state === 'found' ? (facts.docker.value.container?.networks ?? []) : [];
   const overlay = networks.find(({ name, address }) => name !== 'ingress' && address !== '');
   if (overlay === undefined) return undefined;
@@ -42,23 +42,24 @@ function usableAddresses(facts: EnvironmentFacts, family: 4 | 6): readonly Inter
  * not change when bridges are created or removed. Consul refuses to choose among several private IPv4 addresses.
  * Portolan uses the default route to choose, and returns Consul's error only if there is no default route.
  */
-export function interfaceAddress(facts: EnvironmentFacts, family: 4 | 6): OwnAddress {
+export function interfaceAddress(facts: EnvironmentFacts, family: 4 | 6): LocalAddress {
   const external = externalAddresses(facts, family);
   const usable = external.length > 0 ? external : usableAddresses(facts, family);
-  const wanted = usable.filter(({ address }) => (family === 4 ? isPrivateIpv4(address) : isPublicIpv6(address)));
+  const preferred = usable.filter(({ address }) => (family === 4 ? isPrivateIpv4(address) : isPublicIpv6(address)));
   const kind = family === 4 ? 'private IPv4' : 'public IPv6';
-  const take = ({ name, address }: InterfaceAddress, why: string) => ({
+  const choose = ({ name, address }: InterfaceAddress, why: string) => ({
     source: `interface ${name}`,
     finding: { state: 'found', value: address } as const,
     why,
     error: '',
   });
-  if (wanted.length === 1) return take(wanted[0]!, `the only ${kind} address`);
-  const routed = [...wanted, ...usable].find(({ name }) => name === facts.defaultInterface);
-  if (routed !== undefined) return take(routed, 'it has the default route');
-  const outward = wanted.filter(({ address }) => !inNetwork(address, '172.17.0.0/16'));
-  if (outward.length === 1) return take(outward[0]!, `the only ${kind} address outside the Docker bridge`);
-  if (wanted.length === 0 && usable.length === 1) return take(usable[0]!, `the only IPv${family} address`);
+  if (preferred.length === 1) return choose(preferred[0]!, `the only ${kind} address`);
+  const routed = [...preferred, ...usable].find(({ name }) => name === facts.defaultInterface);
+  if (routed !== undefined) return choose(routed, 'it has the default route');
+  const outsideBridge = preferred.filter(({ address }) => !inNetwork(address, '172.17.0.0/16'));
+  if (outsideBridge.length === 1)
+    return choose(outsideBridge[0]!, `the only ${kind} address outside the Docker bridge`);
+  if (preferred.length === 0 && usable.length === 1) return choose(usable[0]!, `the only IPv${family} address`);
   const error =
     usable.length === 0
       ? `No ${kind} address found. Configure one with 'bind' and/or 'advertise'`

@@ -2,7 +2,7 @@
 import { BlockList, isIP } from 'node:net';
 
 /** Builds the block list lazily, because a normal startup does not need it. */
-function blocks(networks: readonly string[]): () => BlockList {
+function lazyBlockList(networks: readonly string[]): () => BlockList {
   let list: BlockList | undefined;
   return () => (list ??= blockList(networks));
 }
@@ -18,7 +18,7 @@ function blockList(networks: readonly string[]): BlockList {
   return list;
 }
 
-const privateIpv4 = blocks([
+const privateIpv4 = lazyBlockList([
   '10.0.0.0/8',
   '100.64.0.0/10',
   '127.0.0.0/8',
@@ -28,9 +28,9 @@ const privateIpv4 = blocks([
   '192.0.2.0/24',
   '192.168.0.0/16',
 ]);
-const notPublicIpv6 = blocks(['::1/128', 'fe80::/10', 'fc00::/7', 'fec0::/10', '2001:db8::/32']);
-const loopback = blocks(['127.0.0.0/8', '::1/128']);
-const linkLocal = blocks(['169.254.0.0/16', 'fe80::/10']);
+const notPublicIpv6 = lazyBlockList(['::1/128', 'fe80::/10', 'fc00::/7', 'fec0::/10', '2001:db8::/32']);
+const loopback = lazyBlockList(['127.0.0.0/8', '::1/128']);
+const linkLocal = lazyBlockList(['169.254.0.0/16', 'fe80::/10']);
 
 const check = (list: BlockList, address: string): boolean =>
   isIP(address) !== 0 && list.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');

@@ -1,9 +1,9 @@
-import type { EnvironmentFacts, PublishedPort } from '../environment-facts.ts';
 /**
  * Validates the published gossip and RPC ports. An agent behind NAT with wrong ports appears alive for a long time,
  * because it refutes every suspicion through outgoing traffic. The ports are therefore checked before the first packet
  * is sent.
  */
+import type { EnvironmentFacts, PublishedPort } from '../environment-facts.ts';
 import { isLoopback } from './ip.ts';
 
 /** A problem in the environment and its fix. */
@@ -59,12 +59,12 @@ function checkPort(
   needsUdp: boolean,
   published: readonly PublishedPort[],
 ): PortCheck {
-  const of = (protocol: 'tcp' | 'udp'): PublishedPort | undefined => {
-    const own = published.filter((each) => each.containerPort === port && each.protocol === protocol);
-    return own.find(({ hostIp }) => !isLoopback(hostIp)) ?? own[0];
+  const bindingFor = (protocol: 'tcp' | 'udp'): PublishedPort | undefined => {
+    const bindings = published.filter((each) => each.containerPort === port && each.protocol === protocol);
+    return bindings.find(({ hostIp }) => !isLoopback(hostIp)) ?? bindings[0];
   };
-  const tcp = of('tcp');
-  const udp = needsUdp ? of('udp') : undefined;
+  const tcp = bindingFor('tcp');
+  const udp = needsUdp ? bindingFor('udp') : undefined;
   const flags = needsUdp ? `-p ${port}:${port} -p ${port}:${port}/udp` : `-p ${port}:${port}`;
   const warnings: EnvironmentWarning[] = [];
   let hostPort: number | null = null;

@@ -1,27 +1,27 @@
+/**
+ * Checks whether pool members can reach the addresses that this agent advertises. On a single host they always can. An
+ * address behind a container bridge becomes a problem when the first member on another host joins.
+ */
 import { hopLimitFix } from '../aws/ec2-metadata.ts';
 import type { EnvironmentFacts } from '../environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
 import type { AdvertiseDecision } from './advertise.ts';
 import { isContainerBridge } from './container-bridges.ts';
 import { type HostAddressDecision, hostAddressFix } from './host-address.ts';
-/**
- * Checks whether pool members can reach the addresses that this agent advertises. On a single host they always can. An
- * address behind a container bridge becomes a problem when the first member on another host joins.
- */
 import { inNetwork, isLoopback } from './ip.ts';
 import type { EnvironmentWarning } from './published-ports.ts';
 
 /** Returns the members that are neither on this machine nor on one of its local container networks. */
 export function onOtherHosts(members: readonly string[], facts: EnvironmentFacts): readonly string[] {
-  const isInside = isBehindNat(detectNetworkMode(facts).mode);
-  const isNear = (member: string): boolean =>
+  const isNatted = isBehindNat(detectNetworkMode(facts).mode);
+  const isLocalMember = (member: string): boolean =>
     isLoopback(member) ||
     facts.interfaces.some(
       ({ name, address, prefixLength }) =>
         address === member ||
-        ((isInside || isContainerBridge(facts, name)) && inNetwork(member, `${address}/${prefixLength}`)),
+        ((isNatted || isContainerBridge(facts, name)) && inNetwork(member, `${address}/${prefixLength}`)),
     );
-  return members.filter((member) => !isNear(member));
+  return members.filter((member) => !isLocalMember(member));
 }
 
 /**
@@ -42,11 +42,12 @@ export function poolReachWarning(
     const address = hostAddress.ipv4 ?? hostAddress.ipv6;
     problems.push(`published ports are registered at ${address} (${hostAddress.source}), which only this host reaches`);
   }
-  const isOwn = facts.interfaces.some(({ address }) => address === advertise.address);
-  const isHidden = isBehindNat(advertise.mode) && isOwn && advertise.mode !== 'unknown';
-  if (isHidden) problems.push(`this agent advertises ${advertise.address}, which ends inside its container network`);
+  const isLocalAddress = facts.interfaces.some(({ address }) => address === advertise.address);
+  const isUnreachable = isBehindNat(advertise.mode) && isLocalAddress && advertise.mode !== 'unknown';
+  if (isUnreachable)
+    problems.push(`this agent advertises ${advertise.address}, which ends inside its container network`);
   if (problems.length === 0) return undefined;
-  const fix = isHidden
+  const fix = isUnreachable
     ? "set -advertise to this host's address, and publish the gossip port for TCP and UDP"
     : hostAddressFix;
   return {

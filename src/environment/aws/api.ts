@@ -1,17 +1,17 @@
-import { type ProbePorts, within } from '../probe-deps.ts';
 /**
  * Sends signed requests to AWS services, resolves their endpoints and explains their errors. EC2 uses the query
  * protocol (form request, XML response), and ECS uses the JSON protocol.
  */
+import { type ProbeDeps, within } from '../probe-deps.ts';
 import { type AwsCredentials, signRequest } from './sigv4.ts';
 import { parseXml, textAt } from './xml.ts';
 
 /** The dependencies needed to call AWS and to find credentials and the region. */
-export type AwsPorts = Pick<ProbePorts, 'clock' | 'http' | 'readFile' | 'variables'>;
+export type AwsDeps = Pick<ProbeDeps, 'clock' | 'http' | 'readFile' | 'variables'>;
 
 /** The credentials and the endpoint for requests to one service. */
 export interface AwsClient {
-  readonly ports: Pick<AwsPorts, 'clock' | 'http'>;
+  readonly ports: Pick<AwsDeps, 'clock' | 'http'>;
   readonly service: 'ec2' | 'ecs';
   readonly region: string;
   /** The base URL of the service. */
@@ -21,7 +21,7 @@ export interface AwsClient {
 }
 
 /** The timeout for one page of results, in ms. The service's timeout is longer, but a join should not wait for it. */
-const requestMs = 15_000;
+const requestTimeoutMs = 15_000;
 /** The maximum length of an error message. Some contain kilobytes of data that only the account owner can decode. */
 const messageLengthMax = 300;
 
@@ -65,7 +65,7 @@ export function endpointOf(
  * Sends a signed request and returns the response body.
  * @throws Error with the service's error message and advice on how to fix it.
  */
-export async function call(
+export async function callAws(
   client: AwsClient,
   headers: Readonly<Record<string, string>>,
   body: string,
@@ -75,51 +75,53 @@ export async function call(
   const request = { method: 'POST', url, headers, body } as const;
   const scope = { region: client.region, service: client.service, wallMs: clock.wallMs() };
   const signed = signRequest(request, scope, client.credentials);
-  let answer: Awaited<ReturnType<typeof http>>;
+  let response: Awaited<ReturnType<typeof http>>;
   try {
-    answer = await within(clock, requestMs, client.signal, (signal) => http({ ...request, headers: signed, signal }));
+    response = await within(clock, requestTimeoutMs, client.signal, (signal) =>
+      http({ ...request, headers: signed, signal }),
+    );
   } catch (error) {
     throw new Error(
       `${client.endpoint} cannot be reached: ${(error as Error).message}; a network without a way out needs a VPC endpoint for ${client.service}`,
       { cause: error },
     );
   }
-  if (answer.status === 200) return answer.body;
-  const { code, message } = refusal(answer.body);
-  throw new Error(`${client.endpoint} answered ${answer.status} ${said({ code, message })}${adviceOn(code)}`);
+  if (response.status === 200) return response.body;
+  const { code, message } = parseError(response.body);
+  throw new Error(`${client.endpoint} answered ${response.status} ${formatError({ code, message })}${adviceOn(code)}`);
 }
 
-interface Refusal {
+interface AwsError {
   readonly code: string;
   readonly message: string;
 }
 
 /** Returns the error code and message from the body of an error response. */
-export function refusalOf(body: string): string {
-  return said(refusal(body));
+export function describeErrorResponse(body: string): string {
+  return formatError(parseError(body));
 }
 
-function said({ code, message }: Refusal): string {
+function formatError({ code, message }: AwsError): string {
   return [code, message].filter(Boolean).join(': ');
 }
 
-function refusal(body: string): Refusal {
-  const cut = (text: string): string => text.slice(0, messageLengthMax);
+function parseError(body: string): AwsError {
+  const truncate = (text: string): string => text.slice(0, messageLengthMax);
   try {
     if (body.trimStart().startsWith('{')) {
       const { __type = '', message = '', Message = message } = JSON.parse(body) as Readonly<Record<string, string>>;
-      return { code: cut(__type.split('#').at(-1)!), message: cut(Message) };
+      return { code: truncate(__type.split('#').at(-1)!), message: truncate(Message) };
     }
     const root = parseXml(body);
     // EC2 returns a list of errors, while the other services return a single error.
     const path = textAt(root, 'Error', 'Code') === undefined ? ['Errors', 'Error'] : ['Error'];
     return {
-      code: cut(textAt(root, ...path, 'Code') ?? ''),
-      message: cut(textAt(root, ...path, 'Message') ?? ''),
+      code: truncate(textAt(root, ...path, 'Code') ?? ''),
+      message: truncate(textAt(root, ...path, 'Message') ?? ''),
     };
   } catch {
     // The response came from an intermediary such as a proxy.
-    return { code: '', message: cut(body) };
+    return { code: '', message: truncate(body) };
   }
 }
 

@@ -6,7 +6,7 @@
  */
 import { isLoopback } from '../address/ip.ts';
 import { within } from '../probe-deps.ts';
-import type { AwsPorts } from './api.ts';
+import type { AwsDeps } from './api.ts';
 import { type Ec2Metadata, hopLimitFix, openEc2Metadata } from './ec2-metadata.ts';
 import { readEcsTask } from './ecs-metadata.ts';
 import type { AwsCredentials } from './sigv4.ts';
@@ -19,9 +19,9 @@ export interface FoundCredentials {
 }
 
 /** The timeout for task credentials, in ms. The ECS agent may have to call another service first. */
-const taskRoleMs = 5_000;
+const taskRoleTimeoutMs = 5_000;
 /** The timeout for the metadata service, which is one hop away, in ms. */
-const metadataMs = 1_000;
+const metadataTimeoutMs = 1_000;
 /**
  * The hosts from which task credentials may be fetched without TLS. With any other host they would cross the network in
  * clear text.
@@ -31,8 +31,8 @@ const taskRoleHosts = ['169.254.170.2', '169.254.170.23', 'fd00:ec2::23', 'local
 const text = (value: unknown): string | undefined => (typeof value === 'string' && value !== '' ? value : undefined);
 
 /** @throws Error that lists every source, why it provided no credentials, and what to set. */
-export async function findCredentials(ports: AwsPorts, region: string, signal: AbortSignal): Promise<FoundCredentials> {
-  const { variables } = ports;
+export async function findCredentials(deps: AwsDeps, region: string, signal: AbortSignal): Promise<FoundCredentials> {
+  const { variables } = deps;
   const fromVariables = credentialsOf(
     variables['AWS_ACCESS_KEY_ID'],
     variables['AWS_SECRET_ACCESS_KEY'],
@@ -41,18 +41,18 @@ export async function findCredentials(ports: AwsPorts, region: string, signal: A
   if (fromVariables !== undefined) return { credentials: fromVariables, source: 'environment' };
   const [role, tokenFile] = [text(variables['AWS_ROLE_ARN']), text(variables['AWS_WEB_IDENTITY_TOKEN_FILE'])];
   if (role !== undefined && tokenFile !== undefined) {
-    return { credentials: await assumeRole(ports, region, { role, tokenFile }, signal), source: `role ${role}` };
+    return { credentials: await assumeRole(deps, region, { role, tokenFile }, signal), source: `role ${role}` };
   }
-  const fromFile = await readSharedFile(ports);
+  const fromFile = await readSharedFile(deps);
   if (fromFile !== undefined) return fromFile;
   const taskRole = taskRoleUrl(variables);
-  if (taskRole !== undefined) return askTaskRole(ports, taskRole, signal);
+  if (taskRole !== undefined) return fetchTaskCredentials(deps, taskRole, signal);
   if (variables['AWS_EC2_METADATA_DISABLED'] === 'true') {
     throw new Error(
       'no AWS credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (the metadata service is switched off by AWS_EC2_METADATA_DISABLED)',
     );
   }
-  return askInstanceRole(ports, signal);
+  return fetchInstanceCredentials(deps, signal);
 }
 
 function credentialsOf(accessKeyId: unknown, secretAccessKey: unknown, token: unknown): AwsCredentials | undefined {
@@ -61,7 +61,7 @@ function credentialsOf(accessKeyId: unknown, secretAccessKey: unknown, token: un
   return { accessKeyId: id, secretAccessKey: secret, ...(sessionToken !== undefined && { sessionToken }) };
 }
 
-async function readSharedFile({ variables, readFile }: AwsPorts): Promise<FoundCredentials | undefined> {
+async function readSharedFile({ variables, readFile }: AwsDeps): Promise<FoundCredentials | undefined> {
   const home = text(variables['HOME']);
   const path =
     text(variables['AWS_SHARED_CREDENTIALS_FILE']) ?? (home === undefined ? undefined : `${home}/.aws/credentials`);
@@ -90,15 +90,15 @@ function iniSection(content: string, section: string): Readonly<Record<string, s
   return values;
 }
 
-function taskRoleUrl(variables: AwsPorts['variables']): string | undefined {
+function taskRoleUrl(variables: AwsDeps['variables']): string | undefined {
   const relative = text(variables['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI']);
   return relative === undefined
     ? text(variables['AWS_CONTAINER_CREDENTIALS_FULL_URI'])
     : `http://169.254.170.2${relative}`;
 }
 
-async function askTaskRole(ports: AwsPorts, url: string, signal: AbortSignal): Promise<FoundCredentials> {
-  const { clock, http, readFile, variables } = ports;
+async function fetchTaskCredentials(deps: AwsDeps, url: string, signal: AbortSignal): Promise<FoundCredentials> {
+  const { clock, http, readFile, variables } = deps;
   // The URL path is omitted because other containers on the host could use it to fetch the credentials.
   const where = `the credentials of the ECS task (${URL.canParse(url) ? new URL(url).host : 'not a URL'})`;
   try {
@@ -111,7 +111,7 @@ async function askTaskRole(ports: AwsPorts, url: string, signal: AbortSignal): P
     const authorization =
       (file === undefined ? undefined : text((await readFile(file))?.trim())) ??
       text(variables['AWS_CONTAINER_AUTHORIZATION_TOKEN']);
-    const { status, body } = await within(clock, taskRoleMs, signal, (limit) =>
+    const { status, body } = await within(clock, taskRoleTimeoutMs, signal, (limit) =>
       http({
         method: 'GET',
         url,
@@ -120,7 +120,7 @@ async function askTaskRole(ports: AwsPorts, url: string, signal: AbortSignal): P
       }),
     );
     if (status !== 200) throw new Error(`answered ${status}`);
-    return { credentials: roleDocument(body), source: 'role of the ECS task' };
+    return { credentials: parseRoleCredentials(body), source: 'role of the ECS task' };
   } catch (error) {
     throw new Error(
       `${where} cannot be had: ${(error as Error).message}; check taskRoleArn of the task definition and, for bridge and host networks, ECS_ENABLE_TASK_IAM_ROLE and ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST in /etc/ecs/ecs.config`,
@@ -129,10 +129,10 @@ async function askTaskRole(ports: AwsPorts, url: string, signal: AbortSignal): P
   }
 }
 
-async function askInstanceRole(ports: AwsPorts, signal: AbortSignal): Promise<FoundCredentials> {
+async function fetchInstanceCredentials(deps: AwsDeps, signal: AbortSignal): Promise<FoundCredentials> {
   const folder = '/latest/meta-data/iam/security-credentials/';
   try {
-    return await askMetadata(ports, signal, async (metadata) => {
+    return await withMetadata(deps, signal, async (metadata) => {
       const roles = await metadata.get(folder);
       const role = roles.body.split('\n')[0]?.trim() ?? '';
       if (roles.status === 404 || role === '') {
@@ -140,7 +140,7 @@ async function askInstanceRole(ports: AwsPorts, signal: AbortSignal): Promise<Fo
       }
       const { status, body } = await metadata.get(`${folder}${encodeURIComponent(role)}`);
       if (roles.status !== 200 || status !== 200) throw new Error(`answered ${roles.status} and ${status}`);
-      return { credentials: roleDocument(body), source: `role ${role} of the instance` };
+      return { credentials: parseRoleCredentials(body), source: `role ${role} of the instance` };
     });
   } catch (error) {
     throw new Error(
@@ -151,18 +151,18 @@ async function askInstanceRole(ports: AwsPorts, signal: AbortSignal): Promise<Fo
 }
 
 /** Queries the metadata service. If the token request timed out, the error mentions the hop limit. */
-async function askMetadata<T>(
-  ports: AwsPorts,
+async function withMetadata<T>(
+  deps: AwsDeps,
   signal: AbortSignal,
-  ask: (metadata: Ec2Metadata) => Promise<T>,
+  query: (metadata: Ec2Metadata) => Promise<T>,
 ): Promise<T> {
   let tokenTimedOut = false;
-  const metadata = await openEc2Metadata(ports, signal, {
-    exchangeMs: metadataMs,
+  const metadata = await openEc2Metadata(deps, signal, {
+    exchangeMs: metadataTimeoutMs,
     onTokenTimeout: () => (tokenTimedOut = true),
   });
   try {
-    return await ask(metadata);
+    return await query(metadata);
   } catch (error) {
     if (!tokenTimedOut) throw error;
     throw new Error(
@@ -173,7 +173,7 @@ async function askMetadata<T>(
 }
 
 /** Parses the credentials document, which is the same for task roles and instance roles. */
-function roleDocument(body: string): AwsCredentials {
+function parseRoleCredentials(body: string): AwsCredentials {
   let document: Readonly<Record<string, unknown>>;
   try {
     document = JSON.parse(body) as Readonly<Record<string, unknown>>;
@@ -190,15 +190,15 @@ function roleDocument(body: string): AwsCredentials {
  * Returns the agent's region from the environment variables, the ECS task or the instance, in that order.
  * @throws Error that explains what to set.
  */
-export async function findRegion(ports: AwsPorts, signal: AbortSignal): Promise<string> {
-  const { variables } = ports;
+export async function findRegion(deps: AwsDeps, signal: AbortSignal): Promise<string> {
+  const { variables } = deps;
   const given = text(variables['AWS_REGION']) ?? text(variables['AWS_DEFAULT_REGION']);
   if (given !== undefined) return given;
-  const task = await readEcsTask(ports, definedOnly(variables), signal);
+  const task = await readEcsTask(deps, definedOnly(variables), signal);
   const fromTask = task.state === 'found' ? task.value.taskArn?.split(':')[3] : undefined;
   if (fromTask !== undefined) return fromTask;
   try {
-    return await askMetadata(ports, signal, async (metadata) => {
+    return await withMetadata(deps, signal, async (metadata) => {
       const { status, body } = await metadata.get('/latest/dynamic/instance-identity/document');
       const region = status === 200 ? (JSON.parse(body) as { readonly region?: unknown }).region : undefined;
       if (typeof region !== 'string') throw new Error(`the identity document (status ${status}) names no region`);
@@ -212,7 +212,7 @@ export async function findRegion(ports: AwsPorts, signal: AbortSignal): Promise<
   }
 }
 
-function definedOnly(variables: AwsPorts['variables']): Readonly<Record<string, string>> {
+function definedOnly(variables: AwsDeps['variables']): Readonly<Record<string, string>> {
   return Object.fromEntries(
     Object.entries(variables).filter((entry): entry is [string, string] => entry[1] !== undefined),
   );

@@ -1,6 +1,6 @@
 /** Finds the addresses of running EC2 instances that have a tag, using paginated DescribeInstances requests. */
 import { isIP } from 'node:net';
-import { type AwsClient, call } from './api.ts';
+import { type AwsClient, callAws } from './api.ts';
 import { uriEncode } from './sigv4.ts';
 import { descend, parseXml, textAt, type XmlElement } from './xml.ts';
 
@@ -42,12 +42,12 @@ export async function discoverInstances(
     const body = Object.entries(form)
       .map(([name, value]) => `${uriEncode(name)}=${uriEncode(value)}`)
       .join('&');
-    const answer = await call(
+    const response = await callAws(
       client,
       { 'Content-Type': 'application/x-www-form-urlencoded; charset=utf-8', Accept: 'application/xml' },
       body,
     );
-    const root = parseXml(answer);
+    const root = parseXml(response);
     if (root.name !== 'DescribeInstancesResponse') {
       throw new Error(`${client.endpoint} answered <${root.name}> instead of <DescribeInstancesResponse>`);
     }

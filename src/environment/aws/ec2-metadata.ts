@@ -37,7 +37,7 @@ export async function openEc2Metadata(
   signal: AbortSignal,
   options: { readonly exchangeMs: number; readonly onTokenTimeout?: () => void },
 ): Promise<Ec2Metadata> {
-  const exchange = (
+  const request = (
     method: 'GET' | 'PUT',
     path: string,
     headers: Readonly<Record<string, string>>,
@@ -49,11 +49,11 @@ export async function openEc2Metadata(
   let token: string | undefined;
   let whyNoToken = '';
   try {
-    const answer = await exchange('PUT', '/latest/api/token', {
+    const response = await request('PUT', '/latest/api/token', {
       'X-aws-ec2-metadata-token-ttl-seconds': tokenTtlSeconds,
     });
-    if (answer.status === 200) token = answer.body;
-    else whyNoToken = `the token request answered ${answer.status}`;
+    if (response.status === 200) token = response.body;
+    else whyNoToken = `the token request answered ${response.status}`;
   } catch (error) {
     // A refused connection means that there is no service. A timeout suggests a hop limit of 1.
     whyNoToken = `the token request: ${(error as Error).message}`;
@@ -62,17 +62,17 @@ export async function openEc2Metadata(
   return {
     version: token === undefined ? 1 : 2,
     async get(path) {
-      const answer = await exchange('GET', path, token === undefined ? {} : { 'X-aws-ec2-metadata-token': token });
+      const response = await request('GET', path, token === undefined ? {} : { 'X-aws-ec2-metadata-token': token });
       // A disabled metadata service still responds, with status 403.
-      if (answer.status === 403) {
+      if (response.status === 403) {
         throw new Error('answered 403: it is switched off for this instance (HttpEndpoint of the metadata options)');
       }
-      if (answer.status === 401) {
+      if (response.status === 401) {
         throw new Error(
           token === undefined ? `${whyNoToken}, and the instance requires a token (metadata v2)` : 'answered 401',
         );
       }
-      return answer;
+      return response;
     },
   };
 }

@@ -3,7 +3,7 @@
  * cluster. Only awsvpc tasks have their own address. Other tasks use their instance's address and must be found through
  * EC2 tags.
  */
-import { type AwsClient, call } from './api.ts';
+import { type AwsClient, callAws } from './api.ts';
 import type { TagFilter } from './ec2-discover.ts';
 
 export interface TaskFilter extends TagFilter {
@@ -39,12 +39,12 @@ export async function discoverTasks(client: AwsClient, filter: TaskFilter): Prom
       ...(filter.family !== undefined && { family: filter.family }),
     });
     for (let first = 0; first < arns.length; first += pageSize) {
-      const answer = await ask(client, 'DescribeTasks', {
+      const response = await callEcs(client, 'DescribeTasks', {
         cluster,
         tasks: arns.slice(first, first + pageSize),
         include: ['TAGS'],
       });
-      for (const task of documents(answer['tasks'])) {
+      for (const task of documents(response['tasks'])) {
         if (!documents(task['tags']).some(({ key, value }) => key === filter.tagKey && value === filter.tagValue))
           continue;
         matching++;
@@ -75,24 +75,24 @@ async function listAll(
   const found: string[] = [];
   let nextToken: unknown;
   for (let page = 0; page < pagesMax; page++) {
-    const answer = await ask(client, action, {
+    const response = await callEcs(client, action, {
       ...parameters,
       maxResults: pageSize,
       ...(typeof nextToken === 'string' && { nextToken }),
     });
-    found.push(...texts(answer[key]));
-    nextToken = answer['nextToken'];
+    found.push(...texts(response[key]));
+    nextToken = response['nextToken'];
     if (typeof nextToken !== 'string' || nextToken === '') return found;
   }
   throw new Error(`${action} has more than ${pagesMax} pages; name one cluster with ecs_cluster=…`);
 }
 
-async function ask(client: AwsClient, action: string, parameters: Document): Promise<Document> {
+async function callEcs(client: AwsClient, action: string, parameters: Document): Promise<Document> {
   const headers = {
     'Content-Type': 'application/x-amz-json-1.1',
     'X-Amz-Target': `AmazonEC2ContainerServiceV20141113.${action}`,
   };
-  const body = await call(client, headers, JSON.stringify(parameters));
+  const body = await callAws(client, headers, JSON.stringify(parameters));
   try {
     const document: unknown = JSON.parse(body);
     if (typeof document === 'object' && document !== null) return document as Document;

@@ -13,11 +13,11 @@ import {
   type PublishedPort,
   skipped,
 } from '../environment-facts.ts';
-import { type ProbePorts, within } from '../probe-deps.ts';
+import { type ProbeDeps, within } from '../probe-deps.ts';
 
 /** The polling interval for the file, in ms. The file is complete about one second after the container starts. */
 const filePollMs = 100;
-const endpointMs = 1000;
+const endpointTimeoutMs = 1000;
 
 type Document = Readonly<Record<string, unknown>>;
 
@@ -27,19 +27,19 @@ const list = (value: unknown): readonly Document[] =>
 
 /** Reads `$ECS_CONTAINER_METADATA_FILE` until its status is READY or `signal` aborts. */
 export async function readEcsFile(
-  ports: ProbePorts,
+  deps: ProbeDeps,
   variables: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ): Promise<Finding<EcsFileFacts>> {
   const path = variables['ECS_CONTAINER_METADATA_FILE'];
   if (path === undefined) return skipped('ECS_CONTAINER_METADATA_FILE is not set');
   for (;;) {
-    const content = await ports.readFile(path);
+    const content = await deps.readFile(path);
     if (content === undefined) return absent(`${path} cannot be read`);
     const document = parseObject(content);
     if (document?.['MetadataFileStatus'] === 'READY') return found(ecsFileDocument(document));
     try {
-      await sleep(ports.clock, filePollMs, signal);
+      await sleep(deps.clock, filePollMs, signal);
     } catch {
       return absent(`${path} did not become READY in time`);
     }
@@ -66,15 +66,15 @@ function ecsPort(mapping: Document): PublishedPort[] {
 
 /** Requests `$ECS_CONTAINER_METADATA_URI_V4/task`, or the v3 equivalent. */
 export async function readEcsTask(
-  ports: Pick<ProbePorts, 'clock' | 'http'>,
+  deps: Pick<ProbeDeps, 'clock' | 'http'>,
   variables: Readonly<Record<string, string>>,
   outer: AbortSignal,
 ): Promise<Finding<EcsTaskFacts>> {
   const base = variables['ECS_CONTAINER_METADATA_URI_V4'] ?? variables['ECS_CONTAINER_METADATA_URI'];
   if (base === undefined) return skipped('ECS_CONTAINER_METADATA_URI_V4 is not set');
   try {
-    const { status, body } = await within(ports.clock, endpointMs, outer, (signal) =>
-      ports.http({ method: 'GET', url: `${base}/task`, headers: {}, signal }),
+    const { status, body } = await within(deps.clock, endpointTimeoutMs, outer, (signal) =>
+      deps.http({ method: 'GET', url: `${base}/task`, headers: {}, signal }),
     );
     const document = status === 200 ? parseObject(body) : undefined;
     if (document === undefined) return absent(`${base}/task answered ${status}`);

@@ -7,7 +7,7 @@ import { type HttpRequest, within } from '../probe-deps.ts';
 
 const introspectionPort = 51_678;
 /** The request timeout, in ms. The ECS agent is local and responds from memory. */
-const answerMs = 1_000;
+const requestTimeoutMs = 1_000;
 
 export interface TaskAddress {
   readonly ipv4?: string;
@@ -22,7 +22,7 @@ export type FindTaskAddress = (containerId: string, signal: AbortSignal) => Prom
  * the ECS agent.
  */
 export function ecsTaskAddresses(
-  ports: { readonly clock: Clock; readonly http: HttpRequest },
+  deps: { readonly clock: Clock; readonly http: HttpRequest },
   hosts: () => readonly (string | undefined)[],
 ): FindTaskAddress {
   return async (containerId, outer) => {
@@ -30,8 +30,8 @@ export function ecsTaskAddresses(
       if (host === undefined) continue;
       const url = `http://${host}:${introspectionPort}/v1/tasks?dockerid=${containerId}`;
       try {
-        const { status, body } = await within(ports.clock, answerMs, outer, (signal) =>
-          ports.http({ method: 'GET', url, headers: {}, signal }),
+        const { status, body } = await within(deps.clock, requestTimeoutMs, outer, (signal) =>
+          deps.http({ method: 'GET', url, headers: {}, signal }),
         );
         const address = status === 200 ? addressIn(body, containerId) : undefined;
         if (address !== undefined) return address;

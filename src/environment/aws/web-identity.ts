@@ -1,29 +1,29 @@
-import { within } from '../probe-deps.ts';
 /**
  * Exchanges a web identity token file, such as EKS provides to pods, for role credentials. The STS action
  * AssumeRoleWithWebIdentity is the only AWS request that is not signed.
  */
-import { type AwsPorts, endpointOf, refusalOf } from './api.ts';
+import { within } from '../probe-deps.ts';
+import { type AwsDeps, endpointOf, describeErrorResponse } from './api.ts';
 import type { AwsCredentials } from './sigv4.ts';
 import { parseXml, textAt } from './xml.ts';
 
 /** The timeout for the regional STS endpoint, in ms. */
-const requestMs = 5_000;
+const requestTimeoutMs = 5_000;
 const apiVersion = '2011-06-15';
 /** Identifies the agent in the account's logs. */
 const sessionName = 'portolan';
 
 /** @throws Error with the reason and what to check. The message never contains the token. */
 export async function assumeRole(
-  ports: AwsPorts,
+  deps: AwsDeps,
   region: string,
   { role, tokenFile }: { readonly role: string; readonly tokenFile: string },
   signal: AbortSignal,
 ): Promise<AwsCredentials> {
   try {
-    const token = (await ports.readFile(tokenFile))?.trim() ?? '';
+    const token = (await deps.readFile(tokenFile))?.trim() ?? '';
     if (token === '') throw new Error(`${tokenFile} is missing, empty or unreadable`);
-    const url = new URL(endpointOf('sts', region, ports.variables)).href;
+    const url = new URL(endpointOf('sts', region, deps.variables)).href;
     const body = new URLSearchParams({
       Action: 'AssumeRoleWithWebIdentity',
       Version: apiVersion,
@@ -32,11 +32,12 @@ export async function assumeRole(
       WebIdentityToken: token,
     }).toString();
     const headers = { 'Content-Type': 'application/x-www-form-urlencoded; charset=utf-8', Accept: 'application/xml' };
-    const answer = await within(ports.clock, requestMs, signal, (limit) =>
-      ports.http({ method: 'POST', url, headers, body, signal: limit }),
+    const response = await within(deps.clock, requestTimeoutMs, signal, (limit) =>
+      deps.http({ method: 'POST', url, headers, body, signal: limit }),
     );
-    if (answer.status !== 200) throw new Error(`${url} answered ${answer.status} ${refusalOf(answer.body)}`.trimEnd());
-    return credentialsIn(answer.body);
+    if (response.status !== 200)
+      throw new Error(`${url} answered ${response.status} ${describeErrorResponse(response.body)}`.trimEnd());
+    return parseCredentials(response.body);
   } catch (error) {
     throw new Error(
       `no AWS credentials for ${role} (AWS_ROLE_ARN, AWS_WEB_IDENTITY_TOKEN_FILE): ${(error as Error).message}; check whom the role trusts`,
@@ -45,7 +46,7 @@ export async function assumeRole(
   }
 }
 
-function credentialsIn(document: string): AwsCredentials {
+function parseCredentials(document: string): AwsCredentials {
   const root = parseXml(document);
   const found = (name: string): string => {
     const value = textAt(root, 'AssumeRoleWithWebIdentityResult', 'Credentials', name);

@@ -19,7 +19,7 @@ const depthMax = 64;
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 
 /** Matches one token: a comment, a declaration or processing instruction, a CDATA section, a tag, or text. */
-const piece =
+const tokenPattern =
   /<!--[\s\S]*?-->|<\?[\s\S]*?\?>|<!\[CDATA\[([\s\S]*?)\]\]>|<(\/?)([A-Za-z_][\w.:-]*)((?:\s+[\w.:-]+\s*=\s*(?:"[^"<]*"|'[^'<]*'))*)\s*(\/?)>|([^<]+)/y;
 
 interface OpenElement {
@@ -47,11 +47,11 @@ export function parseXml(document: string): XmlElement {
     else fail('a second root element', at);
   };
 
-  piece.lastIndex = 0;
+  tokenPattern.lastIndex = 0;
   let at = 0;
   while (at < document.length) {
-    piece.lastIndex = at;
-    const match = piece.exec(document);
+    tokenPattern.lastIndex = at;
+    const match = tokenPattern.exec(document);
     if (match === null) return fail(JSON.stringify(document.slice(at, at + 20)), at);
     const [whole, section, closing, name, , empty, text] = match;
     const characters = section ?? (text === undefined ? undefined : resolveEntities(text, at));

@@ -4,7 +4,7 @@
  */
 import type { Clock, Timer } from '../../interfaces/index.ts';
 
-interface Waiting {
+interface PendingAck {
   readonly onAck: (payload: Uint8Array) => void;
   readonly onNack: () => void;
   readonly timer: Timer | undefined;
@@ -12,7 +12,7 @@ interface Waiting {
 
 export class AckTable {
   readonly #clock: Clock;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #pending = new Map<number, PendingAck>();
   #sequence: number;
 
   /** @param firstSequence The initial sequence number, which may be any 32-bit value. */
@@ -22,7 +22,7 @@ export class AckTable {
   }
 
   get size(): number {
-    return this.#waiting.size;
+    return this.#pending.size;
   }
 
   nextSequence(): number {
@@ -38,26 +38,26 @@ export class AckTable {
     onNack: () => void,
   ): void {
     const timer =
-      lifetimeMs === undefined ? undefined : this.#clock.after(lifetimeMs, () => this.#waiting.delete(sequence));
-    this.#waiting.set(sequence, { onAck, onNack, timer });
+      lifetimeMs === undefined ? undefined : this.#clock.after(lifetimeMs, () => this.#pending.delete(sequence));
+    this.#pending.set(sequence, { onAck, onNack, timer });
   }
 
   ack(sequence: number, payload: Uint8Array): void {
-    const waiting = this.#waiting.get(sequence);
+    const pending = this.#pending.get(sequence);
     this.forget(sequence);
-    waiting?.onAck(payload);
+    pending?.onAck(payload);
   }
 
   nack(sequence: number): void {
-    this.#waiting.get(sequence)?.onNack();
+    this.#pending.get(sequence)?.onNack();
   }
 
   forget(sequence: number): void {
-    this.#waiting.get(sequence)?.timer?.cancel();
-    this.#waiting.delete(sequence);
+    this.#pending.get(sequence)?.timer?.cancel();
+    this.#pending.delete(sequence);
   }
 
   clear(): void {
-    for (const sequence of [...this.#waiting.keys()]) this.forget(sequence);
+    for (const sequence of [...this.#pending.keys()]) this.forget(sequence);
   }
 }

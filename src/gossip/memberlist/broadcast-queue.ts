@@ -70,7 +70,7 @@ export class BroadcastQueue {
     const taken: Uint8Array[] = [];
     if (this.#length === 0) return taken;
     const transmitLimit = retransmitLimit(this.#retransmitMultiplier, this.#memberCount());
-    const again: Entry[] = [];
+    const requeued: Entry[] = [];
     const finished: Entry[] = [];
     let free = limit;
     for (const tier of this.#tiers) {
@@ -82,14 +82,14 @@ export class BroadcastQueue {
           taken.push(entry.message);
           free -= entry.message.length + overhead;
           entry.transmits++;
-          (entry.transmits >= transmitLimit ? finished : again).push(entry);
+          (entry.transmits >= transmitLimit ? finished : requeued).push(entry);
         }
         tier.splice(at, end - at);
         at = firstFitting(tier, at, free - overhead);
       }
     }
-    this.#length -= finished.length + again.length;
-    for (const entry of again) this.#insert(entry);
+    this.#length -= finished.length + requeued.length;
+    for (const entry of requeued) this.#insert(entry);
     for (const entry of finished) {
       if (entry.name !== undefined && this.#named.get(entry.name) === entry) this.#named.delete(entry.name);
       entry.onFinished?.();

@@ -8,46 +8,46 @@ import type { Clock, Timer } from '../../interfaces/index.ts';
 /** The number of messages handled before yielding to sockets and timers. */
 const batchSize = 256;
 /** The part of a batch reserved for low-priority messages, so that a flood of alive messages cannot starve them. */
-const restBatchSize = batchSize / 4;
+const lowPriorityBatchSize = batchSize / 4;
 /** The fraction of each queue that one sender may fill. */
 const senderShare = 0.5;
 
-interface Waiting<T> {
+interface QueuedMessage<T> {
   readonly message: T;
   readonly sender: string;
 }
 
 /** A FIFO queue for the messages of one priority. */
-class Lane<T> {
-  #waiting: Waiting<T>[] = [];
-  readonly #held = new Map<string, number>();
+class FairQueue<T> {
+  #messages: QueuedMessage<T>[] = [];
+  readonly #countBySender = new Map<string, number>();
 
   get length(): number {
-    return this.#waiting.length;
+    return this.#messages.length;
   }
 
   /** @returns Whether the message was accepted. */
-  push(waiting: Waiting<T>, depth: number): boolean {
-    const held = this.#held.get(waiting.sender) ?? 0;
-    if (this.#waiting.length >= depth || held >= depth * senderShare) return false;
-    this.#held.set(waiting.sender, held + 1);
-    this.#waiting.push(waiting);
+  push(queued: QueuedMessage<T>, depth: number): boolean {
+    const senderCount = this.#countBySender.get(queued.sender) ?? 0;
+    if (this.#messages.length >= depth || senderCount >= depth * senderShare) return false;
+    this.#countBySender.set(queued.sender, senderCount + 1);
+    this.#messages.push(queued);
     return true;
   }
 
-  take(count: number): readonly Waiting<T>[] {
-    const taken = this.#waiting.splice(0, count);
+  take(count: number): readonly QueuedMessage<T>[] {
+    const taken = this.#messages.splice(0, count);
     for (const { sender } of taken) {
-      const held = this.#held.get(sender)! - 1;
-      if (held > 0) this.#held.set(sender, held);
-      else this.#held.delete(sender);
+      const senderCount = this.#countBySender.get(sender)! - 1;
+      if (senderCount > 0) this.#countBySender.set(sender, senderCount);
+      else this.#countBySender.delete(sender);
     }
     return taken;
   }
 
   clear(): void {
-    this.#waiting = [];
-    this.#held.clear();
+    this.#messages = [];
+    this.#countBySender.clear();
   }
 }
 
@@ -56,8 +56,8 @@ export class HandoffQueue<T> {
   readonly #depth: number;
   readonly #handle: (message: T, sender: string) => void;
   readonly #onDrop: (sender: string) => void;
-  readonly #urgent = new Lane<T>();
-  readonly #rest = new Lane<T>();
+  readonly #urgent = new FairQueue<T>();
+  readonly #lowPriority = new FairQueue<T>();
   #timer: Timer | undefined;
 
   /** @param depth The maximum number of messages per priority. */
@@ -74,12 +74,12 @@ export class HandoffQueue<T> {
   }
 
   get length(): number {
-    return this.#urgent.length + this.#rest.length;
+    return this.#urgent.length + this.#lowPriority.length;
   }
 
   push(message: T, sender: string, priority: 'urgent' | 'rest'): void {
-    const lane = priority === 'urgent' ? this.#urgent : this.#rest;
-    if (!lane.push({ message, sender }, this.#depth)) {
+    const queue = priority === 'urgent' ? this.#urgent : this.#lowPriority;
+    if (!queue.push({ message, sender }, this.#depth)) {
       this.#onDrop(sender);
       return;
     }
@@ -90,15 +90,15 @@ export class HandoffQueue<T> {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#urgent.clear();
-    this.#rest.clear();
+    this.#lowPriority.clear();
   }
 
   #drain(): void {
     this.#timer = undefined;
-    const urgent = this.#urgent.take(batchSize - Math.min(this.#rest.length, restBatchSize));
-    const rest = this.#rest.take(batchSize - urgent.length);
+    const urgent = this.#urgent.take(batchSize - Math.min(this.#lowPriority.length, lowPriorityBatchSize));
+    const lowPriority = this.#lowPriority.take(batchSize - urgent.length);
     for (const { message, sender } of urgent) this.#handle(message, sender);
-    for (const { message, sender } of rest) this.#handle(message, sender);
+    for (const { message, sender } of lowPriority) this.#handle(message, sender);
     if (this.length > 0) this.#timer ??= this.#clock.after(0, () => this.#drain());
   }
 }

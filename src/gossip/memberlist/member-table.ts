@@ -79,14 +79,14 @@ export class MemberTable {
   /** Unordered. `choose` shuffles it in place. */
   readonly #all: MemberRecord[] = [];
   #round: MemberRecord[] = [];
-  #roundAt = 0;
+  #roundIndex = 0;
   #present = 0;
-  readonly #onCompany: () => void;
+  readonly #onPeerAdded: () => void;
 
   /** @param onPeerAdded Called for each added record except the first. */
-  constructor(random: Random, onCompany: () => void = () => {}) {
+  constructor(random: Random, onPeerAdded: () => void = () => {}) {
     this.#random = random;
-    this.#onCompany = onCompany;
+    this.#onPeerAdded = onPeerAdded;
   }
 
   get size(): number {
@@ -122,7 +122,7 @@ export class MemberTable {
     const last = this.#round.length - 1;
     this.#round[last] = this.#round[at]!;
     this.#round[at] = record;
-    if (!this.isAlone) this.#onCompany();
+    if (!this.isAlone) this.#onPeerAdded();
   }
 
   replace(record: MemberRecord, member: MemberlistMember): void {
@@ -153,8 +153,8 @@ export class MemberTable {
     isExpired: (record: MemberRecord) => boolean,
   ): MemberRecord | undefined {
     for (let checked = this.#all.length; checked > 0; checked--) {
-      if (this.#roundAt >= this.#round.length) this.#startRound(isExpired);
-      const record = this.#round[this.#roundAt++];
+      if (this.#roundIndex >= this.#round.length) this.#startRound(isExpired);
+      const record = this.#round[this.#roundIndex++];
       if (record !== undefined && accept(record)) return record;
     }
     return undefined;
@@ -169,7 +169,7 @@ export class MemberTable {
       this.#round[at] = this.#round[other]!;
       this.#round[other] = record;
     }
-    this.#roundAt = 0;
+    this.#roundIndex = 0;
   }
 
   #remove(record: MemberRecord): void {

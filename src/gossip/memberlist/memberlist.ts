@@ -11,7 +11,7 @@ import type { MemberRecord } from './member-table.ts';
 import { Prober } from './probe.ts';
 import { PushPull } from './push-pull.ts';
 import { pushPullScaledMs } from './scaling-formulas.ts';
-import { Statements } from './state-transitions.ts';
+import { StateTransitions } from './state-transitions.ts';
 import { StreamService } from './stream-service.ts';
 import { Ticker } from './timers.ts';
 import {
@@ -40,7 +40,7 @@ import {
 } from './wire/messages.ts';
 import { openPacket, packetBudget, sealPackets, type Security } from './wire/packet.ts';
 import { encodeStreamUser, type StreamMessage } from './wire/stream-message.ts';
-import { ownProtocol, protocolStep } from './wire/versions.ts';
+import { localProtocol, featureVersion } from './wire/versions.ts';
 
 /** The number of attempts to find a port that is free for both UDP and TCP when the configured port is 0. */
 const bindAttemptsMax = 10;
@@ -49,14 +49,14 @@ const userOverhead = 1;
 
 /** Creates a node, which is inactive until `start`. @throws Error if the options are invalid. */
 export function createMemberlist(options: MemberlistOptions): Memberlist {
-  return new Member(options);
+  return new MemberlistNode(options);
 }
 
-class Member implements Memberlist {
+class MemberlistNode implements Memberlist {
   readonly #options: MemberlistOptions;
   readonly #delegate: Partial<MemberlistDelegate>;
   readonly #security: Security;
-  readonly #statements: Statements;
+  readonly #transitions: StateTransitions;
   readonly #awareness: Awareness;
   readonly #acks: AckTable;
   readonly #prober: Prober;
@@ -65,7 +65,7 @@ class Member implements Memberlist {
   readonly #handoff: HandoffQueue<{ readonly type: number; readonly body: Uint8Array }>;
   readonly #tickers: readonly Ticker[];
   /** Callbacks that reject the pending operations at shutdown. */
-  readonly #waiting = new Set<(error: Error) => void>();
+  readonly #pendingRejections = new Set<(error: Error) => void>();
   #socket: DatagramSocket | undefined;
   #listener: StreamListener | undefined;
   #isShutDown = false;
@@ -85,21 +85,21 @@ class Member implements Memberlist {
     };
     this.#awareness = new Awareness(profile.awarenessMax);
     this.#acks = new AckTable(clock, Math.floor(random.next() * 2 ** 31));
-    this.#statements = new Statements({
+    this.#transitions = new StateTransitions({
       name: options.name,
       profile,
       awareness: this.#awareness,
       delegate: this.#delegate,
       isAllowed: networkFilter(options.allowedNetworks ?? []),
-      remind: ({ address, port, protocol }, message) =>
-        this.#send({ address, port }, [message], protocol.max >= protocolStep.crc),
-      onCompany: () => this.#wakeTickers(),
+      sendToAccuser: ({ address, port, protocol }, message) =>
+        this.#send({ address, port }, [message], protocol.max >= featureVersion.crc),
+      onPeerAdded: () => this.#wakeTickers(),
       clock,
       random,
       logger,
       metrics,
     });
-    this.#pushPull = new PushPull({ statements: this.#statements, delegate: this.#delegate, logger, metrics });
+    this.#pushPull = new PushPull({ transitions: this.#transitions, delegate: this.#delegate, logger, metrics });
     this.#streams = new StreamService({
       security: this.#security,
       timeoutMs: profile.streamTimeoutMs,
@@ -112,16 +112,16 @@ class Member implements Memberlist {
     });
     this.#prober = new Prober({
       profile,
-      table: this.#statements.table,
-      self: () => this.#statements.self,
+      table: this.#transitions.table,
+      self: () => this.#transitions.self,
       acks: this.#acks,
       awareness: this.#awareness,
       delegate: this.#delegate,
       sendDirect: (to, message) => this.#sendDirect(to, message),
-      sendBare: (to, messages, { crc }) => this.#send(to, messages, crc),
+      sendWithoutGossip: (to, messages, { crc }) => this.#send(to, messages, crc),
       streamPing: (to, request, timeoutMs) => this.#streamPing(to, request, timeoutMs),
       onFailed: ({ member }) =>
-        this.#statements.suspect({ Incarnation: member.incarnation, Node: member.name, From: options.name }),
+        this.#transitions.suspect({ Incarnation: member.incarnation, Node: member.name, From: options.name }),
       clock,
       random,
       logger,
@@ -130,11 +130,11 @@ class Member implements Memberlist {
     this.#handoff = new HandoffQueue(
       clock,
       profile.handoffQueueDepth,
-      ({ type, body }, sender) => this.#handleLater(type, body, sender),
+      ({ type, body }, sender) => this.#handleQueued(type, body, sender),
       () => metrics.count(['memberlist', 'handoff', 'dropped']),
     );
     const every = (intervalMs: () => number, tick: () => void): Ticker =>
-      new Ticker(clock, random, { intervalMs, tick, isNeeded: () => !this.#statements.table.isAlone });
+      new Ticker(clock, random, { intervalMs, tick, isNeeded: () => !this.#transitions.table.isAlone });
     const gossip = every(
       () => profile.gossipIntervalMs,
       () => this.#gossip(),
@@ -156,7 +156,7 @@ class Member implements Memberlist {
   }
 
   get localMember(): MemberlistMember {
-    return this.#statements.self.member;
+    return this.#transitions.self.member;
   }
 
   get keyring(): Keyring | undefined {
@@ -168,44 +168,44 @@ class Member implements Memberlist {
   }
 
   get numAlive(): number {
-    return this.#statements.table.present;
+    return this.#transitions.table.present;
   }
 
   get numRecords(): number {
-    return this.#statements.table.size;
+    return this.#transitions.table.size;
   }
 
   get queuedBroadcasts(): number {
-    return this.#statements.broadcasts.length;
+    return this.#transitions.broadcasts.length;
   }
 
   members(): readonly MemberlistMember[] {
-    return this.#statements.table.all().map(({ member }) => member);
+    return this.#transitions.table.all().map(({ member }) => member);
   }
 
   member(name: string): MemberlistMember | undefined {
-    return this.#statements.table.get(name)?.member;
+    return this.#transitions.table.get(name)?.member;
   }
 
   randomMembers(count: number, accept: (member: MemberlistMember) => boolean): readonly MemberlistMember[] {
-    return this.#statements.table.choose(count, ({ member }) => accept(member)).map(({ member }) => member);
+    return this.#transitions.table.choose(count, ({ member }) => accept(member)).map(({ member }) => member);
   }
 
   async start(): Promise<void> {
     await this.#bind();
     const advertised = this.#advertised();
-    this.#statements.introduceSelf({
+    this.#transitions.addSelf({
       name: this.name,
       address: addressTextOf(advertised.bytes),
       addressBytes: advertised.bytes,
       port: advertised.port,
       meta: this.#meta(),
       state: 'alive',
-      protocol: ownProtocol,
+      protocol: localProtocol,
       delegate: this.#options.delegateVersions ?? { min: 0, max: 0, current: 0 },
       incarnation: 1,
     });
-    this.#statements.introduceKnown(this.#options.knownMembers ?? []);
+    this.#transitions.addKnown(this.#options.knownMembers ?? []);
   }
 
   /**
@@ -241,10 +241,10 @@ class Member implements Memberlist {
   }
 
   async leave(timeoutMs: number): Promise<void> {
-    if (this.#statements.isLeaving || this.#isShutDown) return;
+    if (this.#transitions.isLeaving || this.#isShutDown) return;
     const isAlone = this.numAlive <= 1;
     const sent = this.#untilSent(timeoutMs, 'timeout waiting for leave broadcast', (onSent) =>
-      this.#statements.leave(onSent),
+      this.#transitions.leave(onSent),
     );
     if (isAlone) sent.catch(() => {});
     else await sent;
@@ -254,7 +254,7 @@ class Member implements Memberlist {
     const meta = this.#meta();
     const isAlone = this.numAlive <= 1;
     const sent = this.#untilSent(timeoutMs, 'timeout waiting for update broadcast', (onSent) =>
-      this.#statements.updateSelf(meta, onSent),
+      this.#transitions.updateSelf(meta, onSent),
     );
     if (isAlone) sent.catch(() => {});
     else await sent;
@@ -265,11 +265,11 @@ class Member implements Memberlist {
     this.#isShutDown = true;
     this.#prober.stop();
     for (const ticker of this.#tickers) ticker.stop();
-    this.#statements.stop();
+    this.#transitions.stop();
     this.#acks.clear();
     this.#handoff.clear();
     this.#streams.stop();
-    for (const reject of this.#waiting) reject(new Error('memberlist: shut down'));
+    for (const reject of this.#pendingRejections) reject(new Error('memberlist: shut down'));
     this.#socket?.close();
     await this.#listener?.close();
   }
@@ -325,12 +325,12 @@ class Member implements Memberlist {
     return new Promise((resolve, reject) => {
       const settle = (error: Error | undefined): void => {
         timer.cancel();
-        this.#waiting.delete(settle);
+        this.#pendingRejections.delete(settle);
         if (error === undefined) resolve();
         else reject(error);
       };
       const timer = this.#options.clock.after(timeoutMs, () => settle(new Error(timeoutText)));
-      this.#waiting.add(settle);
+      this.#pendingRejections.add(settle);
       queue(() => settle(undefined));
     });
   }
@@ -397,11 +397,11 @@ class Member implements Memberlist {
     }
   }
 
-  #handleLater(type: number, body: Uint8Array, sender: string): void {
+  #handleQueued(type: number, body: Uint8Array, sender: string): void {
     try {
-      if (type === messageType.alive) this.#statements.alive(decodeBody(alive, body), sender);
-      else if (type === messageType.suspect) this.#statements.suspect(decodeBody(suspect, body));
-      else if (type === messageType.dead) this.#statements.dead(decodeBody(dead, body));
+      if (type === messageType.alive) this.#transitions.alive(decodeBody(alive, body), sender);
+      else if (type === messageType.suspect) this.#transitions.suspect(decodeBody(suspect, body));
+      else if (type === messageType.dead) this.#transitions.dead(decodeBody(dead, body));
       else this.#delegate.notifyMessage?.(body);
     } catch (error) {
       this.#options.logger.debug('dropping a message', { from: sender, error: (error as Error).message });
@@ -429,7 +429,7 @@ class Member implements Memberlist {
    */
   #takeBroadcasts(directBytes: number): Uint8Array[] {
     const budget = packetBudget(this.#options.profile.packetBytesMax, this.#security, directBytes);
-    const messages = this.#statements.broadcasts.take(compoundPartBytes, budget);
+    const messages = this.#transitions.broadcasts.take(compoundPartBytes, budget);
     if (this.#delegate.broadcasts === undefined) return messages;
     const left = messages.reduce((left, { length }) => left - length - compoundPartBytes, budget);
     for (const message of this.#delegate.broadcasts(compoundPartBytes + userOverhead, left)) {
@@ -442,13 +442,13 @@ class Member implements Memberlist {
     const { clock, profile } = this.#options;
     const nowMs = clock.monotonicMs();
     const isTarget = (record: MemberRecord): boolean =>
-      record !== this.#statements.self &&
+      record !== this.#transitions.self &&
       (record.isPresent ||
         (record.member.state === 'dead' && nowMs - record.stateChangedMs <= profile.gossipToTheDeadMs));
-    for (const { member } of this.#statements.table.choose(profile.gossipNodes, isTarget)) {
+    for (const { member } of this.#transitions.table.choose(profile.gossipNodes, isTarget)) {
       const messages = this.#takeBroadcasts(crcHeaderBytes);
       if (messages.length === 0) return;
-      this.#send({ address: member.address, port: member.port }, messages, member.protocol.max >= protocolStep.crc);
+      this.#send({ address: member.address, port: member.port }, messages, member.protocol.max >= featureVersion.crc);
     }
   }
 
@@ -462,7 +462,7 @@ class Member implements Memberlist {
       case 'pushPull':
         return {
           reply: this.#pushPull.localState(request.join),
-          afterReply: () => this.#pushPull.mergeServed(request, remote.address),
+          afterReply: () => this.#pushPull.mergeIncoming(request, remote.address),
         };
       case 'ping': {
         const { Node, SeqNo } = request.ping;
@@ -495,8 +495,8 @@ class Member implements Memberlist {
   }
 
   #startPushPull(): void {
-    const { self } = this.#statements;
-    const [target] = this.#statements.table.choose(1, (record) => record !== self && record.member.state === 'alive');
+    const { self } = this.#transitions;
+    const [target] = this.#transitions.table.choose(1, (record) => record !== self && record.member.state === 'alive');
     if (target === undefined) return;
     const { address, port } = target.member;
     void this.#exchangeState({ address, port }, false).catch((error: unknown) => {

@@ -7,7 +7,7 @@ import type { Clock, Endpoint, Logger, Metrics, Random, Timer } from '../../inte
 import type { AckTable } from './ack-table.ts';
 import { type Awareness, failedProbeDelta } from './awareness.ts';
 import type { MemberRecord, MemberTable } from './member-table.ts';
-import { afterPatiently, Ticker } from './timers.ts';
+import { afterWithStallGrace, Ticker } from './timers.ts';
 import type { MemberlistProfile } from './timing-profiles.ts';
 import type { MemberlistDelegate } from './types.ts';
 import { addressTextOf, isAddress } from './wire/address.ts';
@@ -22,14 +22,14 @@ import {
   ping,
   suspect,
 } from './wire/messages.ts';
-import { protocolStep } from './wire/versions.ts';
+import { featureVersion } from './wire/versions.ts';
 
 /**
  * The maximum number of concurrent indirect probes for other members. Further requests get neither an ack nor a nack.
  */
 const relaysMax = 1_024;
 
-export interface ProbePorts {
+export interface ProberDeps {
   readonly profile: MemberlistProfile;
   readonly table: MemberTable;
   readonly self: () => MemberRecord;
@@ -39,7 +39,11 @@ export interface ProbePorts {
   /** Sends a message and piggybacks gossip in the remaining space. */
   readonly sendDirect: (to: Endpoint, message: Uint8Array) => void;
   /** Sends these messages without piggybacked gossip. */
-  readonly sendBare: (to: Endpoint, messages: readonly Uint8Array[], options: { readonly crc: boolean }) => void;
+  readonly sendWithoutGossip: (
+    to: Endpoint,
+    messages: readonly Uint8Array[],
+    options: { readonly crc: boolean },
+  ) => void;
   /** Pings over TCP and resolves to whether the ack arrived in time. */
   readonly streamPing: (to: Endpoint, request: Ping, timeoutMs: number) => Promise<boolean>;
   /** Called when the direct, indirect and TCP pings have all failed. */
@@ -51,7 +55,7 @@ export interface ProbePorts {
 }
 
 export class Prober {
-  readonly #ports: ProbePorts;
+  readonly #deps: ProberDeps;
   readonly #ticker: Ticker;
   #timers: Timer[] = [];
   #sequence: number | undefined;
@@ -60,9 +64,9 @@ export class Prober {
   #relays = 0;
   #stopped = false;
 
-  constructor(ports: ProbePorts) {
-    this.#ports = ports;
-    const { clock, random, profile, table } = ports;
+  constructor(deps: ProberDeps) {
+    this.#deps = deps;
+    const { clock, random, profile, table } = deps;
     this.#ticker = new Ticker(clock, random, {
       intervalMs: () => profile.probeIntervalMs,
       isNeeded: () => !table.isAlone,
@@ -86,7 +90,7 @@ export class Prober {
       this.#missedTick = true;
       return;
     }
-    const { clock, profile, table, self } = this.#ports;
+    const { clock, profile, table, self } = this.#deps;
     const nowMs = clock.monotonicMs();
     const record = table.nextToProbe(
       (record) => record.isPresent && record !== self(),
@@ -96,7 +100,7 @@ export class Prober {
   }
 
   #probe(record: MemberRecord): void {
-    const { acks, awareness, clock, delegate, logger, metrics, profile } = this.#ports;
+    const { acks, awareness, clock, delegate, logger, metrics, profile } = this.#deps;
     const target = record.member;
     const endpoint: Endpoint = { address: target.address, port: target.port };
     const sequence = acks.nextSequence();
@@ -107,7 +111,7 @@ export class Prober {
     let isDirect = true;
     let nacksExpected = 0;
     let nacksReceived = 0;
-    let streamAnswered = false;
+    let streamAcked = false;
 
     acks.expect(
       sequence,
@@ -121,18 +125,18 @@ export class Prober {
       () => nacksReceived++,
     );
     this.#timers = [
-      afterPatiently(clock, Math.min(profile.probeTimeoutMs, deadlineMs), () => {
+      afterWithStallGrace(clock, Math.min(profile.probeTimeoutMs, deadlineMs), () => {
         isDirect = false;
-        nacksExpected = this.#probeThroughOthers(record, sequence);
-        if (!profile.streamPings || target.protocol.max < protocolStep.streamPing) return;
+        nacksExpected = this.#probeIndirectly(record, sequence);
+        if (!profile.streamPings || target.protocol.max < featureVersion.streamPing) return;
         const request = this.#pingOf(sequence, target.name);
         const remainingMs = Math.max(1, sentMs + deadlineMs - clock.monotonicMs());
-        void this.#ports.streamPing(endpoint, request, remainingMs).then((answered) => {
-          streamAnswered = answered;
+        void this.#deps.streamPing(endpoint, request, remainingMs).then((acked) => {
+          streamAcked = acked;
         });
       }),
-      afterPatiently(clock, deadlineMs, () => {
-        if (streamAnswered) {
+      afterWithStallGrace(clock, deadlineMs, () => {
+        if (streamAcked) {
           logger.warn('was able to connect by stream, but packets got no answer: the network may drop UDP', {
             node: target.name,
           });
@@ -141,36 +145,36 @@ export class Prober {
         }
         this.#finish(failedProbeDelta(nacksExpected, nacksReceived));
         logger.info('suspecting a member, no answer received', { node: target.name });
-        this.#ports.onFailed(record);
+        this.#deps.onFailed(record);
       }),
     ];
 
     const message = encodeMessage(messageType.ping, ping, this.#pingOf(sequence, target.name));
     if (target.state === 'alive') {
-      this.#ports.sendDirect(endpoint, message);
+      this.#deps.sendDirect(endpoint, message);
       return;
     }
     // Lifeguard's buddy system: the ping carries the suspect message, so the target can refute it along with its ack.
     const accusation = encodeMessage(messageType.suspect, suspect, {
       Incarnation: target.incarnation,
       Node: target.name,
-      From: this.#ports.self().name,
+      From: this.#deps.self().name,
     });
-    const crc = target.protocol.max >= protocolStep.crc;
-    this.#ports.sendBare(endpoint, [message, accusation], { crc });
+    const crc = target.protocol.max >= featureVersion.crc;
+    this.#deps.sendWithoutGossip(endpoint, [message, accusation], { crc });
   }
 
   /** @returns The number of intermediaries that will send a nack if their ping fails. */
-  #probeThroughOthers(record: MemberRecord, sequence: number): number {
-    const { profile, table, self, sendDirect } = this.#ports;
+  #probeIndirectly(record: MemberRecord, sequence: number): number {
+    const { profile, table, self, sendDirect } = this.#deps;
     const target = record.member;
-    const helpers = table.choose(
+    const intermediaries = table.choose(
       profile.indirectChecks,
       (other) => other.member.state === 'alive' && other !== record && other !== self(),
     );
     let nacks = 0;
-    for (const { member: helper } of helpers) {
-      const wantsNack = helper.protocol.max >= protocolStep.nack;
+    for (const { member: intermediary } of intermediaries) {
+      const wantsNack = intermediary.protocol.max >= featureVersion.nack;
       if (wantsNack) nacks++;
       const message = encodeMessage(messageType.indirectPing, indirectPing, {
         ...this.#pingOf(sequence, target.name),
@@ -178,13 +182,13 @@ export class Prober {
         Port: target.port,
         Nack: wantsNack,
       });
-      sendDirect({ address: helper.address, port: helper.port }, message);
+      sendDirect({ address: intermediary.address, port: intermediary.port }, message);
     }
     return nacks;
   }
 
   #finish(awarenessDelta: number): void {
-    const { acks, awareness, metrics, clock } = this.#ports;
+    const { acks, awareness, metrics, clock } = this.#deps;
     for (const timer of this.#timers) timer.cancel();
     acks.forget(this.#sequence!);
     this.#sequence = undefined;
@@ -198,7 +202,7 @@ export class Prober {
 
   /** Responds to a ping. @param from The source address of the packet. */
   servePing(request: Ping, from: Endpoint): void {
-    const { logger, self, delegate, sendDirect } = this.#ports;
+    const { logger, self, delegate, sendDirect } = this.#deps;
     if (request.Node !== '' && request.Node !== self().name) {
       logger.warn('got a ping for another node', { node: request.Node, from: from.address });
       return;
@@ -213,31 +217,31 @@ export class Prober {
 
   /** Pings a target on behalf of another member and relays the result. */
   serveIndirectPing(request: IndirectPing, from: Endpoint, target: Endpoint): void {
-    const { acks, clock, profile, sendDirect } = this.#ports;
+    const { acks, clock, profile, sendDirect } = this.#deps;
     if (this.#relays >= relaysMax) return;
     this.#relays++;
     const requester = replyTo(request, from);
     const sequence = acks.nextSequence();
-    let answered = false;
+    let acked = false;
     acks.expect(
       sequence,
       profile.probeTimeoutMs,
       () => {
-        answered = true;
+        acked = true;
         sendDirect(requester, encodeMessage(messageType.ack, ack, { SeqNo: request.SeqNo, Payload: null }));
       },
       () => {},
     );
     clock.after(profile.probeTimeoutMs, () => {
       this.#relays--;
-      if (answered || !request.Nack || this.#stopped) return;
+      if (acked || !request.Nack || this.#stopped) return;
       sendDirect(requester, encodeMessage(messageType.nack, nack, { SeqNo: request.SeqNo }));
     });
     sendDirect(target, encodeMessage(messageType.ping, ping, this.#pingOf(sequence, request.Node)));
   }
 
   #pingOf(sequence: number, node: string): Ping {
-    const { member } = this.#ports.self();
+    const { member } = this.#deps.self();
     return {
       SeqNo: sequence,
       Node: node,

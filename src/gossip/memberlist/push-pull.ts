@@ -4,26 +4,26 @@
  */
 import type { Logger, Metrics } from '../../interfaces/index.ts';
 import { encodedMember } from './member-table.ts';
-import type { Statements } from './state-transitions.ts';
+import type { StateTransitions } from './state-transitions.ts';
 import type { MemberlistDelegate } from './types.ts';
 import { encodePushPull, type StreamMessage } from './wire/stream-message.ts';
-import { versionProblem } from './wire/versions.ts';
+import { validateVersions } from './wire/versions.ts';
 
 export type PushPullMessage = Extract<StreamMessage, { readonly type: 'pushPull' }>;
 
 export class PushPull {
-  readonly #statements: Statements;
+  readonly #transitions: StateTransitions;
   readonly #delegate: Partial<MemberlistDelegate>;
   readonly #logger: Logger;
   readonly #metrics: Metrics;
 
   constructor(options: {
-    readonly statements: Statements;
+    readonly transitions: StateTransitions;
     readonly delegate: Partial<MemberlistDelegate>;
     readonly logger: Logger;
     readonly metrics: Metrics;
   }) {
-    this.#statements = options.statements;
+    this.#transitions = options.transitions;
     this.#delegate = options.delegate;
     this.#logger = options.logger;
     this.#metrics = options.metrics;
@@ -31,7 +31,7 @@ export class PushPull {
 
   /** Encodes all records, including the local member and dead members. */
   localState(isJoin: boolean): Uint8Array {
-    const nodes = this.#statements.table.all().map(({ member }) => encodedMember(member));
+    const nodes = this.#transitions.table.all().map(({ member }) => encodedMember(member));
     return encodePushPull(isJoin, nodes, this.#delegate.localState?.(isJoin) ?? new Uint8Array());
   }
 
@@ -41,17 +41,17 @@ export class PushPull {
    */
   merge({ join, nodes, userState }: PushPullMessage): void {
     this.#metrics.sample(['memberlist', 'pushPullNodes'], nodes.length);
-    const members = this.#statements.remoteMembers(nodes);
+    const members = this.#transitions.remoteMembers(nodes);
     const problem =
-      versionProblem(members, this.#statements.table.all()) ??
+      validateVersions(members, this.#transitions.table.all()) ??
       (join ? (this.#delegate.notifyMerge?.(members) ?? null) : null);
     if (problem !== null) throw new Error(problem);
-    this.#statements.merge(members);
+    this.#transitions.merge(members);
     if (userState.length > 0) this.#delegate.mergeRemoteState?.(userState, join);
   }
 
   /** Runs {@link merge} on the receiving side, which has already replied and can only log an error. */
-  mergeServed(request: PushPullMessage, from: string): void {
+  mergeIncoming(request: PushPullMessage, from: string): void {
     try {
       this.merge(request);
     } catch (error) {

@@ -28,7 +28,7 @@ const nameBytesMax = 512;
 /** The maximum number of records. The largest known pools have fewer than half as many members. */
 const recordsMax = 65_536;
 /** The highest incarnation. It cannot be refuted, so messages that use it for the local node are ignored. */
-const incarnationLast = 0xffff_ffff;
+const incarnationMax = 0xffff_ffff;
 /** The broadcast queue holds at most one message per member. */
 const broadcastsMax = recordsMax;
 
@@ -36,12 +36,12 @@ const broadcastsMax = recordsMax;
  * The maximum number of direct refutations per gossip interval. It exceeds the normal need but prevents traffic
  * amplification.
  */
-const remindersMax = 8;
+const directRefutationsMax = 8;
 
 const noBytes: Uint8Array = new Uint8Array();
 const states: readonly MemberState[] = ['alive', 'suspect', 'dead', 'left'];
 
-export class Statements {
+export class StateTransitions {
   readonly table: MemberTable;
   readonly broadcasts: BroadcastQueue;
   readonly #selfName: string;
@@ -52,11 +52,11 @@ export class Statements {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #metrics: Metrics;
-  readonly #remind: (accuser: MemberlistMember, message: Uint8Array) => void;
+  readonly #sendToAccuser: (accuser: MemberlistMember, message: Uint8Array) => void;
   #self: MemberRecord | undefined;
   #isLeaving = false;
   /** The number of direct refutations in the current window, and the start of the window in monotonic ms. */
-  #reminders = { count: 0, sinceMs: 0 };
+  #directRefutations = { count: 0, sinceMs: 0 };
 
   constructor(options: {
     readonly name: string;
@@ -69,12 +69,12 @@ export class Statements {
     readonly logger: Logger;
     readonly metrics: Metrics;
     /** Sends one message directly to one member. */
-    readonly remind: (accuser: MemberlistMember, message: Uint8Array) => void;
+    readonly sendToAccuser: (accuser: MemberlistMember, message: Uint8Array) => void;
     /** Called for each remote member that is added to the table. */
-    readonly onCompany: () => void;
+    readonly onPeerAdded: () => void;
   }) {
     this.#selfName = options.name;
-    this.#remind = options.remind;
+    this.#sendToAccuser = options.sendToAccuser;
     this.#profile = options.profile;
     this.#awareness = options.awareness;
     this.#delegate = options.delegate;
@@ -82,7 +82,7 @@ export class Statements {
     this.#clock = options.clock;
     this.#logger = options.logger;
     this.#metrics = options.metrics;
-    this.table = new MemberTable(options.random, options.onCompany);
+    this.table = new MemberTable(options.random, options.onPeerAdded);
     this.broadcasts = new BroadcastQueue({
       retransmitMultiplier: options.profile.retransmitMultiplier,
       memberCount: () => this.table.size,
@@ -106,7 +106,7 @@ export class Statements {
   }
 
   /** Adds the local member to the table and broadcasts an alive message for it. */
-  introduceSelf(member: MemberlistMember): void {
+  addSelf(member: MemberlistMember): void {
     this.#self = new MemberRecord(member, this.#clock.monotonicMs());
     this.table.add(this.#self);
     this.#broadcastAlive(member);
@@ -114,7 +114,7 @@ export class Statements {
   }
 
   /** Adds members to the table without broadcasting them. */
-  introduceKnown(members: readonly MemberlistMember[]): void {
+  addKnown(members: readonly MemberlistMember[]): void {
     for (const member of members) {
       if (this.table.get(member.name) !== undefined) continue;
       this.table.add(new MemberRecord(member, this.#clock.monotonicMs()));
@@ -135,7 +135,7 @@ export class Statements {
   leave(onSent: () => void): void {
     this.#isLeaving = true;
     const { name, incarnation } = this.self.member;
-    this.#bury(this.self, { Incarnation: incarnation, Node: name, From: name }, onSent);
+    this.#markDead(this.self, { Incarnation: incarnation, Node: name, From: name }, onSent);
   }
 
   /** @param sender The source address of the message, if it is known. */
@@ -143,46 +143,46 @@ export class Statements {
     const name = message.Node;
     if (name === this.#selfName && this.#isLeaving) return;
     const known = this.table.get(name);
-    if (known !== undefined && known !== this.#self && isOldNews(message, known.member)) return;
-    const stated = this.#memberOf(message, known?.member);
-    if (stated === undefined) return;
+    if (known !== undefined && known !== this.#self && isRedundant(message, known.member)) return;
+    const reported = this.#memberOf(message, known?.member);
+    if (reported === undefined) return;
     if (sender !== undefined && !this.#isAllowed(sender)) {
       this.#logger.debug('dropping alive message from a network that is not allowed', { node: name, from: sender });
       return;
     }
-    const refused = name === this.#selfName ? null : (this.#delegate.notifyAlive?.(stated) ?? null);
-    if (refused !== null) {
-      this.#logger.warn('ignoring alive message', { node: name, reason: refused });
+    const rejection = name === this.#selfName ? null : (this.#delegate.notifyAlive?.(reported) ?? null);
+    if (rejection !== null) {
+      this.#logger.warn('ignoring alive message', { node: name, reason: rejection });
       return;
     }
     if (known === undefined) {
-      this.#admit(stated);
+      this.#addNew(reported);
       return;
     }
-    const moved = !sameAddress(known.member, stated);
-    if (moved && (!this.#mayReplace(known) || !this.#addressAllowed(stated))) {
-      this.#conflict(known.member, stated);
+    const moved = !sameAddress(known.member, reported);
+    if (moved && (!this.#mayReplace(known) || !this.#addressAllowed(reported))) {
+      this.#conflict(known.member, reported);
       return;
     }
     if (known === this.#self) {
-      if (stated.incarnation < known.member.incarnation) return;
+      if (reported.incarnation < known.member.incarnation) return;
       this.#endSuspicion(known);
       const isEcho =
-        stated.incarnation === known.member.incarnation &&
-        sameBytes(stated.meta, known.member.meta) &&
-        sameVersions(stated, known.member);
-      if (!isEcho) this.#refute(stated.incarnation, 'alive');
+        reported.incarnation === known.member.incarnation &&
+        sameBytes(reported.meta, known.member.meta) &&
+        sameVersions(reported, known.member);
+      if (!isEcho) this.#refute(reported.incarnation, 'alive');
       return;
     }
-    if (!moved && stated.incarnation <= known.member.incarnation) return;
+    if (!moved && reported.incarnation <= known.member.incarnation) return;
     this.#endSuspicion(known);
     const before = known.member;
     this.#metrics.count(['memberlist', 'msg', 'alive']);
-    this.#broadcastAlive(stated);
+    this.#broadcastAlive(reported);
     if (before.state !== 'alive') known.stateChangedMs = this.#clock.monotonicMs();
-    this.table.replace(known, stated);
-    if (before.state === 'dead' || before.state === 'left') this.#delegate.notifyJoin?.(stated);
-    else if (!sameBytes(before.meta, stated.meta)) this.#delegate.notifyUpdate?.(stated);
+    this.table.replace(known, reported);
+    if (before.state === 'dead' || before.state === 'left') this.#delegate.notifyJoin?.(reported);
+    else if (!sameBytes(before.meta, reported.meta)) this.#delegate.notifyUpdate?.(reported);
   }
 
   suspect(message: Suspect): void {
@@ -196,7 +196,7 @@ export class Statements {
     if (record === this.#self) {
       this.#logger.warn('refuting a suspect message', { from: message.From });
       this.#refute(message.Incarnation, 'suspect');
-      this.#remindAccuser(message.From);
+      this.#refuteDirectly(message.From);
       return;
     }
     // A higher incarnation means that the node refuted the earlier suspicion and we missed it, so a new suspicion
@@ -224,10 +224,10 @@ export class Statements {
     if (record === this.#self) {
       this.#logger.warn('refuting a dead message', { from: message.From });
       this.#refute(message.Incarnation, 'dead');
-      this.#remindAccuser(message.From);
+      this.#refuteDirectly(message.From);
       return;
     }
-    this.#bury(record, message);
+    this.#markDead(record, message);
   }
 
   /**
@@ -262,17 +262,17 @@ export class Statements {
   }
 
   /** Adds a member that is not in the table yet. */
-  #admit(stated: MemberlistMember): void {
+  #addNew(reported: MemberlistMember): void {
     // A new record would start at incarnation 0, and only a higher incarnation counts as an update.
-    if (stated.incarnation === 0 || !this.#addressAllowed(stated)) return;
+    if (reported.incarnation === 0 || !this.#addressAllowed(reported)) return;
     if (this.table.size >= recordsMax) {
       this.#metrics.count(['memberlist', 'records', 'dropped']);
       return;
     }
     this.#metrics.count(['memberlist', 'msg', 'alive']);
-    this.table.add(new MemberRecord(stated, this.#clock.monotonicMs()));
-    this.#broadcastAlive(stated);
-    this.#delegate.notifyJoin?.(stated);
+    this.table.add(new MemberRecord(reported, this.#clock.monotonicMs()));
+    this.#broadcastAlive(reported);
+    this.#delegate.notifyJoin?.(reported);
   }
 
   /**
@@ -281,7 +281,7 @@ export class Statements {
    */
   #isOutdated(message: Suspect | Dead, record: MemberRecord): boolean {
     if (message.Incarnation >= record.member.incarnation) return false;
-    if (record === this.#self && !this.#isLeaving) this.#remindAccuser(message.From);
+    if (record === this.#self && !this.#isLeaving) this.#refuteDirectly(message.From);
     return true;
   }
 
@@ -290,19 +290,19 @@ export class Statements {
    * and memberlist does not respond to outdated accusations. Without this message, the accuser would consider this node
    * failed until the next push/pull.
    */
-  #remindAccuser(name: string): void {
+  #refuteDirectly(name: string): void {
     const accuser = this.table.get(name);
     if (accuser === undefined || accuser === this.#self || !accuser.isPresent) return;
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#reminders.sinceMs >= this.#profile.gossipIntervalMs)
-      this.#reminders = { count: 0, sinceMs: nowMs };
-    if (this.#reminders.count++ >= remindersMax) return;
-    this.#remind(accuser.member, encodeMessage(messageType.alive, alive, aliveOf(this.self.member)));
+    if (nowMs - this.#directRefutations.sinceMs >= this.#profile.gossipIntervalMs)
+      this.#directRefutations = { count: 0, sinceMs: nowMs };
+    if (this.#directRefutations.count++ >= directRefutationsMax) return;
+    this.#sendToAccuser(accuser.member, encodeMessage(messageType.alive, alive, aliveOf(this.self.member)));
   }
 
   /** Raises the local incarnation above the one in the accusation and broadcasts it. */
   #refute(accusedIncarnation: number, statement: string): void {
-    if (accusedIncarnation >= incarnationLast) {
+    if (accusedIncarnation >= incarnationMax) {
       this.#logger.warn('ignoring a statement about us that cannot be refuted', { statement });
       return;
     }
@@ -316,7 +316,7 @@ export class Statements {
     this.#broadcastAlive(refuted);
   }
 
-  #bury(record: MemberRecord, message: Dead, onSent?: () => void): void {
+  #markDead(record: MemberRecord, message: Dead, onSent?: () => void): void {
     this.#metrics.count(['memberlist', 'msg', 'dead']);
     this.broadcasts.queue(encodeMessage(messageType.dead, dead, message), {
       name: message.Node,
@@ -382,7 +382,7 @@ export class Statements {
     const versionBytes = message.Vsn ?? noBytes;
     const addressBytes = message.Addr ?? noBytes;
     const meta = message.Meta ?? noBytes;
-    const isSound =
+    const isValid =
       message.Node !== '' &&
       message.Node.length <= nameBytesMax &&
       versionBytes.length === versionBytesLength &&
@@ -390,7 +390,7 @@ export class Statements {
       meta.length <= metaBytesMax;
     const versions = versionsOf(versionBytes);
     const { min, max } = versions.protocol;
-    if (!isSound || min === 0 || max === 0 || min > max) {
+    if (!isValid || min === 0 || max === 0 || min > max) {
       this.#metrics.count(['memberlist', 'msg', 'malformed']);
       this.#logger.warn('ignoring an alive message with unusable fields', {
         node: message.Node.slice(0, nameBytesMax),
@@ -426,7 +426,7 @@ function aliveOf(member: MemberlistMember): Alive {
 /**
  * Detects an alive message that contains nothing new. Most gossip is redundant, so this check precedes all other work.
  */
-function isOldNews(message: Alive, known: MemberlistMember): boolean {
+function isRedundant(message: Alive, known: MemberlistMember): boolean {
   return (
     message.Incarnation <= known.incarnation &&
     message.Port === known.port &&
@@ -440,5 +440,5 @@ function sameAddress(a: MemberlistMember, b: MemberlistMember): boolean {
 }
 
 function nextIncarnation(incarnation: number): number {
-  return Math.min(incarnation + 1, incarnationLast);
+  return Math.min(incarnation + 1, incarnationMax);
 }

@@ -7,9 +7,9 @@ import type { Security } from './wire/packet.ts';
 import { encodeStreamError, sealStream, type StreamMessage, StreamMessageReader } from './wire/stream-message.ts';
 
 /** The maximum number of concurrent incoming streams. It matches memberlist's limit on concurrent push/pulls. */
-const servedMax = 127;
+const incomingStreamsMax = 127;
 
-export interface StreamServicePorts {
+export interface StreamServiceDeps {
   readonly security: Security;
   readonly timeoutMs: number;
   readonly compress: boolean;
@@ -25,13 +25,13 @@ export interface StreamServicePorts {
 }
 
 export class StreamService {
-  readonly #ports: StreamServicePorts;
+  readonly #deps: StreamServiceDeps;
   readonly #open = new Set<Stream>();
-  #served = 0;
+  #incomingCount = 0;
   #stopped = false;
 
-  constructor(ports: StreamServicePorts) {
-    this.#ports = ports;
+  constructor(deps: StreamServiceDeps) {
+    this.#deps = deps;
   }
 
   /** Destroys all open streams. */
@@ -42,13 +42,13 @@ export class StreamService {
 
   /** Serves a stream that a peer opened. */
   accept(stream: Stream): void {
-    const { clock, logger, security, timeoutMs } = this.#ports;
-    if (this.#stopped || this.#served >= servedMax) {
-      logger.warn('too many streams at once, closing one', { from: stream.remote.address, limit: servedMax });
+    const { clock, logger, security, timeoutMs } = this.#deps;
+    if (this.#stopped || this.#incomingCount >= incomingStreamsMax) {
+      logger.warn('too many streams at once, closing one', { from: stream.remote.address, limit: incomingStreamsMax });
       stream.destroy();
       return;
     }
-    this.#served++;
+    this.#incomingCount++;
     this.#open.add(stream);
     const deadline = clock.after(timeoutMs, () => stream.destroy());
     const reader = new StreamMessageReader(security, { accepted: true });
@@ -73,14 +73,14 @@ export class StreamService {
       onDrain: () => {},
       onClose: () => {
         deadline.cancel();
-        this.#served--;
+        this.#incomingCount--;
         this.#open.delete(stream);
       },
     });
   }
 
   #serve(stream: Stream, request: StreamMessage): void {
-    const { reply, afterReply } = this.#ports.serve(request, stream.remote);
+    const { reply, afterReply } = this.#deps.serve(request, stream.remote);
     if (reply !== null) stream.write(this.#seal(reply, false));
     stream.end();
     afterReply?.();
@@ -90,8 +90,8 @@ export class StreamService {
    * Sends a request and waits for the reply.
    * @throws Error on timeout or if the reply is an error message.
    */
-  async exchange(to: Endpoint, request: Uint8Array, timeoutMs: number = this.#ports.timeoutMs): Promise<StreamMessage> {
-    const reply = await this.#talk(to, request, timeoutMs, true);
+  async exchange(to: Endpoint, request: Uint8Array, timeoutMs: number = this.#deps.timeoutMs): Promise<StreamMessage> {
+    const reply = await this.#request(to, request, timeoutMs, true);
     if (reply === undefined) throw new Error('the peer closed the stream without an answer');
     if (reply.type === 'error') throw new Error(`remote error: ${reply.text}`);
     return reply;
@@ -99,16 +99,16 @@ export class StreamService {
 
   /** Sends a message that expects no reply. @throws Error if it cannot be delivered. */
   async send(to: Endpoint, message: Uint8Array): Promise<void> {
-    await this.#talk(to, message, this.#ports.timeoutMs, false);
+    await this.#request(to, message, this.#deps.timeoutMs, false);
   }
 
-  async #talk(
+  async #request(
     to: Endpoint,
     request: Uint8Array,
     timeoutMs: number,
     expectsReply: boolean,
   ): Promise<StreamMessage | undefined> {
-    const { clock, streams, security } = this.#ports;
+    const { clock, streams, security } = this.#deps;
     if (this.#stopped) throw new Error('memberlist: shut down');
     const startedMs = clock.monotonicMs();
     const stream = await streams.connect(to, { timeoutMs });
@@ -152,7 +152,7 @@ export class StreamService {
   }
 
   #seal(message: Uint8Array, dialled: boolean): Uint8Array {
-    const { security, compress, random } = this.#ports;
+    const { security, compress, random } = this.#deps;
     return sealStream(message, security, { compress, dialled, random });
   }
 }

@@ -5,7 +5,7 @@
  */
 import type { Clock, Timer } from '../../interfaces/index.ts';
 import { suspicionMinMs, suspicionRemainingMs } from './scaling-formulas.ts';
-import { afterPatiently } from './timers.ts';
+import { afterWithStallGrace } from './timers.ts';
 
 export interface SuspicionTimes {
   readonly minMs: number;
@@ -67,6 +67,6 @@ export class Suspicion {
   }
 
   #arm(delayMs: number): Timer {
-    return afterPatiently(this.#clock, delayMs, () => this.#onTimeout(this.#confirmations));
+    return afterWithStallGrace(this.#clock, delayMs, () => this.#onTimeout(this.#confirmations));
   }
 }

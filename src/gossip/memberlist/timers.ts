@@ -6,14 +6,14 @@
 import type { Clock, Random, Timer } from '../../interfaces/index.ts';
 
 /** A timer that is later than this many ms indicates a stall rather than jitter. */
-const lateMs = 100;
+const stallThresholdMs = 100;
 /** The time allowed for reading and handling queued packets, in ms. */
 const graceMs = 50;
 
-export function afterPatiently(clock: Clock, delayMs: number, callback: () => void): Timer {
+export function afterWithStallGrace(clock: Clock, delayMs: number, callback: () => void): Timer {
   const dueMs = clock.monotonicMs() + delayMs;
   let timer = clock.after(delayMs, () => {
-    if (clock.monotonicMs() - dueMs <= lateMs) callback();
+    if (clock.monotonicMs() - dueMs <= stallThresholdMs) callback();
     else timer = clock.after(graceMs, callback);
   });
   return { cancel: () => timer.cancel() };
@@ -23,14 +23,14 @@ export function afterPatiently(clock: Clock, delayMs: number, callback: () => vo
 export class Ticker {
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #work: TickerWork;
+  readonly #task: TickerTask;
   #timer: Timer | undefined;
   #isStopped = false;
 
-  constructor(clock: Clock, random: Random, work: TickerWork) {
+  constructor(clock: Clock, random: Random, task: TickerTask) {
     this.#clock = clock;
     this.#random = random;
-    this.#work = work;
+    this.#task = task;
   }
 
   /**
@@ -38,7 +38,7 @@ export class Ticker {
    */
   wake(): void {
     if (this.#timer !== undefined || this.#isStopped) return;
-    this.#timer = this.#clock.after(this.#random.next() * this.#work.intervalMs(), () => this.#fire());
+    this.#timer = this.#clock.after(this.#random.next() * this.#task.intervalMs(), () => this.#fire());
   }
 
   stop(): void {
@@ -48,14 +48,14 @@ export class Ticker {
 
   #fire(): void {
     this.#timer = undefined;
-    if (!this.#work.isNeeded()) return;
+    if (!this.#task.isNeeded()) return;
     // The timer is set first because the tick may stop the ticker.
-    this.#timer = this.#clock.after(this.#work.intervalMs(), () => this.#fire());
-    this.#work.tick();
+    this.#timer = this.#clock.after(this.#task.intervalMs(), () => this.#fire());
+    this.#task.tick();
   }
 }
 
-export interface TickerWork {
+export interface TickerTask {
   /** Called before each interval. */
   readonly intervalMs: () => number;
   /** If this returns false, the ticker pauses until `wake` is called. */

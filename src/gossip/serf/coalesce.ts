@@ -1,9 +1,9 @@
-import type { Clock, Timer } from '../../interfaces/index.ts';
 /**
  * Coalesces events for listeners that prefer batches. It keeps only the last event of each member and the newest user
  * event of each name. A batch is delivered after a quiet period or when its first event has waited for the maximum
  * time. Coalescing is local, so every message is still gossiped.
  */
+import type { Clock, Timer } from '../../interfaces/index.ts';
 import type { Member } from '../../model/index.ts';
 import type { MemberEvent, MemberEventType, SerfEvent, UserEventMessage } from './events.ts';
 

@@ -1,10 +1,10 @@
-import type { Random } from '../../interfaces/index.ts';
 /**
  * Estimates this node's network coordinate with the Vivaldi algorithm. Each measured round-trip time moves the
  * coordinate toward or away from the peer, weighted by the node's own error estimate. The height models the node's
  * access link, the adjustment corrects what Euclidean space cannot express, and a weak gravity toward the origin
  * prevents the whole pool from drifting.
  */
+import type { Random } from '../../interfaces/index.ts';
 import { type Coordinate, coordinateDimensions, coordinateDistance, unmeasuredCoordinate } from '../../model/index.ts';
 
 /** The maximum error, which is also the initial value. */
@@ -34,7 +34,7 @@ export class CoordinateClient {
   readonly #random: Random;
   readonly #latencies = new Map<string, number[]>();
   readonly #adjustments: number[] = Array.from({ length: adjustmentWindow }, () => 0);
-  #adjustmentAt = 0;
+  #adjustmentIndex = 0;
   #coordinate: Coordinate = unmeasuredCoordinate;
   #resets = 0;
 
@@ -62,9 +62,9 @@ export class CoordinateClient {
       return `the round trip time of ${roundTripSeconds} s is not in [0, ${roundTripSecondsMax}]`;
     }
     const seconds = this.#median(node, roundTripSeconds);
-    this.#follow(other, seconds);
-    this.#adjust(other, seconds);
-    this.#fall();
+    this.#updateVivaldi(other, seconds);
+    this.#updateAdjustment(other, seconds);
+    this.#applyGravity();
     if (!isUsableCoordinate(this.#coordinate)) {
       this.#coordinate = unmeasuredCoordinate;
       this.#resets++;
@@ -85,30 +85,30 @@ export class CoordinateClient {
     return latencies.toSorted((a, b) => a - b)[Math.floor(latencies.length / 2)]!;
   }
 
-  #follow(other: Coordinate, measuredSeconds: number): void {
+  #updateVivaldi(other: Coordinate, measuredSeconds: number): void {
     const own = this.#coordinate;
     const seconds = Math.max(measuredSeconds, zeroThreshold);
     const distance = wholeNanoseconds(coordinateDistance(own, other));
-    const wrong = Math.abs(distance - seconds) / seconds;
+    const relativeError = Math.abs(distance - seconds) / seconds;
     const weight = own.Error / Math.max(own.Error + other.Error, zeroThreshold);
-    const error = Math.min(errorMax, errorShare * weight * wrong + own.Error * (1 - errorShare * weight));
-    this.#push(forceShare * weight * (seconds - distance), other, { ...own, Error: error });
+    const error = Math.min(errorMax, errorShare * weight * relativeError + own.Error * (1 - errorShare * weight));
+    this.#applyForce(forceShare * weight * (seconds - distance), other, { ...own, Error: error });
   }
 
-  #adjust(other: Coordinate, seconds: number): void {
-    this.#adjustments[this.#adjustmentAt] = seconds - rawDistance(this.#coordinate, other);
-    this.#adjustmentAt = (this.#adjustmentAt + 1) % adjustmentWindow;
+  #updateAdjustment(other: Coordinate, seconds: number): void {
+    this.#adjustments[this.#adjustmentIndex] = seconds - rawDistance(this.#coordinate, other);
+    this.#adjustmentIndex = (this.#adjustmentIndex + 1) % adjustmentWindow;
     const sum = this.#adjustments.reduce((total, sample) => total + sample, 0);
     this.#coordinate = { ...this.#coordinate, Adjustment: sum / (2 * adjustmentWindow) };
   }
 
-  #fall(): void {
+  #applyGravity(): void {
     const distance = wholeNanoseconds(coordinateDistance(unmeasuredCoordinate, this.#coordinate));
-    this.#push(-((distance / gravityRho) ** 2), unmeasuredCoordinate, this.#coordinate);
+    this.#applyForce(-((distance / gravityRho) ** 2), unmeasuredCoordinate, this.#coordinate);
   }
 
   /** Moves `own` away from `other` by a force in seconds. A negative force moves it closer. */
-  #push(force: number, other: Coordinate, own: Coordinate): void {
+  #applyForce(force: number, other: Coordinate, own: Coordinate): void {
     const { unit, magnitude } = this.#direction(own.Vec, other.Vec);
     this.#coordinate = Object.freeze({
       ...own,
@@ -125,10 +125,10 @@ export class CoordinateClient {
     const difference = a.map((value, i) => value - b[i]!);
     const magnitude = length(difference);
     if (magnitude > zeroThreshold) return { unit: difference.map((value) => value * (1 / magnitude)), magnitude };
-    const chance = difference.map(() => this.#random.next() - 0.5);
-    const chanceLength = length(chance);
-    if (chanceLength > zeroThreshold) {
-      return { unit: chance.map((value) => value * (1 / chanceLength)), magnitude: 0 };
+    const randomVector = difference.map(() => this.#random.next() - 0.5);
+    const randomLength = length(randomVector);
+    if (randomLength > zeroThreshold) {
+      return { unit: randomVector.map((value) => value * (1 / randomLength)), magnitude: 0 };
     }
     return { unit: difference.map((_, i) => (i === 0 ? 1 : 0)), magnitude: 0 };
   }

@@ -14,7 +14,7 @@ import { encodeMessage, joinIntent, leaveIntent, messageType } from './messages.
  * The maximum number of members that a leaving node notifies directly. It covers all of a small pool, and in a large
  * pool it is no more packets than a busy second has.
  */
-const goodbyesMax = 64;
+const directLeaveRecipientsMax = 64;
 
 export class Intents {
   readonly lamport = new LamportClock();
@@ -46,15 +46,15 @@ export class Intents {
   }
 
   /** Handles a join intent. @throws MsgpackError */
-  takeJoin(message: Uint8Array): void {
+  handleJoin(message: Uint8Array): void {
     const { LTime, Node } = decodeShape(joinIntent, message.subarray(1));
-    if (this.#take({ type: 'join', node: Node, lTime: LTime, prune: false })) this.queue.queue(message);
+    if (this.#apply({ type: 'join', node: Node, lTime: LTime, prune: false })) this.queue.queue(message);
   }
 
   /** Handles a leave intent. @throws MsgpackError */
-  takeLeave(message: Uint8Array): void {
+  handleLeave(message: Uint8Array): void {
     const { LTime, Node, Prune } = decodeShape(leaveIntent, message.subarray(1));
-    if (this.#take({ type: 'leave', node: Node, lTime: LTime, prune: Prune })) this.queue.queue(message);
+    if (this.#apply({ type: 'leave', node: Node, lTime: LTime, prune: Prune })) this.queue.queue(message);
   }
 
   /** Merges the intents from a push/pull. They are not rebroadcast, because the peer gossips them itself. */
@@ -62,30 +62,30 @@ export class Intents {
     const left = new Set(leftMembers);
     for (const node of left) {
       const lTime = Object.hasOwn(statusTimes, node) ? statusTimes[node]! : 0;
-      this.#take({ type: 'leave', node, lTime: lamportNext(lTime), prune: false });
+      this.#apply({ type: 'leave', node, lTime: lamportNext(lTime), prune: false });
     }
     for (const [node, lTime] of Object.entries(statusTimes)) {
-      if (!left.has(node)) this.#take({ type: 'join', node, lTime, prune: false });
+      if (!left.has(node)) this.#apply({ type: 'join', node, lTime, prune: false });
     }
   }
 
   /** Broadcasts a join intent for this node. */
-  sayJoined(): void {
-    const lTime = this.lamport.take();
+  broadcastJoin(): void {
+    const lTime = this.lamport.increment();
     this.#table.intent({ type: 'join', node: this.#self, lTime, prune: false });
     this.queue.queue(encodeMessage(messageType.join, joinIntent, { LTime: lTime, Node: this.#self }));
   }
 
   /** Broadcasts a leave intent for this or another node. @throws SerfError if the broadcast times out. */
-  async sayLeave(node: string, prune: boolean): Promise<void> {
-    const lTime = this.lamport.take();
+  async broadcastLeave(node: string, prune: boolean): Promise<void> {
+    const lTime = this.lamport.increment();
     if (this.#table.intent({ type: 'leave', node, lTime, prune }) === 'refute') {
-      this.sayJoined();
+      this.broadcastJoin();
       return;
     }
     if (!this.#table.hasOthersAlive) return;
     const message = encodeMessage(messageType.leave, leaveIntent, { LTime: lTime, Node: node, Prune: prune });
-    if (node === this.#self) this.#tellDirectly(message);
+    if (node === this.#self) this.#sendDirectly(message);
     await new Promise<void>((resolve, reject) => {
       const timer = this.#clock.after(this.#broadcastTimeoutMs, () => {
         reject(new SerfError('timed out broadcasting node removal'));
@@ -100,21 +100,21 @@ export class Intents {
   }
 
   /** @returns Whether the intent should be rebroadcast. */
-  #take(intent: Intent): boolean {
+  #apply(intent: Intent): boolean {
     this.lamport.witness(intent.lTime);
     const effect = this.#table.intent(intent);
     if (effect === 'refute') {
       this.#logger.debug('serf: Refuting an older leave intent');
-      this.sayJoined();
+      this.broadcastJoin();
     }
     return effect === 'spread';
   }
 
   /** Also sends the intent directly, because gossip occasionally misses a member (1 in 70 in a pool of nine). */
-  #tellDirectly(message: Uint8Array): void {
+  #sendDirectly(message: Uint8Array): void {
     const { name } = this.#memberlist.localMember;
     const others = this.#memberlist.randomMembers(
-      goodbyesMax,
+      directLeaveRecipientsMax,
       (other) => other.state === 'alive' && other.name !== name,
     );
     for (const { address, port } of others) this.#memberlist.sendBestEffort({ address, port }, message);

@@ -40,15 +40,15 @@ export interface KeyOptions {
 
 /** Sends key queries to the pool. Keys are base64-encoded. */
 export class KeyManager {
-  readonly #ask: (name: string, payload: Uint8Array, parameters: QueryParameters) => QueryHandle;
+  readonly #query: (name: string, payload: Uint8Array, parameters: QueryParameters) => QueryHandle;
   readonly #numNodes: () => number;
 
   constructor(options: {
-    readonly ask: (name: string, payload: Uint8Array, parameters: QueryParameters) => QueryHandle;
+    readonly query: (name: string, payload: Uint8Array, parameters: QueryParameters) => QueryHandle;
     /** Returns the number of alive or suspect members. */
     readonly numNodes: () => number;
   }) {
-    this.#ask = options.ask;
+    this.#query = options.query;
     this.#numNodes = options.numNodes;
   }
 
@@ -75,18 +75,18 @@ export class KeyManager {
   async #run(operation: KeyOperation, key: Uint8Array, options: KeyOptions = {}): Promise<KeyResult> {
     const numNodes = this.#numNodes();
     const payload = encodeMessage(messageType.keyRequest, keyRequest, { Key: key });
-    const handle = this.#ask(queryNames[operation], payload, {
+    const handle = this.#query(queryNames[operation], payload, {
       ...options,
       onResponse: () => {
         if (handle.responses.length === numNodes) handle.close();
       },
     });
     await handle.finished;
-    return summary(numNodes, handle.responses);
+    return summarize(numNodes, handle.responses);
   }
 }
 
-function summary(numNodes: number, responses: readonly QueryResponse[]): KeyResult {
+function summarize(numNodes: number, responses: readonly QueryResponse[]): KeyResult {
   const messages = new Map<string, string>();
   const keys = new Map<string, number>();
   const primaryKeys = new Map<string, number>();
@@ -121,9 +121,9 @@ function decodeKeyResponse(payload: Uint8Array): KeyResponse {
 }
 
 /** Responds to a key query and ignores all other queries. */
-export async function answerKeyQuery(
+export async function handleKeyQuery(
   received: ReceivedQuery,
-  dependencies: {
+  deps: {
     readonly keyring: Keyring | undefined;
     /** Persists the keyring. */
     readonly save: (keys: readonly Uint8Array[]) => Promise<void>;
@@ -133,15 +133,15 @@ export async function answerKeyQuery(
   const operation = (Object.keys(queryNames) as KeyOperation[]).find((name) => queryNames[name] === received.name);
   if (operation === undefined) return;
   try {
-    if (operation === 'list') respondWithKeys(received, dependencies.keyring);
-    else respond(received, await changed(operation, received.payload, dependencies));
+    if (operation === 'list') respondWithKeys(received, deps.keyring);
+    else respond(received, await applyKeyOperation(operation, received.payload, deps));
   } catch (error) {
     if (!(error instanceof SerfError)) throw error;
-    dependencies.logger.error(`serf: failed to answer the query ${received.name}`, { error });
+    deps.logger.error(`serf: failed to answer the query ${received.name}`, { error });
   }
 }
 
-async function changed(
+async function applyKeyOperation(
   operation: Exclude<KeyOperation, 'list'>,
   payload: Uint8Array,
   {

@@ -24,7 +24,7 @@ export class LamportClock {
   }
 
   /** Returns the current time and increments the clock. */
-  take(): number {
+  increment(): number {
     const time = this.#time;
     this.#time = lamportNext(time);
     return time;

@@ -1,10 +1,10 @@
-import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 /**
  * Tracks the Serf status of every member. memberlist reports which members are reachable, and intents, ordered by
  * Lamport time, report which members want to be in the pool. An unreachable member has left if it sent a leave intent
  * and has failed otherwise. Failed members are retried for days. Members that left are kept for a day so that old
  * messages do not add them again.
  */
+import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 import { frozenList } from '../../lib/index.ts';
 import { type Member, type MemberStatus, memberStatus } from '../../model/index.ts';
 import type { MemberlistMember } from '../memberlist/index.ts';
@@ -12,7 +12,7 @@ import type { MemberEventType } from './events.ts';
 import { decodeTags } from './tags.ts';
 
 /** How long an intent for an unknown node is buffered, in ms. */
-const intentKeptMs = 5 * 60_000;
+const intentTtlMs = 5 * 60_000;
 /**
  * A member that is still reachable after being in the leaving state for this many ms is shown as alive again. A real
  * leave takes seconds, so this member was force-removed with a Lamport time that it had already seen and cannot refute.
@@ -41,7 +41,7 @@ interface Entry {
   /** The Lamport time of the last intent. */
   statusTime: number;
   /** When it began to leave, left or failed (monotonic ms). */
-  goneAtMs: number;
+  departedAtMs: number;
 }
 
 export class MemberTable {
@@ -118,12 +118,12 @@ export class MemberTable {
   joined(node: MemberlistMember): void {
     const known = this.#entries.get(node.name);
     if (known !== undefined) {
-      if (known.member.Status === memberStatus.failed && this.#clock.monotonicMs() - known.goneAtMs < flapMs) {
+      if (known.member.Status === memberStatus.failed && this.#clock.monotonicMs() - known.departedAtMs < flapMs) {
         this.#metrics.count(['serf', 'member', 'flap']);
       }
       known.addressBytes = node.addressBytes;
       this.#set(known, toMember(node, memberStatus.alive));
-      this.#tell('member-join', known.member);
+      this.#notify('member-join', known.member);
       return;
     }
     const intent = this.#intents.get(node.name)?.intent;
@@ -131,15 +131,15 @@ export class MemberTable {
       member: toMember(node, intent?.type === 'leave' ? memberStatus.leaving : memberStatus.alive),
       addressBytes: node.addressBytes,
       statusTime: intent?.lTime ?? 0,
-      goneAtMs: this.#clock.monotonicMs(),
+      departedAtMs: this.#clock.monotonicMs(),
     };
     this.#entries.set(node.name, entry);
     this.#list = undefined;
-    this.#tell('member-join', entry.member);
+    this.#notify('member-join', entry.member);
   }
 
   /** Handles memberlist's notification that a member is dead or has left. */
-  gone(node: MemberlistMember): void {
+  handleLeave(node: MemberlistMember): void {
     const entry = this.#entries.get(node.name);
     if (entry === undefined) return;
     const { Status } = entry.member;
@@ -148,18 +148,18 @@ export class MemberTable {
   }
 
   /** Handles a change of a member's tags. */
-  updated(node: MemberlistMember): void {
+  handleUpdate(node: MemberlistMember): void {
     const entry = this.#entries.get(node.name);
     if (entry === undefined) return;
     entry.addressBytes = node.addressBytes;
     this.#set(entry, toMember(node, entry.member.Status));
-    this.#tell('member-update', entry.member);
+    this.#notify('member-update', entry.member);
   }
 
   /** Applies a join or leave intent. The caller has already witnessed its Lamport time. */
   intent(intent: Intent): IntentEffect {
     const entry = this.#entries.get(intent.node);
-    if (entry === undefined) return this.#keep(intent) ? 'spread' : 'none';
+    if (entry === undefined) return this.#bufferIntent(intent) ? 'spread' : 'none';
     if (intent.lTime <= entry.statusTime) return 'none';
     const { Status } = entry.member;
     if (intent.type === 'join') {
@@ -171,7 +171,7 @@ export class MemberTable {
     if (intent.node === this.#self && !this.#isLeaving()) return 'refute';
     entry.statusTime = intent.lTime;
     if (Status === memberStatus.alive) {
-      entry.goneAtMs = this.#clock.monotonicMs();
+      entry.departedAtMs = this.#clock.monotonicMs();
       this.#setStatus(entry, memberStatus.leaving);
     } else if (Status === memberStatus.failed) this.#depart(entry, memberStatus.left, 'member-leave', ' (forced)');
     if (intent.prune) this.#prune(entry);
@@ -182,19 +182,19 @@ export class MemberTable {
   reap(): void {
     const nowMs = this.#clock.monotonicMs();
     for (const entry of [...this.#entries.values()]) {
-      const goneMs = nowMs - entry.goneAtMs;
+      const departedForMs = nowMs - entry.departedAtMs;
       const { Status } = entry.member;
       if (
-        (Status === memberStatus.failed && goneMs > this.#reconnectTimeoutMs) ||
-        (Status === memberStatus.left && goneMs > this.#tombstoneTimeoutMs)
+        (Status === memberStatus.failed && departedForMs > this.#reconnectTimeoutMs) ||
+        (Status === memberStatus.left && departedForMs > this.#tombstoneTimeoutMs)
       ) {
         this.#erase(entry);
-      } else if (Status === memberStatus.leaving && goneMs > leavingMsMax && !this.#isSelf(entry)) {
+      } else if (Status === memberStatus.leaving && departedForMs > leavingMsMax && !this.#isSelf(entry)) {
         this.#setStatus(entry, memberStatus.alive);
       }
     }
     for (const [name, { atMs }] of this.#intents) {
-      if (nowMs - atMs > intentKeptMs) this.#intents.delete(name);
+      if (nowMs - atMs > intentTtlMs) this.#intents.delete(name);
     }
   }
 
@@ -202,9 +202,9 @@ export class MemberTable {
     return member.Name === this.#self;
   }
 
-  #keep(intent: Intent): boolean {
-    const kept = this.#intents.get(intent.node);
-    if (kept === undefined ? this.#intents.size >= intentsMax : intent.lTime <= kept.intent.lTime) return false;
+  #bufferIntent(intent: Intent): boolean {
+    const buffered = this.#intents.get(intent.node);
+    if (buffered === undefined ? this.#intents.size >= intentsMax : intent.lTime <= buffered.intent.lTime) return false;
     this.#intents.set(intent.node, { intent, atMs: this.#clock.monotonicMs() });
     return true;
   }
@@ -217,21 +217,21 @@ export class MemberTable {
     this.#clock.after(this.#pruneDelayMs, () => {
       const { Name, Status } = entry.member;
       // The member may have refuted the intent in the meantime.
-      const goes = Status === memberStatus.leaving || Status === memberStatus.left;
-      if (goes && this.#entries.get(Name) === entry) this.#erase(entry);
+      const isDeparting = Status === memberStatus.leaving || Status === memberStatus.left;
+      if (isDeparting && this.#entries.get(Name) === entry) this.#erase(entry);
     });
   }
 
   #erase(entry: Entry): void {
     this.#entries.delete(entry.member.Name);
     this.#list = undefined;
-    this.#tell('member-reap', entry.member);
+    this.#notify('member-reap', entry.member);
   }
 
-  #depart(entry: Entry, status: MemberStatus, type: MemberEventType, how = ''): void {
-    entry.goneAtMs = this.#clock.monotonicMs();
+  #depart(entry: Entry, status: MemberStatus, type: MemberEventType, logSuffix = ''): void {
+    entry.departedAtMs = this.#clock.monotonicMs();
     this.#setStatus(entry, status);
-    this.#tell(type, entry.member, how);
+    this.#notify(type, entry.member, logSuffix);
   }
 
   #setStatus(entry: Entry, Status: MemberStatus): void {
@@ -243,16 +243,16 @@ export class MemberTable {
     this.#list = undefined;
   }
 
-  #tell(type: MemberEventType, member: Member, how = ''): void {
-    const { word, metric, showsAddress } = eventWords[type];
-    this.#logger.info(`serf: ${word}${how}: ${member.Name}${showsAddress ? ` ${member.Addr}` : ''}`);
+  #notify(type: MemberEventType, member: Member, logSuffix = ''): void {
+    const { word, metric, showsAddress } = eventNames[type];
+    this.#logger.info(`serf: ${word}${logSuffix}: ${member.Name}${showsAddress ? ` ${member.Addr}` : ''}`);
     this.#metrics.count(['serf', 'member', metric]);
     this.#emit(type, member);
   }
 }
 
 /** Log and metric names, which match Serf's. */
-const eventWords: Readonly<
+const eventNames: Readonly<
   Record<MemberEventType, { readonly word: string; readonly metric: string; readonly showsAddress: boolean }>
 > = {
   'member-join': { word: 'EventMemberJoin', metric: 'join', showsAddress: true },

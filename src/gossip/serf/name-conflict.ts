@@ -12,7 +12,7 @@ import type { QueryHandle, QueryResponse, ReceivedQuery } from './queries.ts';
 export const conflictQuery = '_serf_conflict';
 
 /** Responds with the local record of the disputed node. The disputed node itself does not respond. */
-export function answerConflictQuery(received: ReceivedQuery, self: string, table: MemberTable): void {
+export function handleConflictQuery(received: ReceivedQuery, self: string, table: MemberTable): void {
   const name = Buffer.from(received.payload).toString('utf8');
   if (name === self) return;
   const member = table.member(name);
@@ -21,15 +21,15 @@ export function answerConflictQuery(received: ReceivedQuery, self: string, table
 }
 
 /** Queries the pool about the local node name. @returns Whether this node keeps the name. */
-export async function keepsName(options: {
+export async function winsNameConflict(options: {
   readonly self: string;
   readonly addressBytes: Uint8Array;
   readonly port: number;
-  readonly ask: (name: string, payload: Uint8Array) => QueryHandle;
+  readonly query: (name: string, payload: Uint8Array) => QueryHandle;
   readonly logger: Logger;
 }): Promise<boolean> {
-  const { self, addressBytes, port, ask, logger } = options;
-  const handle = ask(conflictQuery, Buffer.from(self, 'utf8'));
+  const { self, addressBytes, port, query, logger } = options;
+  const handle = query(conflictQuery, Buffer.from(self, 'utf8'));
   await handle.finished;
   let responses = 0;
   let matching = 0;
@@ -40,11 +40,11 @@ export async function keepsName(options: {
     if (record?.Port === port && record.Addr !== null && Buffer.compare(record.Addr, addressBytes) === 0) matching++;
   }
   const majority = Math.floor(responses / 2) + 1;
-  const keeps = matching >= majority;
-  const result = `${keeps ? 'majority' : 'minority'} in name conflict resolution [${matching} / ${responses}]`;
-  if (keeps) logger.info(`serf: ${result}`);
+  const wins = matching >= majority;
+  const result = `${wins ? 'majority' : 'minority'} in name conflict resolution [${matching} / ${responses}]`;
+  if (wins) logger.info(`serf: ${result}`);
   else logger.error(`serf: ${result}, quitting: give this node another name (node_name)`, { name: self });
-  return keeps;
+  return wins;
 }
 
 function decodeResponse({ from, payload }: QueryResponse, logger: Logger) {

@@ -34,7 +34,7 @@ const timeoutMultiplier = 16;
 /** The maximum number of local queries that may be open at once. */
 const openQueriesMax = 1024;
 /** The maximum number of responses, and of acks, per query. */
-const answersMax = 65_536;
+const responsesMax = 65_536;
 /** The first memberlist protocol version whose members relay responses. */
 const relayProtocol = 5;
 const relayFactorMax = 255;
@@ -145,7 +145,7 @@ export class Queries {
   }
 
   /** @throws SerfError if the query is too large or too many queries are open. */
-  ask(name: string, payload: Uint8Array, parameters: QueryParameters = {}): QueryHandle {
+  send(name: string, payload: Uint8Array, parameters: QueryParameters = {}): QueryHandle {
     const { timeoutMs = this.defaultTimeoutMs, wantsAcks = false, relayFactor = 0 } = parameters;
     if (this.#open.size >= openQueriesMax) {
       throw new SerfError(`${openQueriesMax} queries wait for answers already: wait until some are over`);
@@ -175,23 +175,23 @@ export class Queries {
     open.timer = this.#clock.after(timeoutMs, () => open.close());
     this.#open.set(message.LTime, open);
     void open.finished.then(() => this.#open.delete(message.LTime));
-    this.#take(message);
+    this.#handleQuery(message);
     this.queue.queue(encoded);
     return open;
   }
 
   /** Handles a query and rebroadcasts it if it is new, unless `noBroadcast` is set. @throws MsgpackError */
-  take(message: Uint8Array): void {
-    if (this.#take(decodeShape(query, message.subarray(1)))) this.queue.queue(message);
+  handle(message: Uint8Array): void {
+    if (this.#handleQuery(decodeShape(query, message.subarray(1)))) this.queue.queue(message);
   }
 
   /** Handles an ack or a response. @throws MsgpackError */
-  takeResponse(body: Uint8Array): void {
-    this.#takeResponse(decodeShape(queryResponse, body));
+  handleResponse(body: Uint8Array): void {
+    this.#dispatchResponse(decodeShape(queryResponse, body));
   }
 
   /** Forwards another member's response to its destination. @throws MsgpackError */
-  takeRelay(body: Uint8Array): void {
+  handleRelay(body: Uint8Array): void {
     const { header, message } = decodeRelay(body);
     const to = toEndpoint(header.DestAddr.IP, header.DestAddr.Port);
     if (to === null || message.length === 0) throw new MsgpackError('a relay names no address, or has no message');
@@ -203,20 +203,20 @@ export class Queries {
   }
 
   /** @returns Whether the query should be rebroadcast. */
-  #take(message: QueryMessage): boolean {
+  #handleQuery(message: QueryMessage): boolean {
     const { LTime, ID, Flags, Filters, Name } = message;
     this.lamport.witness(LTime);
-    if (!this.#recent.take(LTime, ID, this.lamport.time)) return false;
+    if (!this.#recent.add(LTime, ID, this.lamport.time)) return false;
     this.#metrics.count(['serf', 'queries']);
-    if (this.#isForUs(Filters ?? [])) {
+    if (this.#matchesFilters(Filters ?? [])) {
       if ((Flags & queryFlag.ack) !== 0) this.#reply(message, this.#response(message, ackFlag, null));
       this.#logger.debug(`serf: query: ${Name}`);
-      this.#deliver(this.#received(message));
+      this.#deliver(this.#toReceivedQuery(message));
     }
     return (Flags & queryFlag.noBroadcast) === 0;
   }
 
-  #isForUs(filters: readonly (Uint8Array | null)[]): boolean {
+  #matchesFilters(filters: readonly (Uint8Array | null)[]): boolean {
     try {
       return filters.every((filter) => filter !== null && this.#accepts(filter));
     } catch (error) {
@@ -242,10 +242,10 @@ export class Queries {
     }
   }
 
-  #received(message: QueryMessage): ReceivedQuery {
+  #toReceivedQuery(message: QueryMessage): ReceivedQuery {
     const { LTime, ID, Name, Payload, SourceNode, Timeout } = message;
     const deadlineMs = this.#clock.monotonicMs() + Timeout / 1e6;
-    let isAnswered = false;
+    let hasResponded = false;
     return {
       type: 'query',
       name: Name,
@@ -260,9 +260,9 @@ export class Queries {
         if (response.length > this.#responseBytesMax) {
           throw new SerfError(`response exceeds limit of ${this.#responseBytesMax} bytes`);
         }
-        if (isAnswered) throw new SerfError('response already sent');
+        if (hasResponded) throw new SerfError('response already sent');
         if (this.#clock.monotonicMs() > deadlineMs) throw new SerfError('response is past the deadline');
-        isAnswered = true;
+        hasResponded = true;
         this.#reply(message, response);
       },
     };
@@ -277,7 +277,7 @@ export class Queries {
     if (SourceNode === this.#self) {
       // A response to a local query is delivered in-process, because a packet to our own address may be lost behind
       // NAT.
-      this.#clock.after(0, () => this.takeResponse(response.subarray(1)));
+      this.#clock.after(0, () => this.handleResponse(response.subarray(1)));
       return;
     }
     const to = toEndpoint(Addr, Port);
@@ -312,13 +312,13 @@ export class Queries {
     return chosen;
   }
 
-  #takeResponse(response: QueryResponseMessage): void {
+  #dispatchResponse(response: QueryResponseMessage): void {
     const open = this.#open.get(response.LTime);
     if (open === undefined || open.id !== response.ID) {
       this.#logger.debug('serf: reply for a query that is over or not ours', { from: response.From });
       return;
     }
-    open.take(response);
+    open.handle(response);
   }
 }
 
@@ -346,11 +346,11 @@ class OpenQuery implements QueryHandle {
     });
   }
 
-  take({ From, Flags, Payload }: QueryResponseMessage): void {
+  handle({ From, Flags, Payload }: QueryResponseMessage): void {
     if (this.#isClosed) return;
     const isAck = (Flags & ackFlag) !== 0;
     const seen = isAck ? this.#acked : this.#responded;
-    if (seen.has(From) || seen.size >= answersMax) return;
+    if (seen.has(From) || seen.size >= responsesMax) return;
     seen.add(From);
     if (isAck) {
       this.acks.push(From);

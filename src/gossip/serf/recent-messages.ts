@@ -5,7 +5,7 @@
  */
 
 /** The size of the ring buffer. Serf sends the event buffer in every push/pull, so all members use the same size. */
-export const recentTimes = 512;
+export const recentBufferSize = 512;
 /** The maximum number of messages per Lamport time. Further ones are dropped. Concurrent senders pick the same time. */
 const messagesPerTimeMax = 256;
 
@@ -21,7 +21,7 @@ export class RecentMessages<T> {
 
   constructor(isSame: (a: T, b: T) => boolean) {
     this.#isSame = isSame;
-    this.#slots = Array.from({ length: recentTimes }, () => null);
+    this.#slots = Array.from({ length: recentBufferSize }, () => null);
   }
 
   /** The ring buffer as it is sent in a push/pull. */
@@ -39,10 +39,10 @@ export class RecentMessages<T> {
    * @param clockTime The Lamport clock after it has witnessed `lTime`.
    * @returns Whether the message is new.
    */
-  take(lTime: number, message: T, clockTime: number): boolean {
+  add(lTime: number, message: T, clockTime: number): boolean {
     if (lTime < this.#timeMin) return false;
-    if (clockTime > recentTimes && lTime < clockTime - recentTimes) return false;
-    const at = lTime % recentTimes;
+    if (clockTime > recentBufferSize && lTime < clockTime - recentBufferSize) return false;
+    const at = lTime % recentBufferSize;
     const slot = this.#slots[at];
     if (slot?.lTime !== lTime) {
       this.#slots[at] = { lTime, messages: [message] };

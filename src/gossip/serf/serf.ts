@@ -28,10 +28,10 @@ import {
 import { EventCoalescer } from './coalesce.ts';
 import { type MemberEventType, type SerfEvent, SerfError } from './events.ts';
 import { Intents } from './join-leave-intents.ts';
-import { answerKeyQuery, KeyManager } from './key-rotation.ts';
+import { handleKeyQuery, KeyManager } from './key-rotation.ts';
 import { MemberTable, toMember } from './member-table.ts';
 import { encodeMessage, messageType, pushPull } from './messages.ts';
-import { answerConflictQuery, conflictQuery, keepsName } from './name-conflict.ts';
+import { handleConflictQuery, conflictQuery, winsNameConflict } from './name-conflict.ts';
 import { PingDelegate } from './ping-delegate.ts';
 import { internalQueryPrefix, Queries, type QueryHandle, type QueryParameters, type ReceivedQuery } from './queries.ts';
 import { type SerfSettings, serfSettings } from './settings.ts';
@@ -70,7 +70,7 @@ export interface SerfOptions {
    * Returns the reason for rejecting these members, or null. It is called for the whole list of a join and for each new
    * member.
    */
-  readonly mergeProblem?: (members: readonly Member[]) => string | null;
+  readonly validateMerge?: (members: readonly Member[]) => string | null;
   /** Persists the keyring after a change. @throws Error, which is reported to the originator of the change. */
   readonly saveKeyring?: (keys: readonly Uint8Array[]) => Promise<void>;
   /** Whether this node computes and publishes a network coordinate. The default is true. */
@@ -145,10 +145,10 @@ export interface Serf {
 
 /** Creates a node, which is inactive until `start`. @throws SerfError if the tags are too large. */
 export function createSerf(options: SerfOptions): Serf {
-  return new SerfMember(options);
+  return new SerfNode(options);
 }
 
-class SerfMember implements Serf {
+class SerfNode implements Serf {
   readonly keys: KeyManager;
   readonly #options: SerfOptions;
   readonly #settings: SerfSettings;
@@ -237,7 +237,7 @@ class SerfMember implements Serf {
       bytesMax: settings.userEventBytesMax,
       metrics,
       deliver: (event) => {
-        this.#snapshot?.sawEvent(event.lTime);
+        this.#snapshot?.recordEvent(event.lTime);
         this.#deliver(event);
       },
     });
@@ -257,7 +257,7 @@ class SerfMember implements Serf {
       deliver: (received) => this.#onQuery(received),
     });
     this.keys = new KeyManager({
-      ask: (name, payload, parameters) => this.#queries.ask(name, payload, parameters),
+      query: (name, payload, parameters) => this.#queries.send(name, payload, parameters),
       numNodes: () => this.#memberlist.numAlive,
     });
   }
@@ -311,12 +311,12 @@ class SerfMember implements Serf {
   }
 
   join(addresses: readonly string[], ignoreOldEvents: boolean): Promise<JoinResult> {
-    return this.#joinNext(async () => {
+    return this.#enqueueJoin(async () => {
       if (this.#state !== 'alive') throw new SerfError("Serf can't Join after Leave or Shutdown");
       this.#ignoresOldEvents = ignoreOldEvents;
       try {
         const result = await this.#memberlist.join(addresses);
-        if (result.joined > 0) this.#intents.sayJoined();
+        if (result.joined > 0) this.#intents.broadcastJoin();
         return result;
       } finally {
         this.#ignoresOldEvents = false;
@@ -333,13 +333,13 @@ class SerfMember implements Serf {
     const { broadcastTimeoutMs, leavePropagateDelayMs } = this.#settings;
     await this.#snapshot?.leave();
     try {
-      await this.#intents.sayLeave(this.#options.nodeName, false);
+      await this.#intents.broadcastLeave(this.#options.nodeName, false);
     } catch (error) {
       this.#logger.warn('serf: timeout while waiting for graceful leave', { error });
     }
     // Wait for the intent to propagate. A member that received memberlist's dead message first would mark this node as
     // failed.
-    if (this.#table.hasOthersAlive) await sleep(this.#clock, this.#spreadMs);
+    if (this.#table.hasOthersAlive) await sleep(this.#clock, this.#propagationMs);
     try {
       await this.#memberlist.leave(broadcastTimeoutMs);
     } catch (error) {
@@ -383,11 +383,11 @@ class SerfMember implements Serf {
     if (name.startsWith(internalQueryPrefix)) {
       throw new SerfError(`Queries cannot contain the '${internalQueryPrefix}' prefix`);
     }
-    return this.#queries.ask(name, payload, parameters);
+    return this.#queries.send(name, payload, parameters);
   }
 
   async removeFailedNode(name: string, options: { readonly prune?: boolean } = {}): Promise<void> {
-    await this.#intents.sayLeave(name, options.prune ?? false);
+    await this.#intents.broadcastLeave(name, options.prune ?? false);
   }
 
   cachedCoordinate(name: string): Coordinate | undefined {
@@ -398,7 +398,7 @@ class SerfMember implements Serf {
   // The memberlist delegate
 
   #delegate(): Partial<MemberlistDelegate> {
-    const { mergeProblem } = this.#options;
+    const { validateMerge: validateMerge } = this.#options;
     const pings = this.#pings;
     return {
       nodeMeta: () => this.#meta,
@@ -407,17 +407,17 @@ class SerfMember implements Serf {
       localState: () => this.#localState(),
       mergeRemoteState: (state, isJoin) => this.#mergeRemoteState(state, isJoin),
       notifyJoin: (node) => this.#table.joined(node),
-      notifyLeave: (node) => this.#table.gone(node),
-      notifyUpdate: (node) => this.#table.updated(node),
+      notifyLeave: (node) => this.#table.handleLeave(node),
+      notifyUpdate: (node) => this.#table.handleUpdate(node),
       notifyConflict: (existing, other) => void this.#onConflict(existing, other),
-      ...(mergeProblem === undefined
+      ...(validateMerge === undefined
         ? {}
         : {
             notifyMerge: (peers) =>
-              mergeProblem(
+              validateMerge(
                 peers.map((peer) => toMember(peer, peer.state === 'left' ? memberStatus.left : memberStatus.none)),
               ),
-            notifyAlive: (peer) => mergeProblem([toMember(peer, memberStatus.none)]),
+            notifyAlive: (peer) => validateMerge([toMember(peer, memberStatus.none)]),
           }),
       ...(pings === undefined
         ? {}
@@ -435,22 +435,22 @@ class SerfMember implements Serf {
     try {
       switch (type) {
         case messageType.join:
-          this.#intents.takeJoin(message);
+          this.#intents.handleJoin(message);
           break;
         case messageType.leave:
-          this.#intents.takeLeave(message);
+          this.#intents.handleLeave(message);
           break;
         case messageType.userEvent:
-          this.#userEvents.take(message);
+          this.#userEvents.handle(message);
           break;
         case messageType.query:
-          this.#queries.take(message);
+          this.#queries.handle(message);
           break;
         case messageType.queryResponse:
-          this.#queries.takeResponse(body);
+          this.#queries.handleResponse(body);
           break;
         case messageType.relay:
-          this.#queries.takeRelay(body);
+          this.#queries.handleRelay(body);
           break;
         default:
           this.#logger.warn('serf: Received message of unknown type', { type });
@@ -527,14 +527,14 @@ class SerfMember implements Serf {
     this.#isResolvingName = true;
     try {
       const { addressBytes, port } = this.#memberlist.localMember;
-      const keeps = await keepsName({
+      const wins = await winsNameConflict({
         self: nodeName,
         addressBytes,
         port,
-        ask: (name, payload) => this.#queries.ask(name, payload),
+        query: (name, payload) => this.#queries.send(name, payload),
         logger: this.#logger,
       });
-      if (keeps || this.#state === 'shutdown') return;
+      if (wins || this.#state === 'shutdown') return;
       await this.shutdown();
       this.#options.onNameLost?.();
     } catch (error) {
@@ -549,21 +549,21 @@ class SerfMember implements Serf {
 
   #onMember(type: MemberEventType, member: Member): void {
     if (type === 'member-join') this.#snapshot?.memberAlive(member.Name, hostPort(member.Addr, member.Port));
-    else if (type === 'member-leave' || type === 'member-failed') this.#snapshot?.memberGone(member.Name);
+    else if (type === 'member-leave' || type === 'member-failed') this.#snapshot?.memberNotAlive(member.Name);
     else if (type === 'member-reap') this.#pings?.forget(member.Name);
     this.#deliver({ type, members: [member] });
   }
 
   #onQuery(received: ReceivedQuery): void {
-    this.#snapshot?.sawQuery(received.lTime);
+    this.#snapshot?.recordQuery(received.lTime);
     if (!received.name.startsWith(internalQueryPrefix)) {
       this.#deliver(received);
       return;
     }
     try {
-      if (received.name === conflictQuery) answerConflictQuery(received, this.#options.nodeName, this.#table);
+      if (received.name === conflictQuery) handleConflictQuery(received, this.#options.nodeName, this.#table);
       else {
-        void answerKeyQuery(received, {
+        void handleKeyQuery(received, {
           keyring: this.#memberlist.keyring,
           save: async (keys) => this.#options.saveKeyring?.(keys),
           logger: this.#logger,
@@ -579,7 +579,7 @@ class SerfMember implements Serf {
    * The time for gossip to reach all members: log2(n) rounds. This is conservative, because each round has a fan-out of
    * three.
    */
-  get #spreadMs(): number {
+  get #propagationMs(): number {
     return this.#options.profile.gossipIntervalMs * Math.ceil(Math.log2(this.#memberlist.numAlive + 1));
   }
 
@@ -616,11 +616,11 @@ class SerfMember implements Serf {
         [string, string],
       ];
       this.#logger.info(`serf: Attempting re-join to previously known node: ${name}: ${address}`);
-      const { joined } = await this.#joinNext(() => this.#memberlist.join([`${name}/${address}`]));
+      const { joined } = await this.#enqueueJoin(() => this.#memberlist.join([`${name}/${address}`]));
       if (joined > 0) {
         // Serf sends no join intent here. Without one, a member that received only our earlier leave intent shows this
         // node as leaving, and as left once it fails.
-        if (this.#state === 'alive') this.#intents.sayJoined();
+        if (this.#state === 'alive') this.#intents.broadcastJoin();
         this.#logger.info(`serf: Re-joined to previously known node: ${name}: ${address}`);
         return;
       }
@@ -642,7 +642,7 @@ class SerfMember implements Serf {
     }
     const { Name, Addr, Port } = failed[Math.floor(this.#random.next() * failed.length)]!;
     this.#logger.info(`serf: attempting reconnect to ${Name} ${hostPort(Addr, Port)}`);
-    await this.#joinNext(() => this.#memberlist.join([`${Name}/${hostPort(Addr, Port)}`]));
+    await this.#enqueueJoin(() => this.#memberlist.join([`${Name}/${hostPort(Addr, Port)}`]));
   }
 
   #checkQueues(): void {
@@ -664,18 +664,18 @@ class SerfMember implements Serf {
     }
   }
 
-  #joinNext<T>(join: () => Promise<T>): Promise<T> {
+  #enqueueJoin<T>(join: () => Promise<T>): Promise<T> {
     const next = this.#joining.then(join);
     this.#joining = next.catch(() => {});
     return next;
   }
 
-  #every(name: string, intervalMs: number, act: () => void): void {
+  #every(name: string, intervalMs: number, task: () => void): void {
     this.#timers.set(
       name,
       this.#clock.after(intervalMs, () => {
-        this.#every(name, intervalMs, act);
-        act();
+        this.#every(name, intervalMs, task);
+        task();
       }),
     );
   }

@@ -98,7 +98,7 @@ export class Snapshot {
   start(): void {
     this.#timer = this.#clock.after(clockIntervalMs, () => {
       this.start();
-      this.#noteMemberTime();
+      this.#recordMemberTime();
     });
   }
 
@@ -113,19 +113,19 @@ export class Snapshot {
   }
 
   /** A member left or failed. */
-  memberGone(name: string): void {
+  memberNotAlive(name: string): void {
     if (this.#leaving || name.includes('\n')) return;
     this.#alive.delete(name);
     this.#append(`not-alive: ${name}\n`);
   }
 
-  sawEvent(time: number): void {
+  recordEvent(time: number): void {
     if (time <= this.#eventTime) return;
     this.#eventTime = time;
     this.#append(`event-clock: ${time}\n`);
   }
 
-  sawQuery(time: number): void {
+  recordQuery(time: number): void {
     if (time <= this.#queryTime) return;
     this.#queryTime = time;
     this.#append(`query-clock: ${time}\n`);
@@ -141,11 +141,11 @@ export class Snapshot {
 
   async stop(): Promise<void> {
     this.#timer?.cancel();
-    this.#noteMemberTime();
+    this.#recordMemberTime();
     await this.#file.close().catch(this.#report);
   }
 
-  #noteMemberTime(): void {
+  #recordMemberTime(): void {
     const time = this.#memberClock() - 1;
     if (time <= this.#memberTime) return;
     this.#memberTime = time;

@@ -46,14 +46,14 @@ export class UserEvents {
     const event = { LTime: this.lamport.time, Name: name, Payload, CC: coalesce };
     const message = encodeMessage(messageType.userEvent, userEvent, event);
     this.#checkLength(message.length, 'after');
-    this.lamport.take();
-    this.#take(event);
+    this.lamport.increment();
+    this.#deliverIfNew(event);
     this.queue.queue(message);
   }
 
   /** Handles a received event and rebroadcasts it if it is new. @throws MsgpackError */
-  take(message: Uint8Array): void {
-    if (this.#take(decodeShape(userEvent, message.subarray(1)))) this.queue.queue(message);
+  handle(message: Uint8Array): void {
+    if (this.#deliverIfNew(decodeShape(userEvent, message.subarray(1)))) this.queue.queue(message);
   }
 
   /** Ignores events with an earlier Lamport time. */
@@ -64,7 +64,8 @@ export class UserEvents {
   /** Merges the recent events from a push/pull. They are not rebroadcast, because the peer gossips them itself. */
   merge(events: ExchangedEvents): void {
     for (const slot of events) {
-      for (const { Name, Payload } of slot?.Events ?? []) this.#take({ LTime: slot!.LTime, Name, Payload, CC: false });
+      for (const { Name, Payload } of slot?.Events ?? [])
+        this.#deliverIfNew({ LTime: slot!.LTime, Name, Payload, CC: false });
     }
   }
 
@@ -74,10 +75,10 @@ export class UserEvents {
   }
 
   /** @returns Whether the event is new. */
-  #take(event: UserEvent & { readonly LTime: number; readonly CC: boolean }): boolean {
+  #deliverIfNew(event: UserEvent & { readonly LTime: number; readonly CC: boolean }): boolean {
     const { LTime, Name, Payload, CC } = event;
     this.lamport.witness(LTime);
-    if (!this.#recent.take(LTime, { Name, Payload }, this.lamport.time)) return false;
+    if (!this.#recent.add(LTime, { Name, Payload }, this.lamport.time)) return false;
     this.#metrics.count(['serf', 'events']);
     this.#metrics.count(['serf', 'events', Name]);
     this.#deliver({ type: 'user', name: Name, payload: Payload ?? new Uint8Array(), lTime: LTime, coalesce: CC });

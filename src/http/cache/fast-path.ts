@@ -12,12 +12,12 @@ import type { Socket } from 'node:net';
 import type { Clock, Metrics } from '../../interfaces/index.ts';
 import type { Exchange, ResponseObserver, WrittenResponse } from '../exchange.ts';
 import type { ApiRequest } from '../request.ts';
-import { bytesAtOnceMax } from '../response.ts';
+import { singleWriteBytesMax } from '../response.ts';
 import type { FastPath } from './fast-path-interface.ts';
-import { type Bystander, type Flight, SharedQueries } from './query-coalescer.ts';
-import { isAllThatCame, isReadAs, mayBeQuestion, type Question, questionIn } from './raw-request.ts';
-import { wholeAnswer } from './raw-response.ts';
-import { type Recall, type Remembered, RememberedAnswers } from './response-cache.ts';
+import { type Waiter, type Flight, QueryCoalescer } from './query-coalescer.ts';
+import { isOnlyInputSoFar, matchesParsed, mayBeSingleGet, type RawRequest, singleGetText } from './raw-request.ts';
+import { serializeResponse } from './raw-response.ts';
+import { type CacheableRequest, type CacheEntry, ResponseCache } from './response-cache.ts';
 
 /** The metric with which the server counts incoming queries. */
 const queryCounter: readonly string[] = ['rpc', 'query'];
@@ -27,125 +27,125 @@ const queryCounter: readonly string[] = ['rpc', 'query'];
  * because the response may be imminent. The limit avoids a state read per client when thousands of long-waiting clients
  * disconnect.
  */
-const atOnceMs = 100;
+const halfCloseGraceMs = 100;
 
-interface Parts {
-  readonly answers: RememberedAnswers;
-  readonly queries: SharedQueries;
+interface Deps {
+  readonly cache: ResponseCache;
+  readonly coalescer: QueryCoalescer;
   readonly clock: Clock;
   readonly metrics: Metrics;
 }
 
 export class CachingFastPath implements FastPath {
-  readonly #parts: Parts;
-  readonly #lines = new WeakMap<Socket, Line>();
-  readonly #outbox: Outbox;
+  readonly #deps: Deps;
+  readonly #connections = new WeakMap<Socket, FastPathConnection>();
+  readonly #batch: WriteBatch;
 
   constructor(
-    parts: ConstructorParameters<typeof RememberedAnswers>[0] & { readonly clock: Clock; readonly metrics: Metrics },
+    deps: ConstructorParameters<typeof ResponseCache>[0] & { readonly clock: Clock; readonly metrics: Metrics },
   ) {
-    const { clock, metrics } = parts;
-    const answers = new RememberedAnswers(parts);
-    this.#parts = { answers, queries: new SharedQueries({ answers, clock }), clock, metrics };
-    this.#outbox = new Outbox(this.#parts);
+    const { clock, metrics } = deps;
+    const cache = new ResponseCache(deps);
+    this.#deps = { cache, coalescer: new QueryCoalescer({ cache, clock }), clock, metrics };
+    this.#batch = new WriteBatch(this.#deps);
   }
 
   onParsed(incoming: IncomingMessage, response: ServerResponse): void {
-    this.#lines.get(incoming.socket)?.see(incoming, response);
+    this.#connections.get(incoming.socket)?.onParsed(incoming, response);
   }
 
   onRequest(exchange: Exchange, request: ApiRequest): ResponseObserver | null {
     const { incoming, response, method, endpoint } = exchange;
-    const { answers, queries } = this.#parts;
-    const kind = endpoint?.remembered;
+    const { cache, coalescer: queries } = this.#deps;
+    const kind = endpoint?.cacheScope;
     if (kind === undefined || method !== 'GET') return null;
-    const rawRequest = answers.questionOf(incoming);
+    const rawRequest = cache.rawRequestOf(incoming);
     if (rawRequest === undefined) {
-      if (answers.edition(kind) !== undefined) this.#open(exchange);
+      if (cache.generation(kind) !== undefined) this.#attach(exchange);
       return null;
     }
     request.waitedMs = rawRequest.waitedMs;
-    const cacheable = answers.begin(rawRequest, kind, request, incoming.headers);
+    const cacheable = cache.begin(rawRequest, kind, request, incoming.headers);
     if (cacheable === null) return null;
     queries.begin(cacheable, response);
-    return new ResponseSharer(cacheable, this.#parts);
+    return new ResponseSharer(cacheable, this.#deps);
   }
 
   isWaiting(socket: Socket): boolean {
-    return this.#lines.get(socket)?.isStanding === true;
+    return this.#connections.get(socket)?.isWaiting === true;
   }
 
   /** Clears the cache after the options have changed. */
   reload(): void {
-    this.#parts.answers.clear();
+    this.#deps.cache.clear();
   }
 
   /** Flushes pending responses and closes waiting connections when the server stops. */
   end(): void {
-    this.#outbox.flush();
-    this.#parts.queries.end();
+    this.#batch.flush();
+    this.#deps.coalescer.end();
   }
 
   /**
    * Starts reading a connection's chunks before the parser does. This is deferred until it is useful, because Node.js
    * has a faster code path for sockets without other `data` listeners.
    */
-  #open(exchange: Exchange): void {
+  #attach(exchange: Exchange): void {
     const { socket, response } = exchange;
-    if (this.#lines.has(socket)) return;
+    if (this.#connections.has(socket)) return;
     // `data` listeners receive chunks, although `listeners()` is typed more loosely.
     const [parse, ...others] = socket.listeners('data') as ((chunk: Buffer) => void)[];
     if (parse === undefined || others.length > 0) return;
-    const line = new Line(socket, parse, this.#parts, this.#outbox);
-    line.begin(response, isAllThatCame(exchange, exchange.url));
-    this.#lines.set(socket, line);
+    const connection = new FastPathConnection(socket, parse, this.#deps, this.#batch);
+    connection.begin(response, isOnlyInputSoFar(exchange, exchange.url));
+    this.#connections.set(socket, connection);
   }
 }
 
 /** Stores the response to a cacheable request and delivers it to the requests that wait for it. */
 class ResponseSharer implements ResponseObserver {
-  readonly #request: Recall;
-  readonly #deps: Parts;
+  readonly #request: CacheableRequest;
+  readonly #deps: Deps;
 
-  constructor(request: Recall, deps: Parts) {
+  constructor(request: CacheableRequest, deps: Deps) {
     this.#request = request;
     this.#deps = deps;
   }
 
   onReady(): void {
-    this.#deps.queries.close(this.#request);
+    this.#deps.coalescer.close(this.#request);
   }
 
   onWritten({ status, headers, body, closesConnection, metric }: WrittenResponse): void {
     const request = this.#request;
-    const { answers, queries, clock, metrics } = this.#deps;
+    const { cache, coalescer: queries, clock, metrics } = this.#deps;
     // These responses are not shared. Each waiter gets its own, one after another.
-    if (closesConnection || (body?.length ?? 0) > bytesAtOnceMax) return void queries.answer(request, null);
+    if (closesConnection || (body?.length ?? 0) > singleWriteBytesMax) return void queries.respond(request, null);
     const bytes = body?.bytes ?? null;
     // Most responses are neither cached nor shared with waiters.
-    if (!queries.isShared(request) && !answers.wants(request, status, bytes)) return;
-    const serialized = wholeAnswer(status, headers, bytes, Math.floor(clock.wallMs() / 1000));
-    if (serialized !== null) answers.keep(request, serialized, metric);
-    const waitsMs = queries.answer(request, serialized);
+    if (!queries.isShared(request) && !cache.shouldStore(request, status, bytes)) return;
+    const serialized = serializeResponse(status, headers, bytes, Math.floor(clock.wallMs() / 1000));
+    if (serialized !== null) cache.store(request, serialized, metric);
+    const waitsMs = queries.respond(request, serialized);
     for (const waitedMs of waitsMs) metrics.sample(metric, waitedMs);
     if (waitsMs.length > 0) metrics.count(queryCounter, waitsMs.length);
   }
 }
 
 /** Batches the cached responses of one event loop iteration and writes them at its end, as response-writer.ts does. */
-class Outbox {
-  readonly #parts: Parts;
-  #ready: { readonly line: Line; readonly answer: Remembered }[] = [];
-  #beganMs = 0;
+class WriteBatch {
+  readonly #deps: Deps;
+  #ready: { readonly line: FastPathConnection; readonly answer: CacheEntry }[] = [];
+  #startedMs = 0;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(deps: Deps) {
+    this.#deps = deps;
   }
 
-  push(line: Line, answer: Remembered): void {
-    line.isUnwritten = true;
-    if (this.#ready.push({ line, answer }) > 1) return;
-    this.#beganMs = this.#parts.clock.monotonicMs();
+  push(connection: FastPathConnection, entry: CacheEntry): void {
+    connection.hasQueuedResponse = true;
+    if (this.#ready.push({ line: connection, answer: entry }) > 1) return;
+    this.#startedMs = this.#deps.clock.monotonicMs();
     setImmediate(this.flush);
   }
 
@@ -153,118 +153,118 @@ class Outbox {
     const ready = this.#ready;
     if (ready.length === 0) return;
     this.#ready = [];
-    const { answers, clock, metrics } = this.#parts;
-    const tookMs = clock.monotonicMs() - this.#beganMs;
+    const { cache, clock, metrics } = this.#deps;
+    const tookMs = clock.monotonicMs() - this.#startedMs;
     let queries = 0;
-    for (const { line, answer } of ready) {
-      if (answer.kind === 'cluster') queries++;
-      metrics.sample(answer.metric, tookMs);
-      line.isUnwritten = false;
-      line.answer(answers.bytesOf(answer));
+    for (const { line: connection, answer: entry } of ready) {
+      if (entry.kind === 'cluster') queries++;
+      metrics.sample(entry.metric, tookMs);
+      connection.hasQueuedResponse = false;
+      connection.respond(cache.bytesOf(entry));
     }
     if (queries > 0) metrics.count(queryCounter, queries);
   };
 }
 
-class Line implements Bystander {
+class FastPathConnection implements Waiter {
   readonly #socket: Socket;
   readonly #parse: (chunk: Buffer) => void;
-  readonly #answers: RememberedAnswers;
-  readonly #queries: SharedQueries;
-  readonly #outbox: Outbox;
+  readonly #cache: ResponseCache;
+  readonly #coalescer: QueryCoalescer;
+  readonly #batch: WriteBatch;
   /** The chunk being parsed, if it is exactly one GET. */
-  #given: Question | null = null;
+  #parsing: RawRequest | null = null;
   /** The parser's result for that chunk. */
-  #read: IncomingMessage | null = null;
-  #isParserBetween = false;
+  #parsed: IncomingMessage | null = null;
+  #isParserIdle = false;
   #response: ServerResponse | null = null;
-  beside: Flight | null = null;
+  flight: Flight | null = null;
   /** Whether a cached response is queued but not yet written. */
-  isUnwritten = false;
+  hasQueuedResponse = false;
 
-  constructor(socket: Socket, parse: (chunk: Buffer) => void, { answers, queries }: Parts, outbox: Outbox) {
+  constructor(socket: Socket, parse: (chunk: Buffer) => void, { cache, coalescer: queries }: Deps, batch: WriteBatch) {
     this.#socket = socket;
     this.#parse = (chunk) => parse.call(socket, chunk);
-    this.#answers = answers;
-    this.#queries = queries;
-    this.#outbox = outbox;
-    socket.on('data', this.#take);
+    this.#cache = cache;
+    this.#coalescer = queries;
+    this.#batch = batch;
+    socket.on('data', this.#onData);
     socket.removeListener('data', parse);
     // Node.js closes the socket when the client half-closes it, unless Node.js itself has a response in progress.
-    socket.prependListener('end', () => this.#clientIsDone());
+    socket.prependListener('end', () => this.#onClientEnd());
     socket.once('close', () => void queries.leave(this));
   }
 
   /**
    * Records the request that was parsed before the fast path attached to the connection.
-   * @param isAll whether the request is complete and no bytes followed it.
+   * @param isOnlyInput whether the request is complete and no bytes followed it.
    */
-  begin(response: ServerResponse, isAll: boolean): void {
+  begin(response: ServerResponse, isOnlyInput: boolean): void {
     this.#response = response;
-    this.#isParserBetween = isAll;
+    this.#isParserIdle = isOnlyInput;
   }
 
-  see(incoming: IncomingMessage, response: ServerResponse): void {
+  onParsed(incoming: IncomingMessage, response: ServerResponse): void {
     this.#response = response;
-    if (this.#given === null || !isReadAs(this.#given.text, incoming)) return;
-    this.#answers.note(incoming, this.#given);
-    this.#read = incoming;
+    if (this.#parsing === null || !matchesParsed(this.#parsing.text, incoming)) return;
+    this.#cache.setRawRequest(incoming, this.#parsing);
+    this.#parsed = incoming;
   }
 
-  get isStanding(): boolean {
-    return this.beside !== null;
+  get isWaiting(): boolean {
+    return this.flight !== null;
   }
 
-  answer(bytes: Buffer): void {
+  respond(bytes: Buffer): void {
     if (this.#socket.writable) this.#socket.write(bytes);
   }
 
-  ask(question: Question): void {
-    this.#parseNext(question.bytes, question);
+  passToParser(rawRequest: RawRequest): void {
+    this.#parseNext(rawRequest.bytes, rawRequest);
   }
 
   end(): void {
     this.#socket.destroy();
   }
 
-  readonly #take = (chunk: Buffer): void => {
-    const own = this.#queries.leave(this);
+  readonly #onData = (chunk: Buffer): void => {
+    const waitingRequest = this.#coalescer.leave(this);
     // Pipelined requests must be handled in order, so the waiting request goes to the parser first.
-    if (own !== undefined) this.ask(own);
-    else if (mayBeQuestion(chunk) && this.#isIdle()) {
-      const known = this.#answers.find(chunk);
-      if (known !== undefined) {
-        this.#outbox.push(this, known);
+    if (waitingRequest !== undefined) this.passToParser(waitingRequest);
+    else if (mayBeSingleGet(chunk) && this.#isIdle()) {
+      const cached = this.#cache.find(chunk);
+      if (cached !== undefined) {
+        this.#batch.push(this, cached);
         return;
       }
-      if (!this.isUnwritten && this.#queries.join(this, chunk)) return;
+      if (!this.hasQueuedResponse && this.#coalescer.join(this, chunk)) return;
     }
-    const text = questionIn(chunk);
-    this.#parseNext(chunk, text === null ? null : { bytes: chunk, text, waitedMs: 0, isLeft: false });
+    const text = singleGetText(chunk);
+    this.#parseNext(chunk, text === null ? null : { bytes: chunk, text, waitedMs: 0, wasWaiter: false });
   };
 
   /** Returns whether no request is in progress, apart from queued cached responses. */
   #isIdle(): boolean {
-    if (!this.#isParserBetween || this.#socket.writableNeedDrain) return false;
+    if (!this.#isParserIdle || this.#socket.writableNeedDrain) return false;
     return this.#response === null || this.#response.destroyed;
   }
 
-  #parseNext(chunk: Buffer, question: Question | null): void {
-    if (this.isUnwritten) this.#outbox.flush();
-    this.#given = question;
-    this.#read = null;
+  #parseNext(chunk: Buffer, rawRequest: RawRequest | null): void {
+    if (this.hasQueuedResponse) this.#batch.flush();
+    this.#parsing = rawRequest;
+    this.#parsed = null;
     this.#parse(chunk);
-    this.#given = null;
+    this.#parsing = null;
     // The `#parse` call above sets this field, which TypeScript cannot see.
-    const read = this.#read as IncomingMessage | null;
-    this.#isParserBetween = read?.complete === true;
-    this.#read = null;
+    const parsed = this.#parsed as IncomingMessage | null;
+    this.#isParserIdle = parsed?.complete === true;
+    this.#parsed = null;
   }
 
-  #clientIsDone(): void {
-    if (this.isUnwritten) this.#outbox.flush();
-    const own = this.#queries.leave(this);
+  #onClientEnd(): void {
+    if (this.hasQueuedResponse) this.#batch.flush();
+    const waitingRequest = this.#coalescer.leave(this);
     // The request can no longer block, but it still gets a response if one is available immediately.
-    if (own !== undefined && own.waitedMs < atOnceMs) this.ask(own);
+    if (waitingRequest !== undefined && waitingRequest.waitedMs < halfCloseGraceMs) this.passToParser(waitingRequest);
   }
 }

@@ -6,49 +6,49 @@
 import type { IncomingMessage } from 'node:http';
 import type { HttpMessages } from '../request.ts';
 
-export interface Question {
+export interface RawRequest {
   readonly bytes: Buffer;
   /** The bytes as a Latin-1 string. */
   readonly text: string;
   /** How long the request waited before the parser received it (ms). */
   readonly waitedMs: number;
   /** Whether the request was a waiter in a flight that gave it no response. */
-  readonly isLeft: boolean;
+  readonly wasWaiter: boolean;
 }
 
 /**
  * The largest request that is matched by its bytes. Such a request stays below the count at which Node.js drops headers
  * (2,000 headers of at least 4 bytes each).
  */
-const questionBytesMax = 4096;
+const rawRequestBytesMax = 4096;
 const firstByte = 'G'.charCodeAt(0);
 
 /** Matches exactly one complete GET. Every line ends in CRLF, and only the last line is empty. */
 // oxlint-disable-next-line no-control-regex -- the characters that HTTP allows in a value (RFC 9110 §5.5)
-const wholeGet = /^GET \/[!-~]* HTTP\/1\.1\r\n(?:[!-9;-~]+:[\t -~\x80-\xff]*\r\n)+\r\n$/;
+const singleGetPattern = /^GET \/[!-~]* HTTP\/1\.1\r\n(?:[!-9;-~]+:[\t -~\x80-\xff]*\r\n)+\r\n$/;
 
 /** A cheap test that rejects most chunks that are not a single GET. */
-export function mayBeQuestion(chunk: Buffer): boolean {
-  return chunk[0] === firstByte && chunk.length <= questionBytesMax;
+export function mayBeSingleGet(chunk: Buffer): boolean {
+  return chunk[0] === firstByte && chunk.length <= rawRequestBytesMax;
 }
 
 /** Returns the text of a chunk that is exactly one GET, or null. */
-export function questionIn(chunk: Buffer): string | null {
-  if (!mayBeQuestion(chunk)) return null;
+export function singleGetText(chunk: Buffer): string | null {
+  if (!mayBeSingleGet(chunk)) return null;
   const text = chunk.toString('latin1');
-  return wholeGet.test(text) ? text : null;
+  return singleGetPattern.test(text) ? text : null;
 }
 
 /** Headers that announce a body or a switch to another protocol. */
-const announcing = ['content-length', 'transfer-encoding', 'upgrade'] as const;
+const bodyOrUpgradeHeaders = ['content-length', 'transfer-encoding', 'upgrade'] as const;
 
 /**
  * Returns whether the parser read exactly this request and expects no body. If the parser had been inside another
  * message, it would have read a different request line or a different number of headers.
  */
-export function isReadAs(text: string, { method, url = '', headers, rawHeaders }: IncomingMessage): boolean {
+export function matchesParsed(text: string, { method, url = '', headers, rawHeaders }: IncomingMessage): boolean {
   if (method !== 'GET' || !text.startsWith(`GET ${url} `)) return false;
-  if (announcing.some((name) => headers[name] !== undefined)) return false;
+  if (bodyOrUpgradeHeaders.some((name) => headers[name] !== undefined)) return false;
   let lines = 0;
   for (let at = text.indexOf('\r\n'); at >= 0; at = text.indexOf('\r\n', at + 2)) lines++;
   // Subtract the request line and the final empty line.
@@ -65,10 +65,10 @@ const plainHeadersMax = 6;
  * than any request line, so a complete GET after them cannot be the rest of a valid request. Such a client receives the
  * response to that GET instead of a parse error, which is harmless.
  */
-export function isAllThatCame({ incoming, socket }: HttpMessages, url: string): boolean {
+export function isOnlyInputSoFar({ incoming, socket }: HttpMessages, url: string): boolean {
   const { httpVersion, headers, rawHeaders } = incoming;
   if (httpVersion !== '1.1' || rawHeaders.length > plainHeadersMax * 2) return false;
-  if (announcing.some((name) => headers[name] !== undefined)) return false;
+  if (bodyOrUpgradeHeaders.some((name) => headers[name] !== undefined)) return false;
   let length = `GET ${url} HTTP/1.1\r\n\r\n`.length;
   // Each name is followed by ": " and each value by CRLF.
   for (const part of rawHeaders) length += part.length + 2;

@@ -5,19 +5,19 @@
 import { STATUS_CODES } from 'node:http';
 import { keepAliveTimeoutMs } from '../transport/connections.ts';
 
-export interface WholeAnswer {
+export interface RawResponse {
   readonly status: number;
   /** The value of `X-Consul-Index`, or 0 without that header. */
   readonly index: number;
   readonly bytes: Buffer;
   /** The offset of the `Date` value in `bytes`. */
-  readonly dateAt: number;
+  readonly dateOffset: number;
   /** The `Date` value in seconds since the Unix epoch. */
   readonly second: number;
 }
 
 /** If the configuration sets one of these headers, Node.js changes or omits the headers that it generates. */
-const ownHeaders: ReadonlySet<string> = new Set(['date', 'connection', 'keep-alive', 'trailer']);
+const generatedHeaders: ReadonlySet<string> = new Set(['date', 'connection', 'keep-alive', 'trailer']);
 const lastHeaders = `\r\nConnection: keep-alive\r\nKeep-Alive: timeout=${keepAliveTimeoutMs / 1000}\r\n\r\n`;
 
 /**
@@ -25,28 +25,28 @@ const lastHeaders = `\r\nConnection: keep-alive\r\nKeep-Alive: timeout=${keepAli
  * @param headers alternating names and values, including `Content-Length`.
  * @returns null if the response cannot be reused for other clients.
  */
-export function wholeAnswer(
+export function serializeResponse(
   status: number,
   headers: readonly string[],
   body: Uint8Array | null,
   second: number,
-): WholeAnswer | null {
+): RawResponse | null {
   let index = 0;
   let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
   for (let at = 0; at < headers.length; at += 2) {
     const name = headers[at]!;
     const value = headers[at + 1]!;
-    if (ownHeaders.has(name.toLowerCase())) return null;
+    if (generatedHeaders.has(name.toLowerCase())) return null;
     if (name === 'X-Consul-Index') index = Number(value);
     head += `${name}: ${value}\r\n`;
   }
   head += 'Date: ';
-  const dateAt = head.length;
+  const dateOffset = head.length;
   head += httpDate(second) + lastHeaders;
   const bytes = Buffer.allocUnsafe(head.length + (body?.length ?? 0));
   bytes.write(head, 'latin1');
   if (body !== null) bytes.set(body, head.length);
-  return { status, index, bytes, dateAt, second };
+  return { status, index, bytes, dateOffset, second };
 }
 
 /** The result always has 29 characters. */

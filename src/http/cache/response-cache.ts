@@ -5,17 +5,17 @@
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import type { Validity } from '../../lib/index.ts';
+import type { CacheGeneration } from '../../lib/index.ts';
 import type { Endpoint } from '../endpoint.ts';
 import type { HttpOptions } from '../options.ts';
 import { isBrowser } from '../origin-policy.ts';
 import { parseIndex, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { Question } from './raw-request.ts';
-import { httpDate, type WholeAnswer } from './raw-response.ts';
+import type { RawRequest } from './raw-request.ts';
+import { httpDate, type RawResponse } from './raw-response.ts';
 
 /** Query parameters that only select from the state that a cache generation covers. */
-const parameters: ReadonlySet<string> = new Set([
+const cacheableParameters: ReadonlySet<string> = new Set([
   'dc',
   'filter',
   'index',
@@ -33,23 +33,23 @@ const parameters: ReadonlySet<string> = new Set([
 ]);
 
 /** The maximum number of entries. The oldest are evicted first. */
-const answersMax = 4096;
+const entriesMax = 4096;
 /**
  * The largest cached response (bytes), enough for the names of 10,000 services. For larger ones, writing dominates the
  * cost.
  */
-const answerBytesMax = 256 * 1024;
+const responseBytesMax = 256 * 1024;
 /** All cached requests and responses together (bytes). */
 const bytesMax = 16 * 1024 * 1024;
 
-export type HttpValidity = Pick<Validity, 'ofCluster' | 'ofAgent'>;
+export type HttpCacheGeneration = Pick<CacheGeneration, 'ofCluster' | 'ofAgent'>;
 
 /** A request whose response can be reused for identical requests. */
-export interface Recall {
-  readonly question: Question;
-  readonly kind: NonNullable<Endpoint['remembered']>;
+export interface CacheableRequest {
+  readonly rawRequest: RawRequest;
+  readonly kind: NonNullable<Endpoint['cacheScope']>;
   /** The cache generation when the request arrived. */
-  readonly edition: number;
+  readonly generation: number;
   readonly settings: HttpOptions;
   /** The `index` of a blocking query, or 0 if the request does not block. */
   readonly index: number;
@@ -57,98 +57,103 @@ export interface Recall {
   readonly waitMs: number;
 }
 
-export interface Remembered {
-  readonly kind: Recall['kind'];
-  readonly edition: number;
+export interface CacheEntry {
+  readonly kind: CacheableRequest['kind'];
+  readonly generation: number;
   readonly settings: HttpOptions;
   readonly metric: readonly string[];
   bytes: Buffer;
   /** The offset of the `Date` value in `bytes`. */
-  readonly dateAt: number;
+  readonly dateOffset: number;
   /** The `Date` value in seconds since the Unix epoch. */
   second: number;
 }
 
-export class RememberedAnswers {
-  readonly #validity: HttpValidity;
+export class ResponseCache {
+  readonly #cacheGeneration: HttpCacheGeneration;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: () => HttpOptions;
-  readonly #byRequest = new Map<string, Remembered>();
+  readonly #byRequest = new Map<string, CacheEntry>();
   #size = 0;
   /** The generation of the newest entry of each kind. */
-  #editions = { cluster: 0, agent: 0 };
-  readonly #questions = new WeakMap<IncomingMessage, Question>();
+  #generations = { cluster: 0, agent: 0 };
+  readonly #rawRequests = new WeakMap<IncomingMessage, RawRequest>();
 
-  constructor(parts: {
-    readonly validity: HttpValidity;
+  constructor(deps: {
+    readonly validity: HttpCacheGeneration;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly options: () => HttpOptions;
   }) {
-    this.#validity = parts.validity;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#options = parts.options;
+    this.#cacheGeneration = deps.validity;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#options = deps.options;
   }
 
   /**
    * Returns the current generation, or undefined while caching is disabled, for example when every request is logged.
    */
-  edition(kind: Recall['kind']): number | undefined {
+  generation(kind: CacheableRequest['kind']): number | undefined {
     if (this.#logger.wants?.('debug') !== false) return undefined;
-    return kind === 'cluster' ? this.#validity.ofCluster(false) : this.#validity.ofAgent();
+    return kind === 'cluster' ? this.#cacheGeneration.ofCluster(false) : this.#cacheGeneration.ofAgent();
   }
 
   /** Returns the valid entry for exactly these request bytes, if there is one. */
-  find(request: Buffer): Remembered | undefined {
+  find(request: Buffer): CacheEntry | undefined {
     if (this.#byRequest.size === 0) return undefined;
     const found = this.#byRequest.get(request.toString('latin1'));
-    return found !== undefined && this.#holds(found) ? found : undefined;
+    return found !== undefined && this.#isValid(found) ? found : undefined;
   }
 
-  #holds({ kind, edition, settings }: Pick<Recall, 'kind' | 'edition' | 'settings'>): boolean {
-    return edition === this.edition(kind) && settings === this.#options();
+  #isValid({ kind, generation, settings }: Pick<CacheableRequest, 'kind' | 'generation' | 'settings'>): boolean {
+    return generation === this.generation(kind) && settings === this.#options();
   }
 
   /** Returns the response bytes with a current `Date` header. */
-  bytesOf(answer: Remembered): Buffer {
+  bytesOf(answer: CacheEntry): Buffer {
     const second = Math.floor(this.#clock.wallMs() / 1000);
     if (answer.second !== second) {
       // Copy the buffer, because the old one may still be queued for slow clients.
       answer.bytes = Buffer.from(answer.bytes);
-      answer.bytes.write(httpDate(second), answer.dateAt, 'latin1');
+      answer.bytes.write(httpDate(second), answer.dateOffset, 'latin1');
       answer.second = second;
     }
     return answer.bytes;
   }
 
   /** Associates a parsed request with its raw bytes. */
-  note(incoming: IncomingMessage, question: Question): void {
-    this.#questions.set(incoming, question);
+  setRawRequest(incoming: IncomingMessage, rawRequest: RawRequest): void {
+    this.#rawRequests.set(incoming, rawRequest);
   }
 
-  questionOf(incoming: IncomingMessage): Question | undefined {
-    return this.#questions.get(incoming);
+  rawRequestOf(incoming: IncomingMessage): RawRequest | undefined {
+    return this.#rawRequests.get(incoming);
   }
 
   /** Called before the handler runs. Returns null if the request is not cacheable. */
-  begin(question: Question, kind: Recall['kind'], asked: ApiRequest, headers: IncomingHttpHeaders): Recall | null {
-    const edition = this.edition(kind);
-    if (edition === undefined || isBrowser(headers)) return null;
+  begin(
+    rawRequest: RawRequest,
+    kind: CacheableRequest['kind'],
+    request: ApiRequest,
+    headers: IncomingHttpHeaders,
+  ): CacheableRequest | null {
+    const generation = this.generation(kind);
+    if (generation === undefined || isBrowser(headers)) return null;
     const { connection } = headers;
     if (connection !== undefined && connection.toLowerCase() !== 'keep-alive') return null;
-    const { query } = asked;
+    const { query } = request;
     const settings = this.#options();
     const { datacenter, defaultQueryTimeMs, maxQueryTimeMs } = settings;
-    const noWait = { question, kind, edition, settings, index: 0, waitMs: 0 };
+    const noWait = { rawRequest, kind, generation, settings, index: 0, waitMs: 0 };
     if (query.isEmpty) return noWait;
-    if (!query.names.every((name) => parameters.has(name))) return null;
+    if (!query.names.every((name) => cacheableParameters.has(name))) return null;
     if (query.has('dc') && query.get('dc') !== datacenter) return null;
     if (!query.has('index')) return noWait;
     try {
       const index = Number(parseIndex(query.get('index')));
-      return { ...noWait, index, waitMs: Math.min(parseWaitMs(asked) || defaultQueryTimeMs, maxQueryTimeMs) };
+      return { ...noWait, index, waitMs: Math.min(parseWaitMs(request) || defaultQueryTimeMs, maxQueryTimeMs) };
     } catch {
       // The handler reports the invalid parameter.
       return null;
@@ -156,24 +161,24 @@ export class RememberedAnswers {
   }
 
   /** Returns whether a response would be cached. Callers check this before they serialize it. */
-  wants(recall: Recall, status: number, body: Uint8Array | null): boolean {
-    return status === 200 && (body?.length ?? 0) <= answerBytesMax && this.#holds(recall);
+  shouldStore(request: CacheableRequest, status: number, body: Uint8Array | null): boolean {
+    return status === 200 && (body?.length ?? 0) <= responseBytesMax && this.#isValid(request);
   }
 
   /** Stores a response, unless it is already stale or is the timeout response of a blocking query. */
-  keep(recall: Recall, answer: WholeAnswer, metric: readonly string[]): void {
-    const { question, kind, edition, settings, index } = recall;
-    if (!this.wants(recall, answer.status, answer.bytes) || (index > 0 && answer.index <= index)) return;
-    if (this.#editions[kind] !== edition) {
+  store(request: CacheableRequest, answer: RawResponse, metric: readonly string[]): void {
+    const { rawRequest, kind, generation, settings, index } = request;
+    if (!this.shouldStore(request, answer.status, answer.bytes) || (index > 0 && answer.index <= index)) return;
+    if (this.#generations[kind] !== generation) {
       // Most entries are stale now, and the rest are cheap to rebuild.
       this.clear();
-      this.#editions[kind] = edition;
+      this.#generations[kind] = generation;
     }
-    const { bytes, dateAt, second } = answer;
-    this.#remove(question.text);
-    this.#byRequest.set(question.text, { kind, edition, settings, metric, bytes, dateAt, second });
-    this.#size += question.text.length + bytes.length;
-    while (this.#size > bytesMax || this.#byRequest.size > answersMax) {
+    const { bytes, dateOffset, second } = answer;
+    this.#remove(rawRequest.text);
+    this.#byRequest.set(rawRequest.text, { kind, generation, settings, metric, bytes, dateOffset, second });
+    this.#size += rawRequest.text.length + bytes.length;
+    while (this.#size > bytesMax || this.#byRequest.size > entriesMax) {
       const [oldest = ''] = this.#byRequest.keys();
       this.#remove(oldest);
     }
@@ -185,9 +190,9 @@ export class RememberedAnswers {
   }
 
   #remove(text: string): void {
-    const known = this.#byRequest.get(text);
-    if (known === undefined) return;
+    const entry = this.#byRequest.get(text);
+    if (entry === undefined) return;
     this.#byRequest.delete(text);
-    this.#size -= text.length + known.bytes.length;
+    this.#size -= text.length + entry.bytes.length;
   }
 }

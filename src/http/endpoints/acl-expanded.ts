@@ -1,13 +1,13 @@
 /** Implements `?expanded` on token reads, which adds the token's policies and roles as newer Consul versions do. */
 import type { ACLPolicy, ACLRole, ACLToken } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import { policyView, roleView } from '../json/acl-view.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 
 /** Requires `acl:read`. Policies and roles that were deleted in the meantime are omitted. */
-export async function grantsBehind(
-  api: Api,
+export async function expandedGrants(
+  api: EndpointContext,
   request: ApiRequest,
   token: ACLToken,
 ): Promise<Readonly<Record<string, unknown>>> {

@@ -1,6 +1,6 @@
 /** The legacy ACL API, which predates policies: `/v1/acl/create` and related endpoints. */
 import type { LegacyACL } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { legacyBody } from '../json/acl-body.ts';
 import { legacyView } from '../json/acl-view.ts';
@@ -8,15 +8,15 @@ import { decodeBody } from '../json/decode.ts';
 import { jsonList } from '../json/encoders.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, json, text } from '../response.ts';
+import { type HttpResponse, HttpError, json, text } from '../response.ts';
 import { read } from './acl-read-helpers.ts';
 
 const emptyLegacy: LegacyACL = { ID: '', Name: '', Type: '', Rules: '', CreateIndex: 0, ModifyIndex: 0 };
 
-export function legacyAclEndpoints(api: Api): readonly Endpoint[] {
+export function legacyAclEndpoints(api: EndpointContext): readonly Endpoint[] {
   const apply = async (request: ApiRequest, Op: 'set' | 'delete', ACL: LegacyACL): Promise<string> =>
     await api.caller.call('ACL.Apply', { ...parseTarget(request, api.options()), Op, ACL });
-  const set = async (request: ApiRequest, update: boolean): Promise<Answer> => {
+  const set = async (request: ApiRequest, update: boolean): Promise<HttpResponse> => {
     // A request without a body creates a client token without permissions.
     const bytes = request.contentLength === 0 ? new Uint8Array() : await request.body();
     const given = bytes.length === 0 ? {} : decodeBody<LegacyACL>(bytes, legacyBody);

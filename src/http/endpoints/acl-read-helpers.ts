@@ -1,6 +1,6 @@
 /** Handles the query parameters and response headers that all ACL reads share. */
 import type { CallName, CallReply, CallRequest, QueryMeta } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import type { Header } from '../response.ts';
@@ -10,7 +10,7 @@ type Reads = { [M in CallName]: CallReply<M> extends QueryMeta ? M : never }[Cal
 
 /** Runs a read RPC with the request's parameters. `rest` holds the RPC's other arguments. */
 export async function read<M extends Reads>(
-  api: Api,
+  api: EndpointContext,
   request: ApiRequest,
   call: M,
   rest: Omit<CallRequest<M>, keyof CallRequest<'ACL.PolicyList'>>,

@@ -1,13 +1,13 @@
 /** Lists templated policies and previews their rules, as newer Consul versions do. */
 import { CallError } from '../../model/index.ts';
 import { policyFromTemplate, policyTemplates } from '../../server/index.ts';
-import { authorize, denied } from '../agent-acl.ts';
-import type { Api } from '../endpoint-context.ts';
+import { authorize, permissionDenied } from '../agent-acl.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { policyView } from '../json/acl-view.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, json } from '../response.ts';
+import { type HttpResponse, badRequest, json } from '../response.ts';
 
 /** JSON schema of the variables. */
 const nameSchema = JSON.stringify({
@@ -16,7 +16,7 @@ const nameSchema = JSON.stringify({
   required: ['name'],
 });
 
-const shown = policyTemplates.map(({ name, description, needsName, text }) => ({
+const templateViews = policyTemplates.map(({ name, description, needsName, text }) => ({
   TemplateName: name,
   Schema: needsName ? nameSchema : '',
   Template: text,
@@ -25,27 +25,32 @@ const shown = policyTemplates.map(({ name, description, needsName, text }) => ({
 
 const variables = struct<{ readonly Name: string }>({ Name: ['Name', string] });
 
-export function templatedPolicyEndpoints(api: Api): readonly Endpoint[] {
+export function templatedPolicyEndpoints(api: EndpointContext): readonly Endpoint[] {
   /** Templates contain no secrets, but reading rules requires `acl:read`. */
-  const forReaders = async (request: ApiRequest, answer: () => Answer | Promise<Answer>): Promise<Answer> => {
+  const withAclRead = async (
+    request: ApiRequest,
+    respond: () => HttpResponse | Promise<HttpResponse>,
+  ): Promise<HttpResponse> => {
     const authorizer = await authorize(api, request);
-    if (authorizer !== null && !authorizer.maySingle('acl:read')) throw denied('acl:read');
-    return await answer();
+    if (authorizer !== null && !authorizer.maySingle('acl:read')) throw permissionDenied('acl:read');
+    return await respond();
   };
   return [
     {
       pattern: '/v1/acl/templated-policies',
       methods: {
         GET: (request) =>
-          forReaders(request, () => json(request, new Map(shown.map((template) => [template.TemplateName, template])))),
+          withAclRead(request, () =>
+            json(request, new Map(templateViews.map((template) => [template.TemplateName, template]))),
+          ),
       },
     },
     {
       pattern: '/v1/acl/templated-policy/name/',
       methods: {
         GET: (request) =>
-          forReaders(request, () => {
-            const found = shown.find(({ TemplateName }) => TemplateName === request.name);
+          withAclRead(request, () => {
+            const found = templateViews.find(({ TemplateName }) => TemplateName === request.name);
             if (found === undefined) throw badRequest(`Invalid templated policy Name: ${request.name}`);
             return json(request, found);
           }),
@@ -53,12 +58,12 @@ export function templatedPolicyEndpoints(api: Api): readonly Endpoint[] {
     },
     {
       pattern: '/v1/acl/templated-policy/preview/',
-      methods: { POST: (request) => forReaders(request, () => preview(request)) },
+      methods: { POST: (request) => withAclRead(request, () => preview(request)) },
     },
   ];
 }
 
-async function preview(request: ApiRequest): Promise<Answer> {
+async function preview(request: ApiRequest): Promise<HttpResponse> {
   const body = await request.body();
   const { Name = '' } = body.length === 0 ? {} : decodeBody<{ readonly Name: string }>(body, variables);
   try {

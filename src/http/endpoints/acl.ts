@@ -14,8 +14,8 @@ import {
   emptyToken,
 } from '../../model/index.ts';
 import { translateRules } from '../../server/index.ts';
-import { authorize, denied } from '../agent-acl.ts';
-import type { Api } from '../endpoint-context.ts';
+import { authorize, permissionDenied } from '../agent-acl.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import { authMethodBody, bindingRuleBody, policyBody, roleBody, tokenBody } from '../json/acl-body.ts';
 import {
@@ -32,8 +32,8 @@ import { type Decode, decodeBody, DecodeError, list, map, string, struct } from 
 import { jsonList } from '../json/encoders.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, empty, HttpError, json, text } from '../response.ts';
-import { grantsBehind } from './acl-expanded.ts';
+import { type HttpResponse, badRequest, empty, HttpError, json, text } from '../response.ts';
+import { expandedGrants } from './acl-expanded.ts';
 import { legacyAclEndpoints } from './acl-legacy.ts';
 import { read } from './acl-read-helpers.ts';
 import { templatedPolicyEndpoints } from './acl-templated.ts';
@@ -62,17 +62,17 @@ function decodedAs<T extends object>(bytes: Uint8Array, decode: Decode<Partial<T
 }
 
 /** Returns the endpoints unchanged if ACLs are enabled. Otherwise their handlers respond with 401. */
-export function whileOn(api: Api, endpoints: readonly Endpoint[]): readonly Endpoint[] {
+export function ifAclEnabled(api: EndpointContext, endpoints: readonly Endpoint[]): readonly Endpoint[] {
   if (api.agent.acl?.enabled === true) return endpoints;
-  const off = (): Answer => text(401, 'ACL support disabled');
+  const disabled = (): HttpResponse => text(401, 'ACL support disabled');
   return endpoints.map((endpoint) => ({
     ...endpoint,
-    methods: Object.fromEntries(Object.keys(endpoint.methods).map((method): [string, Handler] => [method, off])),
+    methods: Object.fromEntries(Object.keys(endpoint.methods).map((method): [string, Handler] => [method, disabled])),
   }));
 }
 
-export function aclEndpoints(api: Api): readonly Endpoint[] {
-  return whileOn(api, [
+export function aclEndpoints(api: EndpointContext): readonly Endpoint[] {
+  return ifAclEnabled(api, [
     { pattern: '/v1/acl/bootstrap', methods: { PUT: (request) => bootstrap(api, request) } },
     {
       pattern: '/v1/acl/tokens',
@@ -147,7 +147,7 @@ function required(request: ApiRequest, what: string): string {
   return name;
 }
 
-async function bootstrap(api: Api, request: ApiRequest): Promise<Answer> {
+async function bootstrap(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   try {
     const token = await api.caller.call('ACL.BootstrapTokens', { Datacenter: target(api, request).Datacenter });
     return json(request, { ID: token.SecretID, ...tokenView(token) });
@@ -159,23 +159,23 @@ async function bootstrap(api: Api, request: ApiRequest): Promise<Answer> {
   }
 }
 
-function target(api: Api, request: ApiRequest): ReturnType<typeof parseTarget> {
+function target(api: EndpointContext, request: ApiRequest): ReturnType<typeof parseTarget> {
   return parseTarget(request, api.options());
 }
 
 async function readToken(
-  api: Api,
+  api: EndpointContext,
   request: ApiRequest,
   TokenIDType: 'secret' | 'accessor',
   TokenID: string,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const { reply, headers } = await read(api, request, 'ACL.TokenRead', { TokenIDType, TokenID });
   if (reply.Token === null) return text(403, 'ACL not found', headers);
-  const behind = request.query.has('expanded') ? await grantsBehind(api, request, reply.Token) : {};
-  return json(request, { ...behind, ...tokenView(reply.Token) }, headers);
+  const expanded = request.query.has('expanded') ? await expandedGrants(api, request, reply.Token) : {};
+  return json(request, { ...expanded, ...tokenView(reply.Token) }, headers);
 }
 
-async function setToken(api: Api, request: ApiRequest, accessor: string): Promise<Answer> {
+async function setToken(api: EndpointContext, request: ApiRequest, accessor: string): Promise<HttpResponse> {
   const given = await decoded<ACLToken>(request, 'Token', tokenBody);
   if (accessor !== '' && given.AccessorID && given.AccessorID !== accessor) {
     throw badRequest('Token Accessor ID in URL and payload do not match');
@@ -188,7 +188,7 @@ async function setToken(api: Api, request: ApiRequest, accessor: string): Promis
   return json(request, tokenView(token));
 }
 
-async function cloneToken(api: Api, request: ApiRequest, accessor: string): Promise<Answer> {
+async function cloneToken(api: EndpointContext, request: ApiRequest, accessor: string): Promise<HttpResponse> {
   const given = await decoded<ACLToken>(request, 'Token', tokenBody);
   const token = await api.caller.call('ACL.TokenClone', {
     ...target(api, request),
@@ -198,14 +198,17 @@ async function cloneToken(api: Api, request: ApiRequest, accessor: string): Prom
   return json(request, tokenView(token));
 }
 
-function policyEndpoints(api: Api): readonly Endpoint[] {
-  const show = async (request: ApiRequest, by: { PolicyID: string } | { PolicyName: string }): Promise<Answer> => {
+function policyEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const show = async (
+    request: ApiRequest,
+    by: { PolicyID: string } | { PolicyName: string },
+  ): Promise<HttpResponse> => {
     const { reply, headers } = await read(api, request, 'ACL.PolicyRead', by);
     return reply.Policy === null
       ? text(403, 'ACL not found', headers)
       : json(request, policyView(reply.Policy), headers);
   };
-  const set = async (request: ApiRequest, id: string): Promise<Answer> => {
+  const set = async (request: ApiRequest, id: string): Promise<HttpResponse> => {
     const given = await decoded(request, 'Policy', policyBody);
     if (id === '' && given.ID) throw badRequest('Cannot specify the ID when creating a new policy');
     if (id !== '' && given.ID && given.ID !== id) throw badRequest('Policy ID in URL and payload do not match');
@@ -242,12 +245,12 @@ function policyEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-function roleEndpoints(api: Api): readonly Endpoint[] {
-  const show = async (request: ApiRequest, by: { RoleID: string } | { RoleName: string }): Promise<Answer> => {
+function roleEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const show = async (request: ApiRequest, by: { RoleID: string } | { RoleName: string }): Promise<HttpResponse> => {
     const { reply, headers } = await read(api, request, 'ACL.RoleRead', by);
     return reply.Role === null ? empty(404) : json(request, roleView(reply.Role), headers);
   };
-  const set = async (request: ApiRequest, id: string): Promise<Answer> => {
+  const set = async (request: ApiRequest, id: string): Promise<HttpResponse> => {
     const given = await decoded(request, 'Role', roleBody);
     if (given.ID && given.ID !== id) throw badRequest('Role ID in URL and payload do not match');
     const Role = { ...emptyRole, ...given, ID: id };
@@ -283,8 +286,8 @@ function roleEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-function authMethodEndpoints(api: Api): readonly Endpoint[] {
-  const set = async (request: ApiRequest, name: string): Promise<Answer> => {
+function authMethodEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const set = async (request: ApiRequest, name: string): Promise<HttpResponse> => {
     const given = await decoded(request, 'AuthMethod', authMethodBody);
     if (name !== '' && given.Name && given.Name !== name)
       throw badRequest('AuthMethod Name in URL and payload do not match');
@@ -322,8 +325,8 @@ function authMethodEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-function bindingRuleEndpoints(api: Api): readonly Endpoint[] {
-  const set = async (request: ApiRequest, id: string): Promise<Answer> => {
+function bindingRuleEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const set = async (request: ApiRequest, id: string): Promise<HttpResponse> => {
     const given = await decoded(request, 'BindingRule', bindingRuleBody);
     if (given.ID && given.ID !== id) throw badRequest('BindingRule ID in URL and payload do not match');
     const BindingRule = { ...emptyBindingRule, ...given, ID: id };
@@ -368,7 +371,7 @@ const loginBody = struct<ACLLoginParams>({
 });
 
 /** A client that logs in has no token yet, so any token in the request is ignored. */
-async function login(api: Api, request: ApiRequest): Promise<Answer> {
+async function login(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const bytes = await request.body();
   const given = decodedAs<ACLLoginParams>(bytes, loginBody, 'Bad request: Failed to decode request body: ');
   const token = await api.caller.call('ACL.Login', {
@@ -383,9 +386,9 @@ function isNull(bytes: Uint8Array): boolean {
 }
 
 /** Requires `acl:read`, although it does not read stored rules. */
-async function translate(api: Api, request: ApiRequest): Promise<Answer> {
+async function translate(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const authorizer = await authorize(api, request);
-  if (authorizer !== null && !authorizer.maySingle('acl:read')) throw denied();
+  if (authorizer !== null && !authorizer.maySingle('acl:read')) throw permissionDenied();
   return text(200, translated(Buffer.from(await request.body()).toString('utf8')));
 }
 
@@ -399,7 +402,7 @@ function translated(rules: string): string {
   }
 }
 
-async function translateToken(api: Api, request: ApiRequest): Promise<Answer> {
+async function translateToken(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { reply, headers } = await read(api, request, 'ACL.TokenRead', {
     TokenIDType: 'accessor',
     TokenID: required(request, 'token ID'),
@@ -409,22 +412,22 @@ async function translateToken(api: Api, request: ApiRequest): Promise<Answer> {
   return text(200, translated(reply.Token.Rules), headers);
 }
 
-const noQuestion: ACLAuthorizationRequest = { Resource: '', Segment: '', Access: '' };
-const question = struct<ACLAuthorizationRequest>({
+const emptyAuthorization: ACLAuthorizationRequest = { Resource: '', Segment: '', Access: '' };
+const authorizationBody = struct<ACLAuthorizationRequest>({
   Resource: ['Resource', string],
   Segment: ['Segment', string],
   Access: ['Access', string],
 });
-const questions = list<ACLAuthorizationRequest>(
-  (value, field) => ({ ...noQuestion, ...question(value, field) }),
-  noQuestion,
+const authorizationsBody = list<ACLAuthorizationRequest>(
+  (value, field) => ({ ...emptyAuthorization, ...authorizationBody(value, field) }),
+  emptyAuthorization,
 );
 
-async function authorizeMany(api: Api, request: ApiRequest): Promise<Answer> {
+async function authorizeMany(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   let Requests: readonly ACLAuthorizationRequest[];
   try {
     const value = parseGoJson(await request.body());
-    Requests = value === null ? [] : questions(value, '');
+    Requests = value === null ? [] : authorizationsBody(value, '');
   } catch (error) {
     if (!(error instanceof GoJsonError || error instanceof DecodeError)) throw error;
     throw badRequest(`Failed to decode request body: ${error.message}`);
@@ -435,10 +438,10 @@ async function authorizeMany(api: Api, request: ApiRequest): Promise<Answer> {
   // Reject an unknown token here, as for any other request to the agent.
   await authorize(api, request);
   try {
-    const answers = await api.caller.call('ACL.Authorize', { ...target(api, request), Requests });
+    const results = await api.caller.call('ACL.Authorize', { ...target(api, request), Requests });
     return json(
       request,
-      answers.map(({ Resource, Segment, Access, Allow }) => ({
+      results.map(({ Resource, Segment, Access, Allow }) => ({
         Resource,
         Segment: Segment || undefined,
         Access,

@@ -1,12 +1,12 @@
 /** `/v1/agent/connect/`: the endpoints that proxies and Connect-native applications call on their local agent. */
 import { defaultNamespace, intentionCoversSource, intentionText, parseSpiffeId } from '../../model/index.ts';
-import { authorize as authorizeCaller, denied } from '../agent-acl.ts';
-import type { Api } from '../endpoint-context.ts';
+import { authorize as authorizeCaller, permissionDenied } from '../agent-acl.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import { cacheHeaders, parseReadOptions, parseTarget, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, HttpError, json } from '../response.ts';
+import { type HttpResponse, badRequest, HttpError, json } from '../response.ts';
 import { LeafCertificates } from './leaf-certificates.ts';
 
 interface AuthorizeBody {
@@ -21,7 +21,7 @@ const authorizeBody = struct<AuthorizeBody>({
   ClientCertSerial: ['ClientCertSerial', string],
 });
 
-export function agentConnectEndpoints(api: Api): readonly Endpoint[] {
+export function agentConnectEndpoints(api: EndpointContext): readonly Endpoint[] {
   const leaves = new LeafCertificates(api);
   return [
     { pattern: '/v1/agent/connect/authorize', methods: { POST: (request) => authorize(api, request) } },
@@ -33,7 +33,7 @@ export function agentConnectEndpoints(api: Api): readonly Endpoint[] {
  * Decides whether the certificate's holder may connect to the target. The caller's TLS library has already verified the
  * certificate.
  */
-async function authorize(api: Api, request: ApiRequest): Promise<Answer> {
+async function authorize(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const prefix = 'Bad request: Request decode failed: ';
   const body = decodeBody<AuthorizeBody>(await request.body(), authorizeBody, prefix);
   const { Target = '', ClientCertURI = '' } = body;
@@ -42,7 +42,7 @@ async function authorize(api: Api, request: ApiRequest): Promise<Answer> {
   if (client === null) throw badRequest('ClientCertURI not a valid Connect identifier');
   if (client.kind !== 'service') throw badRequest('ClientCertURI not a valid Service identifier');
   const authorizer = await authorizeCaller(api, request);
-  if (authorizer?.may('service:write', Target) === false) throw denied();
+  if (authorizer?.may('service:write', Target) === false) throw permissionDenied();
   const { reply, ...origin } = await api.cache.read('Intention.Match', {
     ...parseTarget(request, api.options()),
     Match: { Type: 'destination', Entries: [{ Namespace: defaultNamespace, Name: Target }] },
@@ -58,7 +58,7 @@ async function authorize(api: Api, request: ApiRequest): Promise<Answer> {
 }
 
 /** If `index` is that of the current certificate, the request blocks until a root rotation produces a new one. */
-async function leaf(api: Api, leaves: LeafCertificates, request: ApiRequest): Promise<Answer> {
+async function leaf(api: EndpointContext, leaves: LeafCertificates, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const target = parseTarget(request, api.options());
   if (request.name === '') throw new HttpError(500, 'URI must be either service or agent');

@@ -8,11 +8,11 @@ import {
   type NodeService,
   serviceMaintenanceCheckPrefix,
 } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { agentHealthCheckView, agentServiceView } from '../json/record-view.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, Body, type Header, headerValue, HttpError, json } from '../response.ts';
+import { type HttpResponse, Body, type Header, headerValue, HttpError, json } from '../response.ts';
 
 type Aggregate = 'passing' | 'warning' | 'critical' | 'maintenance';
 
@@ -28,14 +28,14 @@ interface ServiceHealth {
   readonly view: unknown;
 }
 
-export function agentHealthEndpoints(api: Api): readonly Endpoint[] {
+export function agentHealthEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     { pattern: '/v1/agent/health/service/id/', methods: { GET: (request) => byId(api, request) } },
     { pattern: '/v1/agent/health/service/name/', methods: { GET: (request) => byName(api, request) } },
   ];
 }
 
-function byId(api: Api, request: ApiRequest): Answer {
+function byId(api: EndpointContext, request: ApiRequest): HttpResponse {
   const id = request.name;
   // Matches Consul, which reports this client error with status 500.
   if (id === '') throw new HttpError(500, 'Bad request: Missing serviceID');
@@ -46,10 +46,12 @@ function byId(api: Api, request: ApiRequest): Answer {
     return json(request, body, [reasonHeader(reason)], 404);
   }
   const { status, view } = healthOf(api, service);
-  return wantsText(request) ? plain(statusCodes[status], status) : answer(request, statusCodes[status], status, view);
+  return wantsText(request)
+    ? plain(statusCodes[status], status)
+    : healthResponse(request, statusCodes[status], status, view);
 }
 
-function byName(api: Api, request: ApiRequest): Answer {
+function byName(api: EndpointContext, request: ApiRequest): HttpResponse {
   const name = request.name;
   if (name === '') throw new HttpError(500, 'Bad request: Missing service Name');
   const found = [...api.agent.services().values()]
@@ -64,14 +66,14 @@ function byName(api: Api, request: ApiRequest): Answer {
   }
   if (wantsText(request)) return plain(code, reason);
   const views = found.map(({ view }) => view);
-  return answer(request, code, reason, views);
+  return healthResponse(request, code, reason, views);
 }
 
-function healthOf(api: Api, service: NodeService): ServiceHealth {
+function healthOf(api: EndpointContext, service: NodeService): ServiceHealth {
   const checks = [...api.agent.checksOf(''), ...api.agent.checksOf(service.ID)];
   const status = aggregate(checks);
-  const shown = checks.map((check) => agentHealthCheckView({ ...check, CreateIndex: 0, ModifyIndex: 0 }));
-  return { status, view: { AggregatedStatus: status, Service: agentServiceView(service), Checks: shown } };
+  const formatted = checks.map((check) => agentHealthCheckView({ ...check, CreateIndex: 0, ModifyIndex: 0 }));
+  return { status, view: { AggregatedStatus: status, Service: agentServiceView(service), Checks: formatted } };
 }
 
 /** Returns the worst status. Maintenance is reported separately because it is intentional. */
@@ -94,10 +96,10 @@ function reasonHeader(reason: string): Header {
   return ['X-Consul-Reason', headerValue(reason)];
 }
 
-function plain(status: number, reason: string): Answer {
+function plain(status: number, reason: string): HttpResponse {
   return { status, headers: [['Content-Type', 'text/plain'], reasonHeader(reason)], body: new Body(reason) };
 }
 
-function answer(request: ApiRequest, status: number, reason: string, view: unknown): Answer {
+function healthResponse(request: ApiRequest, status: number, reason: string, view: unknown): HttpResponse {
   return json(request, view, [reasonHeader(reason)], status);
 }

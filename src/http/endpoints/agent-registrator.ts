@@ -4,15 +4,15 @@
  */
 import { EngineError } from '../../interfaces/index.ts';
 import type { ContainerExplanation, HostAddress, Registrator, RegistratorStatus } from '../../registrator/index.ts';
-import type { RegistratorDoor } from '../agent-api.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { RegistratorApi } from '../agent-api.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
-import { newIndex } from '../local-index.ts';
+import { waitForLocalIndex } from '../local-index.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, json } from '../response.ts';
+import { type HttpResponse, HttpError, json } from '../response.ts';
 
 /** The response body. */
-export interface RegistratorView extends Pick<RegistratorDoor, 'settings'> {
+export interface RegistratorView extends Pick<RegistratorApi, 'settings'> {
   /** The address at which other hosts reach this host's published ports. */
   readonly hostAddress: { readonly [K in keyof HostAddress]: HostAddress[K] | undefined };
   /** One entry per watched engine. Empty if this agent does not register containers. */
@@ -26,7 +26,7 @@ export interface EngineView {
   readonly error?: string;
 }
 
-export function agentRegistratorEndpoints(api: Api): readonly Endpoint[] {
+export function agentRegistratorEndpoints(api: EndpointContext): readonly Endpoint[] {
   const methods = { GET: (request: ApiRequest) => readRegistrator(api, request) };
   return [
     { pattern: '/v1/agent/registrator', methods },
@@ -34,12 +34,12 @@ export function agentRegistratorEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function readRegistrator(api: Api, request: ApiRequest): Promise<Answer> {
+async function readRegistrator(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { registrator } = api.agent;
   if (registrator === undefined) throw new HttpError(404, 'This agent cannot register containers');
   const { settings, engines } = registrator;
   // Read the index first, so that the next response reports any change made while the containers are inspected.
-  const index = await newIndex(api, request, engines);
+  const index = await waitForLocalIndex(api, request, engines);
   const name = request.name;
   const views = await Promise.all(engines.map((engine) => viewOf(engine, name === '' ? undefined : name)));
   const found = views.filter((view) => view !== undefined);

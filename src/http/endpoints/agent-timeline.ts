@@ -6,18 +6,18 @@
 import type { TimelineEvent } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
 import { authorize } from '../agent-acl.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
-import { newIndex } from '../local-index.ts';
+import { waitForLocalIndex } from '../local-index.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, json } from '../response.ts';
+import { type HttpResponse, HttpError, json } from '../response.ts';
 
 /** The response body. */
 export interface TimelineView {
   readonly events: readonly TimelineEvent[];
 }
 
-export function agentTimelineEndpoints(api: Api): readonly Endpoint[] {
+export function agentTimelineEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [{ pattern: '/v1/agent/timeline', methods: { GET: (request) => readTimeline(api, request) } }];
 }
 
@@ -26,12 +26,12 @@ function mayRead(authorizer: Authorizer, event: TimelineEvent, nodeName: string)
   return event.kind !== 'turned' || authorizer.may('node:read', nodeName);
 }
 
-async function readTimeline(api: Api, request: ApiRequest): Promise<Answer> {
+async function readTimeline(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { timeline } = api.agent;
   if (timeline === undefined) throw new HttpError(404, 'This agent keeps no timeline');
   const since = request.query.get('since');
   if (!/^\d{0,15}$/.test(since)) throw new HttpError(400, 'Invalid since: give milliseconds since 1970');
-  const index = await newIndex(api, request, [timeline]);
+  const index = await waitForLocalIndex(api, request, [timeline]);
   const authorizer = await authorize(api, request);
   const events = timeline
     .read({ since: Number(since), container: request.query.get('container') })

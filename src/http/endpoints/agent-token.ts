@@ -1,10 +1,10 @@
 /** `/v1/agent/token/`: replaces the tokens that the agent uses for its own RPCs. */
-import { authorize, denied } from '../agent-acl.ts';
+import { authorize, permissionDenied } from '../agent-acl.ts';
 import { type AgentTokenName, agentTokenNames } from '../agent-api.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, empty, HttpError } from '../response.ts';
+import { type HttpResponse, empty, HttpError } from '../response.ts';
 
 const tokenBody = struct<{ readonly Token: string }>({ Token: ['Token', string] });
 
@@ -17,7 +17,7 @@ const otherNames: Readonly<Record<string, AgentTokenName>> = {
   agent_recovery: 'agent_master',
 };
 
-export async function setAgentToken(api: Api, request: ApiRequest): Promise<Answer> {
+export async function setAgentToken(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { acl } = api.agent;
   if (acl?.enabled !== true) throw new HttpError(401, 'ACL support disabled');
   const { Token = '' } = decodeBody<{ readonly Token: string }>(await request.body(), tokenBody);
@@ -27,7 +27,7 @@ export async function setAgentToken(api: Api, request: ApiRequest): Promise<Answ
     (Object.hasOwn(otherNames, given) ? otherNames[given] : undefined);
   if (name === undefined) throw new HttpError(404, `Token ${JSON.stringify(given)} is unknown`);
   // The token's rights can change while the body arrives.
-  if ((await authorize(api, request))?.may('agent:write', api.agent.nodeName) === false) throw denied();
+  if ((await authorize(api, request))?.may('agent:write', api.agent.nodeName) === false) throw permissionDenied();
   await acl.setToken(name, Token);
   return empty();
 }

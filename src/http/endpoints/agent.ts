@@ -15,9 +15,9 @@ import {
   serviceDefinitionProblem,
 } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
-import { authorize, denied, guardOf, seesLocalCheck } from '../agent-acl.ts';
+import { authorize, permissionDenied, guardOf, mayReadLocalCheck } from '../agent-acl.ts';
 import type { LocalRecords, Requester } from '../agent-api.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import { checkDefinitionBody, serviceDefinitionBody } from '../json/definition-body.ts';
@@ -26,7 +26,7 @@ import { agentSelfBody } from '../json/nested-lists.ts';
 import { agentServiceView, checkView, memberView } from '../json/record-view.ts';
 import { parseBool, parseIndex, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, Body, empty, HttpError, json, jsonBody, text } from '../response.ts';
+import { type HttpResponse, badRequest, Body, empty, HttpError, json, jsonBody, text } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 import { agentHealthEndpoints } from './agent-health.ts';
 import { setAgentToken } from './agent-token.ts';
@@ -35,7 +35,7 @@ import { collectHostInfo } from './host-info.ts';
 /** Jitter adds up to 1/16 of the wait time, so that clients that started together do not time out together. */
 const waitJitterDivisor = 16;
 
-export function agentEndpoints(api: Api): readonly Endpoint[] {
+export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
   const { agent } = api;
   const get = (pattern: RouteWith<'GET'>, handler: Handler): Endpoint => ({ pattern, methods: { GET: handler } });
   /** Declares a PUT endpoint with an empty response. */
@@ -57,7 +57,7 @@ export function agentEndpoints(api: Api): readonly Endpoint[] {
     get('/v1/agent/host', async (request) => json(request, await collectHostInfo(api.clock))),
     { ...get('/v1/agent/members', (request) => listMembers(api, request)), ignoresNamespace: true },
     get('/v1/agent/metrics', (request) => metrics(api, request)),
-    { ...get('/v1/agent/metrics/stream', () => metricsStream(api)), isFor: isNewerClient },
+    { ...get('/v1/agent/metrics/stream', () => metricsStream(api)), matchesHeaders: isNewerClient },
     get('/v1/agent/monitor', (request) => monitor(api, request)),
     put('/v1/agent/join/', (request) => agent.join(request.name, request.query.get('wan') !== '')),
     put('/v1/agent/leave', () => agent.leave()),
@@ -97,7 +97,7 @@ export function agentEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function listMembers(api: Api, request: ApiRequest): Promise<Answer> {
+async function listMembers(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const wan = request.query.get('wan') !== '';
   const segment = request.query.get('segment');
   // The CLI sends both `wan` and `segment=_all` for `-wan`.
@@ -112,11 +112,11 @@ async function listMembers(api: Api, request: ApiRequest): Promise<Answer> {
   if (wan && !isServer) return json(request, null);
   const authorizer = await authorize(api, request);
   const members = api.agent.members({ wan });
-  const seen = members.filter(({ Name }) => authorizer === null || authorizer.may('node:read', Name));
-  return jsonList(request, seen, memberView);
+  const readable = members.filter(({ Name }) => authorizer === null || authorizer.may('node:read', Name));
+  return jsonList(request, readable, memberView);
 }
 
-function metrics(api: Api, request: ApiRequest): Answer {
+function metrics(api: EndpointContext, request: ApiRequest): HttpResponse {
   if (request.query.get('format') !== 'prometheus' && !acceptsPrometheus(request.header('accept'))) {
     return json(request, api.agent.metrics());
   }
@@ -130,11 +130,11 @@ function metrics(api: Api, request: ApiRequest): Answer {
 }
 
 /** The Go API client of newer Consul versions sends this header with every GET. Consul 1.8 does not have this path. */
-const isNewerClient: NonNullable<Endpoint['isFor']> = (headers) =>
+const isNewerClient: NonNullable<Endpoint['matchesHeaders']> = (headers) =>
   headers['content-type'] === 'application/json; charset=utf-8';
 
 /** Streams one line per completed interval, which `consul debug` of newer versions collects. */
-function metricsStream(api: Api): Answer {
+function metricsStream(api: EndpointContext): HttpResponse {
   return {
     ...empty(),
     stream: (sink) => api.agent.onMetrics((interval) => void sink.write(`${encodeGoJson(interval)}\n`)),
@@ -157,11 +157,11 @@ const monitorLevels: Readonly<Record<string, LogLevel>> = {
   ERROR: 'error',
 };
 
-function monitor(api: Api, request: ApiRequest): Answer {
-  const asked = request.query.get('loglevel');
-  const name = (asked === '' ? 'INFO' : asked).toUpperCase();
+function monitor(api: EndpointContext, request: ApiRequest): HttpResponse {
+  const requested = request.query.get('loglevel');
+  const name = (requested === '' ? 'INFO' : requested).toUpperCase();
   const level = Object.hasOwn(monitorLevels, name) ? monitorLevels[name] : undefined;
-  if (level === undefined) throw badRequest(`Unknown log level: ${asked}`);
+  if (level === undefined) throw badRequest(`Unknown log level: ${requested}`);
   const asJson = request.query.has('logjson');
   return {
     ...empty(),
@@ -173,13 +173,13 @@ function monitor(api: Api, request: ApiRequest): Answer {
 const localServices = new MapEncoder<NodeService>((service) => agentServiceView(service));
 const localChecks = new MapEncoder<HealthCheck>((check) => checkView({ ...check, CreateIndex: 0, ModifyIndex: 0 }));
 
-function localLists(api: Api): readonly Endpoint[] {
+function localLists(api: EndpointContext): readonly Endpoint[] {
   const get = (
     pattern: RouteWith<'GET'>,
-    list: (request: ApiRequest, authorizer: Authorizer | null) => Later,
+    list: (request: ApiRequest, authorizer: Authorizer | null) => MaybeAsyncResponse,
   ): Endpoint => ({
     pattern,
-    remembered: 'agent',
+    cacheScope: 'agent',
     methods: {
       GET: (request) =>
         api.agent.acl?.enabled === true
@@ -193,30 +193,43 @@ function localLists(api: Api): readonly Endpoint[] {
   ];
 }
 
-type Later = Answer | Promise<Answer>;
+type MaybeAsyncResponse = HttpResponse | Promise<HttpResponse>;
 
-function listServices(request: ApiRequest, authorizer: Authorizer | null, all: LocalRecords<NodeService>): Later {
+function listServices(
+  request: ApiRequest,
+  authorizer: Authorizer | null,
+  all: LocalRecords<NodeService>,
+): MaybeAsyncResponse {
   const filter = request.query.get('filter');
   if (filter === '' && authorizer === null) return jsonBody(localServices.body(all, request));
-  const passes = refusing(() => (filter === '' ? always : compileFilter(filter, nodeServiceFilterFields)));
-  const isSeen = (service: NodeService): boolean =>
+  const passes = withFilterErrors(() => (filter === '' ? always : compileFilter(filter, nodeServiceFilterFields)));
+  const isReadable = (service: NodeService): boolean =>
     authorizer === null || authorizer.may('service:read', service.Service);
-  return jsonBody(localServices.bodyOf(all, request, (service) => isSeen(service) && refusing(() => passes(service))));
+  return jsonBody(
+    localServices.bodyOf(all, request, (service) => isReadable(service) && withFilterErrors(() => passes(service))),
+  );
 }
 
-function listChecks(request: ApiRequest, authorizer: Authorizer | null, all: LocalRecords<HealthCheck>): Later {
+function listChecks(
+  request: ApiRequest,
+  authorizer: Authorizer | null,
+  all: LocalRecords<HealthCheck>,
+): MaybeAsyncResponse {
   const filter = request.query.get('filter');
   if (filter === '' && authorizer === null) return jsonBody(localChecks.body(all, request));
-  const isSeen = (check: HealthCheck): boolean => authorizer === null || seesLocalCheck(authorizer, check);
+  const isReadable = (check: HealthCheck): boolean => authorizer === null || mayReadLocalCheck(authorizer, check);
   let passes: (check: HealthCheck) => boolean;
   try {
     passes = filter === '' ? always : compileFilter(filter, healthCheckFilterFields);
   } catch (error) {
     // Consul compiles this filter without a type, so an invalid selector fails only when there is a check to evaluate.
-    if (!(error instanceof FilterError) || !error.message.startsWith('Selector ')) return refusing(() => raise(error));
+    if (!(error instanceof FilterError) || !error.message.startsWith('Selector '))
+      return withFilterErrors(() => raise(error));
     passes = () => raise(new HttpError(500, error.message));
   }
-  return jsonBody(localChecks.bodyOf(all, request, (check) => isSeen(check) && refusing(() => passes(check))));
+  return jsonBody(
+    localChecks.bodyOf(all, request, (check) => isReadable(check) && withFilterErrors(() => passes(check))),
+  );
 }
 
 const always = (): boolean => true;
@@ -226,7 +239,7 @@ function raise(error: unknown): never {
 }
 
 /** @throws HttpError if the filter is invalid or takes too long. */
-function refusing<T>(filter: () => T): T {
+function withFilterErrors<T>(filter: () => T): T {
   try {
     return filter();
   } catch (error) {
@@ -256,30 +269,30 @@ function contentHash(service: NodeService): string {
  * If `hash` equals the current hash, the request blocks until the service changes, as blocking queries do with an
  * index.
  */
-async function readService(api: Api, request: ApiRequest): Promise<Answer> {
+async function readService(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const id = request.name;
   // Only these two read parameters are validated.
   parseWaitMs(request);
   parseIndex(request.query.get('index'));
-  const known = request.query.get('hash');
+  const knownHash = request.query.get('hash');
   const find = (): { service: NodeService; hash: string } => {
     const service = api.agent.services().get(id);
     if (service === undefined) throw new HttpError(404, `unknown service ID: ${id}`);
     return { service, hash: contentHash(service) };
   };
   let { service, hash } = find();
-  if (known !== '' && hash === known) {
-    await waitForLocalChange(api, request, () => api.agent.services().get(id) !== service && find().hash !== known);
+  if (knownHash !== '' && hash === knownHash) {
+    await waitForLocalChange(api, request, () => api.agent.services().get(id) !== service && find().hash !== knownHash);
     const authorizer = await authorize(api, request);
     ({ service, hash } = find());
     // The ID can belong to another service now.
-    if (authorizer?.may('service:read', service.Service) === false) throw denied();
+    if (authorizer?.may('service:read', service.Service) === false) throw permissionDenied();
   }
   return json(request, agentServiceView(service, hash), [['X-Consul-Contenthash', hash]]);
 }
 
 /** Waits until `changed` returns true or throws, the wait time expires, or the client disconnects. */
-async function waitForLocalChange(api: Api, request: ApiRequest, changed: () => boolean): Promise<void> {
+async function waitForLocalChange(api: EndpointContext, request: ApiRequest, changed: () => boolean): Promise<void> {
   const { defaultQueryTimeMs, maxQueryTimeMs } = api.options();
   const wait = Math.min(parseWaitMs(request) || defaultQueryTimeMs, maxQueryTimeMs);
   const woken = new AbortController();
@@ -300,11 +313,11 @@ async function waitForLocalChange(api: Api, request: ApiRequest, changed: () => 
   }
 }
 
-async function requesterOf(api: Api, request: ApiRequest): Promise<Requester> {
+async function requesterOf(api: EndpointContext, request: ApiRequest): Promise<Requester> {
   return { token: request.ownToken, authorizer: await authorize(api, request) };
 }
 
-async function registerService(api: Api, request: ApiRequest): Promise<void> {
+async function registerService(api: EndpointContext, request: ApiRequest): Promise<void> {
   const given = decodeBody<ServiceDefinition>(await request.body(), serviceDefinitionBody);
   const definition: ServiceDefinition = { name: '', ...given };
   const problem = serviceDefinitionProblem(definition);
@@ -314,7 +327,7 @@ async function registerService(api: Api, request: ApiRequest): Promise<void> {
   await api.agent.registerService(definition, { ...(await requesterOf(api, request)), replaceExistingChecks: replace });
 }
 
-async function registerCheck(api: Api, request: ApiRequest): Promise<void> {
+async function registerCheck(api: EndpointContext, request: ApiRequest): Promise<void> {
   const definition = decodeBody<CheckDefinition>(await request.body(), checkDefinitionBody);
   const problem = checkDefinitionProblem(definition);
   if (problem !== null) throw new HttpError(400, problem);
@@ -327,7 +340,7 @@ interface CheckUpdate {
 }
 const checkUpdateBody = struct<CheckUpdate>({ Status: ['Status', string], Output: ['Output', string] });
 
-async function updateCheck(api: Api, request: ApiRequest): Promise<void> {
+async function updateCheck(api: EndpointContext, request: ApiRequest): Promise<void> {
   const { Status = '', Output = '' } = decodeBody<CheckUpdate>(await request.body(), checkUpdateBody);
   if (!isCheckStatus(Status)) throw new HttpError(400, `Invalid check status: '${Status}'`);
   // The token's rights or the check's owner can change while the body arrives.

@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
 import type { HttpOptions, UiOptions } from '../options.ts';
-import { type Answer, Body, type Header, text } from '../response.ts';
+import { type HttpResponse, Body, type Header, text } from '../response.ts';
 
 const assets = 'assets/';
 const types: Readonly<Record<string, string>> = {
@@ -42,7 +42,7 @@ export class BuiltInUi {
     this.#settings = JSON.stringify({ contentPath, datacenter, domain, dnsPort, version });
   }
 
-  async answer(suffix: ByteString): Promise<Answer> {
+  async serve(suffix: ByteString): Promise<HttpResponse> {
     const path = byteStringToUtf8(suffix);
     const isAsset = path.startsWith(assets);
     const name = isAsset ? path : 'index.html';

@@ -1,5 +1,5 @@
-import { inTurns, mapping } from '../../interfaces/index.ts';
 /** `/v1/catalog/`: reads the catalog, and registers and deregisters entries directly. */
+import { runSliced, mapSliced } from '../../interfaces/index.ts';
 import type {
   ByName,
   DeregisterRequest,
@@ -8,7 +8,7 @@ import type {
   RegisterRequest,
   ServiceSpecificRequest,
 } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import { deregisterBody, registerBody } from '../json/catalog-body.ts';
 import { decodeBody } from '../json/decode.ts';
@@ -21,46 +21,49 @@ import {
   parseNodeMeta,
   parseReadOptions,
   parseSource,
-  readPerhapsCached,
+  readMaybeCached,
   readSignal,
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, json, jsonBody } from '../response.ts';
+import { type HttpResponse, HttpError, json, jsonBody } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 import { wanAddresses } from './wan-addresses.ts';
 
 const nodes = new ListEncoder(nodeView);
 const serviceNodes = new ListEncoder(serviceNodeView);
-const tagsByService = new MapEncoder((tags: readonly string[]) => tags, { areKept: false });
+const tagsByService = new MapEncoder((tags: readonly string[]) => tags, { isCached: false });
 
-export function catalogEndpoints(api: Api): readonly Endpoint[] {
-  const get = (pattern: RouteWith<'GET'>, handler: (api: Api, request: ApiRequest) => Promise<Answer>): Endpoint => ({
+export function catalogEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const get = (
+    pattern: RouteWith<'GET'>,
+    handler: (api: EndpointContext, request: ApiRequest) => Promise<HttpResponse>,
+  ): Endpoint => ({
     pattern,
     methods: { GET: (request) => handler(api, request) },
   });
-  const ofState: Pick<Endpoint, 'remembered'> = { remembered: 'cluster' };
+  const cacheable: Pick<Endpoint, 'cacheScope'> = { cacheScope: 'cluster' };
   const put = (pattern: RouteWith<'PUT'>, handler: Handler): Endpoint => ({ pattern, methods: { PUT: handler } });
   return [
     put('/v1/catalog/register', (request) => register(api, request)),
     put('/v1/catalog/deregister', (request) => deregister(api, request)),
     { ...get('/v1/catalog/datacenters', listDatacenters), ignoresNamespace: true },
-    { ...get('/v1/catalog/nodes', listNodes), ...ofState, ignoresNamespace: true },
-    { ...get('/v1/catalog/services', listServices), ...ofState },
-    { ...get('/v1/catalog/service/', (api, request) => listServiceNodes(api, request, false)), ...ofState },
-    { ...get('/v1/catalog/connect/', (api, request) => listServiceNodes(api, request, true)), ...ofState },
-    { ...get('/v1/catalog/node/', nodeServices), ...ofState },
-    { ...get('/v1/catalog/node-services/', nodeServiceList), ...ofState },
+    { ...get('/v1/catalog/nodes', listNodes), ...cacheable, ignoresNamespace: true },
+    { ...get('/v1/catalog/services', listServices), ...cacheable },
+    { ...get('/v1/catalog/service/', (api, request) => listServiceNodes(api, request, false)), ...cacheable },
+    { ...get('/v1/catalog/connect/', (api, request) => listServiceNodes(api, request, true)), ...cacheable },
+    { ...get('/v1/catalog/node/', nodeServices), ...cacheable },
+    { ...get('/v1/catalog/node-services/', nodeServiceList), ...cacheable },
   ];
 }
 
-async function register(api: Api, request: ApiRequest): Promise<Answer> {
+async function register(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const body = decodeBody<RegisterRequest>(await request.body(), registerBody);
   await api.caller.call('Catalog.Register', { Node: '', Address: '', ...body, ...writeTarget(api, request, body) });
   return json(request, true);
 }
 
-async function deregister(api: Api, request: ApiRequest): Promise<Answer> {
+async function deregister(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const body = decodeBody<DeregisterRequest>(await request.body(), deregisterBody);
   await api.caller.call('Catalog.Deregister', { Node: '', ...body, ...writeTarget(api, request, body) });
   return json(request, true);
@@ -68,7 +71,7 @@ async function deregister(api: Api, request: ApiRequest): Promise<Answer> {
 
 /** A write takes its datacenter from the body and its token from the request. */
 function writeTarget(
-  api: Api,
+  api: EndpointContext,
   request: ApiRequest,
   body: { readonly Datacenter?: string },
 ): { readonly Datacenter: string; readonly Token?: string } {
@@ -76,32 +79,33 @@ function writeTarget(
   return { Datacenter: body.Datacenter || api.options().datacenter, ...(token === '' ? {} : { Token: token }) };
 }
 
-async function listDatacenters(api: Api, request: ApiRequest): Promise<Answer> {
+async function listDatacenters(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   if (!options.cached) return json(request, await api.caller.call('Catalog.ListDatacenters', options.query));
   const read = await api.cache.read('Catalog.ListDatacenters', options.query, options.control);
   return json(request, read.reply, cacheHeaders(read));
 }
 
-async function listNodes(api: Api, request: ApiRequest): Promise<Answer> {
+async function listNodes(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const filters = { ...parseNodeMeta(request), ...parseSource(request, api.agent) };
   const signal = readSignal(request, options);
   const { reply, consistency } = await readWithMeta(options, (query) =>
     api.caller.call('Catalog.ListNodes', { ...query, ...filters }, signal),
   );
-  const far = wanAddresses(api, options.query.Datacenter);
-  const shown = far === null ? reply.Nodes : await inTurns(request.clock, mapping(reply.Nodes, far.node));
-  return jsonBody(nodes.body(shown, request), metaHeaders(reply, consistency));
+  const translator = wanAddresses(api, options.query.Datacenter);
+  const formatted =
+    translator === null ? reply.Nodes : await runSliced(request.clock, mapSliced(reply.Nodes, translator.node));
+  return jsonBody(nodes.body(formatted, request), metaHeaders(reply, consistency));
 }
 
-async function listServices(api: Api, request: ApiRequest): Promise<Answer> {
+async function listServices(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   // Consul 1.8 ignores `filter` on this endpoint.
   const { Filter: _, ...unfiltered } = options.query;
   const filters = parseNodeMeta(request);
   const signal = readSignal(request, options);
-  const { reply, consistency, headers } = await readPerhapsCached(
+  const { reply, consistency, headers } = await readMaybeCached(
     api,
     { ...options, query: unfiltered },
     'Catalog.ListServices',
@@ -111,25 +115,28 @@ async function listServices(api: Api, request: ApiRequest): Promise<Answer> {
   return jsonBody(tagsByService.body(reply.Services, request), [...metaHeaders(reply, consistency), ...headers]);
 }
 
-async function listServiceNodes(api: Api, request: ApiRequest, connect: boolean): Promise<Answer> {
+async function listServiceNodes(api: EndpointContext, request: ApiRequest, connect: boolean): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const filters = serviceRequest(api, request, connect ? { Connect: true } : {});
   const signal = readSignal(request, options);
-  const { reply, consistency, headers } = await readPerhapsCached(
+  const { reply, consistency, headers } = await readMaybeCached(
     api,
     options,
     'Catalog.ServiceNodes',
     (query) => ({ ...query, ...filters }),
     signal,
   );
-  const far = wanAddresses(api, options.query.Datacenter);
-  const shown = far === null ? reply.ServiceNodes : await inTurns(request.clock, mapping(reply.ServiceNodes, far.row));
-  return jsonBody(serviceNodes.body(shown, request), [...metaHeaders(reply, consistency), ...headers]);
+  const translator = wanAddresses(api, options.query.Datacenter);
+  const formatted =
+    translator === null
+      ? reply.ServiceNodes
+      : await runSliced(request.clock, mapSliced(reply.ServiceNodes, translator.row));
+  return jsonBody(serviceNodes.body(formatted, request), [...metaHeaders(reply, consistency), ...headers]);
 }
 
 /** Parses the parameters that all reads of a service's instances share. */
 export function serviceRequest(
-  api: Api,
+  api: EndpointContext,
   request: ApiRequest,
   kind: { readonly Connect?: boolean; readonly Ingress?: boolean },
 ): Omit<ServiceSpecificRequest, 'Datacenter'> {
@@ -143,7 +150,7 @@ export function serviceRequest(
   };
 }
 
-async function nodeServices(api: Api, request: ApiRequest): Promise<Answer> {
+async function nodeServices(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const Node = nodeName(request);
   const signal = readSignal(request, options);
@@ -151,20 +158,20 @@ async function nodeServices(api: Api, request: ApiRequest): Promise<Answer> {
     api.caller.call('Catalog.NodeServices', { ...query, Node }, signal),
   );
   const found = reply.NodeServices;
-  const far = wanAddresses(api, options.query.Datacenter);
+  const translator = wanAddresses(api, options.query.Datacenter);
   const headers = metaHeaders(reply, consistency);
   if (found === null) return json(request, null, headers);
-  if (far === null) return jsonBody(nodeServicesBody(found.Node, found.Services, request), headers);
-  const services = eachWith(found.Services, far.service);
-  return jsonBody(nodeServicesBody(far.node(found.Node), services, request), headers);
+  if (translator === null) return jsonBody(nodeServicesBody(found.Node, found.Services, request), headers);
+  const services = mapValuesLazily(found.Services, translator.service);
+  return jsonBody(nodeServicesBody(translator.node(found.Node), services, request), headers);
 }
 
 /** Maps the values lazily, as they are encoded. */
-function* eachWith<T>(values: ByName<T>, change: (value: T) => T): Generator<readonly [string, T], undefined> {
+function* mapValuesLazily<T>(values: ByName<T>, change: (value: T) => T): Generator<readonly [string, T], undefined> {
   for (const [name, value] of values) yield [name, change(value)];
 }
 
-async function nodeServiceList(api: Api, request: ApiRequest): Promise<Answer> {
+async function nodeServiceList(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const Node = nodeName(request);
   const signal = readSignal(request, options);

@@ -10,17 +10,17 @@ import {
   serviceIntentionsProblem,
   serviceIntentionsView,
 } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { ConfigEntryError, configEntryView, decodeConfigEntry } from '../json/config-entry.ts';
 import { jsonList } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, type Header, HttpError, json, text } from '../response.ts';
+import { type HttpResponse, badRequest, type Header, HttpError, json, text } from '../response.ts';
 import { parseUint64, toIndex } from './kv.ts';
 import { readServiceIntentions, setIntentionsTo } from './service-intentions.ts';
 
-export function configEntryEndpoints(api: Api): readonly Endpoint[] {
+export function configEntryEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     { pattern: '/v1/config', methods: { PUT: (request) => apply(api, request) } },
     {
@@ -30,7 +30,7 @@ export function configEntryEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function apply(api: Api, request: ApiRequest): Promise<Answer> {
+async function apply(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   let entry: ConfigEntryBody | ServiceIntentions;
   try {
@@ -63,10 +63,10 @@ async function apply(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, await api.caller.call('ConfigEntry.Apply', write));
 }
 
-async function read(api: Api, request: ApiRequest): Promise<Answer> {
+async function read(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const signal = readSignal(request, options);
-  const { Kind, Name } = parts(request);
+  const { Kind, Name } = parseKindAndName(request);
   if (Kind === serviceIntentionsKind) {
     const { entries, headers } = await readServiceIntentions(api, options, Name, signal);
     if (Name === undefined) return jsonList(request, entries, serviceIntentionsView, headers);
@@ -86,14 +86,14 @@ function one(
   { Kind, Name }: { readonly Kind: string; readonly Name: string },
   view: object | undefined,
   headers: readonly Header[],
-): Answer {
+): HttpResponse {
   if (view !== undefined) return json(request, view, headers);
   return text(404, `Config entry not found for ${JSON.stringify(Kind)} / ${JSON.stringify(Name)}`, headers);
 }
 
-async function remove(api: Api, request: ApiRequest): Promise<Answer> {
+async function remove(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
-  const { Kind, Name } = parts(request);
+  const { Kind, Name } = parseKindAndName(request);
   if (Name === undefined) throw new HttpError(404, 'Must provide both a kind and name to delete');
   if (Kind === serviceIntentionsKind) {
     await setIntentionsTo(api, target, Name, []);
@@ -105,7 +105,7 @@ async function remove(api: Api, request: ApiRequest): Promise<Answer> {
 }
 
 /** Splits a path of the form `kind` or `kind/name`. */
-function parts({ name }: ApiRequest): { readonly Kind: string; readonly Name: string | undefined } {
+function parseKindAndName({ name }: ApiRequest): { readonly Kind: string; readonly Name: string | undefined } {
   const slash = name.indexOf('/');
   return slash < 0 ? { Kind: name, Name: undefined } : { Kind: name.slice(0, slash), Name: name.slice(slash + 1) };
 }

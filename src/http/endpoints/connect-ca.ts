@@ -1,6 +1,6 @@
 /** `/v1/connect/ca/`: the certificate authority of the service mesh. */
 import type { CAConfiguration, CARoot, CallReply } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { freeMap, bool, decodeBody, ignored, map, string, struct } from '../json/decode.ts';
 import {
@@ -8,12 +8,12 @@ import {
   parseBool,
   parseReadOptions,
   parseTarget,
-  readPerhapsCached,
+  readMaybeCached,
   readSignal,
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, Body, empty, json } from '../response.ts';
+import { type HttpResponse, badRequest, Body, empty, json } from '../response.ts';
 
 const configurationBody = struct<CAConfiguration>({
   ClusterID: ['ClusterID', ignored],
@@ -25,7 +25,7 @@ const configurationBody = struct<CAConfiguration>({
   ModifyIndex: ['ModifyIndex', ignored],
 });
 
-export function connectCaEndpoints(api: Api): readonly Endpoint[] {
+export function connectCaEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     { pattern: '/v1/connect/ca/roots', methods: { GET: (request) => roots(api, request) }, ignoresNamespace: true },
     {
@@ -47,21 +47,21 @@ export function connectCaEndpoints(api: Api): readonly Endpoint[] {
 }
 
 /** Always reads from the agent cache, with or without `?cached`. */
-async function agentRoots(api: Api, request: ApiRequest): Promise<Answer> {
+async function agentRoots(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = { ...parseReadOptions(request, api.options()), cached: true };
   const signal = readSignal(request, options);
-  const { reply, headers } = await readPerhapsCached(api, options, 'ConnectCA.Roots', (query) => query, signal);
+  const { reply, headers } = await readMaybeCached(api, options, 'ConnectCA.Roots', (query) => query, signal);
   return json(request, rootsView(reply), [...metaHeaders(reply, null), ...headers]);
 }
 
-async function readRoots(api: Api, request: ApiRequest): Promise<CallReply<'ConnectCA.Roots'>> {
+async function readRoots(api: EndpointContext, request: ApiRequest): Promise<CallReply<'ConnectCA.Roots'>> {
   const options = parseReadOptions(request, api.options());
   const signal = readSignal(request, options);
   const { reply } = await readWithMeta(options, (query) => api.caller.call('ConnectCA.Roots', query, signal));
   return reply;
 }
 
-async function roots(api: Api, request: ApiRequest): Promise<Answer> {
+async function roots(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { query } = request;
   const pem = query.has('pem') ? parseBool(query.get('pem')) : false;
   if (pem === null) throw badRequest("The 'pem' query parameter must be a boolean value");
@@ -101,7 +101,7 @@ function rootView(root: CARoot): object {
   };
 }
 
-async function configuration(api: Api, request: ApiRequest): Promise<Answer> {
+async function configuration(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { query } = parseReadOptions(request, api.options());
   const config = await api.caller.call('ConnectCA.ConfigurationGet', query);
   return json(request, {
@@ -114,7 +114,7 @@ async function configuration(api: Api, request: ApiRequest): Promise<Answer> {
   });
 }
 
-async function setConfiguration(api: Api, request: ApiRequest): Promise<Answer> {
+async function setConfiguration(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   const given = decodeBody(await request.body(), configurationBody, 'Bad request: Request decode failed: ');
   const { Provider = '', Config = null, State = null, ForceWithoutCrossSigning = false } = given;

@@ -1,12 +1,12 @@
 /** `/v1/coordinate/`: the network coordinates of nodes. */
 import type { Coordinate, NodeCoordinate } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import { type Decode, decodeBody, DecodeError, list, string, struct } from '../json/decode.ts';
 import { jsonList } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, empty, HttpError, json } from '../response.ts';
+import { type HttpResponse, empty, HttpError, json } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 
 const float: Decode<number> = (value, field) => {
@@ -33,11 +33,11 @@ const entryView = ({ Node, Segment, Coord }: NodeCoordinate): unknown => ({
   Coord: { Vec: Coord.Vec, Error: Coord.Error, Adjustment: Coord.Adjustment, Height: Coord.Height },
 });
 
-export function coordinateEndpoints(api: Api): readonly Endpoint[] {
+export function coordinateEndpoints(api: EndpointContext): readonly Endpoint[] {
   const endpoint = <M extends 'GET' | 'PUT'>(
     method: M,
     pattern: RouteWith<M>,
-    handler: (api: Api, request: ApiRequest) => Promise<Answer>,
+    handler: (api: EndpointContext, request: ApiRequest) => Promise<HttpResponse>,
   ): Endpoint => {
     const enabled: Handler = (request) => {
       if (api.options().disableCoordinates) throw new HttpError(401, 'Coordinate support disabled');
@@ -53,7 +53,7 @@ export function coordinateEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function datacenters(api: Api, request: ApiRequest): Promise<Answer> {
+async function datacenters(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const maps = await api.caller.call('Coordinate.ListDatacenters', {});
   return json(
     request,
@@ -65,7 +65,7 @@ async function datacenters(api: Api, request: ApiRequest): Promise<Answer> {
   );
 }
 
-async function nodes(api: Api, request: ApiRequest): Promise<Answer> {
+async function nodes(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const { reply } = await readWithMeta(options, (query) =>
     api.caller.call('Coordinate.ListNodes', query, readSignal(request, options)),
@@ -73,7 +73,7 @@ async function nodes(api: Api, request: ApiRequest): Promise<Answer> {
   return jsonList(request, ofSegment(request, reply.Coordinates), entryView, metaHeaders(reply, null));
 }
 
-async function node(api: Api, request: ApiRequest): Promise<Answer> {
+async function node(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const Node = request.name;
   const { reply } = await readWithMeta(options, (query) =>
@@ -88,7 +88,7 @@ async function node(api: Api, request: ApiRequest): Promise<Answer> {
   );
 }
 
-async function update(api: Api, request: ApiRequest): Promise<Answer> {
+async function update(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   const { Node = '', Segment = '', Coord = null } = decodeBody(await request.body(), updateBody);
   await api.caller.call('Coordinate.Update', { ...target, Node, Segment, Coord });

@@ -3,14 +3,14 @@
  * queried in parallel with a timeout, so an unreachable one does not block the others.
  */
 import { hostPort } from '../../lib/index.ts';
-import type { CheckServiceNode, CopyState, WriteRequest } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { CheckServiceNode, ReplicationState, WriteRequest } from '../../model/index.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseTarget } from '../read-options.ts';
 import { json } from '../response.ts';
 
 /** The timeout per datacenter (ms), enough for several round trips around the world. */
-const answerLimitMs = 2_000;
+const timeoutMs = 2_000;
 
 export interface DatacenterView {
   readonly Name: string;
@@ -27,10 +27,10 @@ export interface DatacenterView {
    * The status of replication from the primary datacenter, or null if the servers do not report it, as with Consul
    * servers.
    */
-  readonly Copies: readonly CopyState[] | null;
+  readonly Copies: readonly ReplicationState[] | null;
 }
 
-export function datacenterEndpoints(api: Api): readonly Endpoint[] {
+export function datacenterEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     {
       pattern: '/v1/internal/ui/datacenters',
@@ -38,11 +38,11 @@ export function datacenterEndpoints(api: Api): readonly Endpoint[] {
         GET: async (request) => {
           const target = parseTarget(request, api.options());
           const names = await api.caller.call('Catalog.ListDatacenters', {});
-          const asked = await Promise.all(names.map((Datacenter) => stateOf(api, { ...target, Datacenter })));
-          const primary = asked.find((state) => state.primary !== undefined)?.primary;
+          const states = await Promise.all(names.map((Datacenter) => stateOf(api, { ...target, Datacenter })));
+          const primary = states.find((state) => state.primary !== undefined)?.primary;
           return json(
             request,
-            asked.map(({ view }): DatacenterView => ({ ...view, Primary: view.Name === primary })),
+            states.map(({ view }): DatacenterView => ({ ...view, Primary: view.Name === primary })),
           );
         },
       },
@@ -56,13 +56,13 @@ interface State {
   readonly primary: string | undefined;
 }
 
-async function stateOf(api: Api, target: WriteRequest): Promise<State> {
+async function stateOf(api: EndpointContext, target: WriteRequest): Promise<State> {
   const limit = new AbortController();
-  const timer = api.clock.after(answerLimitMs, () => limit.abort(new Error('late')));
+  const timer = api.clock.after(timeoutMs, () => limit.abort(new Error('late')));
   try {
-    return await ask(api, target, limit.signal);
+    return await queryDatacenter(api, target, limit.signal);
   } catch (error) {
-    const why = limit.signal.aborted ? `no answer within ${answerLimitMs / 1000} s` : (error as Error).message;
+    const why = limit.signal.aborted ? `no answer within ${timeoutMs / 1000} s` : (error as Error).message;
     const nothing = { Leader: '', Servers: 0, Healthy: 0, Copies: null };
     return { view: { Name: target.Datacenter, ...nothing, Error: why }, primary: undefined };
   } finally {
@@ -70,12 +70,12 @@ async function stateOf(api: Api, target: WriteRequest): Promise<State> {
   }
 }
 
-async function ask(api: Api, target: WriteRequest, signal: AbortSignal): Promise<State> {
+async function queryDatacenter(api: EndpointContext, target: WriteRequest, signal: AbortSignal): Promise<State> {
   const { caller } = api;
   const [address, { Nodes: servers }, { Copies, primary }] = await Promise.all([
     caller.call('Status.Leader', target, signal),
     caller.call('Health.ServiceNodes', { ...target, ServiceName: 'consul', AllowStale: true }, signal),
-    copiesOf(api, target, signal),
+    replicationOf(api, target, signal),
   ]);
   const leader = servers.find(
     ({ Node, Service }) => address === hostPort(Service.Address || Node.Address, Service.Port),
@@ -84,7 +84,7 @@ async function ask(api: Api, target: WriteRequest, signal: AbortSignal): Promise
     Name: target.Datacenter,
     Leader: leader?.Node.Node ?? address,
     Servers: servers.length,
-    Healthy: servers.filter(isWell).length,
+    Healthy: servers.filter(isHealthy).length,
     Error: '',
     Copies,
   };
@@ -94,8 +94,8 @@ async function ask(api: Api, target: WriteRequest, signal: AbortSignal): Promise
 /**
  * Consul servers report only ACL replication. Servers without a leader report nothing, which `Leader` already shows.
  */
-async function copiesOf(
-  api: Api,
+async function replicationOf(
+  api: EndpointContext,
   target: WriteRequest,
   signal: AbortSignal,
 ): Promise<Pick<DatacenterView, 'Copies'> & Pick<State, 'primary'>> {
@@ -111,6 +111,6 @@ async function copiesOf(
   }
 }
 
-function isWell({ Checks }: CheckServiceNode): boolean {
+function isHealthy({ Checks }: CheckServiceNode): boolean {
   return Checks.every(({ Status }) => Status !== 'critical');
 }

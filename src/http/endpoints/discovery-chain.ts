@@ -6,7 +6,7 @@ import type {
   DiscoveryGraphNode,
   DiscoveryTarget,
 } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import {
   chainOverrideFields,
@@ -17,27 +17,27 @@ import {
   subsetFields,
 } from '../json/config-entry.ts';
 import { anyMap, DecodeError } from '../json/decode.ts';
-import { metaHeaders, parseReadOptions, readPerhapsCached, readSignal } from '../read-options.ts';
+import { metaHeaders, parseReadOptions, readMaybeCached, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, HttpError, json } from '../response.ts';
+import { type HttpResponse, badRequest, HttpError, json } from '../response.ts';
 
 type Overrides = Pick<DiscoveryChainRequest, 'OverrideMeshGateway' | 'OverrideProtocol' | 'OverrideConnectTimeout'>;
 
 const meshGatewayModes: readonly string[] = ['', 'none', 'local', 'remote'];
 
-export function discoveryChainEndpoints(api: Api): readonly Endpoint[] {
-  const handler = (request: ApiRequest): Promise<Answer> => chain(api, request);
+export function discoveryChainEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const handler = (request: ApiRequest): Promise<HttpResponse> => chain(api, request);
   return [{ pattern: '/v1/discovery-chain/', methods: { GET: handler, POST: handler } }];
 }
 
-async function chain(api: Api, request: ApiRequest): Promise<Answer> {
+async function chain(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const Name = request.name;
   if (Name === '') throw badRequest('Missing chain name');
   const EvaluateInDatacenter = request.query.get('compile-dc');
   const overrides = request.method === 'POST' ? await readOverrides(request) : {};
   const signal = readSignal(request, options);
-  const { reply, consistency, headers } = await readPerhapsCached(
+  const { reply, consistency, headers } = await readMaybeCached(
     api,
     options,
     'DiscoveryChain.Get',

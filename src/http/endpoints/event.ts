@@ -5,11 +5,11 @@
  */
 import type { UserEvent } from '../../model/index.ts';
 import { authorize } from '../agent-acl.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseIndex, parseTarget, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, json } from '../response.ts';
+import { type HttpResponse, HttpError, json } from '../response.ts';
 
 /** Jitter adds up to this fraction of the wait time, as for every blocking query. */
 const jitterFraction = 1 / 16;
@@ -25,14 +25,14 @@ const eventView = (event: UserEvent): unknown => ({
   LTime: event.LTime,
 });
 
-export function eventEndpoints(api: Api): readonly Endpoint[] {
+export function eventEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     { pattern: '/v1/event/fire/', ignoresNamespace: true, methods: { PUT: (request) => fire(api, request) } },
     { pattern: '/v1/event/list', ignoresNamespace: true, methods: { GET: (request) => listEvents(api, request) } },
   ];
 }
 
-async function fire(api: Api, request: ApiRequest): Promise<Answer> {
+async function fire(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   if (request.name === '') throw new HttpError(400, 'Missing name');
   const { query } = request;
@@ -47,13 +47,13 @@ async function fire(api: Api, request: ApiRequest): Promise<Answer> {
   };
   const event = await api.agent.events.fire(wanted, target).catch((error: unknown) => {
     // Return the plain message, without the prefixes that RPC forwarding adds.
-    const isRefused = error instanceof Error && error.message.includes('Permission denied');
-    throw isRefused ? new HttpError(403, 'Permission denied') : error;
+    const isDenied = error instanceof Error && error.message.includes('Permission denied');
+    throw isDenied ? new HttpError(403, 'Permission denied') : error;
   });
   return json(request, eventView(event));
 }
 
-async function listEvents(api: Api, request: ApiRequest): Promise<Answer> {
+async function listEvents(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const waitMs = parseWaitMs(request);
   const known = parseIndex(request.query.get('index'));
   const name = request.query.get('name');
@@ -64,7 +64,12 @@ async function listEvents(api: Api, request: ApiRequest): Promise<Answer> {
     );
   if (known > 0n && indexOf(read()) === known) {
     const { maxQueryTimeMs } = api.options();
-    await changed(api, request, () => indexOf(read()) !== known, Math.min(waitMs || maxQueryTimeMs, maxQueryTimeMs));
+    await waitForEvent(
+      api,
+      request,
+      () => indexOf(read()) !== known,
+      Math.min(waitMs || maxQueryTimeMs, maxQueryTimeMs),
+    );
     authorizer = await authorize(api, request);
   }
   const events = read();
@@ -72,10 +77,10 @@ async function listEvents(api: Api, request: ApiRequest): Promise<Answer> {
 }
 
 /** Waits until `hasChanged` returns true or the timeout expires. Rejects if the client disconnects. */
-function changed(
-  { agent, clock, random }: Api,
+function waitForEvent(
+  { agent, clock, random }: EndpointContext,
   request: ApiRequest,
-  isOther: () => boolean,
+  hasChanged: () => boolean,
   ms: number,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
@@ -94,7 +99,7 @@ function changed(
       reject(signal.reason as Error);
     };
     const stop = agent.events.onEvent(() => {
-      if (isOther()) done();
+      if (hasChanged()) done();
     });
     const timer = clock.after(ms * (1 + random.next() * jitterFraction), done);
     signal.addEventListener('abort', onAbort, { once: true });

@@ -1,13 +1,13 @@
 /** `/v1/internal/federation-state`: the mesh gateways of each datacenter. */
 import type { FederationState } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { checkServiceNodeView } from '../json/record-view.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, empty, json } from '../response.ts';
+import { type HttpResponse, badRequest, empty, json } from '../response.ts';
 
-export function federationStateEndpoints(api: Api): readonly Endpoint[] {
+export function federationStateEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     {
       pattern: '/v1/internal/federation-states',
@@ -27,26 +27,26 @@ export function federationStateEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function list(api: Api, request: ApiRequest): Promise<Answer> {
+async function list(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const signal = readSignal(request, options);
   const { reply } = await readWithMeta(options, (query) => api.caller.call('FederationState.List', query, signal));
   return json(request, reply.States.map(stateView), metaHeaders(reply, null));
 }
 
-async function gateways(api: Api, request: ApiRequest): Promise<Answer> {
+async function gateways(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const signal = readSignal(request, options);
   const { reply } = await readWithMeta(options, (query) =>
     api.caller.call('FederationState.ListMeshGateways', query, signal),
   );
-  const shown = Object.entries(reply.DatacenterNodes).map(
+  const formatted = Object.entries(reply.DatacenterNodes).map(
     ([datacenter, nodes]) => [datacenter, nodes.map(checkServiceNodeView)] as const,
   );
-  return json(request, new Map(shown), metaHeaders(reply, null));
+  return json(request, new Map(formatted), metaHeaders(reply, null));
 }
 
-async function get(api: Api, request: ApiRequest): Promise<Answer> {
+async function get(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   if (request.name === '') throw badRequest('Missing datacenter name');
   const signal = readSignal(request, options);
@@ -60,8 +60,8 @@ async function get(api: Api, request: ApiRequest): Promise<Answer> {
   );
   if (reply.State === null) return empty(404);
   const { Index, LastContact, KnownLeader } = reply;
-  const shown = { State: stateView(reply.State), Index, LastContact, KnownLeader, ConsistencyLevel: '' };
-  return json(request, shown, metaHeaders(reply, null));
+  const formatted = { State: stateView(reply.State), Index, LastContact, KnownLeader, ConsistencyLevel: '' };
+  return json(request, formatted, metaHeaders(reply, null));
 }
 
 function stateView(state: FederationState): object {

@@ -1,17 +1,20 @@
 /** Gateways and summaries of services: `/v1/catalog/gateway-services/`, `/v1/internal/ui/`. */
 import type { GatewayService, QueryMeta, ServiceInfo } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
-import { ServiceLineEncoder } from '../json/nested-lists.ts';
+import { ServiceRowEncoder } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, json, jsonBody } from '../response.ts';
+import { type HttpResponse, HttpError, json, jsonBody } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 import { summarizeServices } from './service-summary.ts';
-import { readEvenWithoutLeader } from './ui-nodes.ts';
+import { readWithStaleFallback } from './ui-nodes.ts';
 
-export function gatewayEndpoints(api: Api): readonly Endpoint[] {
-  const get = (pattern: RouteWith<'GET'>, handler: (api: Api, request: ApiRequest) => Promise<Answer>): Endpoint => ({
+export function gatewayEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const get = (
+    pattern: RouteWith<'GET'>,
+    handler: (api: EndpointContext, request: ApiRequest) => Promise<HttpResponse>,
+  ): Endpoint => ({
     pattern,
     methods: { GET: (request) => handler(api, request) },
   });
@@ -27,15 +30,15 @@ function gatewayName(request: ApiRequest): string {
   return request.name;
 }
 
-async function gatewayServices(api: Api, request: ApiRequest): Promise<Answer> {
+async function gatewayServices(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const ServiceName = gatewayName(request);
   const signal = readSignal(request, options);
   const { reply, consistency } = await readWithMeta(options, (query) =>
     api.caller.call('Catalog.GatewayServices', { ...query, ServiceName }, signal),
   );
-  const shown = reply.Services.length === 0 ? null : reply.Services.map(gatewayServiceView);
-  return json(request, shown, metaHeaders(reply, consistency));
+  const formatted = reply.Services.length === 0 ? null : reply.Services.map(gatewayServiceView);
+  return json(request, formatted, metaHeaders(reply, consistency));
 }
 
 function gatewayServiceView(link: GatewayService): object {
@@ -56,31 +59,31 @@ function gatewayServiceView(link: GatewayService): object {
   };
 }
 
-async function serviceSummaries(api: Api, request: ApiRequest): Promise<Answer> {
+async function serviceSummaries(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const signal = readSignal(request, options);
-  const reply = await readEvenWithoutLeader(options, (query) => api.caller.call('Internal.ServiceDump', query, signal));
+  const reply = await readWithStaleFallback(options, (query) => api.caller.call('Internal.ServiceDump', query, signal));
   return summariesOf(api, request, reply.Nodes, reply);
 }
 
-async function gatewaySummaries(api: Api, request: ApiRequest): Promise<Answer> {
+async function gatewaySummaries(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const ServiceName = gatewayName(request);
   const signal = readSignal(request, options);
-  const reply = await readEvenWithoutLeader(options, (query) =>
+  const reply = await readWithStaleFallback(options, (query) =>
     api.caller.call('Internal.GatewayServiceDump', { ...query, ServiceName }, signal),
   );
   return summariesOf(api, request, reply.Dump, reply);
 }
 
-const summaries = new ServiceLineEncoder();
+const summaries = new ServiceRowEncoder();
 
 async function summariesOf(
-  api: Api,
+  api: EndpointContext,
   request: ApiRequest,
   dump: readonly ServiceInfo[],
   meta: QueryMeta,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   return jsonBody(
     summaries.body(await summarizeServices(api.clock, dump, ingressName(api)), request),
     metaHeaders(meta, null),
@@ -88,7 +91,7 @@ async function summariesOf(
 }
 
 /** Returns a function that builds the ingress DNS name of a service. */
-function ingressName(api: Api): (service: string) => string {
+function ingressName(api: EndpointContext): (service: string) => string {
   const { datacenter, dnsDomain } = api.options();
   const domain = dnsDomain.endsWith('.') ? dnsDomain : `${dnsDomain}.`;
   return (service) => `${service}.ingress.${datacenter}.${domain}`;

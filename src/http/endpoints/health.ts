@@ -1,7 +1,7 @@
-import { type Clock, inTurns, mapping, selecting } from '../../interfaces/index.ts';
 /** `/v1/health/`: checks, and instances with their checks. */
+import { type Clock, runSliced, mapSliced, filterSliced } from '../../interfaces/index.ts';
 import type { CheckServiceNode } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { ListEncoder } from '../json/encoders.ts';
 import { checkServiceNodeView, checkView } from '../json/record-view.ts';
@@ -11,12 +11,12 @@ import {
   parseNodeMeta,
   parseReadOptions,
   parseSource,
-  readPerhapsCached,
+  readMaybeCached,
   readSignal,
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, jsonBody } from '../response.ts';
+import { type HttpResponse, HttpError, jsonBody } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 import { nodeName, serviceRequest } from './catalog.ts';
 import { wanAddresses } from './wan-addresses.ts';
@@ -24,11 +24,11 @@ import { wanAddresses } from './wan-addresses.ts';
 const checks = new ListEncoder(checkView);
 const entries = new ListEncoder(checkServiceNodeView, { numberOf: ({ Service }) => Service.ModifyIndex });
 
-export function healthEndpoints(api: Api): readonly Endpoint[] {
-  const get = (pattern: RouteWith<'GET'>, handler: (request: ApiRequest) => Promise<Answer>): Endpoint => ({
+export function healthEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const get = (pattern: RouteWith<'GET'>, handler: (request: ApiRequest) => Promise<HttpResponse>): Endpoint => ({
     pattern,
     methods: { GET: handler },
-    remembered: 'cluster',
+    cacheScope: 'cluster',
   });
   return [
     get('/v1/health/node/', (request) => nodeChecks(api, request)),
@@ -40,7 +40,7 @@ export function healthEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function nodeChecks(api: Api, request: ApiRequest): Promise<Answer> {
+async function nodeChecks(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const Node = nodeName(request);
   const signal = readSignal(request, options);
@@ -50,7 +50,7 @@ async function nodeChecks(api: Api, request: ApiRequest): Promise<Answer> {
   return jsonBody(checks.body(reply.HealthChecks, request), metaHeaders(reply, consistency));
 }
 
-async function serviceChecks(api: Api, request: ApiRequest): Promise<Answer> {
+async function serviceChecks(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   if (request.name === '') throw new HttpError(400, 'Missing service name');
   const filters = { ServiceName: request.name, ...parseNodeMeta(request), ...parseSource(request, api.agent) };
@@ -61,7 +61,7 @@ async function serviceChecks(api: Api, request: ApiRequest): Promise<Answer> {
   return jsonBody(checks.body(reply.HealthChecks, request), metaHeaders(reply, consistency));
 }
 
-async function checksInState(api: Api, request: ApiRequest): Promise<Answer> {
+async function checksInState(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   if (request.name === '') throw new HttpError(400, 'Missing check state');
   const filters = { State: request.name, ...parseNodeMeta(request), ...parseSource(request, api.agent) };
@@ -73,15 +73,15 @@ async function checksInState(api: Api, request: ApiRequest): Promise<Answer> {
 }
 
 async function serviceNodes(
-  api: Api,
+  api: EndpointContext,
   request: ApiRequest,
   kind: { readonly Connect?: boolean; readonly Ingress?: boolean },
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const filters = serviceRequest(api, request, kind);
   const passing = parsePassing(request);
   const signal = readSignal(request, options);
-  const { reply, consistency, headers } = await readPerhapsCached(
+  const { reply, consistency, headers } = await readMaybeCached(
     api,
     options,
     'Health.ServiceNodes',
@@ -89,9 +89,9 @@ async function serviceNodes(
     signal,
   );
   const wanted = passing ? await passingOnly(api.clock, reply.Nodes) : reply.Nodes;
-  const far = wanAddresses(api, options.query.Datacenter);
-  const shown = far === null ? wanted : await inTurns(request.clock, mapping(wanted, far.entry));
-  return jsonBody(entries.body(shown, request), [...metaHeaders(reply, consistency), ...headers]);
+  const translator = wanAddresses(api, options.query.Datacenter);
+  const formatted = translator === null ? wanted : await runSliced(request.clock, mapSliced(wanted, translator.entry));
+  return jsonBody(entries.body(formatted, request), [...metaHeaders(reply, consistency), ...headers]);
 }
 
 function parsePassing(request: ApiRequest): boolean {
@@ -113,7 +113,7 @@ function passingOnly(clock: Clock, all: Entries): Entries | Promise<Entries> {
   let passing = passingLists.get(all);
   if (passing === undefined) {
     const isPassing = ({ Checks }: CheckServiceNode): boolean => Checks.every(({ Status }) => Status === 'passing');
-    passing = inTurns(clock, selecting(all, isPassing));
+    passing = runSliced(clock, filterSliced(all, isPassing));
     passingLists.set(all, passing);
   }
   return passing;

@@ -1,6 +1,6 @@
 /** Lists the endpoints below `/v1/`. Each group has one file in this folder and one line here. */
 import type { Snapshots } from '../../server/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { aclEndpoints } from './acl.ts';
 import { agentConnectEndpoints } from './agent-connect.ts';
@@ -21,7 +21,7 @@ import { intentionEndpoints } from './intention.ts';
 import { keyringEndpoints } from './keyring.ts';
 import { kvEndpoints } from './kv.ts';
 import { operatorEndpoints } from './operator.ts';
-import { nothingSharedEndpoints } from './peering-stubs.ts';
+import { peeringStubEndpoints } from './peering-stubs.ts';
 import { queryEndpoints } from './prepared-query.ts';
 import { sessionEndpoints } from './session.ts';
 import { snapshotEndpoints } from './snapshot.ts';
@@ -35,7 +35,7 @@ export { profilingEndpoints, requireDebug } from './profiling.ts';
 export { uiEndpoints } from './ui-files.ts';
 
 /** @param snapshots if undefined, `/v1/snapshot` is not served. */
-export function apiEndpoints(api: Api, snapshots: Snapshots | undefined): readonly Endpoint[] {
+export function apiEndpoints(api: EndpointContext, snapshots: Snapshots | undefined): readonly Endpoint[] {
   return [
     ...aclEndpoints(api),
     ...agentEndpoints(api),
@@ -52,7 +52,7 @@ export function apiEndpoints(api: Api, snapshots: Snapshots | undefined): readon
     ...configEntryEndpoints(api),
     ...operatorEndpoints(api),
     ...usageEndpoints(api),
-    ...nothingSharedEndpoints(),
+    ...peeringStubEndpoints(),
     ...(snapshots === undefined ? [] : snapshotEndpoints(api, snapshots)),
     ...keyringEndpoints(api),
     ...federationStateEndpoints(api),

@@ -8,13 +8,13 @@ import {
   type IntentionMatchEntry,
   sameIntentionEnds as sameEnds,
 } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, HandlersOf } from '../endpoint.ts';
 import { DecodeError, decodeBody, ignored, int, map, string, struct } from '../json/decode.ts';
 import { ListEncoder } from '../json/encoders.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, HttpError, json, jsonBody, text } from '../response.ts';
+import { type HttpResponse, badRequest, HttpError, json, jsonBody, text } from '../response.ts';
 import type { RoutePattern } from '../route-permissions.ts';
 import { requireIntentionWrite } from './intention-access.ts';
 
@@ -63,7 +63,7 @@ function intentionView(intention: Intention): Readonly<Record<string, unknown>> 
 
 const intentions = new ListEncoder(intentionView);
 
-export function intentionEndpoints(api: Api): readonly Endpoint[] {
+export function intentionEndpoints(api: EndpointContext): readonly Endpoint[] {
   const endpoint = <P extends RoutePattern>(pattern: P, methods: HandlersOf<P>): Endpoint => ({
     pattern,
     methods,
@@ -89,14 +89,14 @@ export function intentionEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function list(api: Api, request: ApiRequest): Promise<Answer> {
+async function list(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const signal = readSignal(request, options);
   const { reply } = await readWithMeta(options, (query) => api.caller.call('Intention.List', query, signal));
   return jsonBody(intentions.body(reply.Intentions, request), metaHeaders(reply, null));
 }
 
-async function create(api: Api, request: ApiRequest): Promise<Answer> {
+async function create(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   let given: Partial<Intention>;
   try {
@@ -110,7 +110,7 @@ async function create(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, { ID });
 }
 
-async function read(api: Api, request: ApiRequest): Promise<Answer> {
+async function read(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   try {
     const reply = await api.caller.call(
@@ -128,7 +128,7 @@ async function read(api: Api, request: ApiRequest): Promise<Answer> {
   }
 }
 
-async function update(api: Api, request: ApiRequest): Promise<Answer> {
+async function update(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   const given = decodeBody<Intention>(await request.body(), intentionBody, 'Bad request: Request decode failed: ');
   const ID = request.name;
@@ -136,13 +136,13 @@ async function update(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, { ID });
 }
 
-async function remove(api: Api, request: ApiRequest): Promise<Answer> {
+async function remove(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   await api.caller.call('Intention.Apply', { ...target, Op: 'delete', Intention: { ID: request.name } });
   return json(request, true);
 }
 
-async function match(api: Api, request: ApiRequest): Promise<Answer> {
+async function match(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const by = required(request, 'by');
   if (by !== 'source' && by !== 'destination') {
@@ -159,7 +159,7 @@ async function match(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, new Map(names.map((name, i) => [name, reply.Matches[i]?.map(intentionView) ?? null])));
 }
 
-async function check(api: Api, request: ApiRequest): Promise<Answer> {
+async function check(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const source = required(request, 'source');
   const destination = required(request, 'destination');
@@ -179,18 +179,18 @@ async function check(api: Api, request: ApiRequest): Promise<Answer> {
 }
 
 /** `exact` identifies an intention by its source and destination, as newer Consul versions do instead of using IDs. */
-async function readExact(api: Api, request: ApiRequest): Promise<Answer> {
+async function readExact(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
-  const ends = exactEnds(request);
+  const ends = parseSourceAndDestination(request);
   const reply = await api.caller.call('Intention.List', options.query, readSignal(request, options));
   const found = reply.Intentions.find((one) => sameEnds(one, ends));
   const headers = metaHeaders(reply, null);
   return found === undefined ? text(404, 'Intention not found', headers) : json(request, intentionView(found), headers);
 }
 
-async function setExact(api: Api, request: ApiRequest): Promise<Answer> {
+async function setExact(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
-  const ends = exactEnds(request);
+  const ends = parseSourceAndDestination(request);
   const given = decodeBody<Intention>(await request.body(), intentionBody, 'Bad request: Request decode failed: ');
   const { Intentions } = await api.caller.call('Intention.List', target);
   const ID = Intentions.find((one) => sameEnds(one, ends))?.ID ?? '';
@@ -200,9 +200,9 @@ async function setExact(api: Api, request: ApiRequest): Promise<Answer> {
 }
 
 /** Deleting an intention that does not exist succeeds. */
-async function removeExact(api: Api, request: ApiRequest): Promise<Answer> {
+async function removeExact(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
-  const ends = exactEnds(request);
+  const ends = parseSourceAndDestination(request);
   const { Intentions } = await api.caller.call('Intention.List', target);
   const found = Intentions.find((one) => sameEnds(one, ends));
   if (found === undefined) await requireIntentionWrite(api, target, ends.DestinationName);
@@ -210,7 +210,7 @@ async function removeExact(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, true);
 }
 
-function exactEnds(request: ApiRequest): IntentionEnds {
+function parseSourceAndDestination(request: ApiRequest): IntentionEnds {
   const end = (name: 'source' | 'destination'): IntentionMatchEntry => {
     const given = required(request, name);
     if (given === '') throw new HttpError(500, notSetText(name));
@@ -236,11 +236,11 @@ function required(request: ApiRequest, name: string): string {
 
 /** Parses `name` or `namespace/name`. */
 function entryOf(given: string, parameter: string): IntentionMatchEntry {
-  const parts = given.split('/');
-  if (parts.length > 2) {
+  const segments = given.split('/');
+  if (segments.length > 2) {
     const problem = "input can contain at most one '/'";
     throw new HttpError(500, `${parameter} ${JSON.stringify(given)} is invalid: ${problem}`);
   }
-  const [first = '', second] = parts;
+  const [first = '', second] = segments;
   return second === undefined ? { Namespace: defaultNamespace, Name: first } : { Namespace: first, Name: second };
 }

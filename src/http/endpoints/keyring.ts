@@ -1,19 +1,19 @@
 /** `/v1/operator/keyring`: manages the gossip encryption keys. */
 import { multiErrorText } from '../../lib/index.ts';
 import type { KeyringRequest, KeyringResponse } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { decodeBody, string, struct } from '../json/decode.ts';
 import { parseBool, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, empty, HttpError, json } from '../response.ts';
+import { type HttpResponse, badRequest, empty, HttpError, json } from '../response.ts';
 
 /** The maximum number of other members that also relay each response. */
 const relayFactorMax = 5;
 
 const keyringBody = struct<{ readonly Key: string }>({ Key: ['Key', string] });
 
-export function keyringEndpoints(api: Api): readonly Endpoint[] {
+export function keyringEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     {
       pattern: '/v1/operator/keyring',
@@ -28,14 +28,18 @@ export function keyringEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function change(api: Api, request: ApiRequest, operation: 'install' | 'use' | 'remove'): Promise<Answer> {
+async function change(
+  api: EndpointContext,
+  request: ApiRequest,
+  operation: 'install' | 'use' | 'remove',
+): Promise<HttpResponse> {
   await operate(api, request, operation);
   return empty();
 }
 
 /** @throws HttpError that lists the errors of each pool and member. */
 async function operate(
-  api: Api,
+  api: EndpointContext,
   request: ApiRequest,
   Operation: KeyringRequest['Operation'],
 ): Promise<readonly KeyringResponse[]> {

@@ -1,16 +1,16 @@
 /** `/v1/kv/`: the key/value store. Keys are the bytes of the path, and values are raw bodies. */
 import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
 import type { DirEntry, KvOp, KVSRequest } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
-import { ListEncoder, TextsEncoder } from '../json/encoders.ts';
+import { ListEncoder, StringListEncoder } from '../json/encoders.ts';
 import { kvView } from '../json/record-view.ts';
 import { metaHeaders, parseReadOptions, parseTarget, readSignal, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, Body, empty, type Header, HttpError, json, jsonBody } from '../response.ts';
+import { type HttpResponse, Body, empty, type Header, HttpError, json, jsonBody } from '../response.ts';
 
 const entries = new ListEncoder(kvView);
-const keyNames = new TextsEncoder<ByteString>(byteStringToUtf8);
+const keyNames = new StringListEncoder<ByteString>(byteStringToUtf8);
 
 /** These headers prevent a browser from executing a stored value. */
 const rawHeaders: readonly Header[] = [
@@ -19,11 +19,11 @@ const rawHeaders: readonly Header[] = [
   ['Content-Security-Policy', 'sandbox'],
 ];
 
-export function kvEndpoints(api: Api): readonly Endpoint[] {
+export function kvEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     {
       pattern: '/v1/kv/',
-      remembered: 'cluster',
+      cacheScope: 'cluster',
       methods: {
         GET: (request) => get(api, request),
         PUT: (request) => put(api, request),
@@ -33,7 +33,7 @@ export function kvEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function get(api: Api, request: ApiRequest): Promise<Answer> {
+async function get(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   if (request.query.has('keys')) return getKeys(api, request, options);
   const recurse = request.query.has('recurse');
@@ -50,7 +50,7 @@ async function get(api: Api, request: ApiRequest): Promise<Answer> {
   return jsonBody(entries.body(found, request), headers);
 }
 
-async function getKeys(api: Api, request: ApiRequest, options: ReadOptions): Promise<Answer> {
+async function getKeys(api: EndpointContext, request: ApiRequest, options: ReadOptions): Promise<HttpResponse> {
   const { query } = request;
   const separator: ByteString = query.has('separator') ? query.bytes('separator') : query.bytes('seperator');
   const reply = await api.caller.call(
@@ -64,10 +64,10 @@ async function getKeys(api: Api, request: ApiRequest, options: ReadOptions): Pro
   return jsonBody(keyNames.body(keys, request), headers);
 }
 
-async function put(api: Api, request: ApiRequest): Promise<Answer> {
+async function put(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { query } = request;
   requireKey(request);
-  refuseConflicts(request, ['cas', 'acquire', 'release']);
+  rejectConflicts(request, ['cas', 'acquire', 'release']);
   const target = parseTarget(request, api.options());
   const flags = query.has('flags') ? parseUint64(query.get('flags')) : 0n;
   let op: KvOp = 'set';
@@ -98,9 +98,9 @@ async function put(api: Api, request: ApiRequest): Promise<Answer> {
   return json(request, op === 'set' || applied);
 }
 
-async function remove(api: Api, request: ApiRequest): Promise<Answer> {
+async function remove(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { query } = request;
-  refuseConflicts(request, ['recurse', 'cas']);
+  rejectConflicts(request, ['recurse', 'cas']);
   const target = parseTarget(request, api.options());
   let op: KvOp = 'delete';
   if (query.has('recurse')) op = 'delete-tree';
@@ -122,7 +122,7 @@ function requireKey(request: ApiRequest): void {
   if (request.suffix === '') throw new HttpError(400, 'Missing key name');
 }
 
-function refuseConflicts(request: ApiRequest, names: readonly string[]): void {
+function rejectConflicts(request: ApiRequest, names: readonly string[]): void {
   if (names.filter((name) => request.query.has(name)).length > 1) {
     throw new HttpError(400, `Conflicting flags: ${request.query.encode()}`);
   }

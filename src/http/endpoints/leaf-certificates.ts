@@ -16,7 +16,7 @@ import {
   spiffeUri,
 } from '../../model/index.ts';
 import { boundedKey } from '../../server/index.ts';
-import type { AgentDoor } from '../agent-api.ts';
+import type { AgentApi } from '../agent-api.ts';
 
 export interface LeafCertificate extends IssuedCert {
   /** PEM. */
@@ -28,7 +28,7 @@ const certificatesMax = 4096;
 /** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.8;
 
-interface Kept {
+interface CachedLeaf {
   readonly leaf: LeafCertificate;
   readonly rootId: string;
 }
@@ -37,8 +37,8 @@ export class LeafCertificates {
   readonly #caller: NamedCaller;
   readonly #cache: CachedCaller;
   readonly #clock: Clock;
-  readonly #agent: Pick<AgentDoor, 'acl'> | undefined;
-  readonly #kept = new Map<string, Kept>();
+  readonly #agent: Pick<AgentApi, 'acl'> | undefined;
+  readonly #leaves = new Map<string, CachedLeaf>();
 
   constructor({
     caller,
@@ -49,7 +49,7 @@ export class LeafCertificates {
     readonly caller: NamedCaller;
     readonly cache: CachedCaller;
     readonly clock: Clock;
-    readonly agent?: Pick<AgentDoor, 'acl'>;
+    readonly agent?: Pick<AgentApi, 'acl'>;
   }) {
     this.#caller = caller;
     this.#cache = cache;
@@ -69,10 +69,10 @@ export class LeafCertificates {
     const { ActiveRootID, TrustDomain } = reply;
     const key = boundedKey(JSON.stringify([target.Datacenter, target.Token ?? '', service]));
     // Evicting the certificate makes the servers authorize the request again, and their error becomes the response.
-    if (this.#kept.has(key) && !(await this.#isPermitted(service, target.Token ?? ''))) this.#kept.delete(key);
-    const kept = this.#kept.get(key);
-    if (kept !== undefined && kept.rootId === ActiveRootID && !this.#isOld(kept.leaf)) {
-      return { leaf: kept.leaf, hit: true };
+    if (this.#leaves.has(key) && !(await this.#isPermitted(service, target.Token ?? ''))) this.#leaves.delete(key);
+    const cached = this.#leaves.get(key);
+    if (cached !== undefined && cached.rootId === ActiveRootID && !this.#needsRenewal(cached.leaf)) {
+      return { leaf: cached.leaf, hit: true };
     }
     let leaf: LeafCertificate;
     try {
@@ -80,18 +80,18 @@ export class LeafCertificates {
     } catch (error) {
       // After a root rotation all agents renew at once and hit the rate limit. The cached certificate remains usable
       // until it expires.
-      const isRefusedForNow = error instanceof CallError && error.message.includes(signingRateExceeded);
-      if (!isRefusedForNow || kept === undefined || this.#hasEnded(kept.leaf)) throw error;
-      return { leaf: kept.leaf, hit: true };
+      const isRateLimited = error instanceof CallError && error.message.includes(signingRateExceeded);
+      if (!isRateLimited || cached === undefined || this.#isExpired(cached.leaf)) throw error;
+      return { leaf: cached.leaf, hit: true };
     }
-    this.#kept.delete(key);
-    if (this.#kept.size >= certificatesMax) {
-      for (const oldest of this.#kept.keys()) {
-        this.#kept.delete(oldest);
+    this.#leaves.delete(key);
+    if (this.#leaves.size >= certificatesMax) {
+      for (const oldest of this.#leaves.keys()) {
+        this.#leaves.delete(oldest);
         break;
       }
     }
-    this.#kept.set(key, { leaf, rootId: ActiveRootID });
+    this.#leaves.set(key, { leaf, rootId: ActiveRootID });
     return { leaf, hit: false };
   }
 
@@ -104,12 +104,12 @@ export class LeafCertificates {
     );
   }
 
-  #isOld({ ValidAfter, ValidBefore }: LeafCertificate): boolean {
+  #needsRenewal({ ValidAfter, ValidBefore }: LeafCertificate): boolean {
     const from = Date.parse(ValidAfter);
     return this.#clock.wallMs() >= from + (Date.parse(ValidBefore) - from) * renewAfter;
   }
 
-  #hasEnded({ ValidBefore }: LeafCertificate): boolean {
+  #isExpired({ ValidBefore }: LeafCertificate): boolean {
     return this.#clock.wallMs() >= Date.parse(ValidBefore);
   }
 

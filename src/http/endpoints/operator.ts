@@ -1,12 +1,12 @@
 /** `/v1/operator/`: Raft and autopilot administration. */
 import { formatGoDuration } from '../../codec/index.ts';
 import type { AutopilotConfig } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, HandlersOf } from '../endpoint.ts';
 import { bool, decodeBody, durationNs, ignored, string, struct, uint } from '../json/decode.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, badRequest, empty, HttpError, json, textType } from '../response.ts';
+import { type HttpResponse, badRequest, empty, HttpError, json, textType } from '../response.ts';
 import type { RoutePattern } from '../route-permissions.ts';
 import { parseUint64, toIndex } from './kv.ts';
 
@@ -23,7 +23,7 @@ const autopilotBody = struct<AutopilotConfig>({
   ModifyIndex: ['ModifyIndex', ignored],
 });
 
-export function operatorEndpoints(api: Api): readonly Endpoint[] {
+export function operatorEndpoints(api: EndpointContext): readonly Endpoint[] {
   const endpoint = <P extends RoutePattern>(pattern: P, methods: HandlersOf<P>): Endpoint => ({
     pattern,
     methods,
@@ -42,13 +42,13 @@ export function operatorEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function raftConfiguration(api: Api, request: ApiRequest): Promise<Answer> {
+async function raftConfiguration(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { query } = parseReadOptions(request, api.options());
   const { Servers, Index } = await api.caller.call('Operator.RaftGetConfiguration', query);
   return json(request, { Servers, Index });
 }
 
-async function removePeer(api: Api, request: ApiRequest): Promise<Answer> {
+async function removePeer(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   const { query } = request;
   if (!query.has('id') && !query.has('address')) {
@@ -63,14 +63,14 @@ async function removePeer(api: Api, request: ApiRequest): Promise<Answer> {
   return empty();
 }
 
-async function transferLeader(api: Api, request: ApiRequest): Promise<Answer> {
+async function transferLeader(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   const ID = request.query.get('id');
   const { Success } = await api.caller.call('Operator.TransferLeader', { ...target, ...(ID === '' ? {} : { ID }) });
   return json(request, { Success });
 }
 
-async function autopilotConfiguration(api: Api, request: ApiRequest): Promise<Answer> {
+async function autopilotConfiguration(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { query } = parseReadOptions(request, api.options());
   const config = await api.caller.call('Operator.AutopilotGetConfiguration', query);
   return json(request, {
@@ -88,7 +88,7 @@ async function autopilotConfiguration(api: Api, request: ApiRequest): Promise<An
 }
 
 /** Replaces the whole configuration. Omitted fields get their zero values. */
-async function setAutopilotConfiguration(api: Api, request: ApiRequest): Promise<Answer> {
+async function setAutopilotConfiguration(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   const given = decodeBody(await request.body(), autopilotBody, 'Bad request: Error parsing autopilot config: ');
   const CAS = request.query.has('cas');
@@ -123,10 +123,10 @@ function toTheSecond(ms: number): string {
   return `${new Date(Math.round(ms / 1000) * 1000).toISOString().slice(0, 19)}Z`;
 }
 
-async function serverHealth(api: Api, request: ApiRequest): Promise<Answer> {
+async function serverHealth(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { query } = parseReadOptions(request, api.options());
   const health = await api.caller.call('Operator.ServerHealth', query);
-  const shown = {
+  const formatted = {
     Healthy: health.Healthy,
     FailureTolerance: health.FailureTolerance,
     // The list is null before the first health check.
@@ -148,14 +148,14 @@ async function serverHealth(api: Api, request: ApiRequest): Promise<Answer> {
             StableSince: toTheSecond(server.StableSince),
           })),
   };
-  if (health.Healthy) return json(request, shown);
-  const answer = json(request, shown, [], 429);
+  if (health.Healthy) return json(request, formatted);
+  const answer = json(request, formatted, [], 429);
   // Matches Consul, which writes the status before it sets the content type.
   return { ...answer, headers: [['Content-Type', textType]] };
 }
 
 /** Reports server health in the format of newer Consul versions: keyed by ID, with each server's Raft role. */
-async function autopilotState(api: Api, request: ApiRequest): Promise<Answer> {
+async function autopilotState(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { query } = parseReadOptions(request, api.options());
   const { Healthy, FailureTolerance, Servers } = await api.caller.call('Operator.ServerHealth', query);
   const { Nodes } = await api.caller.call('Catalog.ListNodes', query);

@@ -1,6 +1,6 @@
 /** `/v1/query`: stores, executes and explains prepared queries. */
 import { isIP } from 'node:net';
-import { inTurns, mapping } from '../../interfaces/index.ts';
+import { runSliced, mapSliced } from '../../interfaces/index.ts';
 import {
   CallError,
   type CheckServiceNode,
@@ -14,9 +14,9 @@ import {
   type QueryTemplate,
   type ServiceQuery,
 } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
-import { unkeptList } from '../json/chunks.ts';
+import { uncachedList } from '../json/chunks.ts';
 import { bool, decodeBody, ignored, int, list, map, string, struct } from '../json/decode.ts';
 import { ListEncoder } from '../json/encoders.ts';
 import { fieldsBody } from '../json/nested-lists.ts';
@@ -29,12 +29,12 @@ import {
   parseSource,
   parseTarget,
   type ReadOptions,
-  readPerhapsCached,
+  readMaybeCached,
   readSignal,
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, empty, HttpError, json, jsonBody, text } from '../response.ts';
+import { type HttpResponse, empty, HttpError, json, jsonBody, text } from '../response.ts';
 import { wanAddresses } from './wan-addresses.ts';
 
 const emptyFailover: QueryFailover = { NearestN: 0, Datacenters: null };
@@ -126,8 +126,8 @@ const resultNodeView = ({ Node, Service, Checks }: CheckServiceNode): unknown =>
   Checks: Checks.length === 0 ? null : Checks.map((check) => ({ ...checkView(check), ServiceTags: check.ServiceTags })),
 });
 
-export function queryEndpoints(api: Api): readonly Endpoint[] {
-  const one = (request: ApiRequest): Promise<Answer> => specific(api, request);
+export function queryEndpoints(api: EndpointContext): readonly Endpoint[] {
+  const one = (request: ApiRequest): Promise<HttpResponse> => specific(api, request);
   return [
     {
       pattern: '/v1/query',
@@ -143,7 +143,7 @@ export function queryEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function listQueries(api: Api, request: ApiRequest): Promise<Answer> {
+async function listQueries(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const { reply, consistency } = await readWithMeta(options, (query) =>
     api.caller.call('PreparedQuery.List', query, readSignal(request, options)),
@@ -151,7 +151,7 @@ async function listQueries(api: Api, request: ApiRequest): Promise<Answer> {
   return jsonBody(queries.body(reply.Queries, request), metaHeaders(reply, consistency));
 }
 
-async function create(api: Api, request: ApiRequest): Promise<Answer> {
+async function create(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   const given = decodeBody(await request.body(), queryBody);
   const ID = await api.caller.call('PreparedQuery.Apply', {
@@ -166,7 +166,7 @@ async function create(api: Api, request: ApiRequest): Promise<Answer> {
  * Dispatches on the method itself, because the OPTIONS and 405 responses below `/v1/query/` differ from the rest of the
  * API.
  */
-async function specific(api: Api, request: ApiRequest): Promise<Answer> {
+async function specific(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { name, method } = request;
   const action = ['/execute', '/explain'].find((suffix) => name.endsWith(suffix));
   const allowed = action === undefined ? 'GET,PUT,DELETE' : 'GET';
@@ -180,7 +180,7 @@ async function specific(api: Api, request: ApiRequest): Promise<Answer> {
   return empty();
 }
 
-async function get(api: Api, request: ApiRequest, QueryID: string): Promise<Answer> {
+async function get(api: EndpointContext, request: ApiRequest, QueryID: string): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const { reply, consistency } = await orNotFound(() =>
     readWithMeta(options, (query) =>
@@ -190,7 +190,7 @@ async function get(api: Api, request: ApiRequest, QueryID: string): Promise<Answ
   return jsonBody(queries.body(reply.Queries, request), metaHeaders(reply, consistency));
 }
 
-async function change(api: Api, request: ApiRequest, ID: string): Promise<void> {
+async function change(api: EndpointContext, request: ApiRequest, ID: string): Promise<void> {
   const target = parseTarget(request, api.options());
   const update = request.method === 'PUT';
   // A chunked body is ignored.
@@ -199,22 +199,24 @@ async function change(api: Api, request: ApiRequest, ID: string): Promise<void> 
   await api.caller.call('PreparedQuery.Apply', { ...target, Op, Query: { ...emptyQuery, ...given, ID } });
 }
 
-async function execute(api: Api, request: ApiRequest, idOrName: string): Promise<Answer> {
+async function execute(api: EndpointContext, request: ApiRequest, idOrName: string): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const wanted = executeRequest(api, request, idOrName);
   const { reply, consistency, headers } = await orNotFound(() =>
-    readPerhapsCached(api, options, 'PreparedQuery.Execute', (query) => ({ ...query, ...wanted })),
+    readMaybeCached(api, options, 'PreparedQuery.Execute', (query) => ({ ...query, ...wanted })),
   );
-  const far = wanAddresses(api, reply.Datacenter);
-  const shown =
-    far === null ? reply : { ...reply, Nodes: await inTurns(request.clock, mapping(reply.Nodes, far.entry)) };
-  return jsonBody(fieldsBody(resultView(shown, consistency), request), [
+  const translator = wanAddresses(api, reply.Datacenter);
+  const formatted =
+    translator === null
+      ? reply
+      : { ...reply, Nodes: await runSliced(request.clock, mapSliced(reply.Nodes, translator.entry)) };
+  return jsonBody(fieldsBody(resultView(formatted, consistency), request), [
     ...metaHeaders(reply, consistency),
     ...headers,
   ]);
 }
 
-async function explain(api: Api, request: ApiRequest, idOrName: string): Promise<Answer> {
+async function explain(api: EndpointContext, request: ApiRequest, idOrName: string): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const wanted = executeRequest(api, request, idOrName);
   const { reply, consistency } = await orNotFound(() =>
@@ -230,7 +232,7 @@ function resultView(
 ): Record<string, unknown> {
   return {
     Service: reply.Service,
-    Nodes: unkeptList(reply.Nodes, resultNodeView),
+    Nodes: uncachedList(reply.Nodes, resultNodeView),
     DNS: { TTL: reply.DNS.TTL },
     Datacenter: reply.Datacenter,
     Failovers: reply.Failovers,
@@ -243,7 +245,7 @@ function metaView({ Index, LastContact, KnownLeader }: QueryMeta, consistency: s
 }
 
 function executeRequest(
-  { agent }: Api,
+  { agent }: EndpointContext,
   request: ApiRequest,
   QueryIDOrName: string,
 ): Omit<PreparedQueryExecuteRequest, 'Datacenter'> {

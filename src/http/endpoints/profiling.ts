@@ -5,10 +5,10 @@
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { sleep } from '../../interfaces/index.ts';
 import { authorize } from '../agent-acl.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, Body, HttpError, text } from '../response.ts';
+import { type HttpResponse, Body, HttpError, text } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 import { redactedCommandLine } from './command-line.ts';
 
@@ -26,10 +26,10 @@ trace      the same, of ?seconds=1
 cmdline    the command line, without values that can be secret
 `;
 
-export function profilingEndpoints(api: Api): readonly Endpoint[] {
+export function profilingEndpoints(api: EndpointContext): readonly Endpoint[] {
   /** V8 records only one profile at a time. */
   let profiling = false;
-  const profile = async (request: ApiRequest, secondsDefault: number): Promise<Answer> => {
+  const profile = async (request: ApiRequest, secondsDefault: number): Promise<HttpResponse> => {
     const seconds = parseSeconds(request.query.get('seconds'), secondsDefault);
     // Imported lazily, because it loads the worker threads module, which would slow every start.
     const { Session } = await import('node:inspector/promises');
@@ -41,8 +41,8 @@ export function profilingEndpoints(api: Api): readonly Endpoint[] {
       await session.post('Profiler.enable');
       await session.post('Profiler.start');
       await sleep(api.clock, seconds * 1000, request.signal);
-      const { profile: made } = await session.post('Profiler.stop');
-      return download(JSON.stringify(made));
+      const { profile: recorded } = await session.post('Profiler.stop');
+      return download(JSON.stringify(recorded));
     } finally {
       session.disconnect();
       profiling = false;
@@ -58,7 +58,7 @@ export function profilingEndpoints(api: Api): readonly Endpoint[] {
     get('/debug/pprof/heap', () =>
       download(JSON.stringify({ heap: getHeapStatistics(), spaces: getHeapSpaceStatistics() })),
     ),
-    get('/debug/pprof/goroutine', () => text(200, waitingFor())),
+    get('/debug/pprof/goroutine', () => text(200, activeResources())),
     get('/debug/pprof/cmdline', () => text(200, redactedCommandLine(process.argv).join('\0'))),
     get('/debug/pprof/profile', (request) => profile(request, profileSecondsDefault)),
     get('/debug/pprof/trace', (request) => profile(request, traceSecondsDefault)),
@@ -66,7 +66,7 @@ export function profilingEndpoints(api: Api): readonly Endpoint[] {
 }
 
 /** @throws HttpError unless the token has `operator:read`, or ACLs are disabled and `enable_debug` is set. */
-export async function requireDebug(api: Api, request: ApiRequest): Promise<void> {
+export async function requireDebug(api: EndpointContext, request: ApiRequest): Promise<void> {
   const authorizer = await authorize(api, request);
   if (authorizer === null) {
     if (!api.options().enableDebug) throw new HttpError(401, 'ACL support disabled');
@@ -78,11 +78,11 @@ function parseSeconds(given: string, secondsDefault: number): number {
   return seconds > 0 ? Math.min(seconds, secondsMax) : secondsDefault;
 }
 
-function download(content: string): Answer {
+function download(content: string): HttpResponse {
   return { status: 200, headers: [['Content-Type', 'application/octet-stream']], body: new Body(content) };
 }
 
-function waitingFor(): string {
+function activeResources(): string {
   const counts = new Map<string, number>();
   for (const kind of process.getActiveResourcesInfo()) counts.set(kind, (counts.get(kind) ?? 0) + 1);
   return [...counts].map(([kind, count]) => `${count} ${kind}\n`).join('') || '0\n';

@@ -1,15 +1,15 @@
-import { inTurns } from '../../interfaces/index.ts';
 /** Implements `service-intentions` config entries with the intention RPCs that servers of every version support. */
+import { runSliced } from '../../interfaces/index.ts';
 import {
-  changesTo,
+  intentionChanges,
   defaultNamespace,
-  groupingIntentions,
+  groupIntentionsSliced,
   type Intention,
   type intentionsOf,
   intentionsTo,
   type WriteRequest,
 } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import { metaHeaders, type ReadOptions } from '../read-options.ts';
 import type { Header } from '../response.ts';
 import { requireIntentionWrite } from './intention-access.ts';
@@ -22,7 +22,7 @@ interface Read {
 
 /** Reads the entry of one service, or all entries if `name` is undefined. */
 export async function readServiceIntentions(
-  api: Api,
+  api: EndpointContext,
   { query }: ReadOptions,
   name: string | undefined,
   signal: AbortSignal | undefined,
@@ -30,7 +30,7 @@ export async function readServiceIntentions(
   if (name === undefined) {
     const reply = await api.caller.call('Intention.List', query, signal);
     return {
-      entries: await inTurns(api.clock, groupingIntentions(reply.Intentions)),
+      entries: await runSliced(api.clock, groupIntentionsSliced(reply.Intentions)),
       headers: metaHeaders(reply, null),
     };
   }
@@ -43,13 +43,13 @@ export async function readServiceIntentions(
 
 /** Replaces all intentions to a service. This is not atomic, but repeating a failed request completes it. */
 export async function setIntentionsTo(
-  api: Api,
+  api: EndpointContext,
   target: WriteRequest,
   name: string,
   wanted: ReturnType<typeof intentionsOf>,
 ): Promise<void> {
   const { Intentions } = await api.caller.call('Intention.List', target);
-  const changes = [...changesTo(intentionsTo(name, Intentions), wanted)];
+  const changes = [...intentionChanges(intentionsTo(name, Intentions), wanted)];
   // The list is filtered, so a token without rights also finds nothing to change.
   if (changes.length === 0) await requireIntentionWrite(api, target, name);
   for (const change of changes) {

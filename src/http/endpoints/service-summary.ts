@@ -1,6 +1,6 @@
-import { type Clock, inTurns, selecting, visitInTurns } from '../../interfaces/index.ts';
 /** Summarizes each service for the UI's list, with its instance count and health. */
-import { sorting, WideMap } from '../../lib/index.ts';
+import { type Clock, runSliced, filterSliced, forEachSliced } from '../../interfaces/index.ts';
+import { sortSliced, ShardedMap } from '../../lib/index.ts';
 import type { GatewayService, ServiceInfo } from '../../model/index.ts';
 
 /** The service metadata key that names the tool that registered the service. */
@@ -19,7 +19,7 @@ interface Summary {
 }
 
 /** One row of the list. */
-export interface ServiceLine {
+export interface ServiceRow {
   readonly Name: string;
   readonly Nodes: readonly string[] | null;
   readonly [field: string]: unknown;
@@ -33,8 +33,8 @@ export async function summarizeServices(
   clock: Clock,
   dump: readonly ServiceInfo[],
   ingressName: (service: string) => string,
-): Promise<readonly ServiceLine[]> {
-  const summaries = new WideMap<string, Summary>();
+): Promise<readonly ServiceRow[]> {
+  const summaries = new ShardedMap<string, Summary>();
   const linked = new Set<GatewayService>();
   const summaryOf = (name: string): Summary => {
     let summary = summaries.get(name);
@@ -45,7 +45,7 @@ export async function summarizeServices(
     }
     return summary;
   };
-  await visitInTurns(clock, dump, ({ Node, Service, Checks = [], GatewayService: link }) => {
+  await forEachSliced(clock, dump, ({ Node, Service, Checks = [], GatewayService: link }) => {
     if (link !== undefined && !linked.has(link)) {
       linked.add(link);
       const { addresses } = summaryOf(link.Service.Name);
@@ -64,15 +64,15 @@ export async function summarizeServices(
       if (Status === 'passing' || Status === 'warning' || Status === 'critical') summary.checks[Status]++;
     }
   });
-  return await inTurns(clock, viewing(summaries.values()));
+  return await runSliced(clock, buildRows(summaries.values()));
 }
 
-function* viewing(all: Iterable<Summary>): Generator<void, readonly ServiceLine[]> {
+function* buildRows(all: Iterable<Summary>): Generator<void, readonly ServiceRow[]> {
   // Even copying the summaries to an array is time-sliced.
-  const summaries = yield* selecting(all, () => true);
-  const views: ServiceLine[] = [];
-  for (const summary of yield* sorting(summaries, (a, b) => (a.name < b.name ? -1 : 1))) {
-    views.push(view(summary, yield* sorting(summary.nodes, (a, b) => (a < b ? -1 : a > b ? 1 : 0))));
+  const summaries = yield* filterSliced(all, () => true);
+  const views: ServiceRow[] = [];
+  for (const summary of yield* sortSliced(summaries, (a, b) => (a.name < b.name ? -1 : 1))) {
+    views.push(view(summary, yield* sortSliced(summary.nodes, (a, b) => (a < b ? -1 : a > b ? 1 : 0))));
     yield;
   }
   return views;
@@ -85,7 +85,7 @@ function addressesOf(link: GatewayService, ingressName: (service: string) => str
 }
 
 /** @param nodes the sorted node names. */
-function view(summary: Summary, nodes: readonly string[]): ServiceLine {
+function view(summary: Summary, nodes: readonly string[]): ServiceRow {
   return {
     Kind: summary.kind || undefined,
     Name: summary.name,

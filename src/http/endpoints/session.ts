@@ -6,7 +6,7 @@ import {
   type SessionRequest,
   type SessionServiceCheck,
 } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { type Decode, decodeBody, durationNs, list, string, struct, uint } from '../json/decode.ts';
 import { ListEncoder } from '../json/encoders.ts';
@@ -19,7 +19,7 @@ import {
   readWithMeta,
 } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, json, jsonBody } from '../response.ts';
+import { type HttpResponse, HttpError, json, jsonBody } from '../response.ts';
 import { nodeName } from './catalog.ts';
 
 /** The default lock delay of a session (ns). */
@@ -80,7 +80,7 @@ const sessionStruct = struct<SessionBody>(
   { unknown: 'ignored' },
 );
 
-export function sessionEndpoints(api: Api): readonly Endpoint[] {
+export function sessionEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     { pattern: '/v1/session/create', methods: { PUT: (request) => create(api, request) } },
     { pattern: '/v1/session/destroy/', methods: { PUT: (request) => destroy(api, request) } },
@@ -91,7 +91,7 @@ export function sessionEndpoints(api: Api): readonly Endpoint[] {
   ];
 }
 
-async function create(api: Api, request: ApiRequest): Promise<Answer> {
+async function create(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   // A body without `Content-Length` is ignored.
   const body = (request.contentLength ?? 0) > 0 ? decodeBody<SessionBody>(await request.body(), sessionStruct) : {};
@@ -118,13 +118,13 @@ function boundChecks(given: Partial<SessionBody>): Pick<Session, 'NodeChecks' | 
   return { NodeChecks, Checks: isDefault || NodeChecks.length === 0 ? null : Checks };
 }
 
-async function destroy(api: Api, request: ApiRequest): Promise<Answer> {
+async function destroy(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   await api.caller.call('Session.Apply', { ...target, Op: 'destroy', Session: { ID: sessionId(request) } });
   return json(request, true);
 }
 
-async function renew(api: Api, request: ApiRequest): Promise<Answer> {
+async function renew(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const target = parseTarget(request, api.options());
   const id = sessionId(request);
   const { Sessions } = await api.caller.call('Session.Renew', { ...target, SessionID: id, Session: id });
@@ -132,7 +132,7 @@ async function renew(api: Api, request: ApiRequest): Promise<Answer> {
   return jsonBody(sessions.body(Sessions, request));
 }
 
-async function info(api: Api, request: ApiRequest): Promise<Answer> {
+async function info(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const SessionID = sessionId(request);
   return read(request, options, (query, signal) =>
@@ -140,29 +140,29 @@ async function info(api: Api, request: ApiRequest): Promise<Answer> {
   );
 }
 
-async function ofNode(api: Api, request: ApiRequest): Promise<Answer> {
+async function ofNode(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const Node = nodeName(request);
   return read(request, options, (query, signal) => api.caller.call('Session.NodeSessions', { ...query, Node }, signal));
 }
 
-async function listAll(api: Api, request: ApiRequest): Promise<Answer> {
+async function listAll(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   return read(request, options, (query, signal) =>
     api.caller.call('Session.List', { ...query, SessionID: '' }, signal),
   );
 }
 
-const nobody: readonly Session[] = Object.freeze([]);
+const noSessions: readonly Session[] = Object.freeze([]);
 
 async function read(
   request: ApiRequest,
   options: ReadOptions,
   call: (query: ReadOptions['query'], signal: AbortSignal | undefined) => Promise<IndexedSessions>,
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const signal = readSignal(request, options);
   const { reply } = await readWithMeta(options, (query) => call(query, signal));
-  return jsonBody(sessions.body(reply.Sessions ?? nobody, request), metaHeaders(reply, null));
+  return jsonBody(sessions.body(reply.Sessions ?? noSessions, request), metaHeaders(reply, null));
 }
 
 function sessionId(request: ApiRequest): string {

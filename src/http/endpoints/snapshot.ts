@@ -1,12 +1,12 @@
 /** `/v1/snapshot`: saves and restores the cluster state. Archives are streamed and never held in memory. */
 import type { Snapshots, SnapshotTarget } from '../../server/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { metaHeaders, parseReadOptions, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, empty } from '../response.ts';
+import { type HttpResponse, empty } from '../response.ts';
 
-export function snapshotEndpoints(api: Api, snapshots: Snapshots): readonly Endpoint[] {
+export function snapshotEndpoints(api: EndpointContext, snapshots: Snapshots): readonly Endpoint[] {
   return [
     {
       pattern: '/v1/snapshot',
@@ -16,20 +16,20 @@ export function snapshotEndpoints(api: Api, snapshots: Snapshots): readonly Endp
   ];
 }
 
-async function save(api: Api, snapshots: Snapshots, request: ApiRequest): Promise<Answer> {
+async function save(api: EndpointContext, snapshots: Snapshots, request: ApiRequest): Promise<HttpResponse> {
   const target = targetOf(parseReadOptions(request, api.options()));
   const { meta, archive } = await snapshots.save(target, request.signal);
   return {
     status: 200,
     headers: [...metaHeaders(meta, null), ['Content-Type', 'application/x-gzip']],
     body: null,
-    pieces: archive,
+    chunks: archive,
   };
 }
 
-async function restore(api: Api, snapshots: Snapshots, request: ApiRequest): Promise<Answer> {
+async function restore(api: EndpointContext, snapshots: Snapshots, request: ApiRequest): Promise<HttpResponse> {
   const target = targetOf(parseReadOptions(request, api.options()));
-  await snapshots.restore(target, request.pieces, request.signal);
+  await snapshots.restore(target, request.bodyStream, request.signal);
   return empty();
 }
 

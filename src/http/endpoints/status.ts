@@ -1,11 +1,11 @@
-import type { Api } from '../endpoint-context.ts';
+/** `/v1/status/`: the Raft leader and voters. These reads never block, but their parameters are validated. */
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';
-/** `/v1/status/`: the Raft leader and voters. These reads never block, but their parameters are validated. */
 import { json } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 
-export function statusEndpoints(api: Api): readonly Endpoint[] {
+export function statusEndpoints(api: EndpointContext): readonly Endpoint[] {
   const get = (pattern: RouteWith<'GET'>, call: 'Status.Leader' | 'Status.Peers'): Endpoint => ({
     pattern,
     ignoresNamespace: true,

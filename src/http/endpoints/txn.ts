@@ -4,36 +4,36 @@
  */
 import { byteStringToUtf8, goQuote } from '../../lib/index.ts';
 import { isTxnRead, type TxnOp, type TxnReadResponse, type TxnResponse, type TxnResult } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { decodeBody } from '../json/decode.ts';
 import { checkView, kvView, nodeView, serviceView } from '../json/record-view.ts';
 import { txnBody } from '../json/txn-body.ts';
 import { metaHeaders, parseReadOptions, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, HttpError, json } from '../response.ts';
+import { type HttpResponse, HttpError, json } from '../response.ts';
 
 /** The maximum number of operations in a transaction. */
 const opsMax = 64;
 
-export function txnEndpoints(api: Api): readonly Endpoint[] {
+export function txnEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [{ pattern: '/v1/txn', ignoresNamespace: true, methods: { PUT: (request) => txn(api, request) } }];
 }
 
-async function txn(api: Api, request: ApiRequest): Promise<Answer> {
+async function txn(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const ops = await readOps(api, request);
   if (ops.every(isTxnRead)) {
     const options = parseReadOptions(request, api.options());
     const reply = await api.caller.call('Txn.Read', { ...options.query, Ops: ops });
     // The read does not block, so the index header is omitted.
-    return answer(request, reply, metaHeaders(reply, null).slice(1));
+    return txnResponse(request, reply, metaHeaders(reply, null).slice(1));
   }
   const reply = await api.caller.call('Txn.Apply', { ...parseTarget(request, api.options()), Ops: ops });
-  return answer(request, reply, []);
+  return txnResponse(request, reply, []);
 }
 
 /** @throws HttpError 400 or 413. */
-async function readOps(api: Api, request: ApiRequest): Promise<readonly TxnOp[]> {
+async function readOps(api: EndpointContext, request: ApiRequest): Promise<readonly TxnOp[]> {
   const { datacenter, kvMaxValueSize } = api.options();
   const { Ops = [] } = decodeBody(await request.body(), txnBody, 'Failed to parse body: ');
   if (Ops.length > opsMax) {
@@ -54,19 +54,19 @@ async function readOps(api: Api, request: ApiRequest): Promise<readonly TxnOp[]>
   return ops;
 }
 
-function answer(
+function txnResponse(
   request: ApiRequest,
   reply: TxnResponse | TxnReadResponse,
   headers: Parameters<typeof json>[2],
-): Answer {
-  const shown = {
+): HttpResponse {
+  const formatted = {
     Results: reply.Results === null ? null : reply.Results.map(resultView),
     Errors: reply.Errors,
     ...('Index' in reply
       ? { Index: reply.Index, LastContact: reply.LastContact, KnownLeader: reply.KnownLeader, ConsistencyLevel: '' }
       : {}),
   };
-  return json(request, shown, headers, reply.Errors === null ? 200 : 409);
+  return json(request, formatted, headers, reply.Errors === null ? 200 : 409);
 }
 
 /** Unlike other views, this one preserves the difference between null and []. */

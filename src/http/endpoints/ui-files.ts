@@ -2,9 +2,9 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import { extname, join, sep } from 'node:path';
 import { type ByteString, byteStringToUtf8 } from '../../lib/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
-import { type Answer, Body, text, textType } from '../response.ts';
+import { type HttpResponse, Body, text, textType } from '../response.ts';
 import { BuiltInUi } from './built-in-ui.ts';
 
 /** Largest file that is served (bytes). */
@@ -29,7 +29,7 @@ const types: Readonly<Record<string, string>> = {
   '.woff2': 'font/woff2',
 };
 
-export function uiEndpoints(api: Api): readonly Endpoint[] {
+export function uiEndpoints(api: EndpointContext): readonly Endpoint[] {
   const { ui } = api.options();
   if (ui === null) return [];
   const { contentPath, dir } = ui;
@@ -39,7 +39,7 @@ export function uiEndpoints(api: Api): readonly Endpoint[] {
       pattern: contentPath,
       declaredAs: '/ui/',
       methods: {
-        GET: async ({ suffix }) => (dir === '' ? await builtIn.answer(suffix) : await file(dir, suffix)),
+        GET: async ({ suffix }) => (dir === '' ? await builtIn.serve(suffix) : await file(dir, suffix)),
       },
       ignoresNamespace: true,
     },
@@ -47,12 +47,12 @@ export function uiEndpoints(api: Api): readonly Endpoint[] {
 }
 
 /** Falls back to the index page for a path that is not a file, because the UI routes on the client. */
-async function file(dir: string, suffix: ByteString): Promise<Answer> {
+async function file(dir: string, suffix: ByteString): Promise<HttpResponse> {
   const found = (await read(dir, byteStringToUtf8(suffix))) ?? (await read(dir, indexFile));
   return found ?? text(404, `404 page not found: ui_dir has no ${indexFile}`);
 }
 
-async function read(dir: string, name: string): Promise<Answer | null> {
+async function read(dir: string, name: string): Promise<HttpResponse | null> {
   try {
     const root = await realpath(dir);
     const path = await realpath(join(root, name));

@@ -1,29 +1,29 @@
-import { inTurns } from '../../interfaces/index.ts';
 /**
  * `/v1/internal/ui/summary`: one compact row per service and node of a datacenter, for lists of 10,000 entries. If the
  * servers lack the RPC or the token cannot read everything, the summary is computed from the readable records. The
  * names of this host's containers are included, because a browser has few connections per host and each blocking query
  * occupies one.
  */
-import { WideMap } from '../../lib/index.ts';
+import { runSliced } from '../../interfaces/index.ts';
+import { ShardedMap } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
   type NodeInfo,
   type NodeSummary,
   type QueryMeta,
   type ServiceSummary,
-  summarizingNode,
-  summarizingService,
+  summarizeNodeSliced,
+  summarizeServiceSliced,
 } from '../../model/index.ts';
 import { authorize } from '../agent-acl.ts';
-import type { RegistratorDoor } from '../agent-api.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { RegistratorApi } from '../agent-api.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { listsBody } from '../json/nested-lists.ts';
 import { metaHeaders, parseReadOptions, readSignal, type ReadOptions } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, type Body, jsonBody } from '../response.ts';
-import { readEvenWithoutLeader } from './ui-nodes.ts';
+import { type HttpResponse, type Body, jsonBody } from '../response.ts';
+import { readWithStaleFallback } from './ui-nodes.ts';
 
 /** The response body. */
 export interface SummaryView {
@@ -51,16 +51,16 @@ const bodies = new WeakMap<
 type Summary = Omit<SummaryView, 'Containers'>;
 type Containers = SummaryView['Containers'];
 const noContainers: Containers = [];
-const containers = new WeakMap<RegistratorDoor, { readonly index: number; readonly list: Containers }>();
+const containers = new WeakMap<RegistratorApi, { readonly index: number; readonly list: Containers }>();
 
-export function summaryEndpoints(api: Api): readonly Endpoint[] {
+export function summaryEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [{ pattern: '/v1/internal/ui/summary', methods: { GET: (request) => readSummary(api, request) } }];
 }
 
-async function readSummary(api: Api, request: ApiRequest): Promise<Answer> {
+async function readSummary(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const signal = readSignal(request, options);
-  const reply = await readEvenWithoutLeader(options, async (query) => {
+  const reply = await readWithStaleFallback(options, async (query) => {
     try {
       return await api.caller.call('Internal.Summary', query, signal);
     } catch (error) {
@@ -72,21 +72,21 @@ async function readSummary(api: Api, request: ApiRequest): Promise<Answer> {
   const Containers = await containersFor(api, request, options.query.Datacenter);
   // Ignore the `pretty` option that `-dev` sets, because whitespace would be two thirds of the body.
   const pretty = request.query.has('pretty');
-  const known = pretty ? undefined : bodies.get(Services);
-  if (known?.of === Containers) return jsonBody(known.body, metaHeaders(reply, null));
+  const cached = pretty ? undefined : bodies.get(Services);
+  if (cached?.of === Containers) return jsonBody(cached.body, metaHeaders(reply, null));
   const body = listsBody({ Services, Nodes, Containers }, { pretty, clock: api.clock });
   if (!pretty) bodies.set(Services, { of: Containers, body });
   return jsonBody(body, metaHeaders(reply, null));
 }
 
-async function containersFor(api: Api, request: ApiRequest, datacenter: string): Promise<Containers> {
+async function containersFor(api: EndpointContext, request: ApiRequest, datacenter: string): Promise<Containers> {
   const { registrator, nodeName } = api.agent;
   if (registrator === undefined || datacenter !== api.agent.datacenter) return noContainers;
   const authorizer = await authorize(api, request);
   if (authorizer?.may('agent:read', nodeName) === false) return noContainers;
   const index = registrator.engines.reduce((sum, engine) => sum + engine.index, 0);
-  const known = containers.get(registrator);
-  if (known?.index === index) return known.list;
+  const cached = containers.get(registrator);
+  if (cached?.index === index) return cached.list;
   const names = new Set(registrator.engines.flatMap((engine) => engine.containerNames()));
   const list = Object.freeze([...names].sort().map((Name) => ({ Name, Node: nodeName })));
   containers.set(registrator, { index, list });
@@ -94,7 +94,7 @@ async function containersFor(api: Api, request: ApiRequest, datacenter: string):
 }
 
 async function summaryOfRecords(
-  api: Api,
+  api: EndpointContext,
   query: ReadOptions['query'],
   signal: AbortSignal | undefined,
 ): Promise<QueryMeta & Summary> {
@@ -102,11 +102,11 @@ async function summaryOfRecords(
   const { Dump, ...meta } = await api.caller.call('Internal.NodeDump', query, signal);
   const { MinQueryIndex: _, ...now } = query;
   const { Nodes: instances } = await api.caller.call('Internal.ServiceDump', now, signal);
-  return { ...meta, ...(await inTurns(api.clock, summarizing(instances, Dump))) };
+  return { ...meta, ...(await runSliced(api.clock, summarize(instances, Dump))) };
 }
 
-function* summarizing(all: readonly CheckServiceNode[], nodes: readonly NodeInfo[]): Generator<void, Summary> {
-  const byName = new WideMap<string, CheckServiceNode[]>();
+function* summarize(all: readonly CheckServiceNode[], nodes: readonly NodeInfo[]): Generator<void, Summary> {
+  const byName = new ShardedMap<string, CheckServiceNode[]>();
   for (const instance of all) {
     const list = byName.get(instance.Service.Service);
     if (list === undefined) byName.add(instance.Service.Service, [instance]);
@@ -114,8 +114,8 @@ function* summarizing(all: readonly CheckServiceNode[], nodes: readonly NodeInfo
     yield;
   }
   const Services: ServiceSummary[] = [];
-  for (const instances of byName.values()) Services.push(yield* summarizingService(instances));
+  for (const instances of byName.values()) Services.push(yield* summarizeServiceSliced(instances));
   const Nodes: NodeSummary[] = [];
-  for (const node of nodes) Nodes.push(yield* summarizingNode(node));
+  for (const node of nodes) Nodes.push(yield* summarizeNodeSliced(node));
   return { Services, Nodes };
 }

@@ -1,42 +1,42 @@
-import { inTurns } from '../../interfaces/index.ts';
 /** `/v1/operator/usage`: counts the services, instances and nodes of a datacenter, as newer Consul versions do. */
+import { runSliced } from '../../interfaces/index.ts';
 import type { NodeInfo, QueryMeta } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { metaHeaders, parseReadOptions, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type Answer, json } from '../response.ts';
+import { type HttpResponse, json } from '../response.ts';
 
 /** The service kinds of the mesh. Connect-native services are counted as an additional kind. */
 const meshKinds = ['connect-proxy', 'ingress-gateway', 'mesh-gateway', 'terminating-gateway'] as const;
 const native = 'connect-native';
 /** The name of the service that servers register for themselves. */
-const serversName = 'consul';
+const serverServiceName = 'consul';
 
-export function usageEndpoints(api: Api): readonly Endpoint[] {
+export function usageEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     { pattern: '/v1/operator/usage', ignoresNamespace: true, methods: { GET: (request) => readUsage(api, request) } },
   ];
 }
 
-async function readUsage(api: Api, request: ApiRequest): Promise<Answer> {
+async function readUsage(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const { query } = options;
   const first = await api.caller.call('Internal.NodeDump', query, readSignal(request, options));
-  const usage = new Map([[query.Datacenter, await inTurns(api.clock, counting(first.Dump))]]);
+  const usage = new Map([[query.Datacenter, await runSliced(api.clock, countUsage(first.Dump))]]);
   if (request.query.has('global')) {
     const { MinQueryIndex: _, ...now } = query;
     for (const Datacenter of await api.caller.call('Catalog.ListDatacenters', now)) {
       if (usage.has(Datacenter)) continue;
       const { Dump } = await api.caller.call('Internal.NodeDump', { ...now, Datacenter });
-      usage.set(Datacenter, await inTurns(api.clock, counting(Dump)));
+      usage.set(Datacenter, await runSliced(api.clock, countUsage(Dump)));
     }
   }
   const { Index, LastContact, KnownLeader }: QueryMeta = first;
   return json(request, { Usage: usage, Index, LastContact, KnownLeader }, metaHeaders(first, null));
 }
 
-function* counting(nodes: readonly NodeInfo[]): Generator<void, Readonly<Record<string, unknown>>> {
+function* countUsage(nodes: readonly NodeInfo[]): Generator<void, Readonly<Record<string, unknown>>> {
   const names = new Set<string>();
   const ofKind = new Map<string, number>();
   let instances = 0;
@@ -49,7 +49,7 @@ function* counting(nodes: readonly NodeInfo[]): Generator<void, Readonly<Record<
       instances++;
       ofKind.set(Kind, (ofKind.get(Kind) ?? 0) + 1);
       if (Connect?.Native === true) natives++;
-      if (Kind === '' && Service !== serversName) billable++;
+      if (Kind === '' && Service !== serverServiceName) billable++;
       yield;
     }
   }

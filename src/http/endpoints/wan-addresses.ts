@@ -3,7 +3,7 @@
  * those that are reachable only within that datacenter.
  */
 import type { CheckServiceNode, Node, NodeService, ServiceNode } from '../../model/index.ts';
-import type { Api } from '../endpoint-context.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
 
 const wan = 'wan';
 
@@ -16,7 +16,7 @@ export interface WanAddresses {
 }
 
 /** Returns null if no translation is needed, which is the usual case. */
-export function wanAddresses(api: Api, datacenter: string): WanAddresses | null {
+export function wanAddresses(api: EndpointContext, datacenter: string): WanAddresses | null {
   const { translateWanAddrs, datacenter: own } = api.options();
   return translateWanAddrs && datacenter !== own ? translated : null;
 }

@@ -62,7 +62,7 @@ const time: Decode<string> = (value, field) => {
 };
 
 /** Clients that read an object before writing it send these server-managed fields back. */
-const own = {
+const serverManagedFields = {
   Hash: ['Hash', ignored],
   CreateIndex: ['CreateIndex', ignored],
   ModifyIndex: ['ModifyIndex', ignored],
@@ -83,7 +83,7 @@ export const tokenBody = struct<ACLToken>({
   ExpirationTime: ['ExpirationTime', time],
   ExpirationTTL: ['ExpirationTTL', durationNs],
   CreateTime: ['CreateTime', ignored],
-  ...own,
+  ...serverManagedFields,
 });
 
 export const policyBody = struct<ACLPolicy>({
@@ -92,7 +92,7 @@ export const policyBody = struct<ACLPolicy>({
   Description: ['Description', string],
   Rules: ['Rules', string],
   Datacenters: ['Datacenters', list(string, '')],
-  ...own,
+  ...serverManagedFields,
 });
 
 export const roleBody = struct<ACLRole>({
@@ -103,7 +103,7 @@ export const roleBody = struct<ACLRole>({
   ServiceIdentities: ['ServiceIdentities', serviceIdentities],
   NodeIdentities: ['NodeIdentities', nodeIdentities],
   TemplatedPolicies: ['TemplatedPolicies', templatedPolicies],
-  ...own,
+  ...serverManagedFields,
 });
 
 export const authMethodBody = struct<ACLAuthMethod>({

@@ -2,18 +2,18 @@
  * Builds large bodies in time slices, because encoding 100,000 services at once would block gossip, checks and DNS for
  * seconds. Small bodies are built synchronously.
  */
-import { type Clock, inTurns } from '../../interfaces/index.ts';
-import { ClientGone } from '../request.ts';
-import { Body, type WithLayout } from '../response.ts';
+import { type Clock, runSliced } from '../../interfaces/index.ts';
+import { ClientDisconnectedError } from '../request.ts';
+import { Body, type JsonLayout } from '../response.ts';
 
 /**
  * The number of characters that are converted to bytes at a time. Until then they form a rope of small strings, which
  * the garbage collector has to copy.
  */
-const sliceLettersMin = 64 * 1024;
+const sliceCharsMin = 64 * 1024;
 
 /** The context for building a body. `ApiRequest` implements it. */
-export interface BodyPlan extends WithLayout {
+export interface BodyContext extends JsonLayout {
   readonly clock: Clock;
   /** Whether the client has disconnected. */
   readonly abandoned?: boolean;
@@ -23,14 +23,14 @@ export interface BodyPlan extends WithLayout {
  * Like {@link joinChunks}, for a body that is not shared. Throws {@link ClientDisconnectedError} if the client
  * disconnects.
  */
-export function joinPiecesFor(plan: BodyPlan, pieces: Iterable<string>): Body | Promise<Body> {
-  return joinPieces(whileAsked(plan, pieces), plan.clock);
+export function joinChunksForClient(context: BodyContext, chunks: Iterable<string>): Body | Promise<Body> {
+  return joinChunks(whileConnected(context, chunks), context.clock);
 }
 
-function* whileAsked(plan: BodyPlan, pieces: Iterable<string>): Generator<string, void> {
-  for (const piece of pieces) {
-    if (plan.abandoned === true) throw new ClientGone();
-    yield piece;
+function* whileConnected(context: BodyContext, chunks: Iterable<string>): Generator<string, void> {
+  for (const chunk of chunks) {
+    if (context.abandoned === true) throw new ClientDisconnectedError();
+    yield chunk;
   }
 }
 
@@ -38,16 +38,16 @@ function* whileAsked(plan: BodyPlan, pieces: Iterable<string>): Generator<string
  * Joins strings into a body. Their source data must not change until the body is complete.
  * @returns a promise if the work needs more than one time slice.
  */
-export function joinPieces(pieces: Iterable<string>, clock: Clock): Body | Promise<Body> {
-  return inTurns(clock, joining(pieces));
+export function joinChunks(chunks: Iterable<string>, clock: Clock): Body | Promise<Body> {
+  return runSliced(clock, joinSteps(chunks));
 }
 
-function* joining(pieces: Iterable<string>): Generator<void, Body> {
+function* joinSteps(chunks: Iterable<string>): Generator<void, Body> {
   const slices: Buffer[] = [];
   let text = '';
-  for (const piece of pieces) {
-    text += piece;
-    if (text.length >= sliceLettersMin) {
+  for (const chunk of chunks) {
+    text += chunk;
+    if (text.length >= sliceCharsMin) {
       slices.push(Buffer.from(text, 'utf8'));
       text = '';
     }

@@ -3,16 +3,16 @@
  * encoding pass.
  */
 import { encodeGoJson, encodeGoJsonString } from '../../codec/index.ts';
-import { inOnePiece, numberOfName, WideWeakMap } from '../../lib/index.ts';
-import type { WithLayout } from '../response.ts';
+import { flattenString, hashName, ShardedWeakMap } from '../../lib/index.ts';
+import type { JsonLayout } from '../response.ts';
 
-type Pieces = Generator<string, undefined>;
+type Chunks = Generator<string, undefined>;
 
 /** A large field of a record, which is encoded in chunks. */
-export type Long = (layout: WithLayout, depth: number) => Pieces;
+export type ChunkedField = (layout: JsonLayout, depth: number) => Chunks;
 
-interface TextsOptions<T> {
-  /** See {@link WideWeakMap.get}. The default is the record's `ModifyIndex`. */
+interface RecordEncoderOptions<T> {
+  /** See {@link ShardedWeakMap.get}. The default is the record's `ModifyIndex`. */
   readonly numberOf?: (record: T) => number;
   /**
    * Returns the fields of a record that is too large to encode at once, some of them as {@link ChunkedField}. Returns
@@ -23,55 +23,55 @@ interface TextsOptions<T> {
    * Whether compact JSON is cached (the default). Disable this for tiny records that may be created for a single
    * response, because clearing hundreds of thousands of dead weak entries prolongs garbage collection.
    */
-  readonly areKept?: boolean;
+  readonly isCached?: boolean;
 }
 
 /**
  * The number of records per list whose JSON is cached. V8 scans weak maps during a GC pause: with the JSON of 100,000
  * services, each major GC blocked the event loop for 40 to 120 ms, compared with 15 ms without it.
  */
-const keptOfListMax = 10_000;
+const cachedPerListMax = 10_000;
 
 /** Encodes one kind of record and, unless disabled, caches its compact JSON. */
-export class Texts<T extends object> {
+export class RecordEncoder<T extends object> {
   readonly #view: (record: T) => unknown;
   readonly #longView: (record: T) => Readonly<Record<string, unknown>> | null;
-  readonly #compact = new WideWeakMap<T, string>();
-  readonly #areKept: boolean;
+  readonly #compact = new ShardedWeakMap<T, string>();
+  readonly #isCached: boolean;
   readonly numberOf: (record: T) => number;
 
   constructor(
     view: (record: T) => unknown,
-    { numberOf = writeOf, longView = () => null, areKept = true }: TextsOptions<T> = {},
+    { numberOf = modifyIndexOf, longView = () => null, isCached = true }: RecordEncoderOptions<T> = {},
   ) {
-    this.#areKept = areKept;
+    this.#isCached = isCached;
     this.#view = view;
     this.#longView = longView;
     this.numberOf = numberOf;
   }
 
   /** @param number null if the record's JSON must not be cached. */
-  *pieces(before: string, record: T, number: number | null, layout: WithLayout, depth: number): Pieces {
+  *chunks(before: string, record: T, number: number | null, layout: JsonLayout, depth: number): Chunks {
     const fields = this.#longView(record);
     if (fields !== null) {
       yield before;
-      yield* fieldPieces(fields, layout, depth);
-    } else yield this.#piece(before, record, number, layout, depth);
+      yield* fieldChunks(fields, layout, depth);
+    } else yield this.#chunk(before, record, number, layout, depth);
   }
 
-  #piece(before: string, record: T, number: number | null, { pretty }: WithLayout, depth: number): string {
+  #chunk(before: string, record: T, number: number | null, { pretty }: JsonLayout, depth: number): string {
     if (pretty) return before + prettyAt(depth, this.#view(record));
-    if (!this.#areKept || number === null) return before + encodeGoJson(this.#view(record));
+    if (!this.#isCached || number === null) return before + encodeGoJson(this.#view(record));
     let text = this.#compact.get(record, number);
     if (text === undefined) {
-      text = inOnePiece(encodeGoJson(this.#view(record)));
+      text = flattenString(encodeGoJson(this.#view(record)));
       this.#compact.set(record, number, text);
     }
     return before + text;
   }
 }
 
-const writeOf = ({ ModifyIndex = 0 }: { readonly ModifyIndex?: number }): number => ModifyIndex;
+const modifyIndexOf = ({ ModifyIndex = 0 }: { readonly ModifyIndex?: number }): number => ModifyIndex;
 
 /**
  * Pretty-prints a value at the given depth. Newlines occur only between values, because those in strings are escaped.
@@ -85,41 +85,41 @@ function prettyAt(depth: number, value: unknown): string {
 const indent = '    ';
 
 /** Returns the whitespace before each element and before the closing bracket of a non-empty container. */
-export function gaps({ pretty }: WithLayout, depth: number): { readonly inner: string; readonly outer: string } {
+export function gaps({ pretty }: JsonLayout, depth: number): { readonly inner: string; readonly outer: string } {
   if (!pretty) return { inner: '', outer: '' };
   const outer = `\n${indent.repeat(depth)}`;
   return { inner: outer + indent, outer };
 }
 
-export function* listPieces<T extends object>(
+export function* listChunks<T extends object>(
   list: Iterable<T>,
-  texts: Texts<T>,
-  layout: WithLayout,
+  texts: RecordEncoder<T>,
+  layout: JsonLayout,
   depth: number,
-): Pieces {
+): Chunks {
   const { inner, outer } = gaps(layout, depth);
   let before = `[${inner}`;
   let count = 0;
   for (const record of list) {
-    yield* texts.pieces(before, record, count++ < keptOfListMax ? texts.numberOf(record) : null, layout, depth + 1);
+    yield* texts.chunks(before, record, count++ < cachedPerListMax ? texts.numberOf(record) : null, layout, depth + 1);
     before = `,${inner}`;
   }
   yield before.startsWith('[') ? '[]' : `${outer}]`;
 }
 
 /** Encodes a list without caching. */
-export function unkeptList<T extends object>(list: Iterable<T>, view: (record: T) => unknown): Long {
-  const texts = new Texts(view, { areKept: false });
-  return (layout, depth) => listPieces(list, texts, layout, depth);
+export function uncachedList<T extends object>(list: Iterable<T>, view: (record: T) => unknown): ChunkedField {
+  const texts = new RecordEncoder(view, { isCached: false });
+  return (layout, depth) => listChunks(list, texts, layout, depth);
 }
 
-export function* mapPieces<T extends object>(
+export function* mapChunks<T extends object>(
   records: NamedRecords<T>,
-  texts: Texts<T>,
-  layout: WithLayout,
+  texts: RecordEncoder<T>,
+  layout: JsonLayout,
   depth: number,
   keep: (record: T) => boolean = () => true,
-): Pieces {
+): Chunks {
   const { inner, outer } = gaps(layout, depth);
   const colon = layout.pretty ? ': ' : ':';
   let before = `{${inner}`;
@@ -127,7 +127,7 @@ export function* mapPieces<T extends object>(
   for (const [name, record] of records) {
     if (keep(record)) {
       const text = before + encodeGoJsonString(name) + colon;
-      yield* texts.pieces(text, record, count++ < keptOfListMax ? numberOfName(name) : null, layout, depth + 1);
+      yield* texts.chunks(text, record, count++ < cachedPerListMax ? hashName(name) : null, layout, depth + 1);
       before = `,${inner}`;
     } else yield '';
   }
@@ -135,7 +135,7 @@ export function* mapPieces<T extends object>(
 }
 
 /** Encodes an object in which some fields are {@link ChunkedField}. At least one field must be defined. */
-export function* fieldPieces(fields: Readonly<Record<string, unknown>>, layout: WithLayout, depth: number): Pieces {
+export function* fieldChunks(fields: Readonly<Record<string, unknown>>, layout: JsonLayout, depth: number): Chunks {
   const { inner, outer } = gaps(layout, depth);
   const colon = layout.pretty ? ': ' : ':';
   let before = `{${inner}`;
@@ -144,23 +144,23 @@ export function* fieldPieces(fields: Readonly<Record<string, unknown>>, layout: 
     const text = before + encodeGoJsonString(name) + colon;
     if (typeof value === 'function') {
       yield text;
-      yield* (value as Long)(layout, depth + 1);
+      yield* (value as ChunkedField)(layout, depth + 1);
     } else yield text + (layout.pretty ? prettyAt(depth + 1, value) : encodeGoJson(value));
     before = `,${inner}`;
   }
   yield `${outer}}`;
 }
 
-export function* withEnd(pieces: Pieces, { pretty }: WithLayout): Pieces {
-  yield* pieces;
+export function* withFinalNewline(chunks: Chunks, { pretty }: JsonLayout): Chunks {
+  yield* chunks;
   if (pretty) yield '\n';
 }
 
-export function* textPieces<T extends string>(
+export function* stringChunks<T extends string>(
   list: readonly T[],
   textOf: (value: T) => string,
   { inner, outer }: ReturnType<typeof gaps>,
-): Pieces {
+): Chunks {
   let before = `[${inner}`;
   for (const value of list) {
     yield before + encodeGoJsonString(textOf(value));

@@ -15,7 +15,7 @@ import {
   unknownKindText,
 } from '../../model/index.ts';
 import { parseBool } from '../read-options.ts';
-import { saysNothing, withFloats } from './decode.ts';
+import { isZeroValue, withFloats } from './decode.ts';
 
 type Type =
   | 'string'
@@ -260,10 +260,10 @@ function fieldsByName(fields: Fields): ReadonlyMap<string, Field> {
 class Decoder {
   readonly #problems: string[] = [];
   readonly #unknown: string[] = [];
-  readonly #refusesUnknown: boolean;
+  readonly #rejectsUnknown: boolean;
 
   constructor(options: { readonly unknown?: 'ignored' } = {}) {
-    this.#refusesUnknown = options.unknown !== 'ignored';
+    this.#rejectsUnknown = options.unknown !== 'ignored';
   }
 
   /** @throws ConfigEntryError that lists all problems. Unknown keys are reported only if there is no other problem. */
@@ -272,7 +272,7 @@ class Decoder {
       const lines = this.#problems.toSorted().map((problem) => `* ${problem}`);
       throw new ConfigEntryError(`${lines.length} error(s) decoding:\n\n${lines.join('\n')}`);
     }
-    if (this.#refusesUnknown && this.#unknown.length > 0) {
+    if (this.#rejectsUnknown && this.#unknown.length > 0) {
       throw new ConfigEntryError(
         multiErrorText(
           this.#unknown.map((key) => {
@@ -293,7 +293,7 @@ class Decoder {
     const byName = fieldsByName(fields);
     for (const [key, value] of Object.entries(given)) {
       const found = byName.get(key.toLowerCase());
-      if (found === undefined && saysNothing(value)) continue;
+      if (found === undefined && isZeroValue(value)) continue;
       if (found === undefined) this.#unknown.push(path + (path === '' ? '' : '.') + key);
       else {
         const given = isListType(found.type) ? value : unwrapped(value);
@@ -315,8 +315,8 @@ class Decoder {
         if (typeof value === 'boolean') return value;
         if (typeof value === 'number') return value !== 0;
         if (typeof value !== 'string') return this.#mismatch(path, 'bool', value, false);
-        const told = value === '' ? false : parseBool(value);
-        return told ?? this.#unparsable(path, 'bool', 'ParseBool', value, false);
+        const parsed = value === '' ? false : parseBool(value);
+        return parsed ?? this.#unparsable(path, 'bool', 'ParseBool', value, false);
       }
       case 'int': {
         const number = this.#number(value);
@@ -423,10 +423,10 @@ function kindOf(value: unknown): string {
 /** Formats a struct for a response. */
 export function fieldsView(fields: Fields, record: object): Readonly<Record<string, unknown>> {
   const view: Record<string, unknown> = {};
-  for (const { name, type, always: even } of fields) {
+  for (const { name, type, always: isAlwaysWritten } of fields) {
     const value = (record as Readonly<Record<string, unknown>>)[name];
     const shown = valueView(type, value);
-    if (even || !isEmpty(type, shown)) view[name] = shown;
+    if (isAlwaysWritten || !isEmpty(type, shown)) view[name] = shown;
   }
   return view;
 }

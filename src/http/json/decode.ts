@@ -41,14 +41,14 @@ export const bool: Decode<boolean> = (value, field) => {
 };
 
 export const int: Decode<number> = (value, field) => {
-  if (!Number.isSafeInteger(value)) throw unfit(value, field, 'int');
+  if (!Number.isSafeInteger(value)) throw numberError(value, field, 'int');
   return value as number;
 };
 
 /** Decodes an unsigned 64-bit integer. */
 export const uint64: Decode<bigint> = (value, field) => {
   const number = typeof value === 'bigint' || Number.isInteger(value) ? BigInt(value as bigint | number) : -1n;
-  if (number < 0n || number >= 2n ** 64n) throw unfit(value, field, 'uint64');
+  if (number < 0n || number >= 2n ** 64n) throw numberError(value, field, 'uint64');
   return number;
 };
 
@@ -59,7 +59,7 @@ export const uint: Decode<number> = (value, field) => {
 };
 
 /** Returns an error that quotes a number that does not fit the field, or a {@link mismatch} for other types. */
-function unfit(value: unknown, field: string, type: string): DecodeError {
+function numberError(value: unknown, field: string, type: string): DecodeError {
   if (typeof value !== 'number' && typeof value !== 'bigint') return mismatch(value, field, type);
   return new DecodeError(`json: cannot unmarshal number ${String(value)} into Go ${placeOf(field)} of type ${type}`);
 }
@@ -93,7 +93,7 @@ const int64End = 2 ** 63;
 export const durationNs: Decode<number> = (value, field) => {
   if (typeof value === 'number' || typeof value === 'bigint') {
     const ns = Math.trunc(Number(value));
-    if (Math.abs(ns) >= int64End) throw unfit(value, field, 'time.Duration');
+    if (Math.abs(ns) >= int64End) throw numberError(value, field, 'time.Duration');
     return ns;
   }
   if (typeof value !== 'string') throw mismatch(value, field, 'duration');
@@ -154,7 +154,7 @@ export function struct<T extends object>(
     for (const [name, item] of Object.entries(value as Record<string, unknown>)) {
       const entry = byName.get(name.toLowerCase());
       if (entry === undefined) {
-        if (options.unknown === 'ignored' || (options.unknown !== 'refused' && saysNothing(item))) continue;
+        if (options.unknown === 'ignored' || (options.unknown !== 'refused' && isZeroValue(item))) continue;
         throw new DecodeError(`json: unknown field ${JSON.stringify(name)}`);
       }
       if (item === null) continue;
@@ -166,11 +166,11 @@ export function struct<T extends object>(
 }
 
 /** Returns whether a value is a Go zero value, or contains only zero values. */
-export function saysNothing(value: unknown): boolean {
+export function isZeroValue(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) {
     return value === null || value === '' || value === '0s' || value === false || value === 0 || value === 0n;
   }
-  return Object.values(value).every(saysNothing);
+  return Object.values(value).every(isZeroValue);
 }
 
 /** Accepts a field and discards its value. */

@@ -2,9 +2,18 @@
  * Encodes list bodies. Records are immutable, so the JSON of each record and each list is cached by identity, and an
  * unchanged response costs only one write.
  */
-import { type Answer, type Body, type Header, jsonBody } from '../response.ts';
-import { type BodyPlan, joinPieces, joinPiecesFor } from './chunked-body.ts';
-import { gaps, listPieces, mapPieces, type NamedRecords, textPieces, Texts, unkeptList, withEnd } from './chunks.ts';
+import { type HttpResponse, type Body, type Header, jsonBody } from '../response.ts';
+import { type BodyContext, joinChunks, joinChunksForClient } from './chunked-body.ts';
+import {
+  gaps,
+  listChunks,
+  mapChunks,
+  type NamedRecords,
+  stringChunks,
+  RecordEncoder,
+  uncachedList,
+  withFinalNewline,
+} from './chunks.ts';
 
 /**
  * Caches bodies in weak maps keyed by immutable values, so the cache needs no size limit. The JSON of each record is
@@ -15,20 +24,20 @@ abstract class BodyEncoder<T extends object> {
   readonly #compact = new WeakMap<T, Body | Promise<Body>>();
   readonly #pretty = new WeakMap<T, Body | Promise<Body>>();
 
-  protected abstract encode(value: T, plan: BodyPlan): Body | Promise<Body>;
+  protected abstract encode(value: T, context: BodyContext): Body | Promise<Body>;
 
   /**
    * Returns the body for `value`, which must never change afterwards.
    * @returns a promise while a large body is being built. Concurrent callers share it.
    */
-  body(value: T, plan: BodyPlan): Body | Promise<Body> {
-    const bodies = plan.pretty ? this.#pretty : this.#compact;
+  body(value: T, context: BodyContext): Body | Promise<Body> {
+    const bodies = context.pretty ? this.#pretty : this.#compact;
     let body = bodies.get(value);
     if (body === undefined) {
-      bodies.set(value, (body = this.encode(value, plan)));
+      bodies.set(value, (body = this.encode(value, context)));
       if (body instanceof Promise) {
         body.then(
-          (made) => bodies.set(value, made),
+          (built) => bodies.set(value, built),
           () => bodies.delete(value),
         );
       }
@@ -39,20 +48,20 @@ abstract class BodyEncoder<T extends object> {
 
 /** Encodes lists of one kind of record. */
 export class ListEncoder<T extends object> extends BodyEncoder<readonly T[]> {
-  readonly #texts: Texts<T>;
+  readonly #recordEncoder: RecordEncoder<T>;
 
-  constructor(...views: ConstructorParameters<typeof Texts<T>>) {
+  constructor(...views: ConstructorParameters<typeof RecordEncoder<T>>) {
     super();
-    this.#texts = new Texts(...views);
+    this.#recordEncoder = new RecordEncoder(...views);
   }
 
-  protected encode(list: readonly T[], plan: BodyPlan): Body | Promise<Body> {
-    return joinPieces(withEnd(listPieces(list, this.#texts, plan, 0), plan), plan.clock);
+  protected encode(list: readonly T[], context: BodyContext): Body | Promise<Body> {
+    return joinChunks(withFinalNewline(listChunks(list, this.#recordEncoder, context, 0), context), context.clock);
   }
 }
 
 /** Encodes lists of strings. */
-export class TextsEncoder<T extends string> extends BodyEncoder<readonly T[]> {
+export class StringListEncoder<T extends string> extends BodyEncoder<readonly T[]> {
   readonly #textOf: (value: T) => string;
 
   constructor(textOf: (value: T) => string) {
@@ -60,36 +69,42 @@ export class TextsEncoder<T extends string> extends BodyEncoder<readonly T[]> {
     this.#textOf = textOf;
   }
 
-  protected encode(list: readonly T[], plan: BodyPlan): Body | Promise<Body> {
-    return joinPieces(withEnd(textPieces(list, this.#textOf, gaps(plan, 0)), plan), plan.clock);
+  protected encode(list: readonly T[], context: BodyContext): Body | Promise<Body> {
+    return joinChunks(withFinalNewline(stringChunks(list, this.#textOf, gaps(context, 0)), context), context.clock);
   }
 }
 
 /** Encodes records as an object keyed by name. */
 export class MapEncoder<T extends object> extends BodyEncoder<NamedRecords<T>> {
-  readonly #texts: Texts<T>;
+  readonly #recordEncoder: RecordEncoder<T>;
 
-  constructor(...views: ConstructorParameters<typeof Texts<T>>) {
+  constructor(...views: ConstructorParameters<typeof RecordEncoder<T>>) {
     super();
-    this.#texts = new Texts(...views);
+    this.#recordEncoder = new RecordEncoder(...views);
   }
 
-  protected encode(records: NamedRecords<T>, plan: BodyPlan): Body | Promise<Body> {
-    return joinPieces(withEnd(mapPieces(records, this.#texts, plan, 0), plan), plan.clock);
+  protected encode(records: NamedRecords<T>, context: BodyContext): Body | Promise<Body> {
+    return joinChunks(withFinalNewline(mapChunks(records, this.#recordEncoder, context, 0), context), context.clock);
   }
 
   /** Encodes the records that `keep` accepts. Filtering is time-sliced too, and the body is not cached. */
-  bodyOf(records: NamedRecords<T>, plan: BodyPlan, keep: (record: T) => boolean): Body | Promise<Body> {
-    return joinPiecesFor(plan, withEnd(mapPieces(records, this.#texts, plan, 0, keep), plan));
+  bodyOf(records: NamedRecords<T>, context: BodyContext, keep: (record: T) => boolean): Body | Promise<Body> {
+    return joinChunksForClient(
+      context,
+      withFinalNewline(mapChunks(records, this.#recordEncoder, context, 0, keep), context),
+    );
   }
 }
 
 /** Responds with a list that is temporary or rarely requested. Encoding is time-sliced and nothing is cached. */
 export function jsonList<T extends object>(
-  plan: BodyPlan,
+  context: BodyContext,
   list: readonly T[],
   view: (record: T) => unknown,
   headers: readonly Header[] = [],
-): Answer | Promise<Answer> {
-  return jsonBody(joinPiecesFor(plan, withEnd(unkeptList(list, view)(plan, 0), plan)), headers);
+): HttpResponse | Promise<HttpResponse> {
+  return jsonBody(
+    joinChunksForClient(context, withFinalNewline(uncachedList(list, view)(context, 0), context)),
+    headers,
+  );
 }

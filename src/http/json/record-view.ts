@@ -19,7 +19,7 @@ import {
   type ServiceNode,
   type Upstream,
   type Weights,
-  shownEmptyCheckDefinition,
+  apiEmptyCheckDefinition,
 } from '../../model/index.ts';
 
 /** Converts a record to the object that is encoded. Undefined fields are omitted. */
@@ -235,7 +235,7 @@ export const agentHealthCheckView: View<HealthCheck> = (check) => ({
   ServiceName: check.ServiceName,
   ServiceTags: check.ServiceTags === null || check.ServiceTags.length === 0 ? null : check.ServiceTags,
   Type: '',
-  Definition: shownEmptyCheckDefinition,
+  Definition: apiEmptyCheckDefinition,
   CreateIndex: check.CreateIndex,
   ModifyIndex: check.ModifyIndex,
 });

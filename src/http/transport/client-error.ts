@@ -6,22 +6,22 @@ import { notAllowed } from '../dispatch.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { percentDecode } from '../query-string.ts';
 import { empty, type Header } from '../response.ts';
-import type { Unreadable } from './listeners.ts';
+import type { HttpParseError } from './listeners.ts';
 
 /** How long the connection stays open so that the client can read the error. */
 const lingerMs = 500;
 
 /** Status lines by Node.js error code. */
-const unreadableStatus: Readonly<Record<string, string>> = {
+const statusByErrorCode: Readonly<Record<string, string>> = {
   HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
 };
 
 /** The parser rejects unknown methods. They get the 405 or 404 that Consul returns instead of a generic 400. */
-export function refuseUnreadable(
-  error: Unreadable,
+export function respondToParseError(
+  error: HttpParseError,
   socket: Duplex,
-  parts: {
+  deps: {
     readonly clock: Clock;
     readonly endpointAt: (path: ByteString) => Endpoint | null;
     readonly common: readonly Header[];
@@ -31,29 +31,29 @@ export function refuseUnreadable(
   const packet = Buffer.isBuffer(error.rawPacket) ? error.rawPacket.toString('latin1') : '';
   const line = /^([A-Z]+) (\/\S*) HTTP\/1\.[01]\r?\n/.exec(packet);
   if (error.code !== 'HPE_INVALID_METHOD' || line === null) {
-    const status = unreadableStatus[error.code ?? ''] ?? '400 Bad Request';
+    const status = statusByErrorCode[error.code ?? ''] ?? '400 Bad Request';
     const head = `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n`;
     socket.end(head + status);
     // Closing immediately would reset the connection while the response is in transit.
-    parts.clock.after(lingerMs, () => socket.destroy());
+    deps.clock.after(lingerMs, () => socket.destroy());
     return;
   }
   const [, method = '', url = ''] = line;
   const path = percentDecode(url.split('?', 1)[0]!);
-  const endpoint = path === null ? null : parts.endpointAt(path);
-  const answer = endpoint === null ? empty(404) : notAllowed(endpoint, method);
+  const endpoint = path === null ? null : deps.endpointAt(path);
+  const response = endpoint === null ? empty(404) : notAllowed(endpoint, method);
   const headers: Header[] = [
-    ...(endpoint === null ? [] : parts.common),
-    ...answer.headers,
-    ['Content-Length', String(answer.body?.bytes.length ?? 0)],
+    ...(endpoint === null ? [] : deps.common),
+    ...response.headers,
+    ['Content-Length', String(response.body?.bytes.length ?? 0)],
     ['Connection', 'close'],
   ];
-  const phrase = answer.status === 405 ? 'Method Not Allowed' : 'Not Found';
+  const phrase = response.status === 405 ? 'Method Not Allowed' : 'Not Found';
   const head = headers.map(([name, value]) => `${name}: ${value}\r\n`).join('');
   socket.end(
     Buffer.concat([
-      Buffer.from(`HTTP/1.1 ${answer.status} ${phrase}\r\n${head}\r\n`, 'latin1'),
-      answer.body?.bytes ?? new Uint8Array(),
+      Buffer.from(`HTTP/1.1 ${response.status} ${phrase}\r\n${head}\r\n`, 'latin1'),
+      response.body?.bytes ?? new Uint8Array(),
     ]),
   );
 }

@@ -26,7 +26,7 @@ interface Client {
  * disconnecting), or when the server stops. If that has already happened, it calls `callback` immediately.
  * @returns a function that unsubscribes.
  */
-export type OnGone = (socket: Socket, callback: () => void) => () => void;
+export type OnDisconnect = (socket: Socket, callback: () => void) => () => void;
 
 export class Connections {
   readonly #clock: Clock;
@@ -36,17 +36,17 @@ export class Connections {
   readonly #clients = new Map<string, Client>();
   /** Keyed by {@link remoteEndpointOf}, because a TLS socket is a different object from its TCP socket. */
   readonly #refused = new Set<string>();
-  readonly #onGoneBySocket = new Map<Socket, Set<() => void>>();
+  readonly #callbacksBySocket = new Map<Socket, Set<() => void>>();
   #ended = false;
 
-  constructor(parts: { readonly perClientMax: () => number; readonly clock: Clock; readonly logger: Logger }) {
-    this.#perClientMax = parts.perClientMax;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
+  constructor(deps: { readonly perClientMax: () => number; readonly clock: Clock; readonly logger: Logger }) {
+    this.#perClientMax = deps.perClientMax;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
   }
 
   /** Counts a connection. An over-limit connection is marked for a 429, or closed if too many are marked already. */
-  take(socket: Socket): void {
+  admit(socket: Socket): void {
     const address = addressOf(socket);
     if (address === '') return;
     let client = this.#clients.get(address);
@@ -60,7 +60,7 @@ export class Connections {
   }
 
   #refuse(socket: Socket, client: Client, max: number): void {
-    const from = endOf(socket);
+    const from = remoteEndpointOf(socket);
     const now = this.#clock.monotonicMs();
     if (now - client.warnedAtMs >= warningIntervalMs) {
       client.warnedAtMs = now;
@@ -71,30 +71,30 @@ export class Connections {
       return;
     }
     this.#refused.add(from);
-    const silent = this.#clock.after(refusedMs, () => socket.destroy());
+    const idleTimer = this.#clock.after(refusedMs, () => socket.destroy());
     socket.once('close', () => {
-      silent.cancel();
+      idleTimer.cancel();
       this.#refused.delete(from);
     });
   }
 
   /** Returns whether a connection exceeds its client's limit and is open only to receive the 429. */
   isRefused(socket: Socket): boolean {
-    return this.#refused.size > 0 && this.#refused.has(endOf(socket));
+    return this.#refused.size > 0 && this.#refused.has(remoteEndpointOf(socket));
   }
 
   /** Uses one set of socket listeners per connection, regardless of the number of waiting requests. */
-  readonly onGone: OnGone = (socket, callback) => {
+  readonly onDisconnect: OnDisconnect = (socket, callback) => {
     if (this.#ended || socket.destroyed || socket.readableEnded) {
       callback();
       return () => undefined;
     }
-    let callbacks = this.#onGoneBySocket.get(socket);
+    let callbacks = this.#callbacksBySocket.get(socket);
     if (callbacks === undefined) {
-      this.#onGoneBySocket.set(socket, (callbacks = new Set()));
-      const tell = (): void => this.#tellGone(socket);
-      socket.once('end', tell);
-      socket.once('close', tell);
+      this.#callbacksBySocket.set(socket, (callbacks = new Set()));
+      const notify = (): void => this.#notifyDisconnect(socket);
+      socket.once('end', notify);
+      socket.once('close', notify);
     }
     callbacks.add(callback);
     return () => callbacks.delete(callback);
@@ -108,12 +108,12 @@ export class Connections {
   /** Treats all current and future connections as disconnected when the server stops. */
   end(): void {
     this.#ended = true;
-    for (const socket of this.#onGoneBySocket.keys()) this.#tellGone(socket);
+    for (const socket of this.#callbacksBySocket.keys()) this.#notifyDisconnect(socket);
   }
 
-  #tellGone(socket: Socket): void {
-    const callbacks = this.#onGoneBySocket.get(socket);
-    this.#onGoneBySocket.delete(socket);
+  #notifyDisconnect(socket: Socket): void {
+    const callbacks = this.#callbacksBySocket.get(socket);
+    this.#callbacksBySocket.delete(socket);
     callbacks?.forEach((callback) => callback());
   }
 }
@@ -126,7 +126,7 @@ export function addressOf({ remoteAddress = '' }: Socket): string {
 }
 
 /** Returns the client's address and port for the log, or "" if the socket has none or is closed. */
-export function endOf(socket: Socket): string {
+export function remoteEndpointOf(socket: Socket): string {
   return socket.remoteAddress === undefined ? '' : hostPort(addressOf(socket), socket.remotePort ?? 0);
 }
 

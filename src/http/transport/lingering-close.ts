@@ -5,28 +5,28 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../interfaces/index.ts';
-import type { OnGone } from './connections.ts';
+import type { OnDisconnect } from './connections.ts';
 
 /** How long the unread request body is drained (ms). 30 MB take 24 s at 10 Mbit/s. */
-const sendingMs = 60_000;
+const drainTimeoutMs = 60_000;
 
 /** Writes the whole response now and closes the connection once the client has finished sending. */
-export function answerLast(
+export function respondAndClose(
   { incoming, response, socket }: { incoming: IncomingMessage; response: ServerResponse; socket: Socket },
   bytes: Uint8Array | null,
-  { clock, onGone }: { readonly clock: Clock; readonly onGone: OnGone },
+  { clock, onDisconnect }: { readonly clock: Clock; readonly onDisconnect: OnDisconnect },
 ): void {
   response.shouldKeepAlive = false;
   if (bytes === null) response.flushHeaders();
   else response.write(bytes);
   const end = (): void => void response.end();
   if (incoming.complete) return end();
-  const late = clock.after(sendingMs, end);
-  const forget = onGone(socket, end);
+  const timeout = clock.after(drainTimeoutMs, end);
+  const unsubscribe = onDisconnect(socket, end);
   incoming.once('end', end);
   response.once('close', () => {
-    late.cancel();
-    forget();
+    timeout.cancel();
+    unsubscribe();
   });
   incoming.resume();
 }

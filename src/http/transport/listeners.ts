@@ -8,9 +8,9 @@ import { invariant } from '../../lib/index.ts';
 import type { FastPath } from '../cache/fast-path-interface.ts';
 import { textType } from '../response.ts';
 import { addressOf, type Connections, keepAliveTimeoutMs } from './connections.ts';
-import { answerLast } from './lingering-close.ts';
+import { respondAndClose } from './lingering-close.ts';
 import { Pipelining } from './pipelining.ts';
-import { TlsDoor, type TlsOptions } from './tls-acceptor.ts';
+import { TlsAcceptor, type TlsOptions } from './tls-acceptor.ts';
 
 /** Where to listen. */
 export type HttpListener = (
@@ -23,7 +23,7 @@ export type HttpListener = (
 };
 
 /** The error that Node.js emits for a malformed request. */
-export type Unreadable = Error & { readonly code?: string; readonly rawPacket?: unknown };
+export type HttpParseError = Error & { readonly code?: string; readonly rawPacket?: unknown };
 
 /** The maximum size of the request line and headers, which is Go's default. */
 const headerBytesMax = 1024 * 1024;
@@ -39,40 +39,40 @@ const tcpKeepAliveMs = 15_000;
 const stopGraceMs = 2_000;
 
 export class Listeners {
-  readonly #parts: ConstructorParameters<typeof Listeners>[0];
+  readonly #deps: ConstructorParameters<typeof Listeners>[0];
   readonly #servers: Server[] = [];
-  readonly #tlsDoors: TlsDoor[] = [];
+  readonly #tlsAcceptors: TlsAcceptor[] = [];
 
   #first: Server | null = null;
   #onRequest: RequestListener = () => undefined;
   #pipelining: Pipelining | null = null;
-  readonly #unreadable = new WeakSet<Duplex>();
+  readonly #failedSockets = new WeakSet<Duplex>();
 
-  constructor(parts: {
+  constructor(deps: {
     readonly connections: Connections;
     readonly fastPath: FastPath;
-    readonly onUnreadable: (error: Unreadable, socket: Duplex) => void;
+    readonly onParseError: (error: HttpParseError, socket: Duplex) => void;
     /** null when no listener has TLS. */
     readonly tls: () => TlsOptions | null;
     readonly clock: Clock;
     readonly logger: Logger;
   }) {
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** Creates the first listener's server for fastify, which installs its own `clientError` handler on it. */
   readonly createFirst = (onRequest: RequestListener): Server => {
     const pipelining = new Pipelining((incoming, response) => {
       if (incoming.httpVersion === '1.1' && incoming.headers.host === undefined)
-        this.#refuseHostless(incoming, response);
+        this.#rejectMissingHost(incoming, response);
       else onRequest(incoming, response);
     });
     this.#pipelining = pipelining;
     this.#onRequest = (incoming, response) => {
-      if (this.#parts.connections.isRefused(incoming.socket)) this.#tellTooMany(incoming, response);
+      if (this.#deps.connections.isRefused(incoming.socket)) this.#rejectOverLimit(incoming, response);
       else {
-        this.#parts.fastPath.onParsed(incoming, response);
-        pipelining.take(incoming, response);
+        this.#deps.fastPath.onParsed(incoming, response);
+        pipelining.enqueue(incoming, response);
       }
     };
     return (this.#first = this.#create());
@@ -84,11 +84,11 @@ export class Listeners {
    * @throws Error from the operating system, which names the address.
    */
   async open(listener: HttpListener): Promise<string> {
-    const { connections } = this.#parts;
-    const server = this.#first ?? this.#create().on('clientError', this.refuse);
+    const { connections } = this.#deps;
+    const server = this.#first ?? this.#create().on('clientError', this.onClientError);
     this.#first = null;
-    if (listener.tls === true) this.#putTlsBefore(server);
-    else server.on('connection', (socket) => connections.take(socket));
+    if (listener.tls === true) this.#addTls(server);
+    else server.on('connection', (socket) => connections.admit(socket));
     if (listener.kind === 'unix') await unlink(listener.path).catch(() => undefined);
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
@@ -110,11 +110,11 @@ export class Listeners {
   }
 
   /** Handles a parse error. The error response follows the responses to all earlier requests. */
-  readonly refuse = (error: Unreadable, socket: Duplex): void => {
+  readonly onClientError = (error: HttpParseError, socket: Duplex): void => {
     // Report only the first error of a connection, and none after a response that closes it.
-    if (this.#unreadable.has(socket) || error.code === 'HPE_CLOSED_CONNECTION') return;
-    this.#unreadable.add(socket);
-    this.#pipelining?.whenAnswered(socket, () => this.#parts.onUnreadable(error, socket));
+    if (this.#failedSockets.has(socket) || error.code === 'HPE_CLOSED_CONNECTION') return;
+    this.#failedSockets.add(socket);
+    this.#pipelining?.afterResponses(socket, () => this.#deps.onParseError(error, socket));
   };
 
   /** Serves a connection that did not arrive through a listener. */
@@ -136,9 +136,9 @@ export class Listeners {
           }),
       ),
     );
-    const grace = this.#parts.clock.after(stopGraceMs, () => {
+    const grace = this.#deps.clock.after(stopGraceMs, () => {
       for (const server of servers) server.closeAllConnections();
-      for (const door of this.#tlsDoors) door.stop();
+      for (const acceptor of this.#tlsAcceptors) acceptor.stop();
     });
     await closed;
     grace.cancel();
@@ -149,7 +149,7 @@ export class Listeners {
    * @throws Error if they are invalid.
    */
   reload(options: TlsOptions): void {
-    for (const door of this.#tlsDoors) door.reload(options);
+    for (const acceptor of this.#tlsAcceptors) acceptor.reload(options);
   }
 
   #create(): Server {
@@ -169,12 +169,12 @@ export class Listeners {
     );
     // Node.js considers a connection idle even while it waits for a coalesced response.
     server.on('timeout', (socket) => {
-      if (!this.#parts.fastPath.isWaiting(socket)) socket.destroy();
+      if (!this.#deps.fastPath.isWaiting(socket)) socket.destroy();
     });
     server.on('connection', (socket) => {
       socket.once('end', () => {
         // The parser reports this too, but not while it is paused for a slow reader.
-        if (this.#pipelining?.isWithinRequest(socket)) this.refuse(new Error('the request is cut off'), socket);
+        if (this.#pipelining?.isWithinRequest(socket)) this.onClientError(new Error('the request is cut off'), socket);
       });
     });
     // A client that half-closes after its last request still receives its responses.
@@ -183,13 +183,13 @@ export class Listeners {
   }
 
   /** Inserts TLS, so that the HTTP server receives the decrypted connections. */
-  #putTlsBefore(server: Server): void {
-    const { connections, clock, logger } = this.#parts;
-    const options = this.#parts.tls();
+  #addTls(server: Server): void {
+    const { connections, clock, logger } = this.#deps;
+    const options = this.#deps.tls();
     invariant(options !== null, 'an HTTPS listener comes with TLS settings');
     const listeners = server.listeners('connection');
     server.removeAllListeners('connection');
-    const door = new TlsDoor({
+    const acceptor = new TlsAcceptor({
       options,
       clock,
       logger,
@@ -197,27 +197,30 @@ export class Listeners {
         for (const listener of listeners) Reflect.apply(listener, server, [socket]);
       },
     });
-    this.#tlsDoors.push(door);
+    this.#tlsAcceptors.push(acceptor);
     server.on('connection', (socket) => {
-      connections.take(socket);
-      if (!socket.destroyed) door.accept(socket);
+      connections.admit(socket);
+      if (!socket.destroyed) acceptor.accept(socket);
     });
   }
 
-  #refuseHostless(incoming: IncomingMessage, response: ServerResponse): void {
-    const { clock, connections } = this.#parts;
+  #rejectMissingHost(incoming: IncomingMessage, response: ServerResponse): void {
+    const { clock, connections } = this.#deps;
     const reason = Buffer.from('400 Bad Request: missing required Host header');
     response.writeHead(400, { 'Content-Type': textType, 'Content-Length': reason.length, Connection: 'close' });
-    answerLast({ incoming, response, socket: incoming.socket }, reason, { clock, onGone: connections.onGone });
+    respondAndClose({ incoming, response, socket: incoming.socket }, reason, {
+      clock,
+      onDisconnect: connections.onDisconnect,
+    });
   }
 
-  #tellTooMany(incoming: IncomingMessage, response: ServerResponse): void {
+  #rejectOverLimit(incoming: IncomingMessage, response: ServerResponse): void {
     const { socket } = incoming;
-    const { clock, connections } = this.#parts;
+    const { clock, connections } = this.#deps;
     const reason = Buffer.from(
       `Too many connections from ${addressOf(socket)}: more than limits.http_max_conns_per_client allows`,
     );
     response.writeHead(429, { 'Content-Type': textType, 'Content-Length': reason.length, Connection: 'close' });
-    answerLast({ incoming, response, socket }, reason, { clock, onGone: connections.onGone });
+    respondAndClose({ incoming, response, socket }, reason, { clock, onDisconnect: connections.onDisconnect });
   }
 }

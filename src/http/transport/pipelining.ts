@@ -25,7 +25,7 @@ export class Pipelining {
     this.#serve = serve;
   }
 
-  take(incoming: IncomingMessage, response: ServerResponse): void {
+  enqueue(incoming: IncomingMessage, response: ServerResponse): void {
     const { socket } = incoming;
     const waiting = this.#waiting.get(socket);
     if (waiting !== undefined) {
@@ -48,17 +48,17 @@ export class Pipelining {
    * Calls `callback` once all earlier complete requests have their responses. Incomplete requests are not awaited. It
    * is never called if the last of those responses closes the connection.
    */
-  whenAnswered(socket: Duplex, callback: () => void): void {
+  afterResponses(socket: Duplex, callback: () => void): void {
     const waiting = this.#waiting.get(socket)?.map(([, response]) => response) ?? [];
     const before = [this.#unsent.get(socket), this.#last.get(socket), ...waiting];
     const last = before.findLast((response) => response?.req.complete === true);
-    const goOn = (): void => {
+    const proceed = (): void => {
       if (last === undefined || last.shouldKeepAlive) callback();
     };
     // An ended response may still be queued behind earlier ones.
-    if (last === undefined || last.writableFinished || last.destroyed) goOn();
+    if (last === undefined || last.writableFinished || last.destroyed) proceed();
     // Run before Node's own listener, which closes a half-closed connection.
-    else last.prependOnceListener('finish', goOn);
+    else last.prependOnceListener('finish', proceed);
   }
 
   /** Returns whether the latest request is incomplete. */

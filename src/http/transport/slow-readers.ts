@@ -5,7 +5,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import { endOf } from './connections.ts';
+import { remoteEndpointOf } from './connections.ts';
 
 /** The longest time without write progress, in ms. */
 const writeDeadlineMs = 60_000;
@@ -36,9 +36,9 @@ export class SlowReaders {
   #heldBytes = 0;
   #isSweepScheduled = false;
 
-  constructor(parts: { readonly clock: Clock; readonly logger: Logger }) {
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
+  constructor(deps: { readonly clock: Clock; readonly logger: Logger }) {
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
   }
 
   /** Applies the write deadline to a response until it is sent. A second call for the same response has no effect. */
@@ -86,7 +86,7 @@ export class SlowReaders {
       reader.stalledMs = isStalled ? reader.stalledMs + sweepIntervalMs : 0;
       if (!isStalled || reader.stalledMs < this.#deadlineMs(reader)) return;
       this.#logger.warn('Closed the connection of a client that does not read its response', {
-        from: endOf(socket),
+        from: remoteEndpointOf(socket),
         stalled_ms: reader.stalledMs,
         unsent_bytes_total: this.#heldBytes,
       });

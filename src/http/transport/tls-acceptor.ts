@@ -33,11 +33,11 @@ const oldVersions: readonly string[] = ['tls10', 'tls11'];
 
 /** First byte of every handshake. */
 const handshakeRecord = 0x16;
-const plainHttpAnswer =
+const plainHttpResponse =
   'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n' +
   'Client sent an HTTP request to an HTTPS server.\n';
 
-export class TlsDoor {
+export class TlsAcceptor {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #onSecure: (socket: TLSSocket) => void;
@@ -47,17 +47,17 @@ export class TlsDoor {
   #server: Server;
 
   /** @throws Error for certificates and keys that cannot be used. */
-  constructor(parts: {
+  constructor(deps: {
     readonly options: TlsOptions;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly onSecure: (socket: TLSSocket) => void;
   }) {
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#onSecure = parts.onSecure;
-    this.#options = parts.options;
-    this.#server = this.#createServer(parts.options);
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#onSecure = deps.onSecure;
+    this.#options = deps.options;
+    this.#server = this.#createServer(deps.options);
   }
 
   /**
@@ -71,19 +71,19 @@ export class TlsDoor {
 
   accept(raw: Socket): void {
     this.#open.add(raw);
-    const silent = this.#clock.after(this.#options.handshakeTimeoutMs, () => raw.destroy());
+    const idleTimer = this.#clock.after(this.#options.handshakeTimeoutMs, () => raw.destroy());
     raw.once('close', () => {
-      silent.cancel();
+      idleTimer.cancel();
       this.#open.delete(raw);
     });
     raw.on('error', () => raw.destroy());
     const server = this.#server;
     raw.once('readable', () => {
-      silent.cancel();
+      idleTimer.cancel();
       const first = raw.read() as Buffer | null;
       if (first === null) raw.destroy();
       else if (first[0] !== handshakeRecord && /^[A-Z]+ /.test(first.toString('latin1', 0, 16))) {
-        raw.end(plainHttpAnswer);
+        raw.end(plainHttpResponse);
       } else {
         raw.unshift(first);
         // HTTP servers allow half-open sockets, but TLS would then wait forever for the rest of a handshake.

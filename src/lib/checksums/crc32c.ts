@@ -8,19 +8,19 @@ const lanes = 8;
 const tables: readonly Int32Array[] = makeTables();
 
 function makeTables(): Int32Array[] {
-  const made = Array.from({ length: lanes }, () => new Int32Array(256));
+  const result = Array.from({ length: lanes }, () => new Int32Array(256));
   for (let byte = 0; byte < 256; byte++) {
     let value = byte;
     for (let bit = 0; bit < 8; bit++) value = value & 1 ? (value >>> 1) ^ polynomial : value >>> 1;
-    made[0]![byte] = value;
+    result[0]![byte] = value;
   }
   for (let lane = 1; lane < lanes; lane++) {
     for (let byte = 0; byte < 256; byte++) {
-      const before = made[lane - 1]![byte]!;
-      made[lane]![byte] = (before >>> 8) ^ made[0]![before & 0xff]!;
+      const before = result[lane - 1]![byte]!;
+      result[lane]![byte] = (before >>> 8) ^ result[0]![before & 0xff]!;
     }
   }
-  return made;
+  return result;
 }
 
 const [t0, t1, t2, t3, t4, t5, t6, t7] = tables as [

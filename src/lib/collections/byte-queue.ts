@@ -8,7 +8,7 @@ const smallBytes = 4096;
 const blockBytes = 32_768;
 
 export class ByteQueue {
-  readonly #pieces: Uint8Array[] = [];
+  readonly #chunks: Uint8Array[] = [];
   /** The last chunk if it is a block that the queue allocated, and the number of bytes used in it. */
   #block: Uint8Array | undefined;
   #filled = 0;
@@ -27,9 +27,9 @@ export class ByteQueue {
         this.#append(this.#block, bytes);
         return;
       }
-      const last = this.#pieces.at(-1);
+      const last = this.#chunks.at(-1);
       if (this.#block === undefined && last !== undefined && last.length < smallBytes) {
-        this.#pieces.pop();
+        this.#chunks.pop();
         this.#begin(last);
         this.#append(this.#block!, bytes);
         return;
@@ -40,28 +40,28 @@ export class ByteQueue {
       }
     }
     this.#seal();
-    this.#pieces.push(bytes);
+    this.#chunks.push(bytes);
   }
 
   /** Puts bytes back to the front. */
   unshift(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     this.#bytes += bytes.length;
-    this.#pieces.unshift(bytes);
+    this.#chunks.unshift(bytes);
   }
 
   /** Removes and returns the next chunk, or undefined if the queue is empty. */
   shift(): Uint8Array | undefined {
-    const piece = this.#pieces.shift();
-    if (piece === undefined) return undefined;
-    const taken = this.#pieces.length === 0 && this.#block !== undefined ? piece.subarray(0, this.#filled) : piece;
-    if (this.#pieces.length === 0) this.#block = undefined;
+    const chunk = this.#chunks.shift();
+    if (chunk === undefined) return undefined;
+    const taken = this.#chunks.length === 0 && this.#block !== undefined ? chunk.subarray(0, this.#filled) : chunk;
+    if (this.#chunks.length === 0) this.#block = undefined;
     this.#bytes -= taken.length;
     return taken;
   }
 
   clear(): void {
-    this.#pieces.length = 0;
+    this.#chunks.length = 0;
     this.#block = undefined;
     this.#bytes = 0;
   }
@@ -70,7 +70,7 @@ export class ByteQueue {
     this.#seal();
     this.#block = new Uint8Array(blockBytes);
     this.#filled = 0;
-    this.#pieces.push(this.#block);
+    this.#chunks.push(this.#block);
     this.#append(this.#block, first);
   }
 
@@ -82,7 +82,7 @@ export class ByteQueue {
   /** Trims the current block to its used bytes before another chunk follows it. */
   #seal(): void {
     if (this.#block === undefined) return;
-    this.#pieces[this.#pieces.length - 1] = this.#block.subarray(0, this.#filled);
+    this.#chunks[this.#chunks.length - 1] = this.#block.subarray(0, this.#filled);
     this.#block = undefined;
   }
 }

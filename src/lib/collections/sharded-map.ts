@@ -4,37 +4,37 @@
  */
 
 /** The capacity of one shard. Rehashing half this many keys takes a few milliseconds. */
-const partKeysMax = 32 * 1024;
+const shardKeysMax = 32 * 1024;
 
-export class WideMap<K, V extends object | true> {
-  readonly #parts = [new Map<K, V>()];
+export class ShardedMap<K, V extends object | true> {
+  readonly #shards = [new Map<K, V>()];
   /** The shard of the last search hit. The next lookup is usually for a neighboring key. */
-  #near = this.#parts[0]!;
+  #lastHit = this.#shards[0]!;
 
   get size(): number {
-    return (this.#parts.length - 1) * partKeysMax + this.#parts.at(-1)!.size;
+    return (this.#shards.length - 1) * shardKeysMax + this.#shards.at(-1)!.size;
   }
 
   /** Iterates in insertion order. */
   *values(): Generator<V, void> {
-    for (const part of this.#parts) yield* part.values();
+    for (const shard of this.#shards) yield* shard.values();
   }
 
   get(key: K): V | undefined {
-    return this.#parts.at(-1)!.get(key) ?? this.#near.get(key) ?? this.#search(key);
+    return this.#shards.at(-1)!.get(key) ?? this.#lastHit.get(key) ?? this.#search(key);
   }
 
   /** @param key must not be in the map yet. */
   add(key: K, value: V): void {
-    if (this.#parts.at(-1)!.size >= partKeysMax) this.#parts.push(new Map());
-    this.#parts.at(-1)!.set(key, value);
+    if (this.#shards.at(-1)!.size >= shardKeysMax) this.#shards.push(new Map());
+    this.#shards.at(-1)!.set(key, value);
   }
 
   #search(key: K): V | undefined {
-    for (const part of this.#parts) {
-      const value = part.get(key);
+    for (const shard of this.#shards) {
+      const value = shard.get(key);
       if (value === undefined) continue;
-      this.#near = part;
+      this.#lastHit = shard;
       return value;
     }
     return undefined;
@@ -42,8 +42,8 @@ export class WideMap<K, V extends object | true> {
 }
 
 /** A Set that is sharded like {@link ShardedMap}. */
-export class WideSet<K> {
-  readonly #keys = new WideMap<K, true>();
+export class ShardedSet<K> {
+  readonly #keys = new ShardedMap<K, true>();
 
   get size(): number {
     return this.#keys.size;

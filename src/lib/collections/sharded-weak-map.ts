@@ -4,24 +4,24 @@
  */
 
 /** This is a prime, so that evenly spaced hashes are spread over all shards. */
-const partsCount = 61;
+const shardCount = 61;
 
-export class WideWeakMap<K extends WeakKey, V> {
-  readonly #parts: WeakMap<K, V>[] = [];
+export class ShardedWeakMap<K extends WeakKey, V> {
+  readonly #shards: WeakMap<K, V>[] = [];
 
   /** @param hash a stable, well-distributed number for the key, such as {@link hashName}. */
-  get(key: K, number: number): V | undefined {
-    return this.#parts[number % partsCount]?.get(key);
+  get(key: K, hash: number): V | undefined {
+    return this.#shards[hash % shardCount]?.get(key);
   }
 
-  set(key: K, number: number, value: V): void {
-    (this.#parts[number % partsCount] ??= new WeakMap()).set(key, value);
+  set(key: K, hash: number, value: V): void {
+    (this.#shards[hash % shardCount] ??= new WeakMap()).set(key, value);
   }
 }
 
 /** Returns a 24-bit hash of a name. */
-export function numberOfName(name: string): number {
-  let number = 0;
-  for (let at = 0; at < name.length; at++) number = (number * 31 + name.charCodeAt(at)) & 0xffffff;
-  return number;
+export function hashName(name: string): number {
+  let hash = 0;
+  for (let at = 0; at < name.length; at++) hash = (hash * 31 + name.charCodeAt(at)) & 0xffffff;
+  return hash;
 }

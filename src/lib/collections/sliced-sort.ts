@@ -4,7 +4,7 @@ const runMax = 512;
 const mergedMax = 64;
 
 /** A stable, time-sliced merge sort. */
-export function* sorting<T>(items: readonly T[], compare: (a: T, b: T) => number): Generator<void, readonly T[]> {
+export function* sortSliced<T>(items: readonly T[], compare: (a: T, b: T) => number): Generator<void, readonly T[]> {
   let runs: (readonly T[])[] = [];
   for (let at = 0; at < items.length; at += runMax) {
     runs.push(items.slice(at, at + runMax).sort(compare));
@@ -13,20 +13,24 @@ export function* sorting<T>(items: readonly T[], compare: (a: T, b: T) => number
   while (runs.length > 1) {
     const merged: (readonly T[])[] = [];
     for (let at = 0; at < runs.length; at += 2) {
-      merged.push(yield* merging(runs[at]!, runs[at + 1] ?? [], compare));
+      merged.push(yield* mergeSliced(runs[at]!, runs[at + 1] ?? [], compare));
     }
     runs = merged;
   }
   return runs[0] ?? [];
 }
 
-function* merging<T>(a: readonly T[], b: readonly T[], compare: (a: T, b: T) => number): Generator<void, readonly T[]> {
+function* mergeSliced<T>(
+  a: readonly T[],
+  b: readonly T[],
+  compare: (a: T, b: T) => number,
+): Generator<void, readonly T[]> {
   const merged: T[] = [];
-  let ofA = 0;
-  let ofB = 0;
-  while (ofA < a.length || ofB < b.length) {
-    const isA = ofB === b.length || (ofA < a.length && compare(a[ofA]!, b[ofB]!) <= 0);
-    merged.push(isA ? a[ofA++]! : b[ofB++]!);
+  let indexA = 0;
+  let indexB = 0;
+  while (indexA < a.length || indexB < b.length) {
+    const isA = indexB === b.length || (indexA < a.length && compare(a[indexA]!, b[indexB]!) <= 0);
+    merged.push(isA ? a[indexA++]! : b[indexB++]!);
     if (merged.length % mergedMax === 0) yield;
   }
   return merged;

@@ -1,5 +1,5 @@
 /** ACL records and calls on the wire. */
-import { newer, opt, record, type Shape, shapes, text } from '../../codec/index.ts';
+import { optOmitEmpty, opt, record, type Shape, shapes, text } from '../../codec/index.ts';
 import { byteStringOf } from '../../lib/index.ts';
 import type {
   ACLAuthorizationRequest,
@@ -65,7 +65,7 @@ export const aclToken = record<ACLToken>({
   Roles: list(link),
   ServiceIdentities: list(serviceIdentity),
   NodeIdentities: list(nodeIdentity),
-  TemplatedPolicies: newer(list(templatedPolicy)),
+  TemplatedPolicies: optOmitEmpty(list(templatedPolicy)),
   Type: str,
   Rules: str,
   Local: bool,
@@ -83,7 +83,7 @@ export const aclTokenStub = record<ACLTokenListStub>({
   Roles: list(link),
   ServiceIdentities: list(serviceIdentity),
   NodeIdentities: list(nodeIdentity),
-  TemplatedPolicies: newer(list(templatedPolicy)),
+  TemplatedPolicies: optOmitEmpty(list(templatedPolicy)),
   Local: bool,
   AuthMethod: str,
   ExpirationTime: nullable(localTime),
@@ -112,7 +112,7 @@ export const aclRole = record<ACLRole>({
   Policies: list(link),
   ServiceIdentities: list(serviceIdentity),
   NodeIdentities: list(nodeIdentity),
-  TemplatedPolicies: newer(list(templatedPolicy)),
+  TemplatedPolicies: optOmitEmpty(list(templatedPolicy)),
   Hash: aclHash,
   ...raftIndexFields,
 });

@@ -3,7 +3,7 @@
  */
 import { empty, nil, opt, record, type Shape, shapes } from '../../codec/index.ts';
 import type { ByName, CallName, CallReply, CallRequest, Calls } from '../calls.ts';
-import type { CopyState } from '../datacenters.ts';
+import type { ReplicationState } from '../datacenters.ts';
 import type { QueryOptions } from '../query.ts';
 import type { AutoEncryptReply, CARoots, ServerCallName, ServerCalls } from '../server-calls.ts';
 import type { EventFireRequest } from '../user-event.ts';
@@ -45,7 +45,7 @@ const roles = replyOf('Roles', fullList(acl.aclRole));
 const eventFire = record<EventFireRequest>({
   Datacenter: str,
   Name: str,
-  Payload: connect.someBytes,
+  Payload: connect.nonNullBytes,
   ...parts.queryOptionsFields,
 });
 type NodeServices = NonNullable<Calls['Catalog.NodeServices']['reply']['NodeServices']>;
@@ -64,7 +64,7 @@ const noArguments: Shape<QueryOptions> = {
 
 const copies = record<CallReply<'Internal.Copies'>>({
   Primary: str,
-  Copies: rows(record<CopyState>({ What: str, LastSuccess: str, Error: str })),
+  Copies: rows(record<ReplicationState>({ What: str, LastSuccess: str, Error: str })),
 });
 
 /** The wire request is a complete CA Raft command, but only its configuration is used. */

@@ -1,5 +1,5 @@
 /** Nodes, services and checks on the wire. */
-import { newer, nil, opt, record, shapes } from '../../codec/index.ts';
+import { optOmitEmpty, nil, opt, record, shapes } from '../../codec/index.ts';
 import type { DeregisterRequest, RegisterRequest, Unindexed } from '../calls.ts';
 import type {
   CheckServiceNode,
@@ -89,7 +89,7 @@ const serviceFields = {
   LocallyRegisteredAsSidecar: opt(bool),
 };
 /** These fields come last, because the array encoding identifies fields by position. */
-const newerServiceFields = { SocketPath: newer(str), Locality: newer(nullable(locality)) };
+const newerServiceFields = { SocketPath: optOmitEmpty(str), Locality: optOmitEmpty(nullable(locality)) };
 export const nodeService = record<NodeService>({ ...serviceFields, ...raftIndexFields, ...newerServiceFields });
 export const givenService = record<Given<NodeService>>({
   ...serviceFields,
@@ -117,8 +117,8 @@ export const serviceNode = record<ServiceNode>({
   ServiceEnableTagOverride: bool,
   ServiceProxy: proxyConfig,
   ServiceConnect: serviceConnect,
-  ServiceSocketPath: newer(str),
-  ServiceLocality: newer(nullable(locality)),
+  ServiceSocketPath: optOmitEmpty(str),
+  ServiceLocality: optOmitEmpty(nullable(locality)),
 });
 
 const definition = record<HealthCheckDefinition>({
@@ -140,13 +140,13 @@ const definition = record<HealthCheckDefinition>({
   AliasNode: opt(str),
   AliasService: opt(str),
   TTL: opt(durationNs),
-  TLSServerName: newer(str),
-  DisableRedirects: newer(bool),
-  TCPUseTLS: newer(bool),
-  UDP: newer(str),
-  H2PING: newer(str),
-  H2PingUseTLS: newer(bool),
-  OSService: newer(str),
+  TLSServerName: optOmitEmpty(str),
+  DisableRedirects: optOmitEmpty(bool),
+  TCPUseTLS: optOmitEmpty(bool),
+  UDP: optOmitEmpty(str),
+  H2PING: optOmitEmpty(str),
+  H2PingUseTLS: optOmitEmpty(bool),
+  OSService: optOmitEmpty(str),
 });
 const checkFields = {
   Node: str,

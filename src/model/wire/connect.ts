@@ -115,7 +115,7 @@ export const issuedCert = record<IssuedCert>({
 });
 
 /** Bytes that are never null in memory. An empty array is nil on the wire. */
-export const someBytes: Shape<Uint8Array> = converted<Uint8Array, Uint8Array | null>(bytes, {
+export const nonNullBytes: Shape<Uint8Array> = converted<Uint8Array, Uint8Array | null>(bytes, {
   to: (value) => (value.length === 0 ? null : value),
   from: (value) => value ?? new Uint8Array(),
 });
@@ -134,7 +134,7 @@ export const intention = record<Intention>({
   Precedence: int,
   CreatedAt: time,
   UpdatedAt: time,
-  Hash: someBytes,
+  Hash: nonNullBytes,
   ...raftIndexFields,
 });
 const givenIntention = record<Partial<Intention>>({

@@ -39,10 +39,12 @@ export const serviceInfo = record<ServiceInfo>({
   Checks: opt(list(healthCheck)),
   GatewayService: opt(nullable(gatewayService)),
 });
-const trouble = { Critical: int, Warning: int };
+const unhealthyFields = { Critical: int, Warning: int };
 export const summary = record<SummaryCalls['Internal.Summary']['reply']>(
   {
-    Services: rows(record<ServiceSummary>({ Name: str, Instances: int, Nodes: int, Tags: fullList(str), ...trouble })),
+    Services: rows(
+      record<ServiceSummary>({ Name: str, Instances: int, Nodes: int, Tags: fullList(str), ...unhealthyFields }),
+    ),
     Nodes: rows(
       record<NodeSummary>({
         Node: str,
@@ -50,7 +52,7 @@ export const summary = record<SummaryCalls['Internal.Summary']['reply']>(
         Instances: int,
         Services: fullList(str),
         ServiceCount: int,
-        ...trouble,
+        ...unhealthyFields,
       }),
     ),
     ...queryMetaFields,

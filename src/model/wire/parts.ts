@@ -2,7 +2,7 @@
  * The fields that requests and replies share, in Go's declaration order. Wire-only fields are in the second argument of
  * `record`.
  */
-import { converted, newer, opt, record, type Shape, shapes } from '../../codec/index.ts';
+import { converted, optOmitEmpty, opt, record, type Shape, shapes } from '../../codec/index.ts';
 import type {
   ChecksInStateRequest,
   DCRequest,
@@ -82,7 +82,7 @@ const serviceFields = {
   TagFilter: opt(bool),
   Connect: opt(bool),
   Ingress: opt(bool),
-  HealthFilterType: newer(int),
+  HealthFilterType: optOmitEmpty(int),
   ...restFields,
 };
 /** Agents before Consul 1.3 send a single tag, which takes precedence. */

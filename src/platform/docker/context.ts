@@ -11,7 +11,7 @@ import { join } from 'node:path';
 /** The default context means DOCKER_HOST or the system socket. */
 const defaultName = 'default';
 
-export interface ChosenContext {
+export interface SelectedContext {
   readonly name: string;
   /** The variable or file that selected the context, for messages. */
   readonly source: string;
@@ -34,9 +34,9 @@ export function dockerConfigDir(env: Env): string {
 }
 
 /** Returns the selected context, or undefined for the default one. @throws Error if config.json is unreadable. */
-export function chosenContext(env: Env): ChosenContext | undefined {
-  const asked = env['DOCKER_CONTEXT'];
-  if (asked) return asked === defaultName ? undefined : { name: asked, source: 'DOCKER_CONTEXT' };
+export function selectedContext(env: Env): SelectedContext | undefined {
+  const fromEnv = env['DOCKER_CONTEXT'];
+  if (fromEnv) return fromEnv === defaultName ? undefined : { name: fromEnv, source: 'DOCKER_CONTEXT' };
   const path = join(dockerConfigDir(env), 'config.json');
   const text = readOptional(path);
   const name = text === undefined ? undefined : (parseJson(path, text)['currentContext'] as string | undefined);

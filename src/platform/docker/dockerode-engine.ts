@@ -32,7 +32,7 @@ import {
 } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
 import type { EngineEndpoint } from './endpoint.ts';
-import { EventLines } from './events.ts';
+import { EventStreamParser } from './events.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
 import { EngineAgent } from './http-agent.ts';
 
@@ -44,7 +44,7 @@ const apiVersionMax = '1.50';
  * After this time, an event subscription counts as accepted, in ms. Podman 5.1 and 5.2 send the response headers only
  * with the first event, which can take hours on an idle host.
  */
-export const acceptedMs = 1_000;
+export const subscribeGraceMs = 1_000;
 
 interface AbortOptions {
   readonly abortSignal: AbortSignal;
@@ -150,11 +150,11 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       filters: JSON.stringify(filters),
     };
     await abortable(this.#connect(), signal);
-    const silent = this.#clock.after(acceptedMs, () => handlers.onOpen());
+    const graceTimer = this.#clock.after(subscribeGraceMs, () => handlers.onOpen());
     const request = { method: 'GET', path: '/events?', query, success: [200], timeoutMs: Infinity } as const;
-    const stream = await this.stream(request, signal).finally(() => silent.cancel());
+    const stream = await this.stream(request, signal).finally(() => graceTimer.cancel());
     handlers.onOpen();
-    const lines = new EventLines();
+    const lines = new EventStreamParser();
     try {
       for await (const chunk of stream as AsyncIterable<Uint8Array>) {
         for (const event of lines.push(chunk)) {
@@ -319,7 +319,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       return new EngineError((json?.message ?? message).trim(), statusCode, { cause: error });
     }
     this.#client = undefined;
-    return new EngineError(connectionAdvice(this.#endpoint, code, message), undefined, { cause: error });
+    return new EngineError(connectionErrorMessage(this.#endpoint, code, message), undefined, { cause: error });
   }
 }
 
@@ -355,7 +355,7 @@ function lowerVersion(a: string, b: string): string {
 }
 
 /** Describes a connection failure and how to fix it. */
-export function connectionAdvice(endpoint: EngineEndpoint, code: string | undefined, message: string): string {
+export function connectionErrorMessage(endpoint: EngineEndpoint, code: string | undefined, message: string): string {
   const { url } = endpoint;
   if (endpoint.kind === 'unix') {
     if (code === 'ENOENT') {

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { EngineError } from '../../interfaces/index.ts';
 import { trimTrailing } from '../../lib/index.ts';
-import { type ChosenContext, chosenContext, dockerConfigDir, readContext, readOptional } from './context.ts';
+import { type SelectedContext, selectedContext, dockerConfigDir, readContext, readOptional } from './context.ts';
 
 export interface EngineTls {
   /** If undefined, the default CAs of Node.js are used. */
@@ -49,22 +49,22 @@ const portTls = 2376;
 export function engineEndpoint(env: Env, url?: string): EngineEndpoint {
   const given = (url || env['DOCKER_HOST'] || '').trim();
   if (given !== '') return endpointAt(given, (scheme) => tlsOfEnvironment(env, scheme));
-  let departure: string | undefined;
+  let fallbackReason: string | undefined;
   try {
-    const context = chosenContext(env);
+    const context = selectedContext(env);
     if (context !== undefined) return endpointOfContext(env, context);
   } catch (error) {
     // A bad DOCKER_CONTEXT is an error, because it was set for this process. config.json belongs to the user, so the
     // agent falls back to the local engine and logs the reason.
     if (env['DOCKER_CONTEXT']) throw error;
-    departure = (error as Error).message;
+    fallbackReason = (error as Error).message;
   }
-  const isTlsOnly = asksForTls(env) && !existsSync(socketDefault);
+  const isTlsOnly = isTlsRequested(env) && !existsSync(socketDefault);
   const endpoint = endpointAt(isTlsOnly ? 'tcp://' : engineUrlDefault, (scheme) => tlsOfEnvironment(env, scheme));
-  return departure === undefined ? endpoint : { ...endpoint, departure };
+  return fallbackReason === undefined ? endpoint : { ...endpoint, departure: fallbackReason };
 }
 
-function endpointOfContext(env: Env, { name, source }: ChosenContext): EngineEndpoint {
+function endpointOfContext(env: Env, { name, source }: SelectedContext): EngineEndpoint {
   try {
     const { host, skipVerify, ca, cert, key } = readContext(env, name);
     const hasTls = ca !== undefined || cert !== undefined || skipVerify;
@@ -110,13 +110,13 @@ function endpointAt(given: string, tlsOf: (scheme: string) => EngineTls | undefi
   };
 }
 
-function asksForTls(env: Env): boolean {
+function isTlsRequested(env: Env): boolean {
   return Boolean(env['DOCKER_TLS_VERIFY'] || env['DOCKER_TLS']);
 }
 
 function tlsOfEnvironment(env: Env, scheme: string): EngineTls | undefined {
   const verify = Boolean(env['DOCKER_TLS_VERIFY']);
-  if (!asksForTls(env) && scheme !== 'https') return undefined;
+  if (!isTlsRequested(env) && scheme !== 'https') return undefined;
   const dir = env['DOCKER_CERT_PATH'] || dockerConfigDir(env);
   const read = (name: string): Buffer | undefined => {
     const path = join(dir, name);

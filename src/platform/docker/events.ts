@@ -8,7 +8,7 @@ import type { EngineEvent } from '../../interfaces/index.ts';
 const lineBytesMax = 4 << 20;
 
 /** Turns chunks into complete events and skips lines that are not events. */
-export class EventLines {
+export class EventStreamParser {
   #rest = Buffer.alloc(0);
 
   /** @throws if a line exceeds 4 MiB, which means that this is not an event stream. */

@@ -29,22 +29,22 @@ import {
 import { TailBuffer } from '../../lib/index.ts';
 
 /** The environment variable that marks a command and its children. */
-const markName = 'PORTOLAN_EXEC';
+const markerVariable = 'PORTOLAN_EXEC';
 /** The timeout and the polling interval for the engine to confirm that a killed command has exited, in ms. */
-const goneWaitMs = 3000;
-const goneAskMs = 50;
+const exitWaitMs = 3000;
+const pollIntervalMs = 50;
 /** How long to wait for a command to start before it can be killed, in ms. A busy engine is slow to start it. */
-const beginWaitMs = 10_000;
+const startWaitMs = 10_000;
 /** The timeout of the kill script, in ms. */
 const killExecTimeoutMs = 5000;
 /** A process can fork while the process list is read, so the scan repeats until it finds nothing. */
 const killRoundsMax = 5;
 /** The number of containers whose shell detection and orphaned commands are cached. The oldest are evicted first. */
-const containersRemembered = 4096;
+const cachedContainersMax = 4096;
 /**
  * The number of orphaned commands that are tracked per container. More indicate a broken container, and each is logged.
  */
-const leftoversMax = 16;
+const orphansMax = 16;
 /**
  * Ctrl-\ sends SIGQUIT to the terminal's foreground process group. Ctrl-C follows for programs that handle only SIGINT.
  */
@@ -78,7 +78,7 @@ interface ExecInspect {
 }
 
 /** A started command and the data needed to kill it. */
-interface Started {
+interface StartedExec {
   readonly containerId: string;
   readonly execId: string;
   readonly mark: string;
@@ -99,7 +99,7 @@ export class DockerExec {
   /** For each container, whether its commands need a terminal. */
   readonly #terminals = new Map<string, Promise<boolean>>();
   /** For each container, the commands that could not be killed. */
-  readonly #leftovers = new Map<string, { readonly mark: string; readonly user: string | undefined }[]>();
+  readonly #orphans = new Map<string, { readonly mark: string; readonly user: string | undefined }[]>();
 
   constructor(options: {
     readonly transport: EngineTransport;
@@ -121,13 +121,13 @@ export class DockerExec {
   async run(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult> {
     signal?.throwIfAborted();
     const onTerminal = await this.#needsTerminal(containerId);
-    await this.#endLeftovers(containerId);
+    await this.#killOrphans(containerId);
     const mark = this.#random.uuid();
     const execId = await this.#create(containerId, options, mark, onTerminal);
-    const cut = new AbortController();
+    const abort = new AbortController();
     const output = new TailBuffer(options.outputBytesMax);
-    const stream = await this.#start(containerId, execId, onTerminal, cut.signal);
-    const started: Started = {
+    const stream = await this.#start(containerId, execId, onTerminal, abort.signal);
+    const started: StartedExec = {
       containerId,
       execId,
       mark,
@@ -136,14 +136,14 @@ export class DockerExec {
     };
     const reading = onTerminal ? readRaw(stream, output) : readFrames(stream, output);
     try {
-      const why = await this.#raceEnd(reading, options.timeoutMs, signal);
-      if (why !== 'ended') return await this.#cutShort(started, output, why, signal);
+      const reason = await this.#raceEnd(reading, options.timeoutMs, signal);
+      if (reason !== 'ended') return await this.#terminate(started, output, reason, signal);
       const { ExitCode, Running } = await this.#inspect(started);
       // The connection can break while the command still runs and the engine still responds.
-      if (Running === true) return await this.#cutShort(started, output, 'broken', signal);
+      if (Running === true) return await this.#terminate(started, output, 'broken', signal);
       return { exitCode: ExitCode ?? null, ...outputOf(output, onTerminal), timedOut: false };
     } finally {
-      cut.abort();
+      abort.abort();
       stream.destroy();
     }
   }
@@ -154,10 +154,10 @@ export class DockerExec {
     signal: AbortSignal | undefined,
   ): Promise<'ended' | 'timeout' | 'abort'> {
     return new Promise((resolve) => {
-      const settle = (why: 'ended' | 'timeout' | 'abort'): void => {
+      const settle = (reason: 'ended' | 'timeout' | 'abort'): void => {
         timer.cancel();
         signal?.removeEventListener('abort', onAbort);
-        resolve(why);
+        resolve(reason);
       };
       const onAbort = (): void => settle('abort');
       const timer = this.#clock.after(timeoutMs, () => settle('timeout'));
@@ -172,19 +172,19 @@ export class DockerExec {
   }
 
   /** Kills the remaining processes. A command that exited but left a child holding its output keeps its exit code. */
-  async #cutShort(
-    started: Started,
+  async #terminate(
+    started: StartedExec,
     output: TailBuffer,
-    why: 'timeout' | 'abort' | 'broken',
+    reason: 'timeout' | 'abort' | 'broken',
     signal: AbortSignal | undefined,
   ): Promise<ExecResult> {
-    const before = await this.#begun(started);
+    const before = await this.#waitForStart(started);
     // The output is captured first, because a terminal echoes the keys that kill the command.
     const written = outputOf(output, started.terminal !== undefined);
-    const ended = await this.#end(started, before);
-    if (!ended.gone) this.#rememberLeftover(started, ended.by);
-    if (why === 'abort') throw signal?.reason as Error;
-    if (why === 'broken') throw new EngineError('the connection to the command broke; it was ended', undefined);
+    const ended = await this.#kill(started, before);
+    if (!ended.gone) this.#recordOrphan(started, ended.by);
+    if (reason === 'abort') throw signal?.reason as Error;
+    if (reason === 'broken') throw new EngineError('the connection to the command broke; it was ended', undefined);
     const exited = before.Running === false && typeof before.ExitCode === 'number';
     return {
       exitCode: exited ? (before.ExitCode ?? null) : null,
@@ -198,64 +198,64 @@ export class DockerExec {
    * Waits until the command has started and returns its state. The engine acknowledges the start before the process
    * exists, and a kill at that point would miss it.
    */
-  async #begun(started: Started): Promise<ExecInspect> {
-    for (let waitedMs = 0; ; waitedMs += goneAskMs) {
+  async #waitForStart(started: StartedExec): Promise<ExecInspect> {
+    for (let waitedMs = 0; ; waitedMs += pollIntervalMs) {
       const inspected = await this.#inspect(started);
       const begun = typeof inspected.ExitCode === 'number' || (inspected.Running === true && (inspected.Pid ?? 0) > 0);
-      if (begun || waitedMs >= beginWaitMs) return inspected;
-      await sleep(this.#clock, goneAskMs);
+      if (begun || waitedMs >= startWaitMs) return inspected;
+      await sleep(this.#clock, pollIntervalMs);
     }
   }
 
   /** Kills the command and its children, and verifies that they have exited. */
-  async #end(started: Started, inspected: ExecInspect): Promise<Ended> {
+  async #kill(started: StartedExec, inspected: ExecInspect): Promise<Ended> {
     const pid = inspected.Pid ?? 0;
     const fullId = inspected.ContainerID ?? '';
     if (this.#processesOf(fullId).length > 0) {
       const failed = this.#killOnHost(inspected.Running === true ? pid : 0, fullId, started.mark);
-      if (failed === undefined) return this.#waitGone(started, 'host: SIGKILL from the host');
+      if (failed === undefined) return this.#waitForExit(started, 'host: SIGKILL from the host');
       this.#logger.debug('cannot kill from the host, trying inside the container', { error: failed });
     }
     if (started.terminal !== undefined) {
       started.terminal.write(quitKeys);
-      return this.#waitGone(started, 'tty: Ctrl-\\ on the terminal');
+      return this.#waitForExit(started, 'tty: Ctrl-\\ on the terminal');
     }
     const failed = await this.#killByShell(started.containerId, started.mark, started.user);
     if (failed !== undefined) return { gone: false, by: `shell: ${failed}` };
-    return this.#waitGone(started, 'shell: SIGKILL from a shell in the container');
+    return this.#waitForExit(started, 'shell: SIGKILL from a shell in the container');
   }
 
-  async #waitGone(started: Started, by: string): Promise<Ended> {
-    for (let waitedMs = 0; waitedMs <= goneWaitMs; waitedMs += goneAskMs) {
+  async #waitForExit(started: StartedExec, by: string): Promise<Ended> {
+    for (let waitedMs = 0; waitedMs <= exitWaitMs; waitedMs += pollIntervalMs) {
       const inspected = await this.#inspect(started).catch((error: unknown) => {
         // The exec was removed with its container.
         if (error instanceof EngineError && error.statusCode === 404) return { Running: false };
         throw error;
       });
       if (inspected.Running === false) return { gone: true, by };
-      await sleep(this.#clock, goneAskMs);
+      await sleep(this.#clock, pollIntervalMs);
     }
-    return { gone: false, by: `${by}, and it still runs after ${goneWaitMs / 1000} s (is the container paused?)` };
+    return { gone: false, by: `${by}, and it still runs after ${exitWaitMs / 1000} s (is the container paused?)` };
   }
 
   /** Runs the kill script. Returns undefined on success, and otherwise the reason for the failure. */
   async #killByShell(containerId: string, mark: string, user: string | undefined): Promise<string | undefined> {
     try {
       // The script runs as the same user, because other users, even root, need CAP_SYS_PTRACE to read the environment.
-      const argv = ['/bin/sh', '-c', killScript, 'sh', `${markName}=${mark}`];
+      const argv = ['/bin/sh', '-c', killScript, 'sh', `${markerVariable}=${mark}`];
       const execId = await this.#create(
         containerId,
         { argv, ...(user === undefined ? {} : { user }) },
         undefined,
         false,
       );
-      const cut = new AbortController();
+      const abort = new AbortController();
       const output = new TailBuffer(200);
-      const stream = await this.#start(containerId, execId, false, cut.signal);
-      const why = await this.#raceEnd(readFrames(stream, output), killExecTimeoutMs, undefined);
-      cut.abort();
+      const stream = await this.#start(containerId, execId, false, abort.signal);
+      const reason = await this.#raceEnd(readFrames(stream, output), killExecTimeoutMs, undefined);
+      abort.abort();
       stream.destroy();
-      if (why !== 'ended') return `the killing shell did not end within ${killExecTimeoutMs / 1000} s`;
+      if (reason !== 'ended') return `the killing shell did not end within ${killExecTimeoutMs / 1000} s`;
       const { ExitCode } = await this.#inspect({ containerId, execId });
       if (ExitCode === 0) return undefined;
       return `the killing shell ended with ${ExitCode}: ${Buffer.from(output.bytes()).toString('utf8').trim()}`;
@@ -266,26 +266,26 @@ export class DockerExec {
     }
   }
 
-  #rememberLeftover(started: Started, by: string): void {
+  #recordOrphan(started: StartedExec, by: string): void {
     this.#metrics.count(['docker', 'exec', 'orphan']);
     this.#logger.warn('a command in a container could not be ended at its timeout', {
       container: started.containerId,
       exec: started.execId,
       tried: by,
     });
-    const list = this.#leftovers.get(started.containerId) ?? [];
-    if (list.length < leftoversMax) list.push({ mark: started.mark, user: started.user });
-    remember(this.#leftovers, started.containerId, list);
+    const list = this.#orphans.get(started.containerId) ?? [];
+    if (list.length < orphansMax) list.push({ mark: started.mark, user: started.user });
+    setBounded(this.#orphans, started.containerId, list);
   }
 
-  async #endLeftovers(containerId: string): Promise<void> {
-    const list = this.#leftovers.get(containerId);
+  async #killOrphans(containerId: string): Promise<void> {
+    const list = this.#orphans.get(containerId);
     if (list === undefined || (await this.#needsTerminal(containerId))) return;
-    this.#leftovers.delete(containerId);
+    this.#orphans.delete(containerId);
     for (const { mark, user } of list) {
       const failed = await this.#killByShell(containerId, mark, user);
       if (failed === undefined) continue;
-      remember(this.#leftovers, containerId, list);
+      setBounded(this.#orphans, containerId, list);
       return;
     }
     this.#logger.info('commands left in a container by earlier timeouts were ended', { container: containerId });
@@ -298,16 +298,16 @@ export class DockerExec {
   #needsTerminal(containerId: string): Promise<boolean> {
     let known = this.#terminals.get(containerId);
     if (known === undefined) {
-      known = this.#askNeedsTerminal(containerId).catch(() => {
+      known = this.#detectNeedsTerminal(containerId).catch(() => {
         this.#terminals.delete(containerId);
         return false;
       });
-      remember(this.#terminals, containerId, known);
+      setBounded(this.#terminals, containerId, known);
     }
     return known;
   }
 
-  async #askNeedsTerminal(containerId: string): Promise<boolean> {
+  async #detectNeedsTerminal(containerId: string): Promise<boolean> {
     const path = `/containers/${encodeURIComponent(containerId)}`;
     try {
       await this.#transport.request({
@@ -341,14 +341,14 @@ export class DockerExec {
       AttachStderr: true,
       Tty: onTerminal,
       Cmd: options.argv,
-      Env: [...(options.env ?? []), ...(mark === undefined ? [] : [`${markName}=${mark}`])],
+      Env: [...(options.env ?? []), ...(mark === undefined ? [] : [`${markerVariable}=${mark}`])],
       ...(options.user === undefined ? {} : { User: options.user }),
     };
     const path = `/containers/${encodeURIComponent(containerId)}/exec`;
     try {
       return ((await this.#transport.request({ method: 'POST', path, body, success: [201] })) as { Id: string }).Id;
     } catch (error) {
-      throw explain(error, {
+      throw wrapEngineError(error, {
         404: `create exec failed for unknown container ${containerId}`,
         409: `create exec failed since container ${containerId} is paused or stopped`,
         other: (status, body) => `create exec failed for container ${containerId}${status}${body}`,
@@ -366,7 +366,7 @@ export class DockerExec {
         onTerminal,
       )) as Duplex;
     } catch (error) {
-      throw explain(error, {
+      throw wrapEngineError(error, {
         404: `start exec failed for container ${containerId}: invalid exec id ${execId}`,
         409: `start exec failed since container ${containerId} is paused or stopped`,
         other: (status, body) =>
@@ -375,7 +375,7 @@ export class DockerExec {
     }
   }
 
-  async #inspect({ containerId, execId }: Pick<Started, 'containerId' | 'execId'>): Promise<ExecInspect> {
+  async #inspect({ containerId, execId }: Pick<StartedExec, 'containerId' | 'execId'>): Promise<ExecInspect> {
     try {
       return (await this.#transport.request({
         method: 'GET',
@@ -383,7 +383,7 @@ export class DockerExec {
         success: [200],
       })) as ExecInspect;
     } catch (error) {
-      throw explain(error, {
+      throw wrapEngineError(error, {
         404: `inspect exec failed for container ${containerId}: invalid exec id ${execId}`,
         other: (status, body) => `inspect exec failed for container ${containerId}${status}${body}`,
       });
@@ -417,7 +417,7 @@ export class DockerExec {
         if (killed.has(pid)) continue;
         const parent = Number(/^\d+ \(.*\) \S (\d+)/s.exec(this.#readProc(pid, 'stat'))?.[1] ?? 0);
         const ours =
-          pid === rootPid || killed.has(parent) || this.#readProc(pid, 'environ').includes(`${markName}=${mark}`);
+          pid === rootPid || killed.has(parent) || this.#readProc(pid, 'environ').includes(`${markerVariable}=${mark}`);
         if (!ours) continue;
         try {
           process.kill(pid, 'SIGKILL');
@@ -468,7 +468,7 @@ exit 1
 `;
 
 /** Wraps an error in Consul's message for the failed step, followed by the engine's response. */
-function explain(
+function wrapEngineError(
   error: unknown,
   texts: {
     readonly 404: string;
@@ -522,10 +522,10 @@ function outputOf(output: TailBuffer, onTerminal: boolean): Pick<ExecResult, 'ou
 }
 
 /** Sets `key`, and drops the oldest entries beyond the limit. */
-function remember<V>(map: Map<string, V>, key: string, value: V): void {
+function setBounded<V>(map: Map<string, V>, key: string, value: V): void {
   map.set(key, value);
   for (const oldest of map.keys()) {
-    if (map.size <= containersRemembered) return;
+    if (map.size <= cachedContainersMax) return;
     map.delete(oldest);
   }
 }

@@ -38,13 +38,13 @@ class DiskAppendFile implements AppendFile {
 
   append(text: string): void {
     this.#appended += text;
-    this.#work();
+    this.#startWriting();
   }
 
   replace(text: string): void {
     this.#replacement = text;
     this.#appended = '';
-    this.#work();
+    this.#startWriting();
   }
 
   async sync(): Promise<void> {
@@ -65,7 +65,7 @@ class DiskAppendFile implements AppendFile {
     }
   }
 
-  #work(): void {
+  #startWriting(): void {
     this.#working ??= this.#writeQueued().finally(() => {
       this.#working = undefined;
     });
@@ -78,7 +78,7 @@ class DiskAppendFile implements AppendFile {
       this.#replacement = undefined;
       this.#appended = '';
       try {
-        if (replacement !== undefined) await this.#writeAnew(replacement);
+        if (replacement !== undefined) await this.#rewrite(replacement);
         if (appended !== '') await (await this.#opened()).appendFile(appended);
       } catch (error) {
         this.#failure = error;
@@ -86,7 +86,7 @@ class DiskAppendFile implements AppendFile {
     }
   }
 
-  async #writeAnew(text: string): Promise<void> {
+  async #rewrite(text: string): Promise<void> {
     await mkdir(dirname(this.#path), { recursive: true, mode: directoryMode });
     const temporary = `${this.#path}.compact`;
     const file = await open(temporary, 'w', fileMode);

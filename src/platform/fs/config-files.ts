@@ -21,7 +21,7 @@ export interface ConfigFiles {
  * Reads `paths` (files and directories) in order and yields for each file. `format` forces the format of all files.
  * @throws ConfigError if a path is unreadable.
  */
-export function* readingConfigFiles(paths: readonly string[], format?: ConfigFormat): Generator<void, ConfigFiles> {
+export function* readConfigFilesSliced(paths: readonly string[], format?: ConfigFormat): Generator<void, ConfigFiles> {
   const files: (ConfigFile & { format: ConfigFormat })[] = [];
   const warnings: string[] = [];
   const reading = function* (path: string): Generator<void, void> {

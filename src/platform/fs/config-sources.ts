@@ -4,30 +4,36 @@
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { type AgentFlags, ConfigError, configFormatOf, type LoadedConfig, loadingConfig } from '../../config/index.ts';
-import { atOnce } from '../../interfaces/index.ts';
+import {
+  type AgentFlags,
+  ConfigError,
+  configFormatOf,
+  type LoadedConfig,
+  loadConfigSliced,
+} from '../../config/index.ts';
+import { runSync } from '../../interfaces/index.ts';
 import type { InterfaceAddress } from '../../model/index.ts';
 import { idleInterfaces } from '../net/idle-interfaces.ts';
 import { findDefaultInterface, listInterfaces } from '../net/interfaces.ts';
-import { readingConfigFiles } from './config-files.ts';
+import { readConfigFilesSliced } from './config-files.ts';
 
 /**
  * @param paths files and directories, in merge order.
  * @throws ConfigError
  */
 export function readConfig(flags: AgentFlags, paths: readonly string[]): LoadedConfig {
-  return atOnce(readingConfig(flags, paths));
+  return runSync(readConfigSliced(flags, paths));
 }
 
 /** The time-sliced variant of {@link readConfig}, for a running agent. */
-export function* readingConfig(flags: AgentFlags, paths: readonly string[]): Generator<void, LoadedConfig> {
+export function* readConfigSliced(flags: AgentFlags, paths: readonly string[]): Generator<void, LoadedConfig> {
   const format = flags['config-format'];
   const known = format === undefined || format === '' ? undefined : configFormatOf(`x.${format}`);
   if (format && known === undefined)
     throw new ConfigError(`-config-format cannot be "${format}". Use json, hcl or yaml`);
-  const { files, warnings } = yield* readingConfigFiles(paths, known);
+  const { files, warnings } = yield* readConfigFilesSliced(paths, known);
   const defaultInterface = findDefaultInterface();
-  const loaded = yield* loadingConfig({
+  const loaded = yield* loadConfigSliced({
     flags,
     files,
     environmentFragments: (flags['hcl-env'] ?? []).map(readEnvironmentFragment),

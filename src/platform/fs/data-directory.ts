@@ -56,7 +56,7 @@ export async function createDataDirectory(root: string): Promise<void> {
  */
 export async function openDataDirectory(root: string): Promise<FileStore> {
   await createDataDirectory(root);
-  await Promise.all(directories.map((directory) => removeLeftOver(join(root, directory))));
+  await Promise.all(directories.map((directory) => removeTemporaryFiles(join(root, directory))));
   let temporaryCount = 0;
   return {
     async read(path) {
@@ -114,7 +114,7 @@ export async function openDataDirectory(root: string): Promise<FileStore> {
 }
 
 /** Removes the temporary files that a crash left. Failures are ignored, because the files are harmless. */
-async function removeLeftOver(directory: string): Promise<void> {
+async function removeTemporaryFiles(directory: string): Promise<void> {
   const names = await readdir(directory).catch(() => []);
   const leftOver = names.filter((name) => temporaryName.test(name));
   await Promise.all(leftOver.map((name) => rm(join(directory, name), { force: true }).catch(() => undefined)));

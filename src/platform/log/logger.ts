@@ -13,7 +13,7 @@ import { lineKeys, lineTime, textLine } from './format.ts';
 export const monitorLinesMax = 512;
 
 /** Lines on stdout and in the log file are indented under the banner. Monitor streams have no indentation. */
-const margin = '    ';
+const indent = '    ';
 
 /** Name of the root logger, as in Consul. */
 const rootName = 'agent';
@@ -141,7 +141,7 @@ class LogHub implements DestinationStream {
 
   setLevel(level: LogLevel): void {
     this.level = level;
-    this.#followLevels();
+    this.#updateLevels();
   }
 
   hide(secrets: () => readonly string[]): void {
@@ -158,8 +158,8 @@ class LogHub implements DestinationStream {
     let isWritten = false;
     if (rank >= rankOf(this.level)) {
       const own = this.#color && !this.#json ? textLine(json, { color: true }) : plain(this.#json);
-      isWritten = this.#writeToStdout(`${margin}${own}\n`);
-      this.#file?.write(`${margin}${plain(this.#json)}\n`);
+      isWritten = this.#writeToStdout(`${indent}${own}\n`);
+      this.#file?.write(`${indent}${plain(this.#json)}\n`);
     }
     for (const subscriber of this.#subscribers) {
       if (rank >= subscriber.rank) this.#enqueue(subscriber, plain(subscriber.json));
@@ -194,10 +194,10 @@ class LogHub implements DestinationStream {
       dropped: 0,
     };
     this.#subscribers.add(subscriber);
-    this.#followLevels();
+    this.#updateLevels();
     return () => {
       if (!this.#subscribers.delete(subscriber)) return;
-      this.#followLevels();
+      this.#updateLevels();
       if (subscriber.dropped === 0) return;
       this.logger(rootName).warn('Dropped logs during monitor request', { dropped_count: subscriber.dropped });
     };
@@ -245,7 +245,7 @@ class LogHub implements DestinationStream {
     return logLevels.find((level) => levels.includes(level))!;
   }
 
-  #followLevels(): void {
+  #updateLevels(): void {
     const level = this.#lowest;
     for (const logger of this.#loggers.values()) logger.setLevel(level);
   }

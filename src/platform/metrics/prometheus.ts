@@ -14,7 +14,7 @@ const quantileWindowMs = 10_000;
 /** The number of observations kept per series. It is enough for the 0.99 quantile and cheap to sort on each scrape. */
 const quantileObservationsMax = 512;
 /** At the series limit, the minimum interval between two scans for expired series, in ms. */
-const makeRoomEveryMs = 1000;
+const expiryScanIntervalMs = 1000;
 const quantiles = [0.5, 0.9, 0.99] as const;
 
 type Kind = 'gauge' | 'counter' | 'summary';
@@ -41,7 +41,7 @@ export class PrometheusRegistry {
   readonly #seriesMax: number;
   readonly #families = new Map<string, Family>();
   #seriesCount = 0;
-  #madeRoomMs = Number.NEGATIVE_INFINITY;
+  #lastExpiryScanMs = Number.NEGATIVE_INFINITY;
 
   /** @param options.seriesMax the limit above which new series are dropped until others expire. */
   constructor(options: { readonly clock: Clock; readonly retentionMs: number; readonly seriesMax: number }) {
@@ -96,8 +96,8 @@ export class PrometheusRegistry {
       return known;
     }
     if (this.#seriesCount >= this.#seriesMax) {
-      if (nowMs - this.#madeRoomMs < makeRoomEveryMs) return undefined;
-      this.#madeRoomMs = nowMs;
+      if (nowMs - this.#lastExpiryScanMs < expiryScanIntervalMs) return undefined;
+      this.#lastExpiryScanMs = nowMs;
       this.#expire(nowMs);
       if (this.#seriesCount >= this.#seriesMax) return undefined;
       // The expiry may have removed the family.

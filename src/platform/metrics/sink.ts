@@ -107,7 +107,7 @@ interface Interval {
 }
 
 /** The cached data for a counter or sample name, including its aggregate in the current interval. */
-interface Known {
+interface NameCacheEntry {
   readonly full: readonly string[];
   readonly dotted: string;
   readonly passes: boolean;
@@ -143,9 +143,9 @@ class MetricsSink implements Metrics {
   readonly #collect: ((metrics: Metrics) => void) | undefined;
   readonly #prometheus: PrometheusRegistry | undefined;
   readonly #prometheusProcess: () => string;
-  readonly #known = {
-    counters: new WeakMap<readonly string[], Known>(),
-    samples: new WeakMap<readonly string[], Known>(),
+  readonly #nameCache = {
+    counters: new WeakMap<readonly string[], NameCacheEntry>(),
+    samples: new WeakMap<readonly string[], NameCacheEntry>(),
   };
   #current: Interval;
   #complete: Interval | undefined;
@@ -170,7 +170,7 @@ class MetricsSink implements Metrics {
   }
 
   count(name: readonly string[], value = 1, labels = noLabels): void {
-    const known = this.#knownAs('counters', name);
+    const known = this.#lookUpName('counters', name);
     if (!known.passes) return;
     this.#aggregate('counters', known, value, labels);
     for (const outlet of this.#outlets) outlet.count(known.full, value, labels);
@@ -189,7 +189,7 @@ class MetricsSink implements Metrics {
   }
 
   sample(name: readonly string[], value: number, labels = noLabels): void {
-    const known = this.#knownAs('samples', name);
+    const known = this.#lookUpName('samples', name);
     if (!known.passes) return;
     this.#aggregate('samples', known, value, labels);
     for (const outlet of this.#outlets) outlet.sample(known.full, value, labels);
@@ -237,18 +237,18 @@ class MetricsSink implements Metrics {
   }
 
   /** Callers pass constant arrays as names, so the cache is keyed by array identity. */
-  #knownAs(kind: 'counters' | 'samples', name: readonly string[]): Known {
-    let known = this.#known[kind].get(name);
+  #lookUpName(kind: 'counters' | 'samples', name: readonly string[]): NameCacheEntry {
+    let known = this.#nameCache[kind].get(name);
     if (known === undefined) {
       const full = this.#fullName(name, false);
       const dotted = full.join('.');
       known = { full, dotted, passes: this.#passes(dotted), interval: null, labels: noLabels, aggregate: null };
-      this.#known[kind].set(name, known);
+      this.#nameCache[kind].set(name, known);
     }
     return known;
   }
 
-  #aggregate(kind: 'counters' | 'samples', known: Known, value: number, labels: MetricLabels): void {
+  #aggregate(kind: 'counters' | 'samples', known: NameCacheEntry, value: number, labels: MetricLabels): void {
     if (known.aggregate !== null && known.labels === labels && known.interval === this.#current) {
       ingest(known.aggregate, value);
       return;

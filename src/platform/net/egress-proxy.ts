@@ -6,20 +6,20 @@ import type { Agent } from 'node:http';
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import { getProxyForUrl } from 'proxy-from-env';
 
-const near = new BlockList();
-near.addSubnet('127.0.0.0', 8);
-near.addSubnet('169.254.0.0', 16);
-near.addAddress('::1', 'ipv6');
-near.addSubnet('fe80::', 10, 'ipv6');
+const localAddresses = new BlockList();
+localAddresses.addSubnet('127.0.0.0', 8);
+localAddresses.addSubnet('169.254.0.0', 16);
+localAddresses.addAddress('::1', 'ipv6');
+localAddresses.addSubnet('fe80::', 10, 'ipv6');
 /** EC2's metadata over IPv6. */
-near.addSubnet('fd00:ec2::', 32, 'ipv6');
+localAddresses.addSubnet('fd00:ec2::', 32, 'ipv6');
 
 /** Returns a proxy agent, or `false` for a direct connection. Plain HTTP never uses the proxy. */
-export async function wayTo(url: string): Promise<Agent | false> {
+export async function proxyAgentFor(url: string): Promise<Agent | false> {
   const { protocol, hostname } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, '');
-  const isNear = isIP(host) === 0 ? host === 'localhost' : near.check(host, isIPv6(host) ? 'ipv6' : 'ipv4');
-  const proxy = protocol === 'https:' && !isNear ? getProxyForUrl(url) : '';
+  const isLocal = isIP(host) === 0 ? host === 'localhost' : localAddresses.check(host, isIPv6(host) ? 'ipv6' : 'ipv4');
+  const proxy = protocol === 'https:' && !isLocal ? getProxyForUrl(url) : '';
   if (proxy === '') return false;
   const { HttpsProxyAgent } = await import('https-proxy-agent');
   return new HttpsProxyAgent(proxy);

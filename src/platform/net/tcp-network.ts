@@ -95,7 +95,7 @@ export class TcpStream implements Stream {
   #error: Error | null = null;
   #isClosed = false;
   #isCloseDelivered = false;
-  #isGathering = false;
+  #isCorked = false;
 
   /**
    * @param socket a connected, paused socket.
@@ -134,10 +134,10 @@ export class TcpStream implements Stream {
   write(bytes: Uint8Array): boolean {
     const socket = this.#socket;
     if (socket.destroyed || socket.writableEnded) return true;
-    if (!this.#isGathering) {
-      this.#isGathering = true;
+    if (!this.#isCorked) {
+      this.#isCorked = true;
       socket.cork();
-      setImmediate(() => this.#send());
+      setImmediate(() => this.#uncork());
     }
     return socket.write(bytes);
   }
@@ -158,13 +158,13 @@ export class TcpStream implements Stream {
 
   destroy(): void {
     // A protocol's final message is often written just before the stream is destroyed, so it is flushed first.
-    this.#send();
+    this.#uncork();
     this.#socket.destroy();
   }
 
-  #send(): void {
-    if (!this.#isGathering) return;
-    this.#isGathering = false;
+  #uncork(): void {
+    if (!this.#isCorked) return;
+    this.#isCorked = false;
     this.#socket.uncork();
   }
 

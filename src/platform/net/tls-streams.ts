@@ -29,7 +29,7 @@ const minVersionDefault = 'TLSv1.2';
 
 export function createTlsClient(settings: TlsSettings): TlsClient {
   return {
-    connect: (stream, { serverName, verify = true, endsInside = true, alpn, timeoutMs }) => {
+    connect: (stream, { serverName, verify = true, sendCloseNotify: endsInside = true, alpn, timeoutMs }) => {
       const { ca, cert, key } = settings.identity();
       const duplex = new StreamDuplex(stream);
       const socket = connect({
@@ -54,7 +54,7 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
    * A pool of idle TLS servers, which never listen. The events of a Node.js server do not identify the underlying
    * connection, so each server handles one handshake at a time.
    */
-  const free = new Map<string, Server[]>();
+  const idleServers = new Map<string, Server[]>();
   return {
     get mutual() {
       const { ca, cert, key } = settings.identity();
@@ -64,9 +64,10 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
       const identity = settings.identity();
       const kind = JSON.stringify([identity, clientCertificate, alpn]);
       // Servers with a replaced identity are no longer needed.
-      for (const other of free.keys()) if (!other.startsWith(`[${JSON.stringify(identity)}`)) free.delete(other);
-      const waiting = free.get(kind) ?? [];
-      free.set(kind, waiting);
+      for (const other of idleServers.keys())
+        if (!other.startsWith(`[${JSON.stringify(identity)}`)) idleServers.delete(other);
+      const waiting = idleServers.get(kind) ?? [];
+      idleServers.set(kind, waiting);
       const server =
         waiting.pop() ??
         createServer({
@@ -77,7 +78,7 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
           ...(alpn === undefined ? {} : { ALPNProtocols: [...alpn] }),
         });
       const duplex = new StreamDuplex(stream);
-      const made = await handshake(duplex, stream, { timeoutMs, endsInside: true }, (resolve, reject) => {
+      const tlsStream = await handshake(duplex, stream, { timeoutMs, endsInside: true }, (resolve, reject) => {
         server.once('secureConnection', resolve);
         server.once('tlsClientError', reject);
         server.emit('connection', duplex);
@@ -85,7 +86,7 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
       // A server whose handshake failed is not reused, because it could emit a late error during the next handshake.
       server.removeAllListeners('tlsClientError');
       waiting.push(server);
-      return made;
+      return tlsStream;
     },
   };
 }
@@ -115,7 +116,7 @@ async function handshake(
       run(resolve, reject);
     });
     socket.once('end', () => duplex.wasRead());
-    return endsInside ? new TlsSocketStream(socket, stream) : new OutsideEndingStream(socket, stream);
+    return endsInside ? new TlsSocketStream(socket, stream) : new TransportEndingStream(socket, stream);
   } catch (error) {
     stream.destroy();
     throw error;
@@ -128,8 +129,8 @@ class TlsSocketStream extends TcpStream implements TlsStream {
   readonly alpn: string | null;
   readonly #socket: TLSSocket;
 
-  constructor(socket: TLSSocket, under: Stream) {
-    super(socket, under);
+  constructor(socket: TLSSocket, underlying: Stream) {
+    super(socket, underlying);
     this.alpn = socket.alpnProtocol === false ? null : socket.alpnProtocol;
     this.#socket = socket;
   }
@@ -148,15 +149,15 @@ class TlsSocketStream extends TcpStream implements TlsStream {
 }
 
 /** Half-closes the underlying connection, not the TLS session, after all writes have been flushed. */
-class OutsideEndingStream extends TlsSocketStream {
+class TransportEndingStream extends TlsSocketStream {
   readonly #socket: TLSSocket;
-  readonly #under: Stream;
+  readonly #underlying: Stream;
   #ended = false;
 
-  constructor(socket: TLSSocket, under: Stream) {
-    super(socket, under);
+  constructor(socket: TLSSocket, underlying: Stream) {
+    super(socket, underlying);
     this.#socket = socket;
-    this.#under = under;
+    this.#underlying = underlying;
   }
 
   override write(bytes: Uint8Array): boolean {
@@ -166,7 +167,7 @@ class OutsideEndingStream extends TlsSocketStream {
   override end(): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#socket.write('', () => this.#under.end());
+    this.#socket.write('', () => this.#underlying.end());
   }
 }
 

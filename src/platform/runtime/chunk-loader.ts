@@ -8,16 +8,16 @@
  */
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import type { Script } from 'node:vm';
-import { CodeCache, foldersOf } from './code-cache.ts';
+import { CodeCache, cacheFoldersOf } from './code-cache.ts';
 
-interface Part {
+interface Chunk {
   readonly name: string;
   readonly source: Buffer;
   readonly script: Script;
 }
 
 /** The wrapper function of a chunk. It takes the CommonJS module variables and a loader for other chunks. */
-type Run = (
+type ChunkWrapper = (
   exports: unknown,
   require: NodeJS.Require,
   module: { exports: unknown },
@@ -27,15 +27,15 @@ type Run = (
 ) => void;
 
 /** The text with which a built chunk loads another chunk. */
-const askedFor = 'portolanLoadPart("';
+const loadCallPrefix = 'portolanLoadPart("';
 
 const loaded = new Map<string, { exports: unknown }>();
 /**
  * The open descriptors of chunks that may be loaded later, because an upgrade can replace the directory before then.
  */
-const held = new Map<string, number>();
+const openChunks = new Map<string, number>();
 /** The chunks that were compiled without a cache hit. It is undefined once they have been saved. */
-let compiled: Part[] | undefined;
+let compiled: Chunk[] | undefined;
 let cache: CodeCache | undefined;
 
 /**
@@ -46,11 +46,11 @@ export function loadPart(folder: string, name: string): unknown {
   const known = loaded.get(name);
   if (known !== undefined) return known.exports;
   const filename = `${folder}/${name}`;
-  const source = readPart(filename, name);
+  const source = readChunk(filename, name);
   // The first chunk loads other chunks either immediately or never.
-  if (loaded.size > 0) holdAskedFor(folder, source);
+  if (loaded.size > 0) openReferencedChunks(folder, source);
   if (cache === undefined) {
-    cache = new CodeCache(foldersOf(folder, process.env));
+    cache = new CodeCache(cacheFoldersOf(folder, process.env));
     compiled = [];
     process.once('exit', keepCompiled);
   }
@@ -61,7 +61,7 @@ export function loadPart(folder: string, name: string): unknown {
     ...(cachedData && { cachedData }),
   });
   if (cachedData === undefined || script.cachedDataRejected) compiled?.push({ name, source, script });
-  const run = script.runInThisContext() as Run;
+  const run = script.runInThisContext() as ChunkWrapper;
   const module = { exports: {} as unknown };
   loaded.set(name, module);
   run(module.exports, requireFor(filename), module, filename, folder, (other) => loadPart(folder, other));
@@ -75,10 +75,10 @@ function requireFor(filename: string): NodeJS.Require {
   return require as NodeJS.Require;
 }
 
-function readPart(filename: string, name: string): Buffer {
-  const file = held.get(name);
+function readChunk(filename: string, name: string): Buffer {
+  const file = openChunks.get(name);
   if (file === undefined) return readFileSync(filename);
-  held.delete(name);
+  openChunks.delete(name);
   try {
     return readFileSync(file);
   } finally {
@@ -87,13 +87,13 @@ function readPart(filename: string, name: string): Buffer {
 }
 
 /** Opens the chunks that this chunk may load. */
-function holdAskedFor(folder: string, source: Buffer): void {
-  for (let at = source.indexOf(askedFor); at !== -1; at = source.indexOf(askedFor, at + 1)) {
-    const start = at + askedFor.length;
+function openReferencedChunks(folder: string, source: Buffer): void {
+  for (let at = source.indexOf(loadCallPrefix); at !== -1; at = source.indexOf(loadCallPrefix, at + 1)) {
+    const start = at + loadCallPrefix.length;
     const name = source.toString('latin1', start, source.indexOf('"', start));
-    if (loaded.has(name) || held.has(name)) continue;
+    if (loaded.has(name) || openChunks.has(name)) continue;
     try {
-      held.set(name, openSync(`${folder}/${name}`, 'r'));
+      openChunks.set(name, openSync(`${folder}/${name}`, 'r'));
     } catch {
       // The error is reported if the chunk is ever loaded.
     }

@@ -36,14 +36,15 @@ export interface CacheFolder {
 }
 
 /** Returns the cache directories in search order. The first that the current user owns is used for writing. */
-export function foldersOf(program: string, env: NodeJS.ProcessEnv): readonly CacheFolder[] {
+export function cacheFoldersOf(program: string, env: NodeJS.ProcessEnv): readonly CacheFolder[] {
   const user = process.getuid?.();
   // Without user IDs, the owner of a file cannot be verified.
   if (user === undefined) return [];
   const home = env.XDG_CACHE_HOME || (env.HOME && `${env.HOME}/.cache`);
-  const beside = ownerOf(program);
+  const programOwner = ownerOf(program);
   const folders: CacheFolder[] = [];
-  if (beside !== undefined) folders.push({ path: `${program}/cache`, owner: beside, isOurs: beside === user });
+  if (programOwner !== undefined)
+    folders.push({ path: `${program}/cache`, owner: programOwner, isOurs: programOwner === user });
   // The owner is checked, because `sudo` may preserve HOME and some services have a shared one.
   if (home && ownerOf(env.XDG_CACHE_HOME || env.HOME!) === user) {
     folders.push({ path: `${home}/portolan`, owner: user, isOurs: true });
@@ -59,21 +60,21 @@ export class CodeCache {
   }
 
   /** Returns the cached code for a chunk with this source, if a trusted file exists. */
-  read(part: string, source: Uint8Array): Buffer | undefined {
+  read(chunk: string, source: Uint8Array): Buffer | undefined {
     for (const { path, owner } of this.#folders) {
-      const kept = readTrusted(`${path}/${part}${made}`, owner);
-      const code = kept && unsealed(kept, source);
+      const content = readTrusted(`${path}/${chunk}${versionSuffix}`, owner);
+      const code = content && verifiedCode(content, source);
       if (code !== undefined) return code;
     }
     return undefined;
   }
 
   /** Saves code for the next start. `make` is called only if there is a writable directory. */
-  write(part: string, source: Uint8Array, make: () => Uint8Array): void {
+  write(chunk: string, source: Uint8Array, make: () => Uint8Array): void {
     const folder = this.#folders.find(({ isOurs }) => isOurs);
     if (folder === undefined) return;
-    const name = part + made;
-    const draft = `${folder.path}/.${name}.${process.pid}`;
+    const name = chunk + versionSuffix;
+    const temporary = `${folder.path}/.${name}.${process.pid}`;
     try {
       mkdirSync(folder.path, { recursive: true, mode: 0o755 });
     } catch {
@@ -81,19 +82,19 @@ export class CodeCache {
     }
     try {
       const code = make();
-      writeFileSync(draft, Buffer.concat([code, ...sealOf(source, code)]), { flag: 'wx', mode: fileMode });
+      writeFileSync(temporary, Buffer.concat([code, ...trailerOf(source, code)]), { flag: 'wx', mode: fileMode });
       // The rename is atomic, because another process may be reading the file.
-      renameSync(draft, `${folder.path}/${name}`);
+      renameSync(temporary, `${folder.path}/${name}`);
       for (const other of readdirSync(folder.path)) {
-        if (isFormer(other, part)) rmSync(`${folder.path}/${other}`, { force: true });
+        if (isOtherBuild(other, chunk)) rmSync(`${folder.path}/${other}`, { force: true });
       }
     } catch {
-      removeDraft(draft);
+      removeTemporary(temporary);
     }
   }
 }
 
-function removeDraft(path: string): void {
+function removeTemporary(path: string): void {
   try {
     rmSync(path, { force: true });
   } catch {
@@ -102,16 +103,16 @@ function removeDraft(path: string): void {
 }
 
 /** V8 accepts only code that the same version has compiled. */
-const made = `.${process.version}-${process.arch}.bin`;
+const versionSuffix = `.${process.version}-${process.arch}.bin`;
 
 /** Whether the file belongs to another build of the chunk, such as `agent-3F2A.cjs` and `agent-77B0.cjs`. */
-function isFormer(file: string, part: string): boolean {
-  const anyBuild = part.slice(0, part.lastIndexOf('-') + 1);
-  return file.endsWith(made) && file.startsWith(anyBuild) && !file.startsWith(part);
+function isOtherBuild(file: string, chunk: string): boolean {
+  const anyBuild = chunk.slice(0, chunk.lastIndexOf('-') + 1);
+  return file.endsWith(versionSuffix) && file.startsWith(anyBuild) && !file.startsWith(chunk);
 }
 
 /** Returns the integrity trailer that follows the code in the file. */
-function sealOf(source: Uint8Array, code: Uint8Array): readonly Uint8Array[] {
+function trailerOf(source: Uint8Array, code: Uint8Array): readonly Uint8Array[] {
   return source.length <= smallSourceBytesMax ? [source, code] : [checksum(source, code)];
 }
 
@@ -127,14 +128,14 @@ function checksum(source: Uint8Array, code: Uint8Array): Uint8Array {
 }
 
 /** Returns the code in the file if its trailer is valid. */
-function unsealed(kept: Buffer, source: Uint8Array): Buffer | undefined {
+function verifiedCode(content: Buffer, source: Uint8Array): Buffer | undefined {
   const isSmall = source.length <= smallSourceBytesMax;
-  const codeBytes = isSmall ? (kept.length - source.length) / 2 : kept.length - checksumBytes;
+  const codeBytes = isSmall ? (content.length - source.length) / 2 : content.length - checksumBytes;
   if (codeBytes <= 0 || !Number.isInteger(codeBytes)) return undefined;
-  const code = kept.subarray(0, codeBytes);
+  const code = content.subarray(0, codeBytes);
   let at = codeBytes;
-  for (const piece of sealOf(source, code)) {
-    if (!kept.subarray(at, (at += piece.length)).equals(piece)) return undefined;
+  for (const section of trailerOf(source, code)) {
+    if (!content.subarray(at, (at += section.length)).equals(section)) return undefined;
   }
   return code;
 }

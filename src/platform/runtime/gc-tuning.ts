@@ -4,24 +4,24 @@
  * takes a quarter of a request's CPU time. V8 reads the flags on each collection, so they can change at run time.
  */
 /** The load sampling interval, in ms. The first sample comes after the code cache has been saved (chunk-loader.ts). */
-const lookMs = 1_000;
+const sampleIntervalMs = 1_000;
 /** Fast mode starts when event loop utilization is at least this high for this many consecutive samples. */
-export const busyShare = 0.4;
-export const busyLooks = 3;
+export const busyUtilization = 0.4;
+export const busySamples = 3;
 /** Low-memory mode resumes when utilization is below this for this many consecutive samples. */
-export const calmShare = 0.2;
-export const calmLooks = 10;
+export const idleUtilization = 0.2;
+export const idleSamples = 10;
 /**
  * The largest heap for low-memory mode, in bytes. An idle agent uses less than half of it. The mode runs a major GC
  * whenever the heap grows by a third. With a large state, each takes tens of ms, and a bulk load triggers dozens.
  */
-export const thriftyBytesMax = 64 * 1024 * 1024;
+export const lowMemoryBytesMax = 64 * 1024 * 1024;
 
 /**
  * Two major GCs within this window indicate a bulk load and end low-memory mode at once, in ms. Otherwise they would
  * continue three times a second, for up to 35 ms each, until the load samples react.
  */
-export const refillMs = 1_000;
+export const bulkLoadWindowMs = 1_000;
 
 /**
  * The maximum size of the young generation as a fraction of the used heap. V8 grows it by the cumulative survivor size
@@ -30,7 +30,7 @@ export const refillMs = 1_000;
  */
 const youngShareMax = 1 / 8;
 /** The young generation may always grow to this size, in bytes. With 4 MB, a write costs up to 20% more. */
-const youngBytesLeast = 16 * 1024 * 1024;
+const youngBytesMin = 16 * 1024 * 1024;
 /**
  * Its upper limit, in bytes, as on Node.js 20. While a long list is built, all objects survive and are copied in one
  * pause. That takes about 15 ms at this size, and up to 60 ms at the size that Node.js 24 allows.
@@ -43,19 +43,19 @@ const youngBytesMax = 32 * 1024 * 1024;
  */
 export function isGcTuningEnabled(nodeVersion: string, env: NodeJS.ProcessEnv): boolean {
   const isOff = /^(off|false|0)$/i.test(env['PORTOLAN_GC_TUNING']?.trim() ?? '');
-  return !isOff && Number.parseInt(nodeVersion) in cleanUpOnce;
+  return !isOff && Number.parseInt(nodeVersion) in singleMemoryReducerFlags;
 }
 
 export type HeapMode = 'small' | 'fast';
 /** `short pauses` never uses low-memory mode, in which a sudden bulk load would cause a long collection. */
-export type HeapAim = 'little memory' | 'short pauses';
+export type HeapGoal = 'little memory' | 'short pauses';
 
 /**
  * V8's memory reducer runs eight seconds after start-up or a busy period, and again shortly afterwards. The second run
  * frees almost nothing, and the two cause most of an idle agent's CPU time. These flags disable the second run. They
  * are listed by major Node.js version, because other versions may print an error for an unknown flag.
  */
-const cleanUpOnce: Readonly<Record<string, string>> = {
+const singleMemoryReducerFlags: Readonly<Record<string, string>> = {
   20: '--memory-reducer-single-gc',
   22: '--memory-reducer-gc-count=1',
   24: '--memory-reducer-gc-count=1',
@@ -81,41 +81,41 @@ export function flagsOf(mode: HeapMode, nodeMajor: number): readonly string[] {
 export class HeapPolicy {
   #mode: HeapMode = 'small';
   #busy = 0;
-  #calm = 0;
+  #idle = 0;
   #collectedMs = Number.NEGATIVE_INFINITY;
 
   /** @param share the event loop utilization since the last sample. */
   observe(share: number): void {
-    this.#calm = share < calmShare ? this.#calm + 1 : 0;
-    this.#busy = share >= busyShare ? this.#busy + 1 : 0;
-    if (this.#busy >= busyLooks) this.#mode = 'fast';
-    else if (this.#calm >= calmLooks) this.#mode = 'small';
+    this.#idle = share < idleUtilization ? this.#idle + 1 : 0;
+    this.#busy = share >= busyUtilization ? this.#busy + 1 : 0;
+    if (this.#busy >= busySamples) this.#mode = 'fast';
+    else if (this.#idle >= idleSamples) this.#mode = 'small';
   }
 
   /** Records a major GC that a full heap has triggered. */
-  collected(atMs: number): void {
-    if (atMs - this.#collectedMs < refillMs) {
+  recordMajorGc(atMs: number): void {
+    if (atMs - this.#collectedMs < bulkLoadWindowMs) {
       this.#mode = 'fast';
-      this.#calm = 0;
+      this.#idle = 0;
     }
     this.#collectedMs = atMs;
   }
 
-  /** @param heldBytes the used heap size. */
-  modeWith(heldBytes: number): HeapMode {
-    return heldBytes > thriftyBytesMax ? 'fast' : this.#mode;
+  /** @param usedBytes the used heap size. */
+  modeWith(usedBytes: number): HeapMode {
+    return usedBytes > lowMemoryBytesMax ? 'fast' : this.#mode;
   }
 }
 
 /** Whether the young generation may double in size. */
-export function mayYoungGrow(youngBytes: number, heldBytes: number): boolean {
-  return youngBytes * 2 <= Math.min(Math.max(youngBytesLeast, heldBytes * youngShareMax), youngBytesMax);
+export function mayYoungGrow(youngBytes: number, usedBytes: number): boolean {
+  return youngBytes * 2 <= Math.min(Math.max(youngBytesMin, usedBytes * youngShareMax), youngBytesMax);
 }
 
 /** `NODE_PERFORMANCE_GC_MAJOR` */
 const majorKind = 4;
 
-function isOfEverything(collection: object): boolean {
+function isMajorGc(collection: object): boolean {
   return (collection as { readonly detail: { readonly kind: number } }).detail.kind === majorKind;
 }
 
@@ -124,34 +124,34 @@ function isOfEverything(collection: object): boolean {
  * the first sample, because it would slow start-up by 10%. It reduced memory from 149 to 91 MB on Node.js 24 with 30
  * containers.
  */
-export function followLoad(aim: HeapAim): void {
+export function startGcTuning(goal: HeapGoal): void {
   const v8 = process.getBuiltinModule('node:v8');
   const policy = new HeapPolicy();
-  let inForce: readonly string[] = [];
+  let activeFlags: readonly string[] = [];
   let before = performance.eventLoopUtilization();
   const nodeMajor = Number.parseInt(process.versions.node);
-  const once = cleanUpOnce[nodeMajor];
+  const once = singleMemoryReducerFlags[nodeMajor];
   if (once !== undefined) v8.setFlagsFromString(once);
   const decide = (): void => {
     const young = v8.getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
-    const { used_heap_size: heldBytes } = v8.getHeapStatistics();
-    const mayGrow = mayYoungGrow(young?.space_size ?? 0, heldBytes);
-    const mode = aim === 'short pauses' ? 'fast' : policy.modeWith(heldBytes);
+    const { used_heap_size: usedBytes } = v8.getHeapStatistics();
+    const mayGrow = mayYoungGrow(young?.space_size ?? 0, usedBytes);
+    const mode = goal === 'short pauses' ? 'fast' : policy.modeWith(usedBytes);
     const flags = [...flagsOf(mode, nodeMajor), `--semi-space-growth-factor=${mayGrow ? 2 : 1}`];
-    for (const flag of flags) if (!inForce.includes(flag)) v8.setFlagsFromString(flag);
-    inForce = flags;
+    for (const flag of flags) if (!activeFlags.includes(flag)) v8.setFlagsFromString(flag);
+    activeFlags = flags;
   };
   // The young generation can double on each collection, and a bulk load causes dozens of collections between two
   // samples.
   const collections = new PerformanceObserver((list) => {
-    for (const entry of list.getEntries()) if (isOfEverything(entry)) policy.collected(entry.startTime);
+    for (const entry of list.getEntries()) if (isMajorGc(entry)) policy.recordMajorGc(entry.startTime);
     decide();
   });
   setInterval(() => {
     const now = performance.eventLoopUtilization();
     policy.observe(performance.eventLoopUtilization(now, before).utilization);
     before = now;
-    if (inForce.length === 0) collections.observe({ type: 'gc' });
+    if (activeFlags.length === 0) collections.observe({ type: 'gc' });
     decide();
-  }, lookMs).unref();
+  }, sampleIntervalMs).unref();
 }

@@ -31,7 +31,7 @@ export class StandardOutput {
 
   write(data: string | Uint8Array): boolean {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data;
-    const written = this.#stream === undefined ? this.#writeAtOnce(bytes) : 0;
+    const written = this.#stream === undefined ? this.#writeDirectly(bytes) : 0;
     if (written === bytes.length) return true;
     this.#stream ??= this.#openStream();
     return this.#stream.write(bytes.subarray(written));
@@ -44,7 +44,7 @@ export class StandardOutput {
   }
 
   /** @returns the number of bytes written. */
-  #writeAtOnce(bytes: Uint8Array): number {
+  #writeDirectly(bytes: Uint8Array): number {
     if (bytes.length > this.#directBytes) return 0;
     this.#directBytes -= bytes.length;
     try {

@@ -7,7 +7,7 @@ import type { HardState } from '../storage/stores.ts';
 export type Role = 'follower' | 'candidate' | 'leader';
 
 /** The reason why an application request was rejected. */
-export type Refusal =
+export type RejectionReason =
   | 'not leader'
   | 'leadership lost'
   | 'leadership transfer in progress'
@@ -97,6 +97,6 @@ export type Action =
   | { readonly kind: 'commit'; readonly index: number }
   | { readonly kind: 'role'; readonly role: Role; readonly term: number; readonly leader: string }
   | { readonly kind: 'accepted'; readonly id: number; readonly index: number }
-  | { readonly kind: 'refused'; readonly id: number; readonly reason: Refusal }
+  | { readonly kind: 'refused'; readonly id: number; readonly reason: RejectionReason }
   /** A `verify` or `transfer` succeeded. For `verify`, `index` is the commit index at that time. */
   | { readonly kind: 'done'; readonly id: number; readonly index: number };

@@ -14,6 +14,6 @@ import { quorumOf } from '../configuration.ts';
 export function commitIndexFor(matches: readonly number[], ownTermStart: number, current: number): number {
   if (matches.length === 0) return current;
   const ascending = matches.toSorted((a, b) => a - b);
-  const held = ascending[ascending.length - quorumOf(ascending.length)]!;
-  return held >= ownTermStart ? Math.max(current, held) : current;
+  const quorumIndex = ascending[ascending.length - quorumOf(ascending.length)]!;
+  return quorumIndex >= ownTermStart ? Math.max(current, quorumIndex) : current;
 }

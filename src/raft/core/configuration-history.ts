@@ -13,41 +13,41 @@ export interface IndexedConfiguration {
 
 export class ConfigurationHistory {
   /** Sorted by index and never empty. The first element is the last committed configuration, or the empty one. */
-  #known: IndexedConfiguration[];
+  #history: IndexedConfiguration[];
 
   constructor(committed: IndexedConfiguration = { index: 0, configuration: emptyConfiguration }) {
-    this.#known = [committed];
+    this.#history = [committed];
   }
 
   /** The configuration in effect. */
   get latest(): IndexedConfiguration {
-    return this.#known.at(-1)!;
+    return this.#history.at(-1)!;
   }
 
   get committed(): IndexedConfiguration {
-    return this.#known[0]!;
+    return this.#history[0]!;
   }
 
   get latestIsCommitted(): boolean {
-    return this.#known.length === 1;
+    return this.#history.length === 1;
   }
 
   stored(index: number, configuration: Configuration): void {
     invariant(index > this.latest.index, `configuration ${index} does not follow ${this.latest.index}`);
     // A leader stores a new configuration only after the previous one is committed.
-    this.#known = [this.latest, { index, configuration }];
+    this.#history = [this.latest, { index, configuration }];
   }
 
   truncatedFrom(index: number): void {
     invariant(this.committed.index < index, `the committed configuration ${this.committed.index} was cut off`);
-    this.#known = this.#known.filter((known) => known.index < index);
+    this.#history = this.#history.filter((entry) => entry.index < index);
   }
 
   committedThrough(index: number): void {
-    if (this.latest.index <= index) this.#known = [this.latest];
+    if (this.latest.index <= index) this.#history = [this.latest];
   }
 
   installed(configuration: IndexedConfiguration): void {
-    this.#known = [configuration];
+    this.#history = [configuration];
   }
 }

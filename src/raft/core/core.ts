@@ -26,11 +26,11 @@ import {
 } from '../messages.ts';
 import type { RaftOptions } from '../options.ts';
 import type { HardState } from '../storage/stores.ts';
-import type { Action, Outgoing, RaftEvent, Refusal, Role } from './actions.ts';
+import type { Action, Outgoing, RaftEvent, RejectionReason, Role } from './actions.ts';
 import { commitIndexFor } from './commitment.ts';
 import { ConfigurationHistory, type IndexedConfiguration } from './configuration-history.ts';
 import { Durability } from './durability.ts';
-import { judgePreVote, judgeVote, Tally } from './election.ts';
+import { decidePreVote, decideVote, Tally } from './election.ts';
 import { leaseState } from './lease.ts';
 import { LogTerms } from './log-terms.ts';
 import { randomTimeout } from './random-timeout.ts';
@@ -38,7 +38,7 @@ import { Follower } from './replication.ts';
 import { Verification } from './verify-leader.ts';
 
 /** The maximum number of queued membership changes. */
-const waitingChangesMax = 64;
+const queuedChangesMax = 64;
 
 /** Safety rules that tests replace with faulty versions, to prove that the simulation detects the violations. */
 export interface SafetyRules {
@@ -68,7 +68,7 @@ export interface RaftCoreOptions {
   readonly rules?: SafetyRules;
 }
 
-type Held = Action | { readonly kind: 'ownVote'; readonly term: number };
+type DeferredAction = Action | { readonly kind: 'ownVote'; readonly term: number };
 
 type Pending =
   | {
@@ -83,7 +83,7 @@ type Pending =
       readonly kind: 'heartbeat';
       readonly follower: Follower;
       readonly term: number;
-      readonly question: number;
+      readonly verifyRound: number;
       readonly sentMs: number;
     }
   | { readonly kind: 'snapshot'; readonly follower: Follower; readonly term: number; readonly sentMs: number }
@@ -94,10 +94,10 @@ interface Transfer {
   readonly id: number;
   readonly target: string;
   readonly deadlineMs: number;
-  told: boolean;
+  timeoutNowSent: boolean;
 }
 
-interface WaitingChange {
+interface QueuedChange {
   readonly id: number;
   readonly change: Parameters<typeof changedConfiguration>[1];
   readonly prevIndex: number;
@@ -109,7 +109,7 @@ interface Leadership {
   readonly start: number;
   readonly followers: Map<string, Follower>;
   readonly verification: Verification;
-  readonly changes: WaitingChange[];
+  readonly changes: QueuedChange[];
   leaseDueMs: number;
   transfer: Transfer | undefined;
   restoring: boolean;
@@ -120,10 +120,10 @@ export class RaftCore {
   readonly address: string;
   readonly #timing: RaftOptions;
   readonly #random: Random;
-  readonly #speaksPreVote: (id: string) => boolean;
+  readonly #supportsPreVote: (id: string) => boolean;
   readonly #rules: SafetyRules;
   readonly #terms = new LogTerms();
-  readonly #durability: Durability<Held>;
+  readonly #durability: Durability<DeferredAction>;
   readonly #configurations: ConfigurationHistory;
   readonly #pending = new Map<number, Pending>();
   #hard: HardState;
@@ -147,14 +147,14 @@ export class RaftCore {
     this.address = options.address;
     this.#timing = options.timing;
     this.#random = options.random;
-    this.#speaksPreVote = options.speaksPreVote ?? (() => false);
+    this.#supportsPreVote = options.speaksPreVote ?? (() => false);
     this.#rules = options.rules ?? safetyRules;
     this.#nowMs = options.nowMs;
     this.#snapshot = options.snapshot ?? logStart;
     this.#commitIndex = this.#snapshot.index;
     this.#configurations = new ConfigurationHistory(options.snapshot?.configuration);
     this.#terms.reset(options.logBase);
-    for (const entry of options.log) this.#remember(entry);
+    for (const entry of options.log) this.#trackEntry(entry);
     this.#durability = new Durability(this.#terms.last.index);
     // A follower may have stored entries of a term before the term itself.
     this.#hard =
@@ -237,10 +237,10 @@ export class RaftCore {
         this.#receive(event.replyId, event.message);
         break;
       case 'response':
-        this.#responded(event.requestId, event.message, event.sentIndex);
+        this.#handleResponse(event.requestId, event.message, event.sentIndex);
         break;
       case 'failed':
-        this.#failed(event.requestId, event.unsupported ?? false);
+        this.#handleFailure(event.requestId, event.unsupported ?? false);
         break;
       case 'propose':
         this.#propose(event.proposals);
@@ -291,7 +291,7 @@ export class RaftCore {
     }
     if (this.#nowMs >= leadership.leaseDueMs && !this.#checkLease(leadership)) return;
     if (leadership.transfer !== undefined && this.#nowMs >= leadership.transfer.deadlineMs) {
-      this.#refuse(leadership.transfer.id, 'transfer timed out');
+      this.#reject(leadership.transfer.id, 'transfer timed out');
       leadership.transfer = undefined;
     }
     this.#replicate(leadership);
@@ -299,7 +299,7 @@ export class RaftCore {
 
   #electionTimeout(): void {
     const { heartbeatTimeoutMs } = this.#timing;
-    if (this.#role === 'follower' && this.#nowMs - this.#lastContactMs < heartbeatTimeoutMs && !this.#isAlone()) {
+    if (this.#role === 'follower' && this.#nowMs - this.#lastContactMs < heartbeatTimeoutMs && !this.#isOnlyVoter()) {
       this.#electionDueMs = this.#nowMs + randomTimeout(heartbeatTimeoutMs, this.#random);
       return;
     }
@@ -311,18 +311,18 @@ export class RaftCore {
       if (this.#leader !== '') this.#becomeFollower('');
       return;
     }
-    if (this.#asksBeforeVoting()) this.#startPreVote();
+    if (this.#usesPreVote()) this.#startPreVote();
     else this.#campaign(false);
   }
 
   /** Returns whether this server is the only voter, which can elect itself without waiting. */
-  #isAlone(): boolean {
+  #isOnlyVoter(): boolean {
     const voters = votersOf(this.#configurations.latest.configuration);
     return voters.length === 1 && voters[0]!.ID === this.id;
   }
 
   #firstElectionInMs(): number {
-    return this.#isAlone() ? 0 : randomTimeout(this.#timing.heartbeatTimeoutMs, this.#random);
+    return this.#isOnlyVoter() ? 0 : randomTimeout(this.#timing.heartbeatTimeoutMs, this.#random);
   }
 
   // --- elections ----------------------------------------------------------------------------------------------------
@@ -332,8 +332,8 @@ export class RaftCore {
   }
 
   /** A pre-vote is useful only if at least one other voter supports it. */
-  #asksBeforeVoting(): boolean {
-    return this.#otherVoters().some(({ ID }) => this.#speaksPreVote(ID));
+  #usesPreVote(): boolean {
+    return this.#otherVoters().some(({ ID }) => this.#supportsPreVote(ID));
   }
 
   #startPreVote(): void {
@@ -345,7 +345,7 @@ export class RaftCore {
     tally.grant(this.id);
     const { last } = this.#terms;
     for (const { ID, Address } of this.#otherVoters()) {
-      if (!this.#speaksPreVote(ID)) {
+      if (!this.#supportsPreVote(ID)) {
         // A voter without pre-vote support counts as granting it, which leaves the decision to the real vote.
         tally.grant(ID);
         continue;
@@ -382,7 +382,7 @@ export class RaftCore {
     for (const { ID, Address } of this.#otherVoters()) {
       this.#send(ID, Address, { rpc: 'requestVote', request }, { kind: 'vote', voter: ID, term }, sequence);
     }
-    this.#durability.hold(sequence, { kind: 'ownVote', term });
+    this.#durability.defer(sequence, { kind: 'ownVote', term });
     this.#actions.push({ kind: 'role', role: 'candidate', term, leader: '' });
   }
 
@@ -405,18 +405,18 @@ export class RaftCore {
       restoring: false,
     };
     this.#actions.push({ kind: 'role', role: 'leader', term: this.term, leader: this.address });
-    this.#followConfiguration(this.#leadership);
-    this.#appendOwn([{ type: logTypes.noop, data: null, extensions: null }]);
+    this.#syncFollowers(this.#leadership);
+    this.#appendAsLeader([{ type: logTypes.noop, data: null, extensions: null }]);
     this.#replicate(this.#leadership);
   }
 
   /** Steps down or switches to another leader. The caller must have updated the term if necessary. */
   #becomeFollower(leader: string): void {
-    const was = this.#role;
+    const previousRole = this.#role;
     const leadership = this.#leadership;
-    const changed = was !== 'follower' || this.#leader !== leader;
+    const changed = previousRole !== 'follower' || this.#leader !== leader;
     this.#setRole('follower', leader);
-    if (was !== 'follower') {
+    if (previousRole !== 'follower') {
       this.#electionDueMs = this.#nowMs + randomTimeout(this.#timing.heartbeatTimeoutMs, this.#random);
     }
     if (leadership !== undefined) {
@@ -425,8 +425,8 @@ export class RaftCore {
       if (leadership.transfer !== undefined) {
         this.#actions.push({ kind: 'done', id: leadership.transfer.id, index: this.#commitIndex });
       }
-      for (const id of leadership.verification.takeAll()) this.#refuse(id, 'leadership lost');
-      for (const { id } of leadership.changes) this.#refuse(id, 'leadership lost');
+      for (const id of leadership.verification.takeAll()) this.#reject(id, 'leadership lost');
+      for (const { id } of leadership.changes) this.#reject(id, 'leadership lost');
     }
     if (changed) this.#actions.push({ kind: 'role', role: 'follower', term: this.term, leader });
   }
@@ -457,7 +457,7 @@ export class RaftCore {
         this.#receiveVoteRequest(replyId, message.request);
         break;
       case 'requestPreVote': {
-        const granted = judgePreVote(this.#elector(), message.request);
+        const granted = decidePreVote(this.#voterState(), message.request);
         const response = { Granted: granted, ProtocolVersion: protocolVersion, Term: this.term };
         this.#reply(replyId, { rpc: 'requestPreVote', response }, this.#hardSequence);
         break;
@@ -472,7 +472,7 @@ export class RaftCore {
     }
   }
 
-  #elector(): Parameters<typeof judgeVote>[0] {
+  #voterState(): Parameters<typeof decideVote>[0] {
     return {
       hard: this.#hard,
       leader: this.#leader,
@@ -482,7 +482,7 @@ export class RaftCore {
   }
 
   #receiveVoteRequest(replyId: number, request: RequestVoteRequest): void {
-    const { granted, adoptTerm } = judgeVote(this.#elector(), request);
+    const { granted, adoptTerm } = decideVote(this.#voterState(), request);
     if (adoptTerm) this.#adoptTerm(request.Term, '');
     if (granted) {
       if (this.#hard.votedTerm !== request.Term) {
@@ -516,14 +516,14 @@ export class RaftCore {
       reply(false, false, this.#hardSequence);
       return;
     }
-    const refuse = (error: string): void => {
+    const reject = (error: string): void => {
       const response = { LastLog: lastLog, NoRetryBackoff: true, ProtocolVersion: protocolVersion, Success: false };
       const message = { rpc: 'appendEntries', response: { ...response, Term: this.term } } as const;
       this.#actions.push({ kind: 'replyError', replyId, error, message });
     };
     // A correct peer never sends such a request. The fault is not local, so this server rejects it and keeps running.
     if (this.#role === 'leader' && request.Term === this.term) {
-      refuse(`two leaders in term ${request.Term}: this server and ${request.Leader}`);
+      reject(`two leaders in term ${request.Term}: this server and ${request.Leader}`);
       return;
     }
     if (request.Term > this.term || this.#role !== 'follower' || this.#leader !== request.Leader) {
@@ -536,14 +536,14 @@ export class RaftCore {
       return;
     }
     const prev = { index: request.PrevLogEntry, term: request.PrevLogTerm };
-    if (!this.#agreesOn(prev)) {
+    if (!this.#logMatches(prev)) {
       reply(false, true, this.#hardSequence);
       return;
     }
     const entries = request.Entries ?? [];
-    const contradiction = this.#store(entries);
-    if (contradiction !== undefined) {
-      refuse(contradiction);
+    const conflict = this.#store(entries);
+    if (conflict !== undefined) {
+      reject(conflict);
       return;
     }
     const through = prev.index + entries.length;
@@ -556,7 +556,7 @@ export class RaftCore {
    * Returns whether the local log contains the leader's entry at `position`. Compacted entries are committed, so they
    * match.
    */
-  #agreesOn(position: LogPosition): boolean {
+  #logMatches(position: LogPosition): boolean {
     return position.index < this.#terms.firstIndex - 1 || this.#terms.term(position.index) === position.term;
   }
 
@@ -576,18 +576,18 @@ export class RaftCore {
     if (from <= this.#terms.last.index) {
       this.#terms.truncateFrom(from);
       this.#configurations.truncatedFrom(from);
-      this.#actions.push({ kind: 'truncate', sequence: this.#durability.issueCut(from - 1), from });
+      this.#actions.push({ kind: 'truncate', sequence: this.#durability.issueTruncate(from - 1), from });
     }
     this.#append(fresh);
     return undefined;
   }
 
   #append(entries: readonly LogEntry[]): void {
-    for (const entry of entries) this.#remember(entry);
+    for (const entry of entries) this.#trackEntry(entry);
     this.#actions.push({ kind: 'append', sequence: this.#durability.issueAppend(this.#terms.last.index), entries });
   }
 
-  #remember(entry: Pick<LogEntry, 'Index' | 'Term' | 'Type' | 'Data'>): void {
+  #trackEntry(entry: Pick<LogEntry, 'Index' | 'Term' | 'Type' | 'Data'>): void {
     this.#terms.append(entry.Index, entry.Term);
     if (entry.Index <= this.#snapshot.index) return;
     const configuration = configurationOf({ ...entry, Extensions: null });
@@ -670,9 +670,9 @@ export class RaftCore {
   }
 
   #persisted(sequence: number): void {
-    for (const held of this.#durability.complete(sequence)) {
-      if (held.kind === 'ownVote') this.#countVote(this.id, held.term);
-      else this.#actions.push(held);
+    for (const deferred of this.#durability.complete(sequence)) {
+      if (deferred.kind === 'ownVote') this.#countVote(this.id, deferred.term);
+      else this.#actions.push(deferred);
     }
     if (this.#leadership !== undefined) this.#updateCommit(this.#leadership);
   }
@@ -683,7 +683,7 @@ export class RaftCore {
 
   #emit(action: Action, after: number): void {
     if (after === 0 || this.#durability.isDone(after)) this.#actions.push(action);
-    else this.#durability.hold(after, action);
+    else this.#durability.defer(after, action);
   }
 
   #send(id: string, address: string, message: Outgoing, pending: Pending, after = 0): void {
@@ -692,13 +692,13 @@ export class RaftCore {
     this.#emit({ kind: 'send', requestId, to: { id, address }, message }, after);
   }
 
-  #refuse(id: number, reason: Refusal): void {
+  #reject(id: number, reason: RejectionReason): void {
     this.#actions.push({ kind: 'refused', id, reason });
   }
 
   // --- responses ----------------------------------------------------------------------------------------------------
 
-  #responded(requestId: number, message: RaftResponse, sentIndex: number | undefined): void {
+  #handleResponse(requestId: number, message: RaftResponse, sentIndex: number | undefined): void {
     const pending = this.#pending.get(requestId);
     this.#pending.delete(requestId);
     const term = message.rpc === 'timeoutNow' || message.rpc === 'requestPreVote' ? 0 : message.response.Term;
@@ -721,9 +721,9 @@ export class RaftCore {
     const { follower } = pending;
     follower.lastContactMs = Math.max(follower.lastContactMs, pending.sentMs);
     if (message.rpc === 'appendEntries' && pending.kind === 'heartbeat') {
-      follower.heartbeatAnswered(true, this.#nowMs);
-      if (message.response.Success) leadership.verification.answer(follower.id, pending.question);
-      this.#settleQuestions(leadership);
+      follower.heartbeatCompleted(true, this.#nowMs);
+      if (message.response.Success) leadership.verification.answer(follower.id, pending.verifyRound);
+      this.#completeVerifications(leadership);
     } else if (message.rpc === 'appendEntries' && pending.kind === 'append') {
       follower.inFlight--;
       const { Success, LastLog, NoRetryBackoff } = message.response;
@@ -748,7 +748,7 @@ export class RaftCore {
     return leadership;
   }
 
-  #failed(requestId: number, unsupported: boolean): void {
+  #handleFailure(requestId: number, unsupported: boolean): void {
     const pending = this.#pending.get(requestId);
     this.#pending.delete(requestId);
     if (pending === undefined) return;
@@ -761,14 +761,14 @@ export class RaftCore {
         pending.follower.failed(this.#nowMs);
         break;
       case 'heartbeat':
-        pending.follower.heartbeatAnswered(false, this.#nowMs);
+        pending.follower.heartbeatCompleted(false, this.#nowMs);
         break;
       case 'snapshot':
         pending.follower.snapshotInFlight = false;
         pending.follower.failed(this.#nowMs);
         break;
       case 'timeoutNow':
-        if (leadership.transfer !== undefined) leadership.transfer.told = false;
+        if (leadership.transfer !== undefined) leadership.transfer.timeoutNowSent = false;
         break;
       case 'vote':
       case 'preVote':
@@ -785,7 +785,7 @@ export class RaftCore {
 
   // --- leading ------------------------------------------------------------------------------------------------------
 
-  #appendOwn(
+  #appendAsLeader(
     drafts: readonly {
       readonly type: number;
       readonly data: Uint8Array | null;
@@ -805,7 +805,7 @@ export class RaftCore {
   }
 
   /** Returns the reason why proposals are currently rejected, if any. */
-  #proposalRefusal(): Refusal | undefined {
+  #proposalRejection(): RejectionReason | undefined {
     const leadership = this.#leadership;
     if (leadership === undefined) return 'not leader';
     if (leadership.transfer !== undefined) return 'leadership transfer in progress';
@@ -816,14 +816,14 @@ export class RaftCore {
   }
 
   #propose(proposals: Extract<RaftEvent, { kind: 'propose' }>['proposals']): void {
-    const refusal = this.#proposalRefusal();
-    if (refusal !== undefined) {
-      for (const { id } of proposals) this.#refuse(id, refusal);
+    const rejection = this.#proposalRejection();
+    if (rejection !== undefined) {
+      for (const { id } of proposals) this.#reject(id, rejection);
       return;
     }
     let index = this.#terms.last.index;
     for (const { id } of proposals) this.#actions.push({ kind: 'accepted', id, index: ++index });
-    this.#appendOwn(proposals);
+    this.#appendAsLeader(proposals);
     this.#replicate(this.#leadership!);
   }
 
@@ -839,14 +839,14 @@ export class RaftCore {
   #heartbeat(leadership: Leadership, follower: Follower): void {
     if (!follower.mayHeartbeat(this.#nowMs)) return;
     const { verification } = leadership;
-    if (this.#nowMs < follower.heartbeatDueMs && !verification.wants(follower.id)) return;
+    if (this.#nowMs < follower.heartbeatDueMs && !verification.needsHeartbeat(follower.id)) return;
     follower.heartbeatInFlight = true;
     follower.scheduleHeartbeat(this.#nowMs, this.#timing.heartbeatTimeoutMs, this.#random);
     this.#send(
       follower.id,
       follower.address,
       { rpc: 'appendEntries', heartbeat: true, term: this.term, prev: logStart, through: 0, commitIndex: 0 },
-      { kind: 'heartbeat', follower, term: this.term, question: verification.newest, sentMs: this.#nowMs },
+      { kind: 'heartbeat', follower, term: this.term, verifyRound: verification.round, sentMs: this.#nowMs },
     );
   }
 
@@ -903,7 +903,7 @@ export class RaftCore {
       return;
     }
     this.#continueChanges(leadership);
-    this.#settleQuestions(leadership);
+    this.#completeVerifications(leadership);
   }
 
   #checkLease(leadership: Leadership): boolean {
@@ -921,11 +921,11 @@ export class RaftCore {
   #verify(id: number): void {
     const leadership = this.#leadership;
     if (leadership === undefined) {
-      this.#refuse(id, 'not leader');
+      this.#reject(id, 'not leader');
       return;
     }
-    leadership.verification.ask(id);
-    this.#settleQuestions(leadership);
+    leadership.verification.request(id);
+    this.#completeVerifications(leadership);
     this.#replicate(leadership);
   }
 
@@ -933,27 +933,27 @@ export class RaftCore {
    * Completes the leadership checks that a majority has confirmed. The commit index is reliable only after an entry of
    * the current term is committed.
    */
-  #settleQuestions(leadership: Leadership): void {
+  #completeVerifications(leadership: Leadership): void {
     if (this.#commitIndex < leadership.start) return;
     const { configuration } = this.#configurations.latest;
     const self = serverById(configuration, this.id);
     const others = this.#otherVoters().map(({ ID }) => ID);
-    for (const id of leadership.verification.takeProven(others, self !== undefined && isVoter(self))) {
+    for (const id of leadership.verification.takeConfirmed(others, self !== undefined && isVoter(self))) {
       this.#actions.push({ kind: 'done', id, index: this.#commitIndex });
     }
   }
 
   // --- membership ---------------------------------------------------------------------------------------------------
 
-  #requestChange(waiting: WaitingChange): void {
-    const refusal = this.#proposalRefusal();
-    if (refusal !== undefined) {
-      this.#refuse(waiting.id, refusal);
+  #requestChange(waiting: QueuedChange): void {
+    const rejection = this.#proposalRejection();
+    if (rejection !== undefined) {
+      this.#reject(waiting.id, rejection);
       return;
     }
     const leadership = this.#leadership!;
-    if (leadership.changes.length >= waitingChangesMax) {
-      this.#refuse(waiting.id, 'too many changes');
+    if (leadership.changes.length >= queuedChangesMax) {
+      this.#reject(waiting.id, 'too many changes');
       return;
     }
     leadership.changes.push(waiting);
@@ -968,17 +968,17 @@ export class RaftCore {
       leadership.changes.length > 0
     ) {
       const { id, change, prevIndex } = leadership.changes.shift()!;
-      const refusal = this.#proposalRefusal();
-      if (refusal !== undefined) this.#refuse(id, refusal);
+      const rejection = this.#proposalRejection();
+      if (rejection !== undefined) this.#reject(id, rejection);
       else this.#changeConfiguration(leadership, id, change, prevIndex);
     }
   }
 
-  #changeConfiguration(leadership: Leadership, id: number, change: WaitingChange['change'], prevIndex: number): void {
+  #changeConfiguration(leadership: Leadership, id: number, change: QueuedChange['change'], prevIndex: number): void {
     const { index, configuration } = this.#configurations.latest;
     if (prevIndex !== 0 && prevIndex !== index) {
       const invalid = `configuration changed since ${prevIndex} (latest is ${index})`;
-      this.#refuse(id, { invalid });
+      this.#reject(id, { invalid });
       return;
     }
     let changed: Configuration;
@@ -986,20 +986,20 @@ export class RaftCore {
       changed = changedConfiguration(configuration, change);
     } catch (error) {
       if (!(error instanceof ConfigurationError)) throw error;
-      this.#refuse(id, { invalid: error.message });
+      this.#reject(id, { invalid: error.message });
       return;
     }
     this.#actions.push({ kind: 'accepted', id, index: this.#terms.last.index + 1 });
-    this.#appendOwn([{ type: logTypes.configuration, data: encodeConfiguration(changed), extensions: null }]);
+    this.#appendAsLeader([{ type: logTypes.configuration, data: encodeConfiguration(changed), extensions: null }]);
     // Replicate before updating the followers, so that a removed server gets one attempt at receiving its removal.
     this.#replicate(leadership);
-    this.#followConfiguration(leadership);
+    this.#syncFollowers(leadership);
     this.#replicate(leadership);
     this.#updateCommit(leadership);
   }
 
   /** Adds and removes followers to match the latest configuration. */
-  #followConfiguration(leadership: Leadership): void {
+  #syncFollowers(leadership: Leadership): void {
     const { Servers } = this.#configurations.latest.configuration;
     for (const { ID, Address } of Servers) {
       if (ID === this.id) continue;
@@ -1015,9 +1015,9 @@ export class RaftCore {
   // --- transfer, bootstrap, restore ---------------------------------------------------------------------------------
 
   #startTransfer(id: number, target: string | undefined): void {
-    const refusal = this.#proposalRefusal();
-    if (refusal !== undefined) {
-      this.#refuse(id, refusal);
+    const rejection = this.#proposalRejection();
+    if (rejection !== undefined) {
+      this.#reject(id, rejection);
       return;
     }
     const leadership = this.#leadership!;
@@ -1026,34 +1026,34 @@ export class RaftCore {
       target ??
       voters.toSorted((a, b) => leadership.followers.get(b)!.nextIndex - leadership.followers.get(a)!.nextIndex)[0];
     if (chosen === undefined || !voters.includes(chosen)) {
-      this.#refuse(id, 'no target');
+      this.#reject(id, 'no target');
       return;
     }
     const deadlineMs = this.#nowMs + this.#timing.electionTimeoutMs;
-    leadership.transfer = { id, target: chosen, deadlineMs, told: false };
+    leadership.transfer = { id, target: chosen, deadlineMs, timeoutNowSent: false };
     this.#replicate(leadership);
   }
 
   /** Sends TimeoutNow to the transfer target as soon as its log is up to date. */
   #continueTransfer(leadership: Leadership): void {
     const { transfer } = leadership;
-    if (transfer === undefined || transfer.told) return;
+    if (transfer === undefined || transfer.timeoutNowSent) return;
     const follower = leadership.followers.get(transfer.target);
     if (follower === undefined || follower.matchIndex < this.#terms.last.index) return;
-    transfer.told = true;
+    transfer.timeoutNowSent = true;
     this.#send(follower.id, follower.address, { rpc: 'timeoutNow' }, { kind: 'timeoutNow', term: this.term });
   }
 
   #bootstrap(id: number, configuration: Configuration): void {
     if (this.#terms.last.index !== 0 || this.#snapshot.index !== 0 || this.term > 0) {
-      this.#refuse(id, 'already bootstrapped');
+      this.#reject(id, 'already bootstrapped');
       return;
     }
     try {
       checkConfiguration(configuration);
     } catch (error) {
       if (!(error instanceof ConfigurationError)) throw error;
-      this.#refuse(id, { invalid: error.message });
+      this.#reject(id, { invalid: error.message });
       return;
     }
     this.#save({ ...this.#hard, currentTerm: 1 });
@@ -1064,13 +1064,13 @@ export class RaftCore {
   }
 
   #beginRestore(id: number, archiveIndex: number): void {
-    const refusal = this.#proposalRefusal();
-    if (refusal !== undefined) {
-      this.#refuse(id, refusal);
+    const rejection = this.#proposalRejection();
+    if (rejection !== undefined) {
+      this.#reject(id, rejection);
       return;
     }
     if (!this.#configurations.latestIsCommitted) {
-      this.#refuse(id, { invalid: 'cannot restore while a configuration change is not committed' });
+      this.#reject(id, { invalid: 'cannot restore while a configuration change is not committed' });
       return;
     }
     this.#leadership!.restoring = true;
@@ -1089,7 +1089,7 @@ export class RaftCore {
     this.#snapshot = position;
     this.#commitIndex = position.index;
     for (const follower of leadership.followers.values()) follower.nextIndex = position.index + 1;
-    this.#appendOwn([{ type: logTypes.noop, data: null, extensions: null }]);
+    this.#appendAsLeader([{ type: logTypes.noop, data: null, extensions: null }]);
     this.#replicate(leadership);
   }
 }

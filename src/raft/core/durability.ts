@@ -5,17 +5,17 @@
  */
 
 /** A write in progress. `logEnd` is the last index that it makes durable, or undefined if it does not write the log. */
-interface Pending {
+interface PendingWrite {
   readonly sequence: number;
   logEnd: number | undefined;
 }
 
 export class Durability<Held> {
   #issued = 0;
-  #pending: Pending[] = [];
+  #pending: PendingWrite[] = [];
   readonly #done = new Set<number>();
   #durableIndex: number;
-  #held: { readonly after: number; readonly what: Held }[] = [];
+  #deferred: { readonly after: number; readonly what: Held }[] = [];
 
   /** @param durableIndex The last index that is on disk at startup. */
   constructor(durableIndex: number) {
@@ -51,7 +51,7 @@ export class Durability<Held> {
   }
 
   /** Registers a truncation after `logEnd`. The removed entries no longer count as durable. */
-  issueCut(logEnd: number): number {
+  issueTruncate(logEnd: number): number {
     this.#durableIndex = Math.min(this.#durableIndex, logEnd);
     for (const pending of this.#pending) {
       if (pending.logEnd !== undefined) pending.logEnd = Math.min(pending.logEnd, logEnd);
@@ -61,14 +61,14 @@ export class Durability<Held> {
 
   /** Registers the replacement of the log by a durable snapshot at `index`. */
   issueReset(index: number): number {
-    const sequence = this.issueCut(0);
+    const sequence = this.issueTruncate(0);
     this.#pending.at(-1)!.logEnd = index;
     return sequence;
   }
 
   /** Defers an item until the write `after` and all earlier writes have completed. */
-  hold(after: number, what: Held): void {
-    this.#held.push({ after, what });
+  defer(after: number, what: Held): void {
+    this.#deferred.push({ after, what });
   }
 
   /** Marks a write as durable. @returns The deferred items that are now released, oldest first. */
@@ -78,8 +78,8 @@ export class Durability<Held> {
       const { logEnd } = this.#pending.shift()!;
       if (logEnd !== undefined) this.#durableIndex = Math.max(this.#durableIndex, logEnd);
     }
-    const free = this.#held.filter(({ after }) => this.isDone(after));
-    this.#held = this.#held.filter(({ after }) => !this.isDone(after));
-    return free.map(({ what }) => what);
+    const released = this.#deferred.filter(({ after }) => this.isDone(after));
+    this.#deferred = this.#deferred.filter(({ after }) => !this.isDone(after));
+    return released.map(({ what }) => what);
   }
 }

@@ -9,7 +9,7 @@ import type { RequestPreVoteRequest, RequestVoteRequest } from '../messages.ts';
 import type { HardState } from '../storage/stores.ts';
 
 /** The local state that a vote decision depends on. */
-export interface Elector {
+export interface VoterState {
   readonly hard: HardState;
   /** The address of the current leader, or "" if there is none. */
   readonly leader: string;
@@ -17,7 +17,7 @@ export interface Elector {
   readonly configuration: Configuration;
 }
 
-export interface VoteVerdict {
+export interface VoteDecision {
   readonly granted: boolean;
   /** Whether the server adopts the term of the request. */
   readonly adoptTerm: boolean;
@@ -27,35 +27,35 @@ export interface VoteVerdict {
  * Applies the rules in the same order as hashicorp/raft. The first rejecting rule also decides whether the term is
  * adopted.
  */
-export function judgeVote(elector: Elector, request: RequestVoteRequest): VoteVerdict {
-  if (elector.leader !== '' && elector.leader !== request.Candidate && !request.LeadershipTransfer) {
+export function decideVote(voter: VoterState, request: RequestVoteRequest): VoteDecision {
+  if (voter.leader !== '' && voter.leader !== request.Candidate && !request.LeadershipTransfer) {
     return { granted: false, adoptTerm: false };
   }
-  if (request.Term < elector.hard.currentTerm) return { granted: false, adoptTerm: false };
-  const adoptTerm = request.Term > elector.hard.currentTerm;
-  if (elector.hard.votedTerm === request.Term) {
-    return { granted: elector.hard.votedFor === request.Candidate, adoptTerm };
+  if (request.Term < voter.hard.currentTerm) return { granted: false, adoptTerm: false };
+  const adoptTerm = request.Term > voter.hard.currentTerm;
+  if (voter.hard.votedTerm === request.Term) {
+    return { granted: voter.hard.votedFor === request.Candidate, adoptTerm };
   }
-  return { granted: isUpToDate(request, elector.last), adoptTerm };
+  return { granted: isUpToDate(request, voter.last), adoptTerm };
 }
 
 /** Returns whether the server would vote for the sender. A pre-vote never changes persistent state. */
-export function judgePreVote(elector: Elector, request: RequestPreVoteRequest): boolean {
-  if (elector.leader !== '' && elector.leader !== request.Addr) return false;
-  if (request.Term < elector.hard.currentTerm) return false;
-  if (elector.configuration.Servers.length > 0 && request.ID !== '') {
-    const sender = serverById(elector.configuration, request.ID);
+export function decidePreVote(voter: VoterState, request: RequestPreVoteRequest): boolean {
+  if (voter.leader !== '' && voter.leader !== request.Addr) return false;
+  if (request.Term < voter.hard.currentTerm) return false;
+  if (voter.configuration.Servers.length > 0 && request.ID !== '') {
+    const sender = serverById(voter.configuration, request.ID);
     if (sender === undefined || !isVoter(sender)) return false;
   }
-  return isUpToDate(request, elector.last);
+  return isUpToDate(request, voter.last);
 }
 
 function isUpToDate(
   candidate: { readonly LastLogIndex: number; readonly LastLogTerm: number },
-  own: LogPosition,
+  local: LogPosition,
 ): boolean {
-  if (candidate.LastLogTerm !== own.term) return candidate.LastLogTerm > own.term;
-  return candidate.LastLogIndex >= own.index;
+  if (candidate.LastLogTerm !== local.term) return candidate.LastLogTerm > local.term;
+  return candidate.LastLogIndex >= local.index;
 }
 
 /** Counts the votes of one round. */

@@ -88,7 +88,7 @@ export class Follower {
     this.#retryAtMs = nowMs + backoffMs(this.#failures);
   }
 
-  heartbeatAnswered(ok: boolean, nowMs: number): void {
+  heartbeatCompleted(ok: boolean, nowMs: number): void {
     this.heartbeatInFlight = false;
     this.#heartbeatFailures = ok ? 0 : this.#heartbeatFailures + 1;
     this.#heartbeatRetryAtMs = nowMs + backoffMs(this.#heartbeatFailures);

@@ -4,54 +4,54 @@
  */
 import { quorumOf } from '../configuration.ts';
 
-interface Question {
+interface PendingCheck {
   readonly id: number;
   readonly number: number;
 }
 
 export class Verification {
-  #asked = 0;
-  #questions: Question[] = [];
+  #round = 0;
+  #pending: PendingCheck[] = [];
   /** For each voter, the latest check round that it has confirmed. */
-  readonly #answered = new Map<string, number>();
+  readonly #confirmedRounds = new Map<string, number>();
 
   /** The latest check round, which a heartbeat sent now would confirm. */
-  get newest(): number {
-    return this.#asked;
+  get round(): number {
+    return this.#round;
   }
 
   /** Returns whether `voter` needs a heartbeat to confirm a pending check. */
-  wants(voter: string): boolean {
-    return this.#questions.length > 0 && (this.#answered.get(voter) ?? 0) < this.#asked;
+  needsHeartbeat(voter: string): boolean {
+    return this.#pending.length > 0 && (this.#confirmedRounds.get(voter) ?? 0) < this.#round;
   }
 
-  ask(id: number): void {
-    this.#questions.push({ id, number: ++this.#asked });
+  request(id: number): void {
+    this.#pending.push({ id, number: ++this.#round });
   }
 
   /** Records that `voter` responded to a heartbeat that was sent in the given round. */
   answer(voter: string, number: number): void {
-    this.#answered.set(voter, Math.max(number, this.#answered.get(voter) ?? 0));
+    this.#confirmedRounds.set(voter, Math.max(number, this.#confirmedRounds.get(voter) ?? 0));
   }
 
   /**
    * Removes and returns the checks that a majority has confirmed.
    * @param others The IDs of the other voters.
    */
-  takeProven(others: readonly string[], selfVotes: boolean): readonly number[] {
+  takeConfirmed(others: readonly string[], selfVotes: boolean): readonly number[] {
     const voters = others.length + (selfVotes ? 1 : 0);
-    const answers = others.map((id) => this.#answered.get(id) ?? 0);
-    if (selfVotes) answers.push(this.#asked);
-    const through = answers.toSorted((a, b) => b - a)[quorumOf(voters) - 1] ?? 0;
-    const proven = this.#questions.filter(({ number }) => number <= through);
-    this.#questions = this.#questions.filter(({ number }) => number > through);
-    return proven.map(({ id }) => id);
+    const rounds = others.map((id) => this.#confirmedRounds.get(id) ?? 0);
+    if (selfVotes) rounds.push(this.#round);
+    const through = rounds.toSorted((a, b) => b - a)[quorumOf(voters) - 1] ?? 0;
+    const confirmed = this.#pending.filter(({ number }) => number <= through);
+    this.#pending = this.#pending.filter(({ number }) => number > through);
+    return confirmed.map(({ id }) => id);
   }
 
   /** Removes and returns all pending checks. It is called when leadership is lost. */
   takeAll(): readonly number[] {
-    const all = this.#questions.map(({ id }) => id);
-    this.#questions = [];
+    const all = this.#pending.map(({ id }) => id);
+    this.#pending = [];
     return all;
   }
 }

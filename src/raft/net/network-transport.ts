@@ -13,14 +13,14 @@ import {
   snapshotBytesPerTimeout,
   unfinishedBytesMax,
 } from './server-connection.ts';
-import type { RaftAnswer, RaftPeer, RaftTransport, SnapshotBody } from './transport.ts';
-import { decodeAnswer, encodeRequest, type RaftRpc } from './wire.ts';
+import type { RaftReply, RaftPeer, RaftTransport, SnapshotBody } from './transport.ts';
+import { decodeReply, encodeRequest, type RaftRpc } from './wire.ts';
 
 /** An idle connection is closed after this time, because its peer may have been removed. */
 const idleMs = 30_000;
 
 /** The size limit of a response. Real responses are much smaller. */
-const answerBytesMax = 1024 * 1024;
+const responseBytesMax = 1024 * 1024;
 
 export interface NetworkTransportOptions {
   readonly clock: Clock;
@@ -29,19 +29,19 @@ export interface NetworkTransportOptions {
   readonly dial: (peer: RaftPeer) => Promise<Stream>;
 }
 
-interface Lanes {
+interface PeerConnections {
   readonly address: string;
-  readonly entries: Lane;
-  readonly control: Lane;
+  readonly entries: ClientConnection;
+  readonly control: ClientConnection;
 }
 
 export class NetworkTransport implements RaftTransport {
   readonly #options: NetworkTransportOptions;
-  readonly #lanes = new Map<string, Lanes>();
-  readonly #snapshots = new Set<Lane>();
+  readonly #connections = new Map<string, PeerConnections>();
+  readonly #snapshots = new Set<ClientConnection>();
   readonly #accepted = new Set<ServerConnection>();
   readonly #unfinished = new PeerBudget(unfinishedBytesMax);
-  #handler: ((request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>) | undefined;
+  #handler: ((request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>) | undefined;
   #closed = false;
 
   constructor(options: NetworkTransportOptions) {
@@ -51,12 +51,12 @@ export class NetworkTransport implements RaftTransport {
   call(to: RaftPeer, request: RaftRequest, body?: SnapshotBody): Promise<RaftResponse> {
     if (this.#closed) return Promise.reject(new Error('the raft transport is closed'));
     if (body !== undefined) return this.#sendSnapshot(to, request, body);
-    const lanes = this.#lanesTo(to);
+    const connections = this.#connectionsTo(to);
     const isEntries = request.rpc === 'appendEntries' && !isHeartbeat(request.request);
-    return (isEntries ? lanes.entries : lanes.control).call(request);
+    return (isEntries ? connections.entries : connections.control).call(request);
   }
 
-  serve(handler: (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>): void {
+  serve(handler: (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>): void {
     this.#handler = handler;
   }
 
@@ -81,45 +81,45 @@ export class NetworkTransport implements RaftTransport {
   close(): Promise<void> {
     this.#closed = true;
     const reason = new Error('the raft transport is closed');
-    for (const { entries, control } of this.#lanes.values()) {
+    for (const { entries, control } of this.#connections.values()) {
       entries.close(reason);
       control.close(reason);
     }
-    for (const lane of this.#snapshots) lane.close(reason);
+    for (const connection of this.#snapshots) connection.close(reason);
     for (const connection of this.#accepted) connection.close();
-    this.#lanes.clear();
+    this.#connections.clear();
     return Promise.resolve();
   }
 
-  #lanesTo(peer: RaftPeer): Lanes {
-    const known = this.#lanes.get(peer.id);
+  #connectionsTo(peer: RaftPeer): PeerConnections {
+    const known = this.#connections.get(peer.id);
     if (known?.address === peer.address) return known;
     if (known !== undefined) {
       const moved = new Error(`server ${peer.id} moved to ${peer.address}`);
       known.entries.close(moved);
       known.control.close(moved);
     }
-    const lanes = {
+    const connections = {
       address: peer.address,
-      entries: new Lane(this.#options, peer),
-      control: new Lane(this.#options, peer),
+      entries: new ClientConnection(this.#options, peer),
+      control: new ClientConnection(this.#options, peer),
     };
-    this.#lanes.set(peer.id, lanes);
-    return lanes;
+    this.#connections.set(peer.id, connections);
+    return connections;
   }
 
   async #sendSnapshot(to: RaftPeer, request: RaftRequest, body: SnapshotBody): Promise<RaftResponse> {
-    const lane = new Lane(this.#options, to);
-    this.#snapshots.add(lane);
+    const connection = new ClientConnection(this.#options, to);
+    this.#snapshots.add(connection);
     try {
       const timeoutMs = requestTimeoutMs * Math.max(1, body.size / snapshotBytesPerTimeout);
-      const answer = lane.call(request, timeoutMs);
+      const response = connection.call(request, timeoutMs);
       // A response that arrives before the body is complete is a rejection and contains the reason.
-      await Promise.race([lane.sendBody(body.pieces), answer]);
-      return await answer;
+      await Promise.race([connection.sendBody(body.pieces), response]);
+      return await response;
     } finally {
-      this.#snapshots.delete(lane);
-      lane.close(new Error('the snapshot was sent'));
+      this.#snapshots.delete(connection);
+      connection.close(new Error('the snapshot was sent'));
     }
   }
 }
@@ -132,19 +132,19 @@ interface Call {
 }
 
 /** A lazily dialled connection to a peer, with the queue of requests that await responses. */
-class Lane {
+class ClientConnection {
   readonly #options: NetworkTransportOptions;
   readonly #peer: RaftPeer;
   #stream: Stream | undefined;
   #dialling: Promise<void> | undefined;
   #unsent: Uint8Array[] = [];
   #calls: Call[] = [];
-  #answers = new MsgpackStream(answerBytesMax);
+  #responses = new MsgpackStream(responseBytesMax);
   /** A response consists of two msgpack values. This holds the first one, the error text. */
   #error: Uint8Array | undefined;
   #timer: Timer | undefined;
   #drained: (() => void) | undefined;
-  #broken: Error | undefined;
+  #closeReason: Error | undefined;
 
   constructor(options: NetworkTransportOptions, peer: RaftPeer) {
     this.#options = options;
@@ -155,25 +155,25 @@ class Lane {
     return new Promise((resolve, reject) => {
       const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
       this.#calls.push({ rpc: message.rpc, deadlineMs, resolve, reject });
-      if (this.#calls.length === 1) this.#watch();
+      if (this.#calls.length === 1) this.#resetTimer();
       this.#write(encodeRequest(message));
     });
   }
 
   /** Writes a snapshot body after its request and respects backpressure. */
-  async sendBody(pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  async sendBody(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     await this.#dialling;
-    for await (const piece of pieces) {
-      if (this.#broken !== undefined) throw this.#broken;
+    for await (const chunk of chunks) {
+      if (this.#closeReason !== undefined) throw this.#closeReason;
       const stream = this.#stream;
       if (stream === undefined) throw new Error(`no connection to server ${this.#peer.id}`);
-      if (!stream.write(piece)) await new Promise<void>((resolve) => (this.#drained = resolve));
+      if (!stream.write(chunk)) await new Promise<void>((resolve) => (this.#drained = resolve));
     }
   }
 
   close(reason: Error): void {
-    this.#broken = reason;
-    this.#break(reason);
+    this.#closeReason = reason;
+    this.#disconnect(reason);
   }
 
   #write(bytes: Uint8Array): void {
@@ -188,21 +188,21 @@ class Lane {
   async #dial(): Promise<void> {
     try {
       const stream = await this.#options.dial(this.#peer);
-      if (this.#calls.length === 0 || this.#broken !== undefined) {
+      if (this.#calls.length === 0 || this.#closeReason !== undefined) {
         stream.destroy();
         return;
       }
       this.#stream = stream;
       stream.subscribe({
         onData: (bytes) => this.#stream === stream && this.#receive(bytes),
-        onEnd: () => this.#stream === stream && this.#break(new Error('EOF')),
+        onEnd: () => this.#stream === stream && this.#disconnect(new Error('EOF')),
         onDrain: () => this.#drained?.(),
-        onClose: (error) => this.#stream === stream && this.#break(error ?? new Error('EOF')),
+        onClose: (error) => this.#stream === stream && this.#disconnect(error ?? new Error('EOF')),
       });
       for (const bytes of this.#unsent) stream.write(bytes);
       this.#unsent = [];
     } catch (error) {
-      this.#break(error as Error);
+      this.#disconnect(error as Error);
     } finally {
       this.#dialling = undefined;
       // A new request arrived while the previous dial was being abandoned.
@@ -212,14 +212,15 @@ class Lane {
 
   #receive(bytes: Uint8Array): void {
     try {
-      this.#answers.push(bytes);
-      for (let value = this.#answers.next(); value !== undefined; value = this.#answers.next()) this.#take(value);
+      this.#responses.push(bytes);
+      for (let value = this.#responses.next(); value !== undefined; value = this.#responses.next())
+        this.#handleValue(value);
     } catch (error) {
-      this.#break(error as Error);
+      this.#disconnect(error as Error);
     }
   }
 
-  #take(value: Uint8Array): void {
+  #handleValue(value: Uint8Array): void {
     if (this.#error === undefined) {
       this.#error = value;
       return;
@@ -228,36 +229,36 @@ class Lane {
     this.#error = undefined;
     const call = this.#calls.shift();
     if (call === undefined) throw new Error('an answer without a request');
-    if (this.#calls.length === 0) this.#watch();
+    if (this.#calls.length === 0) this.#resetTimer();
     try {
-      call.resolve(decodeAnswer(call.rpc, error, value));
+      call.resolve(decodeReply(call.rpc, error, value));
     } catch (failure) {
       call.reject(failure as Error);
     }
   }
 
   /** Sets the timer to the deadline of the oldest request, or to the idle timeout if there is none. */
-  #watch(): void {
+  #resetTimer(): void {
     const { clock } = this.#options;
     this.#timer?.cancel();
     const oldest = this.#calls[0];
     const dueMs = oldest?.deadlineMs ?? clock.monotonicMs() + idleMs;
     this.#timer = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => {
       const now = this.#calls[0];
-      if (now === undefined || now.deadlineMs <= clock.monotonicMs()) this.#break(new Error('i/o timeout'));
-      else this.#watch();
+      if (now === undefined || now.deadlineMs <= clock.monotonicMs()) this.#disconnect(new Error('i/o timeout'));
+      else this.#resetTimer();
     });
   }
 
   /** Closes the connection and rejects its pending requests. The next request dials again. */
-  #break(error: Error): void {
+  #disconnect(error: Error): void {
     this.#timer?.cancel();
     const calls = this.#calls;
     this.#calls = [];
     this.#unsent = [];
     this.#stream?.destroy();
     this.#stream = undefined;
-    this.#answers = new MsgpackStream(answerBytesMax);
+    this.#responses = new MsgpackStream(responseBytesMax);
     this.#error = undefined;
     this.#drained?.();
     for (const { reject } of calls) reject(error);

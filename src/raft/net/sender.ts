@@ -24,7 +24,7 @@ export interface SenderOptions {
   readonly transport: RaftTransport;
   readonly logger: Logger;
   /** Reports the outcome to the core, as exactly one `response` or `failed` event per request. */
-  readonly tell: (event: RaftEvent) => void;
+  readonly emit: (event: RaftEvent) => void;
 }
 
 export class Sender {
@@ -38,10 +38,10 @@ export class Sender {
   }
 
   send(requestId: number, to: RaftPeer, message: Outgoing): void {
-    const { logger, tell } = this.#options;
+    const { logger, emit } = this.#options;
     const failed = (error: unknown): void => {
       logger.debug('raft request failed', { rpc: message.rpc, peer: to.id, address: to.address, error });
-      tell({ kind: 'failed', requestId, unsupported: error instanceof UnsupportedRequest });
+      emit({ kind: 'failed', requestId, unsupported: error instanceof UnsupportedRequest });
     };
     if (message.rpc === 'appendEntries' && message.through > message.prev.index) {
       const before = this.#reading.get(to.id) ?? Promise.resolve();
@@ -121,7 +121,7 @@ export class Sender {
     if (this.#isStopped) return;
     this.#options.transport
       .call(to, request)
-      .then((message) => this.#options.tell({ kind: 'response', requestId, message, sentIndex }), failed);
+      .then((message) => this.#options.emit({ kind: 'response', requestId, message, sentIndex }), failed);
   }
 
   async #sendSnapshot(requestId: number, to: RaftPeer, term: number): Promise<void> {
@@ -143,6 +143,6 @@ export class Sender {
     };
     const body = { size: meta.Size, pieces: snapshots.read(meta) };
     const message = await transport.call(to, { rpc: 'installSnapshot', request }, body);
-    this.#options.tell({ kind: 'response', requestId, message, sentIndex: meta.Index });
+    this.#options.emit({ kind: 'response', requestId, message, sentIndex: meta.Index });
   }
 }

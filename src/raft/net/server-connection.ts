@@ -6,9 +6,9 @@ import { MsgpackStream } from '../../codec/msgpack/index.ts';
 import type { Clock, Logger, Stream, Timer } from '../../interfaces/index.ts';
 import { ByteQueue, type PeerBudget } from '../../lib/index.ts';
 import type { RaftRequest } from '../messages.ts';
-import { requestProblem } from '../validate-request.ts';
-import type { RaftAnswer, SnapshotBody } from './transport.ts';
-import { decodeRequest, encodeAnswer, type RaftRpc, rpcOfType, versionRefusal } from './wire.ts';
+import { validateRequest } from '../validate-request.ts';
+import type { RaftReply, SnapshotBody } from './transport.ts';
+import { decodeRequest, encodeReply, type RaftRpc, rpcOfType, validateProtocolVersion } from './wire.ts';
 
 /** The timeout of one request and its response. */
 export const requestTimeoutMs = 10_000;
@@ -23,14 +23,14 @@ export const unfinishedBytesMax = 64 * 1024 * 1024;
 const requestBytesMax = 64 * 1024 * 1024;
 
 /** The maximum number and total size of requests that await a response. Above either limit, reading pauses. */
-const unansweredMax = 128;
-const unansweredBytesMax = 64 * 1024 * 1024;
+const pendingRequestsMax = 128;
+const pendingBytesMax = 64 * 1024 * 1024;
 
 /** The maximum number of snapshot bytes that are buffered ahead of the disk. */
-const aheadBytesMax = 4 * 1024 * 1024;
+const readAheadBytesMax = 4 * 1024 * 1024;
 
 export interface ServerConnectionOptions {
-  readonly handler: (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>;
+  readonly handler: (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Shared by all connections. */
@@ -43,14 +43,14 @@ export class ServerConnection {
   readonly #options: ServerConnectionOptions;
   readonly #values = new MsgpackStream(requestBytesMax);
   #rpc: RaftRpc | undefined;
-  #body: Body | undefined;
-  #unanswered = 0;
-  #unansweredBytes = 0;
+  #body: IncomingSnapshotBody | undefined;
+  #pendingRequests = 0;
+  #pendingBytes = 0;
   /** The size of the partially received request, as last reported to the budget. */
   #unfinished = 0;
   #bodyTimer: Timer | undefined;
   /** Settles when all responses so far have been written. */
-  #answered: Promise<void> = Promise.resolve();
+  #responsesWritten: Promise<void> = Promise.resolve();
   #closed = false;
 
   constructor(stream: Stream, options: ServerConnectionOptions) {
@@ -87,12 +87,12 @@ export class ServerConnection {
         throw new Error(`its address has begun requests of more than ${this.#options.unfinished.bytesMax} bytes`);
       }
     } catch (error) {
-      this.#giveUp(error);
+      this.#closeWithError(error);
     }
-    this.#regulate();
+    this.#applyBackpressure();
   }
 
-  #giveUp(error: unknown): void {
+  #closeWithError(error: unknown): void {
     this.#options.logger.warn('closing a raft connection', { from: this.#stream.remote.address, error });
     this.close();
   }
@@ -114,7 +114,7 @@ export class ServerConnection {
         continue;
       }
       const request = decodeRequest(this.#rpc, value);
-      const problem = requestProblem(request);
+      const problem = validateRequest(request);
       if (problem !== undefined) throw new Error(`a ${this.#rpc} request that cannot be: ${problem}`);
       this.#rpc = undefined;
       this.#dispatch(request, value.length);
@@ -122,34 +122,36 @@ export class ServerConnection {
   }
 
   #dispatch(message: RaftRequest, bytes: number): void {
-    let body: Body | undefined;
+    let body: IncomingSnapshotBody | undefined;
     if (message.rpc === 'installSnapshot') {
-      body = new Body(message.request.Size, () => this.#regulate());
+      body = new IncomingSnapshotBody(message.request.Size, () => this.#applyBackpressure());
       this.#body = body;
       this.#feedBody(this.#values.rest());
       if (this.#body !== undefined) this.#watchBody(body);
     }
-    const refusal = versionRefusal(message);
-    this.#unanswered++;
-    this.#unansweredBytes += bytes;
-    const handled: Promise<RaftAnswer | { readonly error: string; readonly message: null }> =
-      refusal === undefined ? this.#options.handler(message, body) : Promise.resolve({ error: refusal, message: null });
+    const versionError = validateProtocolVersion(message);
+    this.#pendingRequests++;
+    this.#pendingBytes += bytes;
+    const handled: Promise<RaftReply | { readonly error: string; readonly message: null }> =
+      versionError === undefined
+        ? this.#options.handler(message, body)
+        : Promise.resolve({ error: versionError, message: null });
     // The unread part of a body is discarded so that the next request can be parsed.
-    const answer = handled.finally(() => body?.discard());
-    const before = this.#answered;
-    this.#answered = (async () => {
+    const reply = handled.finally(() => body?.discard());
+    const before = this.#responsesWritten;
+    this.#responsesWritten = (async () => {
       try {
-        const bytes = encodeAnswer(await answer);
-        await body?.whole;
+        const bytes = encodeReply(await reply);
+        await body?.received;
         await before;
         if (!this.#closed) this.#stream.write(bytes);
       } catch {
         // The server is shutting down or the body was truncated. Close the connection, as hashicorp/raft does.
         this.close();
       } finally {
-        this.#unanswered--;
-        this.#unansweredBytes -= bytes;
-        this.#regulate();
+        this.#pendingRequests--;
+        this.#pendingBytes -= bytes;
+        this.#applyBackpressure();
       }
     })();
   }
@@ -168,34 +170,35 @@ export class ServerConnection {
    * Enforces the same minimum rate as the sender's timeout, because an incoming snapshot blocks the installation of any
    * other.
    */
-  #watchBody(body: Body): void {
+  #watchBody(body: IncomingSnapshotBody): void {
     const { missing } = body;
     this.#bodyTimer = this.#options.clock.after(requestTimeoutMs, () => {
       const isSlow = missing - body.missing < snapshotBytesPerTimeout;
-      if (isSlow && body.ahead <= aheadBytesMax) this.#giveUp(new Error('the rest of a snapshot does not come'));
+      if (isSlow && body.bufferedBytes <= readAheadBytesMax)
+        this.#closeWithError(new Error('the rest of a snapshot does not come'));
       else this.#watchBody(body);
     });
   }
 
   /** Applies backpressure by pausing the stream while too much data is pending. */
-  #regulate(): void {
+  #applyBackpressure(): void {
     if (this.#closed) return;
-    const isFull = this.#unanswered >= unansweredMax || this.#unansweredBytes >= unansweredBytesMax;
-    if (isFull || (this.#body?.ahead ?? 0) > aheadBytesMax) this.#stream.pause();
+    const isFull = this.#pendingRequests >= pendingRequestsMax || this.#pendingBytes >= pendingBytesMax;
+    if (isFull || (this.#body?.bufferedBytes ?? 0) > readAheadBytesMax) this.#stream.pause();
     else this.#stream.resume();
   }
 }
 
 /** The streamed body of an incoming snapshot. */
-class Body implements SnapshotBody {
+class IncomingSnapshotBody implements SnapshotBody {
   readonly size: number;
   /** Resolves when all of it was received. */
-  readonly whole: Promise<void>;
+  readonly received: Promise<void>;
   readonly #onRead: () => void;
-  #resolveWhole!: () => void;
-  #rejectWhole!: (error: Error) => void;
+  #resolveReceived!: () => void;
+  #rejectReceived!: (error: Error) => void;
   #missing: number;
-  readonly #pieces = new ByteQueue();
+  readonly #chunks = new ByteQueue();
   #discarded = false;
   #error: Error | undefined;
   #wake: (() => void) | undefined;
@@ -204,11 +207,11 @@ class Body implements SnapshotBody {
     this.size = size;
     this.#missing = size;
     this.#onRead = onRead;
-    this.whole = new Promise((resolve, reject) => {
-      this.#resolveWhole = resolve;
-      this.#rejectWhole = reject;
+    this.received = new Promise((resolve, reject) => {
+      this.#resolveReceived = resolve;
+      this.#rejectReceived = reject;
     });
-    this.whole.catch(() => {});
+    this.received.catch(() => {});
   }
 
   /** The number of bytes that have not arrived yet. */
@@ -220,29 +223,29 @@ class Body implements SnapshotBody {
     return this.#missing === 0;
   }
 
-  get ahead(): number {
-    return this.#pieces.bytes;
+  get bufferedBytes(): number {
+    return this.#chunks.bytes;
   }
 
   /** @returns The bytes after the end of the body. */
   push(bytes: Uint8Array): Uint8Array {
-    const mine = bytes.subarray(0, this.#missing);
-    this.#missing -= mine.length;
-    if (!this.#discarded) this.#pieces.push(mine);
-    if (this.#missing === 0) this.#resolveWhole();
+    const bodyBytes = bytes.subarray(0, this.#missing);
+    this.#missing -= bodyBytes.length;
+    if (!this.#discarded) this.#chunks.push(bodyBytes);
+    if (this.#missing === 0) this.#resolveReceived();
     this.#wake?.();
-    return bytes.subarray(mine.length);
+    return bytes.subarray(bodyBytes.length);
   }
 
   fail(error: Error): void {
     this.#error = error;
-    this.#rejectWhole(error);
+    this.#rejectReceived(error);
     this.#wake?.();
   }
 
   discard(): void {
     this.#discarded = true;
-    this.#pieces.clear();
+    this.#chunks.clear();
     this.#onRead();
   }
 
@@ -252,10 +255,10 @@ class Body implements SnapshotBody {
 
   async *#read(): AsyncGenerator<Uint8Array> {
     for (;;) {
-      const piece = this.#pieces.shift();
-      if (piece !== undefined) {
+      const chunk = this.#chunks.shift();
+      if (chunk !== undefined) {
         this.#onRead();
-        yield piece;
+        yield chunk;
       } else if (this.#error !== undefined) {
         throw this.#error;
       } else if (this.#missing === 0 || this.#discarded) {

@@ -15,7 +15,7 @@ export interface SnapshotBody {
 }
 
 /** A response with its error text. A non-empty `error` means that the request failed on the remote server. */
-export interface RaftAnswer {
+export interface RaftReply {
   readonly error: string;
   readonly message: RaftResponse;
 }
@@ -28,7 +28,7 @@ export interface RaftTransport {
    */
   call(to: RaftPeer, request: RaftRequest, body?: SnapshotBody): Promise<RaftResponse>;
   /** Passes incoming requests to `handler`. A body is valid only until the handler responds. */
-  serve(handler: (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>): void;
+  serve(handler: (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>): void;
   close(): Promise<void>;
 }
 

@@ -8,7 +8,7 @@ import {
   shapes,
 } from '../../codec/msgpack/index.ts';
 import { isHeartbeat, protocolVersion, type RaftRequest, type RaftResponse, rpcTypes } from '../messages.ts';
-import { type RaftAnswer, UnsupportedRequest } from './transport.ts';
+import { type RaftReply, UnsupportedRequest } from './transport.ts';
 
 const { bool, bytes, int, list, struct, uint, uint8 } = shapes;
 
@@ -92,10 +92,10 @@ export function decodeRequest(rpc: RaftRpc, value: Uint8Array): RaftRequest {
 }
 
 /** Encodes the error text followed by the response. */
-export function encodeAnswer({
+export function encodeReply({
   error,
   message,
-}: RaftAnswer | { readonly error: string; readonly message: null }): Uint8Array {
+}: RaftReply | { readonly error: string; readonly message: null }): Uint8Array {
   const writer = new MsgpackWriter();
   writer.str(error);
   if (message === null) writer.nil();
@@ -109,7 +109,7 @@ export function encodeAnswer({
  * @throws Error with the peer's error text, if there is one.
  * @throws MsgpackError if the bytes are not a valid response of this type.
  */
-export function decodeAnswer(rpc: RaftRpc, error: Uint8Array, value: Uint8Array): RaftResponse {
+export function decodeReply(rpc: RaftRpc, error: Uint8Array, value: Uint8Array): RaftResponse {
   const text = new MsgpackReader(error).str();
   if (text.includes('unexpected command')) throw new UnsupportedRequest(text);
   if (text !== '') throw new Error(text);
@@ -118,7 +118,7 @@ export function decodeAnswer(rpc: RaftRpc, error: Uint8Array, value: Uint8Array)
 }
 
 /** Returns an error text if the protocol version of the request is unsupported. */
-export function versionRefusal(message: RaftRequest): string | undefined {
+export function validateProtocolVersion(message: RaftRequest): string | undefined {
   if (message.rpc === 'appendEntries' && isHeartbeat(message.request)) return undefined;
   const { ProtocolVersion } = message.request;
   if (ProtocolVersion >= protocolVersionMin && ProtocolVersion <= protocolVersion) return undefined;

@@ -1,4 +1,3 @@
-import type { Disk, DiskFile, Logger } from '../../interfaces/index.ts';
 /**
  * Stores the Raft log as a sequence of segment files, each named after its first index. Entries are appended to the
  * last segment, and old segments are deleted whole. All changes pass through one queue, and appends that arrive during
@@ -7,6 +6,7 @@ import type { Disk, DiskFile, Logger } from '../../interfaces/index.ts';
  * Opening the log verifies every record. A damaged tail is truncated if it can only be a write interrupted by a crash.
  * Any other damage is reported with its location and never served. segment.ts explains how the two are distinguished.
  */
+import type { Disk, DiskFile, Logger } from '../../interfaces/index.ts';
 import { invariant } from '../../lib/index.ts';
 import { entryBytes, type LogEntry } from '../log-entry.ts';
 import { findRecord, markType, readRecord, recordSize, segmentHeader, writeRecord } from './segment.ts';
@@ -33,7 +33,7 @@ const batchBytesMax = 4 * 1024 * 1024;
  * The number of zero bytes to preallocate. A write that extends the file also waits for the file system journal and
  * takes nearly twice as long, so it adds space for about the next thousand small entries.
  */
-const roomBytes = 256 * 1024;
+const preallocateBytes = 256 * 1024;
 
 interface Segment {
   readonly path: string;
@@ -43,7 +43,7 @@ interface Segment {
   /** The offset after the last record. */
   end: number;
   /** The number of preallocated zero bytes after `end`. Full and cleanly closed segments have none. */
-  room: number;
+  preallocated: number;
 }
 
 interface Append {
@@ -85,7 +85,7 @@ export class SegmentedLog implements LogStore {
   /**
    * The start indexes of queued truncations and resets. From these indexes on, the disk still holds replaced entries.
    */
-  readonly #queuedCuts: number[] = [];
+  readonly #queuedTruncations: number[] = [];
   #queue: Operation[] = [];
   #working = false;
   #failure: Error | undefined;
@@ -122,7 +122,7 @@ export class SegmentedLog implements LogStore {
       if (segment.firstIndex !== expected) {
         throw new LogCorruptionError(
           `raft log: the segment that starts at entry ${expected} is missing: ${before!.path} ends before it and ` +
-            `${segment.path} starts at ${segment.firstIndex}; ${whatToDo}`,
+            `${segment.path} starts at ${segment.firstIndex}; ${recoveryAdvice}`,
         );
       }
       segments.push(segment);
@@ -168,7 +168,7 @@ export class SegmentedLog implements LogStore {
       this.#cache.length = index - this.#cacheFirst;
     }
     this.#cacheBytes = this.#cache.reduce((sum, entry) => sum + entryBytes(entry), 0);
-    return this.#cut(index, () => this.#truncateOnDisk(index));
+    return this.#enqueueTruncation(index, () => this.#truncateOnDisk(index));
   }
 
   compactThrough(index: number): Promise<void> {
@@ -181,7 +181,7 @@ export class SegmentedLog implements LogStore {
     this.#cacheFirst = nextIndex;
     this.#cache = [];
     this.#cacheBytes = 0;
-    return this.#cut(nextIndex, async () => {
+    return this.#enqueueTruncation(nextIndex, async () => {
       await this.#file.close();
       // Oldest first, so that a crash leaves a log without holes.
       for (const segment of this.#segments) await this.#disk.remove(segment.path);
@@ -224,11 +224,11 @@ export class SegmentedLog implements LogStore {
   }
 
   /** Queues a change that replaces the entries from `index` on. */
-  #cut(index: number, run: () => Promise<void>): Promise<void> {
-    this.#queuedCuts.push(index);
+  #enqueueTruncation(index: number, run: () => Promise<void>): Promise<void> {
+    this.#queuedTruncations.push(index);
     return this.#change(async () => {
       await run();
-      this.#queuedCuts.shift();
+      this.#queuedTruncations.shift();
     });
   }
 
@@ -237,7 +237,7 @@ export class SegmentedLog implements LogStore {
     if (this.#closing !== undefined) return Promise.reject(new Error('the raft log is closed'));
     return new Promise((resolve, reject) => {
       this.#queue.push({ ...operation, resolve, reject });
-      if (!this.#working) void this.#work();
+      if (!this.#working) void this.#processQueue();
     });
   }
 
@@ -245,7 +245,7 @@ export class SegmentedLog implements LogStore {
    * Processes the queue in batches until it is empty. After a disk failure, all remaining and later operations are
    * rejected.
    */
-  async #work(): Promise<void> {
+  async #processQueue(): Promise<void> {
     this.#working = true;
     while (this.#queue.length > 0 && this.#failure === undefined) {
       const batch = this.#takeBatch();
@@ -281,9 +281,9 @@ export class SegmentedLog implements LogStore {
     if (this.#segments.at(-1)!.end >= this.#segmentBytes) await this.#startSegment();
     const segment = this.#segments.at(-1)!;
     const size = batch.reduce((sum, { entries }) => sum + entries.reduce((n, entry) => n + recordSize(entry), 0), 0);
-    const fits = size <= segment.room;
-    const room = fits ? segment.room - size : this.#roomAfter(segment.end, size);
-    const bytes = fits ? Buffer.allocUnsafe(size) : Buffer.alloc(size + room);
+    const fits = size <= segment.preallocated;
+    const preallocated = fits ? segment.preallocated - size : this.#preallocationAfter(segment.end, size);
+    const bytes = fits ? Buffer.allocUnsafe(size) : Buffer.alloc(size + preallocated);
     const offsets: number[] = [];
     let at = 0;
     let lastIndex = this.#durableIndex;
@@ -297,16 +297,16 @@ export class SegmentedLog implements LogStore {
     await this.#file.write(bytes, segment.end);
     for (const offset of offsets) segment.offsets.push(offset);
     segment.end += size;
-    segment.room = room;
+    segment.preallocated = preallocated;
     this.#durableIndex = lastIndex;
     this.#trimCache();
   }
 
   /** Returns how many bytes to preallocate after a write that extends the file. */
-  #roomAfter(position: number, bytes: number): number {
+  #preallocationAfter(position: number, bytes: number): number {
     // Large writes would use up the space immediately, so every byte would be written twice.
-    if (bytes > roomBytes / 4) return 0;
-    return Math.max(0, Math.min(roomBytes, this.#segmentBytes - position - bytes));
+    if (bytes > preallocateBytes / 4) return 0;
+    return Math.max(0, Math.min(preallocateBytes, this.#segmentBytes - position - bytes));
   }
 
   async #startSegment(): Promise<void> {
@@ -332,7 +332,7 @@ export class SegmentedLog implements LogStore {
     if (kept < segment.offsets.length) {
       segment.end = segment.offsets[kept]!;
       segment.offsets.length = kept;
-      segment.room = 0;
+      segment.preallocated = 0;
       await this.#file.truncate(segment.end);
       await this.#file.sync();
     }
@@ -371,7 +371,7 @@ export class SegmentedLog implements LogStore {
     // Trim to half of the limits so that trimming is infrequent. Only entries that are on disk may be evicted.
     const isOverHalf = (): boolean =>
       this.#cacheBytes > this.#cacheBytesMax / 2 || this.#cache.length - dropped > cacheEntriesMax / 2;
-    const lastOnDisk = this.#queuedCuts.reduce((last, index) => Math.min(last, index - 1), this.#durableIndex);
+    const lastOnDisk = this.#queuedTruncations.reduce((last, index) => Math.min(last, index - 1), this.#durableIndex);
     while (isOverHalf() && this.#cacheFirst + dropped <= lastOnDisk) {
       this.#cacheBytes -= entryBytes(this.#cache[dropped]!);
       dropped++;
@@ -417,13 +417,13 @@ export class SegmentedLog implements LogStore {
   }
 }
 
-const whatToDo =
+const recoveryAdvice =
   'stop this server, move its raft directory away and start it again: it fetches everything from the others. If it is ' +
   'the only server, restore a snapshot (portolan snapshot restore)';
 
 function damaged(path: string, offset: number, index: number): LogCorruptionError {
   return new LogCorruptionError(
-    `raft log: entry ${index} in ${path} at byte ${offset} is damaged: its checksum does not match; ${whatToDo}`,
+    `raft log: entry ${index} in ${path} at byte ${offset} is damaged: its checksum does not match; ${recoveryAdvice}`,
   );
 }
 
@@ -442,20 +442,20 @@ async function createSegment(disk: Disk, directory: string, firstIndex: number):
     await file.close();
   }
   await disk.syncDirectory(directory);
-  return { path, firstIndex, offsets: [], end: segmentHeader.length, room: 0 };
+  return { path, firstIndex, offsets: [], end: segmentHeader.length, preallocated: 0 };
 }
 
 /** Reads a whole segment. If it is the last segment, a torn tail is truncated. */
 async function loadSegment(disk: Disk, path: string, isLast: boolean, logger: Logger): Promise<Segment> {
   const firstIndex = Number(path.slice(-24, -4));
-  const segment: Segment = { path, firstIndex, offsets: [], end: segmentHeader.length, room: 0 };
+  const segment: Segment = { path, firstIndex, offsets: [], end: segmentHeader.length, preallocated: 0 };
   const file = await disk.open(path, { create: false });
   try {
     const bytes = asBuffer(await file.read(0, await file.size()));
     if (!bytes.subarray(0, segmentHeader.length).equals(segmentHeader)) {
       // A crash during creation leaves a segment without records. Records without a header indicate corruption.
       if (!isLast || findRecord(bytes, 0) !== undefined) {
-        throw new LogCorruptionError(`raft log: ${path} does not start as a segment of the log; ${whatToDo}`);
+        throw new LogCorruptionError(`raft log: ${path} does not start as a segment of the log; ${recoveryAdvice}`);
       }
       await file.truncate(0);
       await file.write(segmentHeader, 0);

@@ -30,10 +30,10 @@ export async function* writeArchive(
   yield tarHeader({ name: stateName, bytes: meta.Size, mtime });
   const stateHash = createHash('sha256');
   let size = 0;
-  for await (const piece of state) {
-    stateHash.update(piece);
-    size += piece.length;
-    yield piece;
+  for await (const chunk of state) {
+    stateHash.update(chunk);
+    size += chunk.length;
+    yield chunk;
   }
   if (size !== meta.Size) throw new Error(`the snapshot's state has ${size} bytes, its meta.json says ${meta.Size}`);
   yield tarPadding(size);
@@ -82,7 +82,7 @@ export async function readArchive(tar: AsyncIterable<Uint8Array>): Promise<Archi
       }
     },
   });
-  for await (const piece of tar) reader.push(piece);
+  for await (const chunk of tar) reader.push(chunk);
   reader.end();
   const text = (name: string): string => Buffer.concat(members.get(name)?.pieces ?? []).toString('utf8');
   const sums = new Map(

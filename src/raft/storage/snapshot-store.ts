@@ -1,8 +1,8 @@
-import type { Clock, Disk } from '../../interfaces/index.ts';
 /**
  * Stores each snapshot in a directory with `meta.json` and `state.bin`, as hashicorp/raft does. The directory has a
  * `.tmp` suffix until all data is durable, so every visible snapshot is complete.
  */
+import type { Clock, Disk } from '../../interfaces/index.ts';
 import { Crc64 } from '../../lib/index.ts';
 import { encodePeers } from '../configuration.ts';
 import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './stores.ts';
@@ -16,7 +16,7 @@ const stateFile = 'state.bin';
 const snapshotVersion = 1;
 
 /** The chunk size for reading and sending state. */
-const pieceBytes = 256 * 1024;
+const chunkBytes = 256 * 1024;
 
 /** State is buffered up to this size before it is written. */
 const writeBytes = 1024 * 1024;
@@ -62,25 +62,25 @@ export class DirectorySnapshotStore implements SnapshotStore {
     await this.#disk.makeDirectory(temporary);
     const file = await this.#disk.open(`${temporary}/${stateFile}`, { create: true });
     const crc = new Crc64();
-    let pieces: Uint8Array[] = [];
-    let waiting = 0;
+    let chunks: Uint8Array[] = [];
+    let bufferedBytes = 0;
     let written = 0;
     const flush = async (): Promise<void> => {
-      const bytes = Buffer.concat(pieces);
-      pieces = [];
-      waiting = 0;
+      const bytes = Buffer.concat(chunks);
+      chunks = [];
+      bufferedBytes = 0;
       await file.write(bytes, written);
       written += bytes.length;
     };
     return {
       get size() {
-        return written + waiting;
+        return written + bufferedBytes;
       },
       write: async (bytes) => {
         crc.update(bytes);
-        pieces.push(bytes);
-        waiting += bytes.length;
-        if (waiting >= writeBytes) await flush();
+        chunks.push(bytes);
+        bufferedBytes += bytes.length;
+        if (bufferedBytes >= writeBytes) await flush();
       },
       commit: async () => {
         await flush();
@@ -120,13 +120,13 @@ export class DirectorySnapshotStore implements SnapshotStore {
     try {
       const crc = new Crc64();
       for (let position = 0; position < meta.Size;) {
-        const piece = await file.read(position, Math.min(pieceBytes, meta.Size - position));
-        if (piece.length === 0) break;
-        crc.update(piece);
-        position += piece.length;
+        const chunk = await file.read(position, Math.min(chunkBytes, meta.Size - position));
+        if (chunk.length === 0) break;
+        crc.update(chunk);
+        position += chunk.length;
         // The checksum is verified before the last chunk is yielded.
         if (position === meta.Size) checkCrc(path, meta, crc);
-        yield piece;
+        yield chunk;
       }
       if (meta.Size === 0) checkCrc(path, meta, crc);
       if ((await file.size()) !== meta.Size)
@@ -184,14 +184,14 @@ export function snapshotMeta(id: string, point: SnapshotPoint, size: number): Sn
 /** @throws Error if `text` is not a valid `meta.json` of a supported version. */
 export function parseSnapshotMeta(text: string): SnapshotMeta {
   const meta = JSON.parse(text) as Partial<SnapshotMeta> | null;
-  const whole = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
+  const isNonNegativeInteger = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
   if (
     meta === null ||
     typeof meta.ID !== 'string' ||
-    !whole(meta.Index) ||
-    !whole(meta.Term) ||
-    !whole(meta.Size) ||
-    !whole(meta.ConfigurationIndex) ||
+    !isNonNegativeInteger(meta.Index) ||
+    !isNonNegativeInteger(meta.Term) ||
+    !isNonNegativeInteger(meta.Size) ||
+    !isNonNegativeInteger(meta.ConfigurationIndex) ||
     !Array.isArray(meta.Configuration?.Servers)
   ) {
     throw new Error('meta.json of the snapshot lacks ID, Index, Term, Size or Configuration');

@@ -1,8 +1,8 @@
-import type { Disk, DiskFile } from '../../interfaces/index.ts';
 /**
  * Persists the current term and vote. Losing a vote could lead to voting twice, so the file holds two checksummed
  * copies that are written one after the other. If a crash or a bit flip damages one copy, the other remains usable.
  */
+import type { Disk, DiskFile } from '../../interfaces/index.ts';
 import { crc32c, invariant } from '../../lib/index.ts';
 import type { HardState, StableStore } from './stores.ts';
 

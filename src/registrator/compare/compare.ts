@@ -6,23 +6,23 @@
  * Differences that do not affect discovery are ignored: the order of tags, Portolan's ownership metadata, and the check
  * variables that gliderlabs/registrator copies into the metadata.
  */
-import type { HeldService } from '../backend.ts';
+import type { RegisteredService } from '../backend.ts';
 import { containerName } from '../engine/container-facts.ts';
-import { byFlag, byLabel } from '../mapping/decisions.ts';
+import { flagSetting, labelSetting } from '../mapping/decisions.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { ownershipOf } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
-import type { Survey, Surveyed } from './dry-run.ts';
+import type { DryRun, MappedContainer } from './dry-run.ts';
 import {
-  at,
+  formatHostPort,
   decisionOf,
   differencesOf,
   type Finding,
   labelsWith,
-  type Pair,
+  type ServicePair,
   prefixOf,
   publishedTwice,
-  type Wanted,
+  type DesiredEntry,
 } from './service-diff.ts';
 
 export interface Difference extends Finding {
@@ -39,65 +39,70 @@ export interface Comparison {
   readonly same: number;
   readonly differences: readonly Difference[];
   /** Services that no registrator on this host created. They are not affected. */
-  readonly others: readonly HeldService[];
+  readonly others: readonly RegisteredService[];
 }
 
-export function compare({ settings, containers }: Survey, registered: ReadonlyMap<string, HeldService>): Comparison {
-  const wanted = firstOfEach(containers, registered);
+export function compare(
+  { settings, containers }: DryRun,
+  registered: ReadonlyMap<string, RegisteredService>,
+): Comparison {
+  const wanted = uniqueDesiredServices(containers, registered);
   const host = hostNameOf(wanted, registered, settings);
-  const asThere = (id: string): string =>
+  const toRegisteredId = (id: string): string =>
     id.startsWith(`${settings.hostname}:`) ? `${host}${id.slice(settings.hostname.length)}` : id;
 
-  const left = new Map(registered);
-  const pairs: Pair[] = [];
-  const missing: Wanted[] = [];
+  const unmatched = new Map(registered);
+  const pairs: ServicePair[] = [];
+  const missing: DesiredEntry[] = [];
   for (const each of wanted) {
-    const held = left.get(asThere(each.service.id));
-    if (held === undefined) missing.push(each);
-    else if (left.delete(held.id)) pairs.push({ ...each, held });
+    const existing = unmatched.get(toRegisteredId(each.service.id));
+    if (existing === undefined) missing.push(each);
+    else if (unmatched.delete(existing.id)) pairs.push({ ...each, existing });
   }
   const differences: Difference[] = [];
-  const found = (service: string, container: string, findings: readonly Finding[]): void => {
+  const addFindings = (service: string, container: string, findings: readonly Finding[]): void => {
     for (const finding of findings) differences.push({ service, container, ...finding });
   };
   if (host !== settings.hostname) {
-    found('', '', [
+    addFindings('', '', [
       {
         what: 'host name',
         registered: host,
         portolan: settings.hostname,
         because: 'the IDs of services begin with it; a registrator in a container has the host name of that container',
-        set: [byFlag('hostname', host)],
+        set: [flagSetting('hostname', host)],
       },
     ]);
   }
-  for (const { surveyed, service } of missing) {
+  for (const { mapped, service } of missing) {
     const { id, definition } = service;
-    const container = containerName(surveyed.inspect);
-    const twin = [...left.values()].find((held) => isSamePlace(held, definition) && ownershipOf(held) === undefined);
-    if (twin === undefined) {
-      found(asThere(id), container, [unregistered(surveyed, service, pairs)]);
+    const container = containerName(mapped.inspect);
+    const equivalent = [...unmatched.values()].find(
+      (existing) => isSameEndpoint(existing, definition) && ownershipOf(existing) === undefined,
+    );
+    if (equivalent === undefined) {
+      addFindings(toRegisteredId(id), container, [unregistered(mapped, service, pairs)]);
       continue;
     }
-    left.delete(twin.id);
-    pairs.push({ surveyed, service, held: twin });
+    unmatched.delete(equivalent.id);
+    pairs.push({ mapped, service, existing: equivalent });
     const because = decisionOf(service, 'id').because;
-    const set = labelsWith(decisionOf(service, 'id'), twin.id);
-    found(twin.id, container, [{ what: 'id', registered: twin.id, portolan: id, because, set }]);
+    const set = labelsWith(decisionOf(service, 'id'), equivalent.id);
+    addFindings(equivalent.id, container, [{ what: 'id', registered: equivalent.id, portolan: id, because, set }]);
   }
   const different = new Set(differences.map(({ service }) => service));
   for (const pair of pairs) {
     const findings = differencesOf(pair, pairs, settings);
-    if (findings.length > 0) different.add(pair.held.id);
-    found(pair.held.id, containerName(pair.surveyed.inspect), findings);
+    if (findings.length > 0) different.add(pair.existing.id);
+    addFindings(pair.existing.id, containerName(pair.mapped.inspect), findings);
   }
-  const others: HeldService[] = [];
-  for (const held of left.values()) {
-    const made = leftOver(held, { settings, containers }, host, pairs);
-    if (made === undefined) others.push(held);
-    else found(held.id, made.container, [made.finding]);
+  const others: RegisteredService[] = [];
+  for (const existing of unmatched.values()) {
+    const leftover = describeLeftover(existing, { settings, containers }, host, pairs);
+    if (leftover === undefined) others.push(existing);
+    else addFindings(existing.id, leftover.container, [leftover.finding]);
   }
-  const same = pairs.filter(({ held }) => !different.has(held.id)).length;
+  const same = pairs.filter(({ existing }) => !different.has(existing.id)).length;
   return { wanted: wanted.length, same, differences, others };
 }
 
@@ -110,16 +115,16 @@ export interface Cause extends Finding {
  * Returns a grouping key for the cause of a difference. Differences that one flag fixes share a key, while those that
  * need a label have one key per service.
  */
-export function causeOf({ service, what, registered, portolan, because, set }: Difference): string {
+export function causeKey({ service, what, registered, portolan, because, set }: Difference): string {
   return JSON.stringify([set[0]?.what === 'flag' ? '' : service, what, registered, portolan, because, set]);
 }
 
 /** Groups differences by cause. */
-export function byCause(differences: readonly Difference[]): readonly Cause[] {
+export function groupByCause(differences: readonly Difference[]): readonly Cause[] {
   const causes = new Map<string, Cause & { readonly services: { id: string; container: string }[] }>();
   for (const difference of differences) {
     const { service: id, container, ...finding } = difference;
-    const key = causeOf(difference);
+    const key = causeKey(difference);
     const cause = causes.get(key) ?? { ...finding, services: [] };
     if (id !== '') cause.services.push({ id, container });
     causes.set(key, cause);
@@ -131,13 +136,16 @@ export function byCause(differences: readonly Difference[]): readonly Cause[] {
  * Returns every service that would be registered. If several containers request the same ID, both registrators pick an
  * arbitrary one, so the container that currently owns the ID is used.
  */
-function firstOfEach(containers: readonly Surveyed[], registered: ReadonlyMap<string, HeldService>): Wanted[] {
-  const byId = new Map<string, Wanted>();
-  for (const surveyed of containers) {
-    for (const service of surveyed.mapping.services) {
-      const held = registered.get(service.id);
-      const isHolder = held !== undefined && isSamePlace(held, service.definition);
-      if (!byId.has(service.id) || isHolder) byId.set(service.id, { surveyed, service });
+function uniqueDesiredServices(
+  containers: readonly MappedContainer[],
+  registered: ReadonlyMap<string, RegisteredService>,
+): DesiredEntry[] {
+  const byId = new Map<string, DesiredEntry>();
+  for (const mapped of containers) {
+    for (const service of mapped.mapping.services) {
+      const existing = registered.get(service.id);
+      const isOwner = existing !== undefined && isSameEndpoint(existing, service.definition);
+      if (!byId.has(service.id) || isOwner) byId.set(service.id, { mapped, service });
     }
   }
   return [...byId.values()];
@@ -155,8 +163,8 @@ function parseId(id: string): { host: string; container: string; port: string } 
  * container uses it or none is registered.
  */
 function hostNameOf(
-  wanted: readonly Wanted[],
-  registered: ReadonlyMap<string, HeldService>,
+  wanted: readonly DesiredEntry[],
+  registered: ReadonlyMap<string, RegisteredService>,
   settings: Settings,
 ): string {
   const ids = new Set(wanted.map(({ service }) => service.id));
@@ -170,24 +178,24 @@ function hostNameOf(
   return [...counts].reduce((most, each) => (each[1] > most[1] ? each : most))[0];
 }
 
-function isSamePlace(
-  held: HeldService,
+function isSameEndpoint(
+  existing: RegisteredService,
   other: Pick<DesiredService['definition'], 'name' | 'address' | 'port'>,
 ): boolean {
-  return held.name === other.name && held.address === other.address && held.port === other.port;
+  return existing.name === other.name && existing.address === other.address && existing.port === other.port;
 }
 
-function unregistered(surveyed: Surveyed, service: DesiredService, pairs: readonly Pair[]): Finding {
+function unregistered(mapped: MappedContainer, service: DesiredService, pairs: readonly ServicePair[]): Finding {
   const { name, address = '', port = 0 } = service.definition;
   const isNamed = (each: DesiredService): boolean => /\bSERVICE_\w*NAME\b/i.test(decisionOf(each, 'name').because);
-  const finding = { what: 'service', registered: '', portolan: `${name} at ${at(address, port)}` };
-  const ignore = byLabel(`${prefixOf(surveyed, service)}IGNORE`, 'true');
+  const finding = { what: 'service', registered: '', portolan: `${name} at ${formatHostPort(address, port)}` };
+  const ignore = labelSetting(`${prefixOf(mapped, service)}IGNORE`, 'true');
   if (!isNamed(service) && pairs.length > 0 && pairs.every((pair) => isNamed(pair.service))) {
     const because = 'only containers with a name of their own are registered, as registrator does with -explicit';
-    return { ...finding, because, set: [byFlag('explicit', 'true'), ignore] };
+    return { ...finding, because, set: [flagSetting('explicit', 'true'), ignore] };
   }
-  const isFurther = service.port.includes('@');
-  const because = isFurther
+  const isExtraBinding = service.port.includes('@');
+  const because = isExtraBinding
     ? publishedTwice
     : 'registrator has missed it, or was refused; its log says why, and a start of registrator tries again';
   return { ...finding, because, set: [ignore] };
@@ -197,42 +205,48 @@ function unregistered(surveyed: Surveyed, service: DesiredService, pairs: readon
  * Describes a service that a registrator created but that no longer matches a container. Returns undefined if no
  * registrator created it.
  */
-function leftOver(
-  held: HeldService,
-  { settings, containers }: Survey,
+function describeLeftover(
+  existing: RegisteredService,
+  { settings, containers }: DryRun,
   host: string,
-  pairs: readonly Pair[],
+  pairs: readonly ServicePair[],
 ): { readonly container: string; readonly finding: Finding } | undefined {
-  const owner = ownershipOf(held);
-  const id = parseId(held.id);
-  const isOurs = owner?.engine === settings.engine.id;
+  const owner = ownershipOf(existing);
+  const id = parseId(existing.id);
+  const isOwned = owner?.engine === settings.engine.id;
   // A duplicate remains when a registrator's container is recreated with a different host name.
-  const isDouble =
+  const isDuplicate =
     id !== undefined &&
-    pairs.some((pair) => containerName(pair.surveyed.inspect) === id.container && isSamePlace(held, pair.held));
-  const isTheirs = owner === undefined && id !== undefined && (id.host === host || id.host === settings.hostname);
-  if (!isOurs && !isTheirs && !(owner === undefined && isDouble)) return undefined;
+    pairs.some(
+      (pair) => containerName(pair.mapped.inspect) === id.container && isSameEndpoint(existing, pair.existing),
+    );
+  const isLegacy = owner === undefined && id !== undefined && (id.host === host || id.host === settings.hostname);
+  if (!isOwned && !isLegacy && !(owner === undefined && isDuplicate)) return undefined;
 
   const running = containers.find(({ inspect }) =>
-    isOurs ? inspect.Id === owner.container : containerName(inspect) === id?.container,
+    isOwned ? inspect.Id === owner.container : containerName(inspect) === id?.container,
   );
-  const finding = { what: 'service', registered: `${held.name} at ${at(held.address, held.port)}`, portolan: '' };
+  const finding = {
+    what: 'service',
+    registered: `${existing.name} at ${formatHostPort(existing.address, existing.port)}`,
+    portolan: '',
+  };
   const container = running === undefined ? '' : containerName(running.inspect);
   const port = owner?.port ?? id?.port ?? '';
   const skipped = running?.mapping.skipped.find((each) => each.port === port || each.port === '');
   if (skipped !== undefined) return { container, finding: { ...finding, because: skipped.reason, set: skipped.set } };
-  const why = isDouble
+  const why = isDuplicate
     ? 'registered twice: an earlier registrator had another host name'
     : running === undefined
       ? `left behind: no container ${id?.container ?? ''} runs here`.replace('  ', ' ')
       : 'left behind: its container is registered otherwise now';
   // A service with Portolan's ownership metadata is removed automatically. -cleanup recognizes other services by the
   // host name in their ID.
-  const isCleaned = isTheirs && id.host === settings.hostname;
-  if (isOurs || (isCleaned && settings.importLeftovers)) {
+  const isCleaned = isLegacy && id.host === settings.hostname;
+  if (isOwned || (isCleaned && settings.importLeftovers)) {
     return { container, finding: { ...finding, because: `${why}; Portolan removes it when it starts`, set: [] } };
   }
   const because = isCleaned ? why : `${why}; remove it with "portolan services deregister"`;
-  const set = isCleaned ? [byFlag('cleanup', 'true', 'removes it when Portolan starts')] : [];
+  const set = isCleaned ? [flagSetting('cleanup', 'true', 'removes it when Portolan starts')] : [];
   return { container, finding: { ...finding, because, set } };
 }

@@ -4,27 +4,27 @@
  */
 import type { Clock, ContainerInspect, DockerEngine } from '../../interfaces/index.ts';
 import { isRunning } from '../engine/container-facts.ts';
-import { EngineReader, type TaskAddressOf } from '../engine/inspector.ts';
+import { EngineInspector, type TaskAddressLookup } from '../engine/inspector.ts';
 import { mapContainer, type Mapping } from '../mapping/map-container.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { type Settings, settingsOf } from '../settings.ts';
 
 /** A running container and the services that it maps to. */
-export interface Surveyed {
+export interface MappedContainer {
   readonly inspect: ContainerInspect;
   readonly mapping: Mapping;
 }
 
-export interface Survey {
+export interface DryRun {
   readonly settings: Settings;
-  readonly containers: readonly Surveyed[];
+  readonly containers: readonly MappedContainer[];
 }
 
-export interface SurveyParts {
+export interface DryRunDeps {
   readonly engine: DockerEngine;
   readonly options: RegistratorOptions;
   readonly clock: Clock;
-  readonly taskAddress?: TaskAddressOf;
+  readonly taskAddress?: TaskAddressLookup;
 }
 
 /**
@@ -32,11 +32,11 @@ export interface SurveyParts {
  * respond.
  * @param stopping Aborts a call that is in progress.
  */
-export function createSurveyor(parts: SurveyParts, stopping: AbortSignal): () => Promise<Survey> {
-  const reader = new EngineReader(parts, stopping);
+export function createDryRunner(deps: DryRunDeps, stopping: AbortSignal): () => Promise<DryRun> {
+  const reader = new EngineInspector(deps, stopping);
   return async () => {
-    const settings = settingsOf(parts.options, await reader.identify());
-    const containers: Surveyed[] = [];
+    const settings = settingsOf(deps.options, await reader.identify());
+    const containers: MappedContainer[] = [];
     for (const { Id: id } of await reader.list({ all: false })) {
       const inspect = await reader.inspect(id);
       // The container may have exited since it was listed.

@@ -3,16 +3,16 @@
  * register. Each difference includes its cause and the settings that preserve the current value.
  */
 import { type CheckDefinition, checkTypeOf } from '../../model/index.ts';
-import type { HeldService } from '../backend.ts';
+import type { RegisteredService } from '../backend.ts';
 import { controlKeys } from '../labels/parse.ts';
-import { fedCheckId } from '../mapping/checks.ts';
-import { byFlag, byLabel, type Decision, type Setting } from '../mapping/decisions.ts';
+import { managedCheckId } from '../mapping/checks.ts';
+import { flagSetting, labelSetting, type Decision, type Setting } from '../mapping/decisions.ts';
 import { isLoopback } from '../mapping/ip.ts';
 import { hidden, looksSecret } from '../mapping/secrets.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { metaKeys } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
-import type { Surveyed } from './dry-run.ts';
+import type { MappedContainer } from './dry-run.ts';
 
 export interface Finding {
   /** `service` (one side has none), `host name`, `id`, `name`, `address`, `port`, `tag`, `metadata KEY` or `check`. */
@@ -27,26 +27,30 @@ export interface Finding {
 }
 
 /** A desired service and its container. */
-export interface Wanted {
-  readonly surveyed: Surveyed;
+export interface DesiredEntry {
+  readonly mapped: MappedContainer;
   readonly service: DesiredService;
 }
 
 /** A desired service and its registered counterpart. */
-export interface Pair extends Wanted {
-  readonly held: HeldService;
+export interface ServicePair extends DesiredEntry {
+  readonly existing: RegisteredService;
 }
 
 export const publishedTwice = 'the port is published several times; registrator registers one of them';
 
 /** @param pairs All matched services. A value that they all share is attributed to a flag. */
-export function differencesOf(pair: Pair, pairs: readonly Pair[], settings: Settings): readonly Finding[] {
+export function differencesOf(
+  pair: ServicePair,
+  pairs: readonly ServicePair[],
+  settings: Settings,
+): readonly Finding[] {
   return [
-    ...nameOf(pair, settings),
-    ...placeOf(pair),
-    ...tagsOf(pair, pairs, settings),
-    ...metaOf(pair, settings),
-    ...checksOf(pair, settings),
+    ...diffName(pair, settings),
+    ...diffEndpoint(pair),
+    ...diffTags(pair, pairs, settings),
+    ...diffMeta(pair, settings),
+    ...diffChecks(pair, settings),
   ];
 }
 
@@ -57,183 +61,194 @@ export function decisionOf({ decisions }: DesiredService, what: string): Decisio
 /** Returns the label that controls a decision, set to `value`. */
 export function labelsWith({ set }: Decision, value: string): readonly Setting[] {
   const label = set.find(({ what }) => what === 'label');
-  return label === undefined ? [] : [byLabel(label.name, value)];
+  return label === undefined ? [] : [labelSetting(label.name, value)];
 }
 
 /** Returns the port inside the container. */
-export const portIn = ({ port }: DesiredService): number => Number.parseInt(port, 10);
+export const containerPortOf = ({ port }: DesiredService): number => Number.parseInt(port, 10);
 
 /** Returns a prefix such as `SERVICE_80_` if the container registers several ports, and `SERVICE_` otherwise. */
-export function prefixOf({ mapping }: Surveyed, service: DesiredService): string {
-  return mapping.services.some((each) => portIn(each) !== portIn(service)) ? `SERVICE_${portIn(service)}_` : 'SERVICE_';
+export function prefixOf({ mapping }: MappedContainer, service: DesiredService): string {
+  return mapping.services.some((each) => containerPortOf(each) !== containerPortOf(service))
+    ? `SERVICE_${containerPortOf(service)}_`
+    : 'SERVICE_';
 }
 
-export const at = (address: string, port: number): string =>
+export const formatHostPort = (address: string, port: number): string =>
   address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
 
-function nameOf({ service, held }: Pair, { naming }: Settings): Finding[] {
+function diffName({ service, existing }: ServicePair, { naming }: Settings): Finding[] {
   const { name } = service.definition;
-  if (held.name === name) return [];
+  if (existing.name === name) return [];
   const decision = decisionOf(service, 'name');
-  const suffix = `-${portIn(service)}`;
-  const isSuffix = held.name === `${name}${suffix}` || name === `${held.name}${suffix}`;
+  const suffix = `-${containerPortOf(service)}`;
+  const isSuffix = existing.name === `${name}${suffix}` || name === `${existing.name}${suffix}`;
   const set = [
-    ...(isSuffix && naming !== 'compatible' ? [byFlag('naming', 'compatible')] : []),
-    ...(decision.because.startsWith('label com.') ? [byFlag('nameFrom', 'image')] : []),
-    ...labelsWith(decision, held.name),
+    ...(isSuffix && naming !== 'compatible' ? [flagSetting('naming', 'compatible')] : []),
+    ...(decision.because.startsWith('label com.') ? [flagSetting('nameFrom', 'image')] : []),
+    ...labelsWith(decision, existing.name),
   ];
-  return [{ what: 'name', registered: held.name, portolan: name, because: decision.because, set }];
+  return [{ what: 'name', registered: existing.name, portolan: name, because: decision.because, set }];
 }
 
-function placeOf({ surveyed, service, held }: Pair): Finding[] {
+function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
   const { address = '', port = 0, taggedAddresses } = service.definition;
-  const prefix = prefixOf(surveyed, service);
-  const inside = Object.values(surveyed.inspect.NetworkSettings?.Networks ?? {}).flatMap((network) =>
+  const prefix = prefixOf(mapped, service);
+  const containerAddresses = Object.values(mapped.inspect.NetworkSettings?.Networks ?? {}).flatMap((network) =>
     [network?.IPAddress, network?.GlobalIPv6Address].filter((each) => each !== undefined && each !== ''),
   );
-  const isInternal = (its: string, itsPort: number): boolean => inside.includes(its) && itsPort === portIn(service);
-  const internal = isInternal(held.address, held.port);
+  const isInternal = (candidate: string, candidatePort: number): boolean =>
+    containerAddresses.includes(candidate) && candidatePort === containerPortOf(service);
+  const internal = isInternal(existing.address, existing.port);
   const decision = decisionOf(service, 'address');
-  const ours = `Portolan: ${decision.because}`;
+  const portolanReason = `Portolan: ${decision.because}`;
   if (internal !== isInternal(address, port)) {
     const because = internal
       ? "it is registered with the container's own address, as registrator does with -internal"
-      : `it is registered with what the host publishes; ${ours}`;
-    const set = [byFlag('internal', String(internal)), byLabel(`${prefix}INTERNAL`, String(internal))];
-    const [registered, portolan] = [at(held.address, held.port), at(address, port)];
+      : `it is registered with what the host publishes; ${portolanReason}`;
+    const set = [flagSetting('internal', String(internal)), labelSetting(`${prefix}INTERNAL`, String(internal))];
+    const [registered, portolan] = [formatHostPort(existing.address, existing.port), formatHostPort(address, port)];
     return [{ what: 'address', registered, portolan, because, set }];
   }
   const findings: Finding[] = [];
   // A container label takes precedence over the flag.
   const isLabel = /^(?:label|env) /.test(decision.because);
-  const ways = (value: string): Setting[] => [
-    ...(isLabel ? [] : [byFlag('ip', value)]),
-    ...(isLabel ? labelsWith(decision, value) : [byLabel(`${prefix}IP`, value)]),
+  const settingsFor = (value: string): Setting[] => [
+    ...(isLabel ? [] : [flagSetting('ip', value)]),
+    ...(isLabel ? labelsWith(decision, value) : [labelSetting(`${prefix}IP`, value)]),
   ];
-  if (held.address !== address) {
-    const finding = { what: 'address', registered: held.address, portolan: address };
-    if (held.address === '') {
-      const because = `it is registered without an address, so clients take that of the node; ${ours}`;
+  if (existing.address !== address) {
+    const finding = { what: 'address', registered: existing.address, portolan: address };
+    if (existing.address === '') {
+      const because = `it is registered without an address, so clients take that of the node; ${portolanReason}`;
       findings.push({ ...finding, because, set: [] });
-    } else if (inside.includes(held.address)) {
-      const because = `registrator gives the container's address with the port of the host, where nobody answers; ${ours}`;
-      findings.push({ ...finding, because, set: [byLabel(`${prefix}IP`, held.address)] });
+    } else if (containerAddresses.includes(existing.address)) {
+      const because = `registrator gives the container's address with the port of the host, where nobody answers; ${portolanReason}`;
+      findings.push({ ...finding, because, set: [labelSetting(`${prefix}IP`, existing.address)] });
     } else {
-      const because = isLoopback(held.address)
-        ? `registrator looked up the name of this host and found an address that only this host can reach; ${ours}`
-        : `registrator has it from -ip, or from the name of this host; ${ours}`;
-      findings.push({ ...finding, because, set: ways(held.address) });
+      const because = isLoopback(existing.address)
+        ? `registrator looked up the name of this host and found an address that only this host can reach; ${portolanReason}`
+        : `registrator has it from -ip, or from the name of this host; ${portolanReason}`;
+      findings.push({ ...finding, because, set: settingsFor(existing.address) });
     }
   }
-  if (held.port !== port) {
-    const isFurther = surveyed.mapping.services.some(
-      (each) => portIn(each) === portIn(service) && each.definition.port === held.port,
+  if (existing.port !== port) {
+    const isExtraBinding = mapped.mapping.services.some(
+      (each) => containerPortOf(each) === containerPortOf(service) && each.definition.port === existing.port,
     );
-    const because = isFurther
+    const because = isExtraBinding
       ? publishedTwice
       : 'registrator keeps the port of an earlier run until it is started anew';
-    findings.push({ what: 'port', registered: String(held.port), portolan: String(port), because, set: [] });
+    findings.push({ what: 'port', registered: String(existing.port), portolan: String(port), because, set: [] });
   }
-  const six = taggedAddresses?.['lan_ipv6']?.Address ?? '';
+  const ipv6 = taggedAddresses?.['lan_ipv6']?.Address ?? '';
   // A difference in a primary IPv6 address was already reported above.
-  if ((held.besides ?? '') !== six && six !== address) {
+  if ((existing.besides ?? '') !== ipv6 && ipv6 !== address) {
     const because =
-      six === ''
+      ipv6 === ''
         ? 'Portolan knows no IPv6 address of this host'
         : 'this host has an IPv6 address, too, and Portolan gives out both';
-    findings.push({ what: 'IPv6 address', registered: held.besides ?? '', portolan: six, because, set: ways(address) });
+    findings.push({
+      what: 'IPv6 address',
+      registered: existing.besides ?? '',
+      portolan: ipv6,
+      because,
+      set: settingsFor(address),
+    });
   }
   return findings;
 }
 
-function tagsOf({ service, held }: Pair, pairs: readonly Pair[], settings: Settings): Finding[] {
+function diffTags({ service, existing }: ServicePair, pairs: readonly ServicePair[], settings: Settings): Finding[] {
   const { enableTagOverride } = service.definition;
   const tags = service.definition.tags ?? [];
   // With tag override enabled, other API clients may change the tags.
   if (enableTagOverride === true) return [];
   const decision = decisionOf(service, 'tags');
   const list = (all: readonly string[]): string => all.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',');
-  const asRegistered = labelsWith(decision, list(held.tags));
-  const added = held.tags.filter((tag) => !tags.includes(tag));
-  const gone = tags.filter((tag) => !held.tags.includes(tag));
+  const asRegistered = labelsWith(decision, list(existing.tags));
+  const added = existing.tags.filter((tag) => !tags.includes(tag));
+  const removed = tags.filter((tag) => !existing.tags.includes(tag));
   return [
     ...added.map((tag) => {
-      const isCommon = pairs.length > 1 && pairs.every((each) => each.held.tags.includes(tag));
-      const all = byFlag('tags', [settings.tags, list([tag])].filter((each) => each !== '').join(','));
+      const isCommon = pairs.length > 1 && pairs.every((each) => each.existing.tags.includes(tag));
+      const all = flagSetting('tags', [settings.tags, list([tag])].filter((each) => each !== '').join(','));
       const because = isCommon ? 'every service has it, as registrator does with -tags' : 'no label sets it';
       return { what: 'tag', registered: tag, portolan: '', because, set: isCommon ? [all] : asRegistered };
     }),
-    ...gone.map((tag) => {
+    ...removed.map((tag) => {
       const isByFlag = decision.because === '-tags';
-      const set = isByFlag ? [byFlag('tags', '')] : asRegistered;
+      const set = isByFlag ? [flagSetting('tags', '')] : asRegistered;
       return { what: 'tag', registered: '', portolan: tag, because: decision.because, set };
     }),
   ];
 }
 
 /** Returns whether a metadata key describes the service. The other keys control registrators. */
-function isTold(key: string): boolean {
-  const marks: readonly string[] = Object.values(metaKeys);
-  return !marks.includes(key) && !controlKeys.includes(key) && !/^(?:check|template)_/.test(key);
+function isDescriptiveKey(key: string): boolean {
+  const ownershipKeys: readonly string[] = Object.values(metaKeys);
+  return !ownershipKeys.includes(key) && !controlKeys.includes(key) && !/^(?:check|template)_/.test(key);
 }
 
-function metaOf({ surveyed, service, held }: Pair, settings: Settings): Finding[] {
+function diffMeta({ mapped, service, existing }: ServicePair, settings: Settings): Finding[] {
   const meta = service.definition.meta ?? {};
-  const keys = [...new Set([...Object.keys(held.meta), ...Object.keys(meta)])].filter(isTold);
+  const keys = [...new Set([...Object.keys(existing.meta), ...Object.keys(meta)])].filter(isDescriptiveKey);
   return keys.flatMap((key) => {
-    const [registered = '', portolan = ''] = [held.meta[key], meta[key]];
+    const [registered = '', portolan = ''] = [existing.meta[key], meta[key]];
     if (registered === portolan) return [];
-    const label = `${prefixOf(surveyed, service)}${key.toUpperCase()}`;
+    const label = `${prefixOf(mapped, service)}${key.toUpperCase()}`;
     const finding = { what: `metadata ${key}`, registered, portolan };
     if (portolan === '' && looksSecret(key, registered)) {
       const because = 'it looks like a secret, and Portolan does not publish such environment variables';
-      return [{ ...finding, registered: hidden, because, set: [byLabel('SERVICE_PUBLISH_ENV', label)] }];
+      return [{ ...finding, registered: hidden, because, set: [labelSetting('SERVICE_PUBLISH_ENV', label)] }];
     }
     if (registered !== '') {
       const because = portolan === '' ? 'no label sets it' : 'the container says otherwise';
-      return [{ ...finding, because, set: [byLabel(label, registered)] }];
+      return [{ ...finding, because, set: [labelSetting(label, registered)] }];
     }
     if (settings.metaTemplates.some(([name]) => name === key)) {
-      return [{ ...finding, because: '-meta', set: [byFlag('meta', '')] }];
+      return [{ ...finding, because: '-meta', set: [flagSetting('meta', '')] }];
     }
-    if (settings.autoMeta) return [{ ...finding, because: '-auto-meta', set: [byFlag('autoMeta', 'false')] }];
+    if (settings.autoMeta) return [{ ...finding, because: '-auto-meta', set: [flagSetting('autoMeta', 'false')] }];
     return [{ ...finding, because: `${label} is set; older versions of registrator register no metadata`, set: [] }];
   });
 }
 
-function checksOf({ surveyed, service, held }: Pair, { scriptChecks }: Settings): Finding[] {
-  const left = new Map(held.checks);
+function diffChecks({ mapped, service, existing }: ServicePair, { scriptChecks }: Settings): Finding[] {
+  const unmatched = new Map(existing.checks);
   const findings: Finding[] = [];
-  const prefix = prefixOf(surveyed, service);
-  const own = `service:${service.id}`;
-  const asThere = (id = ''): string => (id.startsWith(own) ? `service:${held.id}${id.slice(own.length)}` : id);
+  const prefix = prefixOf(mapped, service);
+  const idPrefix = `service:${service.id}`;
+  const toRegisteredId = (id = ''): string =>
+    id.startsWith(idPrefix) ? `service:${existing.id}${id.slice(idPrefix.length)}` : id;
   for (const check of service.definition.checks ?? []) {
-    const id = asThere(check.id);
+    const id = toRegisteredId(check.id);
     const type = checkTypeOf(check);
-    const there = left.get(id);
-    left.delete(id);
+    const registeredCheck = unmatched.get(id);
+    unmatched.delete(id);
     // Consul agents before 1.7 do not report the check type.
-    if (there !== undefined && (there.type === '' || there.type === type)) continue;
-    const isHealth = check.id === fedCheckId.health(service.id);
+    if (registeredCheck !== undefined && (registeredCheck.type === '' || registeredCheck.type === type)) continue;
+    const isHealth = check.id === managedCheckId.health(service.id);
     const { because, set } = decisionOf(service, `check ${check.id}`);
     findings.push({
       what: 'check',
-      registered: there?.type ?? '',
+      registered: registeredCheck?.type ?? '',
       portolan: nameOfCheck(check, type),
       because: isHealth ? 'the HEALTHCHECK of the container decides, too, whether clients find it' : because,
-      set: isHealth ? [byLabel(`${prefix}CHECK_HEALTH`, 'false')] : set,
+      set: isHealth ? [labelSetting(`${prefix}CHECK_HEALTH`, 'false')] : set,
     });
   }
   // These checks record runtime events, such as a pause or a rejected registration, and are not differences.
-  for (const seen of [fedCheckId.state(held.id), fedCheckId.note(held.id, '')]) left.delete(seen);
-  for (const { type } of left.values()) {
+  for (const runtimeCheckId of [managedCheckId.state(existing.id), managedCheckId.note(existing.id, '')])
+    unmatched.delete(runtimeCheckId);
+  for (const { type } of unmatched.values()) {
     const finding = { what: 'check', registered: type === '' ? 'yes' : type, portolan: '' };
     if (type === 'script' && !scriptChecks) {
-      findings.push({ ...finding, because: 'script checks are off', set: [byFlag('scriptChecks', 'true')] });
+      findings.push({ ...finding, because: 'script checks are off', set: [flagSetting('scriptChecks', 'true')] });
       continue;
     }
     const isOfLabel = ['http', 'tcp', 'grpc', 'ttl', 'script'].includes(type);
-    const set = isOfLabel ? [byLabel(`SERVICE_${portIn(service)}_CHECK_${type.toUpperCase()}`)] : [];
+    const set = isOfLabel ? [labelSetting(`SERVICE_${containerPortOf(service)}_CHECK_${type.toUpperCase()}`)] : [];
     findings.push({ ...finding, because: 'no label asks for it', set });
   }
   return findings;

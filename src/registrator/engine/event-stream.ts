@@ -38,7 +38,7 @@ const watchedEvents: readonly string[] = [
   'disconnect',
 ];
 
-export interface EngineFeedHandlers {
+export interface EventStreamHandlers {
   /** Called before each subscription. A rejection counts as a failed attempt. */
   prepare(signal: AbortSignal): Promise<void>;
   /**
@@ -50,7 +50,7 @@ export interface EngineFeedHandlers {
   event(event: EngineEvent): void;
 }
 
-export class EngineFeed {
+export class EngineEventStream {
   readonly #engine: DockerEngine;
   readonly #clock: Clock;
   readonly #backoff: Backoff;
@@ -64,7 +64,7 @@ export class EngineFeed {
   }
 
   /** Runs until `signal` aborts. */
-  async follow(handlers: EngineFeedHandlers, signal: AbortSignal): Promise<void> {
+  async follow(handlers: EventStreamHandlers, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const stream = new AbortController();
       this.#stream = stream;
@@ -85,7 +85,7 @@ export class EngineFeed {
               handlers.opened();
             },
             onEvent: (event) => {
-              this.#cursor = after(event.timeNano) ?? this.#cursor;
+              this.#cursor = cursorAfter(event.timeNano) ?? this.#cursor;
               handlers.event(event);
             },
           },
@@ -110,7 +110,7 @@ export class EngineFeed {
 }
 
 /** Returns the cursor one nanosecond after an event, as `seconds.nanoseconds`, because `since` is inclusive. */
-function after(timeNano: string): string | undefined {
+function cursorAfter(timeNano: string): string | undefined {
   if (!/^\d{1,19}$/.test(timeNano)) return undefined;
   const next = (BigInt(timeNano) + 1n).toString().padStart(10, '0');
   return `${next.slice(0, -9)}.${next.slice(-9)}`;

@@ -29,33 +29,33 @@ const networksMax = 1_000;
 const builtInNetworks: ReadonlySet<string> = new Set(['bridge', 'host', 'none', ingressNetwork]);
 
 /** Looks up a task's address outside the engine. Returns undefined if it is unknown. */
-export type TaskAddressOf = (
+export type TaskAddressLookup = (
   containerId: string,
   signal: AbortSignal,
 ) => Promise<NonNullable<ContainerFacts['task']> | undefined>;
 
-export class EngineReader {
+export class EngineInspector {
   readonly #engine: DockerEngine;
   readonly #clock: Clock;
   readonly #options: Pick<RegistratorOptions, 'engineId' | 'hostname'>;
-  readonly #taskAddress: TaskAddressOf | undefined;
+  readonly #taskAddress: TaskAddressLookup | undefined;
   readonly #stopping: AbortSignal;
   readonly #networks = new Map<string, NetworkInspect>();
   readonly #images = new Map<string, readonly string[]>();
 
   constructor(
-    parts: {
+    deps: {
       readonly engine: DockerEngine;
       readonly clock: Clock;
       readonly options: Pick<RegistratorOptions, 'engineId' | 'hostname'>;
-      readonly taskAddress?: TaskAddressOf;
+      readonly taskAddress?: TaskAddressLookup;
     },
     stopping: AbortSignal,
   ) {
-    this.#engine = parts.engine;
-    this.#clock = parts.clock;
-    this.#options = parts.options;
-    this.#taskAddress = parts.taskAddress;
+    this.#engine = deps.engine;
+    this.#clock = deps.clock;
+    this.#options = deps.options;
+    this.#taskAddress = deps.taskAddress;
     this.#stopping = stopping;
   }
 
@@ -66,8 +66,8 @@ export class EngineReader {
   /** Returns the engine's identity. If `/info` is blocked, the endpoint identifies the engine. */
   async identify(signal: AbortSignal = this.#stopping): Promise<Settings['engine']> {
     const [info, version] = await Promise.all([
-      this.#visible(this.#ask('info', (own) => this.#engine.info(own), signal)),
-      this.#visible(this.#ask('version', (own) => this.#engine.version(own), signal)),
+      this.#unlessRejected(this.#request('info', (requestSignal) => this.#engine.info(requestSignal), signal)),
+      this.#unlessRejected(this.#request('version', (requestSignal) => this.#engine.version(requestSignal), signal)),
     ]);
     const name = info?.Name ?? '';
     const known =
@@ -81,13 +81,13 @@ export class EngineReader {
 
   /** Lists all containers, or only those that are running, paused or restarting. */
   list(which: { readonly all: boolean }): Promise<readonly ContainerSummary[]> {
-    return this.#ask('list of containers', (signal) => this.#engine.listContainers(which, signal));
+    return this.#request('list of containers', (signal) => this.#engine.listContainers(which, signal));
   }
 
   /** Returns undefined if the container does not exist. */
   async inspect(id: string): Promise<ContainerInspect | undefined> {
     try {
-      return await this.#ask('inspect', (signal) => this.#engine.inspectContainer(id, signal));
+      return await this.#request('inspect', (signal) => this.#engine.inspectContainer(id, signal));
     } catch (error) {
       if (isUnknownContainer(error)) return undefined;
       throw error;
@@ -107,7 +107,9 @@ export class EngineReader {
       const id = endpoint?.NetworkID || name;
       const kind =
         this.#networks.get(id) ??
-        (await this.#visible(this.#ask('network', (own) => this.#engine.inspectNetwork(id, own))));
+        (await this.#unlessRejected(
+          this.#request('network', (requestSignal) => this.#engine.inspectNetwork(id, requestSignal)),
+        ));
       if (kind === undefined) continue;
       if (this.#networks.size >= networksMax) this.#networks.clear();
       this.#networks.set(id, kind);
@@ -123,7 +125,9 @@ export class EngineReader {
     const service = labelsOf(inspect)[swarmLabels.service];
     if (service === undefined || !Object.hasOwn(inspect.NetworkSettings?.Networks ?? {}, ingressNetwork))
       return undefined;
-    const found = await this.#visible(this.#ask('service', (own) => this.#engine.inspectService(service, own)));
+    const found = await this.#unlessRejected(
+      this.#request('service', (requestSignal) => this.#engine.inspectService(service, requestSignal)),
+    );
     return found?.Endpoint?.Ports?.flatMap(({ Protocol, TargetPort = 0, PublishedPort = 0, PublishMode }) =>
       PublishMode === 'ingress' && TargetPort > 0 && PublishedPort > 0
         ? [{ ...containerPort(TargetPort, Protocol), publishedPort: PublishedPort }]
@@ -132,9 +136,9 @@ export class EngineReader {
   }
 
   /** Returns the response, or undefined if the engine or a socket proxy rejects the request. */
-  async #visible<T>(answer: Promise<T>): Promise<T | undefined> {
+  async #unlessRejected<T>(response: Promise<T>): Promise<T | undefined> {
     try {
-      return await answer;
+      return await response;
     } catch (error) {
       if (error instanceof EngineError && error.statusCode !== undefined) return undefined;
       throw error;
@@ -167,7 +171,9 @@ export class EngineReader {
   async #imageTags(image: string): Promise<readonly string[] | undefined> {
     const known = this.#images.get(image);
     if (known !== undefined) return known;
-    const found = await this.#visible(this.#ask('image', (signal) => this.#engine.inspectImage(image, signal)));
+    const found = await this.#unlessRejected(
+      this.#request('image', (signal) => this.#engine.inspectImage(image, signal)),
+    );
     // If the image cannot be inspected, the name is derived from its ID, as in gliderlabs/registrator.
     if (found === undefined) return undefined;
     if (this.#images.size >= imagesMax) this.#images.clear();
@@ -175,7 +181,7 @@ export class EngineReader {
     return found.RepoTags ?? [];
   }
 
-  #ask<T>(what: string, request: (signal: AbortSignal) => Promise<T>, signal = this.#stopping): Promise<T> {
+  #request<T>(what: string, request: (signal: AbortSignal) => Promise<T>, signal = this.#stopping): Promise<T> {
     return withDeadline(this.#clock, engineTimeoutMs, `engine ${what}`, signal, request);
   }
 }

@@ -1,10 +1,10 @@
+/** Renders the templates of one container. The result does not depend on the port, so each is rendered once. */
 import type { ContainerFacts } from '../engine/container-facts.ts';
 import type { Notes } from '../mapping/notes.ts';
 import type { Settings } from '../settings.ts';
 import { parseTemplate, type Template, TemplateError, type TemplateValue } from './go-template.ts';
 import { TemplateBudget } from './template-budget.ts';
-/** Renders the templates of one container. The result does not depend on the port, so each is rendered once. */
-import { documentOf } from './template-context.ts';
+import { templateDocumentOf } from './template-context.ts';
 
 interface NetworkScope {
   readonly document: TemplateValue;
@@ -51,7 +51,10 @@ export class ContainerTemplates {
 
   #scopeOf(network: string): NetworkScope {
     const scope = this.#byNetwork.get(network) ?? {
-      document: documentOf(this.#facts.inspect, this.#settings, { network, engineName: this.#settings.engine.name }),
+      document: templateDocumentOf(this.#facts.inspect, this.#settings, {
+        network,
+        engineName: this.#settings.engine.name,
+      }),
       outputs: new Map(),
     };
     this.#byNetwork.set(network, scope);

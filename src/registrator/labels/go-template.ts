@@ -243,7 +243,7 @@ class Parser {
       this.#finish();
       const declare = operator.text === ':=';
       if (declare) this.#variables.push(first.text);
-      else this.#known(first.text);
+      else this.#requireVariable(first.text);
       return { kind: 'assign', name: first.text, declare, value };
     }
     const value = this.#pipeline();
@@ -374,10 +374,10 @@ class Parser {
     if (word.kind === 'string') value = { kind: 'literal', value: word.text };
     else if (word.kind === 'number') value = { kind: 'literal', value: Number(word.text) };
     else if (word.kind === 'variable') {
-      this.#known(word.text);
+      this.#requireVariable(word.text);
       value = { kind: 'variable', name: word.text };
     } else if (word.kind === 'field') value = { kind: 'chain', base: { kind: 'dot' }, path: [word.text] };
-    else if (word.kind === 'word') value = this.#word0(word.text);
+    else if (word.kind === 'word') value = this.#bareWord(word.text);
     else if (word.text === '.') value = { kind: 'dot' };
     else if (word.text === '(') {
       if (++this.#depth > depthMax) throw this.#error(`parentheses are nested deeper than ${depthMax}`);
@@ -397,13 +397,13 @@ class Parser {
     return { kind: 'chain', base: value, path };
   }
 
-  #word0(text: string): Expression {
+  #bareWord(text: string): Expression {
     if (text === 'true' || text === 'false') return { kind: 'literal', value: text === 'true' };
     if (text === 'nil') return { kind: 'literal', value: undefined };
     return this.#call(text, []);
   }
 
-  #known(name: string): void {
+  #requireVariable(name: string): void {
     if (!this.#variables.includes(name)) throw this.#error(`undefined variable "${name}"`);
   }
 
@@ -469,7 +469,7 @@ function run(nodes: readonly Node[], outer: Scope, write: (text: string) => void
   const { budget } = outer;
   budget.spend(stepsPerItem + outer.variables.length);
   const scope: Scope = { ...outer, variables: [...outer.variables, new Map()] };
-  const own = scope.variables.at(-1)!;
+  const locals = scope.variables.at(-1)!;
   for (const node of nodes) {
     switch (node.kind) {
       case 'text':
@@ -477,20 +477,20 @@ function run(nodes: readonly Node[], outer: Scope, write: (text: string) => void
         write(node.text);
         break;
       case 'print':
-        write(format(paidFor(evaluate(node.value, scope), budget)));
+        write(format(chargeFor(evaluate(node.value, scope), budget)));
         break;
       case 'assign': {
         const value = evaluate(node.value, scope);
-        const target = node.declare ? own : (scope.variables.findLast((each) => each.has(node.name)) ?? own);
+        const target = node.declare ? locals : (scope.variables.findLast((each) => each.has(node.name)) ?? locals);
         target.set(node.name, value);
         break;
       }
       case 'if':
-        run(truth(evaluate(node.test, scope)) ? node.body : node.otherwise, scope, write);
+        run(isTruthy(evaluate(node.test, scope)) ? node.body : node.otherwise, scope, write);
         break;
       case 'with': {
         const value = evaluate(node.test, scope);
-        if (truth(value)) run(node.body, { ...scope, dot: value }, write);
+        if (isTruthy(value)) run(node.body, { ...scope, dot: value }, write);
         else run(node.otherwise, scope, write);
         break;
       }
@@ -541,21 +541,21 @@ function evaluate(value: Expression, scope: Scope): TemplateValue {
       const definition = functions[value.name]!;
       if (definition.lazy !== undefined) return definition.lazy(value.args, (arg) => evaluate(arg, scope));
       const args = value.args.map((arg) => evaluate(arg, scope));
-      for (const arg of args) if (typeof arg !== 'object' || definition.isLookup !== true) paidFor(arg, budget);
+      for (const arg of args) if (typeof arg !== 'object' || definition.isLookup !== true) chargeFor(arg, budget);
       return definition.call(args, budget);
     }
   }
 }
 
 /** Charges the budget for reading the whole value, and returns the value. */
-function paidFor(value: TemplateValue, budget: TemplateBudget): TemplateValue {
+function chargeFor(value: TemplateValue, budget: TemplateBudget): TemplateValue {
   if (typeof value !== 'object') {
     budget.spend(typeof value === 'string' ? 1 + value.length : 1);
     return value;
   }
   for (const each of isMap(value) || isList(value) ? value : Object.values(value)) {
     budget.spend(stepsPerItem);
-    paidFor(each, budget);
+    chargeFor(each, budget);
   }
   return value;
 }
@@ -587,7 +587,7 @@ function isList(value: TemplateValue): value is readonly TemplateValue[] {
 }
 
 /** Implements Go's truthiness: a value is true unless it is zero or empty. */
-function truth(value: TemplateValue): boolean {
+function isTruthy(value: TemplateValue): boolean {
   if (isMap(value)) return value.size > 0;
   if (isList(value)) return value.length > 0;
   return typeof value === 'object' ? true : Boolean(value);
@@ -743,7 +743,7 @@ const functions: Readonly<Record<string, FunctionDefinition>> = Object.assign(
       call: (args) => args.at(-1),
       lazy: (args, evaluateArg) => {
         let value: TemplateValue;
-        for (const arg of args) if (!truth((value = evaluateArg(arg)))) break;
+        for (const arg of args) if (!isTruthy((value = evaluateArg(arg)))) break;
         return value;
       },
     },
@@ -752,11 +752,11 @@ const functions: Readonly<Record<string, FunctionDefinition>> = Object.assign(
       call: (args) => args.at(-1),
       lazy: (args, evaluateArg) => {
         let value: TemplateValue;
-        for (const arg of args) if (truth((value = evaluateArg(arg)))) break;
+        for (const arg of args) if (isTruthy((value = evaluateArg(arg)))) break;
         return value;
       },
     },
-    not: lookup(1, 1, ([value]) => !truth(value)),
+    not: lookup(1, 1, ([value]) => !isTruthy(value)),
     len: lookup(1, 1, ([value]) => {
       if (isMap(value)) return value.size;
       return isList(value) ? value.length : text(value).length;

@@ -1,19 +1,19 @@
-import type { ContainerInspect } from '../../interfaces/index.ts';
 /**
  * Finds likely mistakes in labels and variables: an unknown `SERVICE_CHECK_…`, two keys combined into one, a typo such
  * as `SERVIEC_NAME`, or a port that does not exist. Any other key is valid metadata, so only keys that clearly or
  * nearly match a registrator key are reported.
  */
+import type { ContainerInspect } from '../../interfaces/index.ts';
 import { editDistance } from '../../lib/index.ts';
 import { labelsOf } from '../engine/container-facts.ts';
 import { checkWords } from '../mapping/checks.ts';
-import { textOfPorts } from '../mapping/container-port.ts';
+import { formatPorts } from '../mapping/container-port.ts';
 import type { Notes } from '../mapping/notes.ts';
 import { type Candidate, hostPortsOf } from '../mapping/service-candidate.ts';
-import { type Applied, controlKeys, type Variable, type Variables, variablePrefix } from './parse.ts';
+import { type EffectiveVariables, controlKeys, type Variable, type Variables, variablePrefix } from './parse.ts';
 
 /** Returns a message with a suggested fix for each variable of a service that is neither metadata nor a known key. */
-export function misreadOf(applied: Applied): readonly string[] {
+export function lintVariables(applied: EffectiveVariables): readonly string[] {
   return [...applied.all()].flatMap((variable): readonly string[] => {
     const { key, source } = variable;
     const check = /^check_(?:\d+_)?(.*)$/.exec(key)?.[1];
@@ -29,7 +29,7 @@ export function misreadOf(applied: Applied): readonly string[] {
       const tags = renamed(variable, key, 'template_tags');
       return [`${source}: there is no such template; write ${tags}, or …_META_<KEY>`];
     }
-    const both = twoKeys(key);
+    const both = splitCombinedKey(key);
     if (both === undefined) return [];
     const names = both.map((each) => renamed(variable, key, each)).join(' or ');
     return [`${source}: these are two keys in one; write ${names}`];
@@ -37,7 +37,7 @@ export function misreadOf(applied: Applied): readonly string[] {
 }
 
 /** Splits a key that combines two control keys, such as `name_ignore`. */
-function twoKeys(key: string): readonly [string, string] | undefined {
+function splitCombinedKey(key: string): readonly [string, string] | undefined {
   if (controlKeys.includes(key)) return undefined;
   for (const first of controlKeys) {
     const second = key.slice(first.length + 1);
@@ -47,7 +47,7 @@ function twoKeys(key: string): readonly [string, string] | undefined {
 }
 
 /** Adds a note for each label or variable that looks like a misspelled registrator key. Its effect does not change. */
-export function* notingMisspelt(
+export function* lintTyposSliced(
   inspect: ContainerInspect,
   variables: Variables,
   ports: readonly Candidate[],
@@ -62,8 +62,8 @@ export function* notingMisspelt(
     yield;
     const [, word = '', rest = ''] = /^([A-Z]+)(_(?:\d+_)?[A-Z_]+)$/.exec(name) ?? [];
     const key = rest.replace(/^_(?:\d+_)?/, '').toLowerCase();
-    const isOurs = controlKeys.includes(key) || key.startsWith('check_');
-    if (isOurs && editDistance(word, service, 1) === 1) {
+    const isRegistratorKey = controlKeys.includes(key) || key.startsWith('check_');
+    if (isRegistratorKey && editDistance(word, service, 1) === 1) {
       notes.add(`${origin} ${name} is not read; did you mean ${service}${rest}?`);
     }
   }
@@ -72,18 +72,18 @@ export function* notingMisspelt(
   for (const variable of variables.all()) {
     yield;
     const { key, source, scope } = variable;
-    const near = controlKeys.includes(key) ? undefined : nearest(key);
+    const near = controlKeys.includes(key) ? undefined : nearestControlKey(key);
     if (key === 'tags' && variable.value.includes('{{')) {
       notes.add(`${source} is taken as it is; for a template write ${renamed(variable, key, 'template_tags')}`);
     }
     if (near !== undefined) notes.add(`${source} becomes metadata; did you mean ${renamed(variable, key, near)}?`);
     if (scope.kind !== 'port' || key === 'ignore' || ports.length === 0) continue;
     if (byPort.has(scope.port)) continue;
-    const meant = byHostPort.get(Number(scope.port));
+    const intended = byHostPort.get(Number(scope.port));
     notes.add(
-      meant === undefined
-        ? `${source}: the container has no port ${scope.port}, only ${textOfPorts(ports)}`
-        : `${source}: ${scope.port} is the host's port; write the container's, ${meant.port}`,
+      intended === undefined
+        ? `${source}: the container has no port ${scope.port}, only ${formatPorts(ports)}`
+        : `${source}: ${scope.port} is the host's port; write the container's, ${intended.port}`,
     );
   }
 }
@@ -97,7 +97,7 @@ function renamed({ name, dotted }: Variable, part: string, word: string): string
  * Returns the control key that `word` probably misspells. Short words are close to too many others (`game` is not a
  * typo of `name`), so for them only swapped letters and a missing or extra `s` count.
  */
-function nearest(word: string): string | undefined {
+function nearestControlKey(word: string): string | undefined {
   return controlKeys.find((each) => {
     if (`${word}s` === each || word === `${each}s`) return true;
     if (each.length < 4 || editDistance(word, each, 1) !== 1) return false;

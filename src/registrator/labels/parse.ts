@@ -93,7 +93,7 @@ export function publishedEnvOf(inspect: ContainerInspect, namespace: string): Re
  * Reads the variables of a container, omitting secrets and applying the limits. The generator yields after each
  * variable.
  */
-export function* readingVariables(
+export function* readVariablesSliced(
   inspect: ContainerInspect,
   namespace: string,
   notes: Notes,
@@ -180,7 +180,7 @@ export class Variables {
   /** Contains `80/` or `80/tcp` for each port that a variable is scoped to. */
   readonly #namedPorts = new Set<string>();
   /** The cached result of the last {@link for} call, which the ports of a range share. */
-  #last: { readonly scoped: readonly Variable[]; readonly applied: Applied } | undefined;
+  #last: { readonly scoped: readonly Variable[]; readonly applied: EffectiveVariables } | undefined;
 
   constructor(variables: readonly Variable[]) {
     this.#variables = variables;
@@ -195,7 +195,7 @@ export class Variables {
   }
 
   /** Returns whether a variable other than IGNORE is scoped to exactly this port. */
-  areAbout({ port, protocol }: PortRef): boolean {
+  mentionsPort({ port, protocol }: PortRef): boolean {
     return this.#namedPorts.has(`${port}/`) || this.#namedPorts.has(`${port}/${protocol}`);
   }
 
@@ -203,7 +203,7 @@ export class Variables {
    * Returns the variables that apply to `port`. For undefined (a service without a port), only unscoped variables
    * apply.
    */
-  for(port: PortRef | undefined): Applied {
+  for(port: PortRef | undefined): EffectiveVariables {
     const scoped = this.#scoped.filter(({ scope }) => rankOf(scope, port) >= 0);
     const last = this.#last;
     if (last?.scoped.length === scoped.length && scoped.every((each, index) => each === last.scoped[index])) {
@@ -216,14 +216,14 @@ export class Variables {
       const known = best.get(variable.key);
       if (known === undefined || rank >= known.rank) best.set(variable.key, { variable, rank });
     }
-    const applied = new Applied(new Map([...best].map(([key, { variable }]) => [key, variable])));
+    const applied = new EffectiveVariables(new Map([...best].map(([key, { variable }]) => [key, variable])));
     this.#last = { scoped, applied };
     return applied;
   }
 }
 
 /** The variables in effect for one port. */
-export class Applied {
+export class EffectiveVariables {
   readonly #byKey: ReadonlyMap<string, Variable>;
 
   constructor(byKey: ReadonlyMap<string, Variable>) {
@@ -235,7 +235,7 @@ export class Applied {
   }
 
   /** Returns the variable unless its value is empty. For most keys, an empty value means unset. */
-  filled(key: string): Variable | undefined {
+  nonEmpty(key: string): Variable | undefined {
     const variable = this.#byKey.get(key);
     return variable === undefined || variable.value === '' ? undefined : variable;
   }

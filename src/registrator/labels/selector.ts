@@ -53,7 +53,7 @@ export function parseSelectorTerm(text: string): SelectorTerm | undefined {
   };
 }
 
-export function selects(term: SelectorTerm, labels: Readonly<Record<string, string>>): boolean {
+export function matchesTerm(term: SelectorTerm, labels: Readonly<Record<string, string>>): boolean {
   const value = Object.hasOwn(labels, term.key) ? labels[term.key]! : undefined;
   const matches = value !== undefined && (term.values === undefined || term.values.includes(value));
   return matches === term.wanted;

@@ -30,7 +30,7 @@ import { publishedEnvOf, variablePrefix } from './parse.ts';
 
 type DocumentOptions = Pick<RegistratorOptions, 'envAllow' | 'hostMeta' | 'hostname' | 'namespace'>;
 
-export function documentOf(
+export function templateDocumentOf(
   inspect: ContainerInspect,
   options: DocumentOptions,
   more: { readonly network: string; readonly engineName: string },
@@ -123,5 +123,5 @@ function isPrivate(name: string, value: string, namespace: string): boolean {
 
 /** Returns a document with every field present but empty. Templates are validated against it at startup. */
 export function sampleDocument(options: DocumentOptions): TemplateValue {
-  return documentOf({ Id: '0'.repeat(64), Name: '/sample' }, options, { network: '', engineName: '' });
+  return templateDocumentOf({ Id: '0'.repeat(64), Name: '/sample' }, options, { network: '', engineName: '' });
 }

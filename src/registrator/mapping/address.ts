@@ -6,16 +6,16 @@
  */
 import type { ServiceAddress } from '../../model/index.ts';
 import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
-import type { Applied } from '../labels/parse.ts';
+import type { EffectiveVariables } from '../labels/parse.ts';
 import type { HostAddress } from '../options.ts';
 import type { Settings } from '../settings.ts';
 import type { HostBinding } from './bindings.ts';
-import { byFlag, byLabel, byPublishing, type Decision, type Setting, type Skipped } from './decisions.ts';
+import { flagSetting, labelSetting, publishSetting, type Decision, type Setting, type Skipped } from './decisions.ts';
 import { isLoopback, isUnspecified, isUnusableAddress } from './ip.ts';
 import { chooseNetwork, lanNetworksOf } from './networks.ts';
 import type { Candidate } from './service-candidate.ts';
 
-export interface Place {
+export interface ServiceLocation {
   readonly address: string;
   readonly port: number;
   readonly tagged: Readonly<Record<string, ServiceAddress>> | undefined;
@@ -25,11 +25,11 @@ export interface Place {
   readonly isAddressFromLabel?: true;
 }
 
-type Refusal = Omit<Skipped, 'port'>;
-export type Located = Place | Refusal;
+type SkipReason = Omit<Skipped, 'port'>;
+export type LocateResult = ServiceLocation | SkipReason;
 
 /** No address was found, but the port can be registered if a label provides one. */
-type Unknown = Refusal & { readonly port: number; readonly portBecause: string };
+type MissingAddress = SkipReason & { readonly port: number; readonly portBecause: string };
 
 /**
  * Resolves the address and port of one endpoint.
@@ -40,18 +40,18 @@ export function locate(
   facts: ContainerFacts,
   candidate: Candidate | undefined,
   binding: HostBinding | undefined,
-  applied: Applied,
+  applied: EffectiveVariables,
   settings: Settings,
-): Located {
-  const found = findPlace(facts, candidate, binding, applied, settings);
-  const chosen = chosenAddress(facts, applied, settings);
+): LocateResult {
+  const found = findLocation(facts, candidate, binding, applied, settings);
+  const chosen = addressFromLabels(facts, applied, settings);
   if ('reason' in found) {
     if (!('port' in found)) return found;
     const { port, portBecause, ...refusal } = found;
     if (chosen?.address === undefined) return refusal;
     const address = decision('address', chosen.address, chosen.because, chosen.set);
     const decisions = [address, decision('port', String(port), portBecause)];
-    return { ...place(chosen.address, port, decisions), isAddressFromLabel: true };
+    return { ...location(chosen.address, port, decisions), isAddressFromLabel: true };
   }
   if (chosen === undefined) return found;
   if (chosen.address === undefined) return { ...found, notes: [...found.notes, chosen.because] };
@@ -71,49 +71,57 @@ export function locate(
  * Returns the address from `SERVICE_IP`, or else from the `-useIpFromLabel` label. An invalid value is ignored with a
  * note.
  */
-export function chosenAddress(
+export function addressFromLabels(
   facts: ContainerFacts,
-  applied: Applied,
+  applied: EffectiveVariables,
   settings: Settings,
 ): { readonly address: string | undefined; readonly because: string; readonly set: Setting } | undefined {
-  const own = applied.filled('ip');
-  if (own !== undefined) {
-    const set = byLabel(own.name, own.value);
-    if (!isUnspecified(own.value)) return { address: own.value, because: own.source, set };
-    return { address: undefined, because: `${own.source}: ${own.value} is no address to connect to; ignored`, set };
+  const ipVariable = applied.nonEmpty('ip');
+  if (ipVariable !== undefined) {
+    const set = labelSetting(ipVariable.name, ipVariable.value);
+    if (!isUnspecified(ipVariable.value)) return { address: ipVariable.value, because: ipVariable.source, set };
+    return {
+      address: undefined,
+      because: `${ipVariable.source}: ${ipVariable.value} is no address to connect to; ignored`,
+      set,
+    };
   }
   if (settings.useIpFromLabel === '') return undefined;
   const value = labelsOf(facts.inspect)[settings.useIpFromLabel];
-  const set = byLabel(settings.useIpFromLabel, value);
+  const set = labelSetting(settings.useIpFromLabel, value);
   const because = `label ${settings.useIpFromLabel} (-useIpFromLabel)`;
   if (value === undefined || value === '') return { address: undefined, because: `${because} is missing`, set };
   return { address: value.split('/', 1)[0]!, because, set };
 }
 
 /** Returns whether container addresses are registered, and which label or flag determines that. */
-export function internalOf(applied: Applied, settings: Settings): { readonly value: boolean; readonly source: string } {
+export function internalOf(
+  applied: EffectiveVariables,
+  settings: Settings,
+): { readonly value: boolean; readonly source: string } {
   return applied.flag('internal') ?? { value: settings.internal, source: '-internal' };
 }
 
-function findPlace(
+function findLocation(
   facts: ContainerFacts,
   candidate: Candidate | undefined,
   binding: HostBinding | undefined,
-  applied: Applied,
+  applied: EffectiveVariables,
   settings: Settings,
-): Place | Refusal | Unknown {
+): ServiceLocation | SkipReason | MissingAddress {
   const internal = internalOf(applied, settings);
   const ip = internal.value ? '' : settings.ip;
   if (candidate === undefined) {
     const onHostNetwork = networkModeOf(facts.owner ?? facts.inspect) === 'host';
-    if (internal.value && !onHostNetwork) return inNetwork(facts, 0, 'no port', applied, settings, internal.source);
-    return onHost(undefined, 0, 'no port', ip, settings.hostAddress());
+    if (internal.value && !onHostNetwork)
+      return locateInNetwork(facts, 0, 'no port', applied, settings, internal.source);
+    return locateOnHost(undefined, 0, 'no port', ip, settings.hostAddress());
   }
-  const { port, reach, saidBy } = candidate;
-  const portBecause = saidBy === undefined ? 'container port' : saidBy.source;
+  const { port, reach, declaredBy } = candidate;
+  const portBecause = declaredBy === undefined ? 'container port' : declaredBy.source;
   if (reach.kind === 'host') {
-    const because = saidBy === undefined ? "host network: the port is the host's own" : saidBy.source;
-    return onHost(undefined, port, because, ip, settings.hostAddress());
+    const because = declaredBy === undefined ? "host network: the port is the host's own" : declaredBy.source;
+    return locateOnHost(undefined, port, because, ip, settings.hostAddress());
   }
   if (reach.kind === 'elsewhere') {
     const { kind: _, ...refusal } = reach;
@@ -123,19 +131,19 @@ function findPlace(
       const tagged = ipv4 && ipv6 ? taggedAddresses({ address: ipv4, port }, { address: ipv6, port }) : undefined;
       const because = 'address of its ECS task (awsvpc), told by the ECS agent';
       const decisions = [
-        decision('address', address, because, byLabel('SERVICE_IP')),
+        decision('address', address, because, labelSetting('SERVICE_IP')),
         decision('port', String(port), portBecause),
       ];
-      return place(address, port, decisions, { tagged });
+      return location(address, port, decisions, { tagged });
     }
     return { ...refusal, port, portBecause };
   }
   if (reach.kind === 'direct') {
     const lan = lanNetworksOf(facts, facts.owner ?? facts.inspect, settings.engine.podman);
     const because = 'the network gives the container its own LAN address';
-    return inNetwork(facts, port, portBecause, applied, settings, because, internal.value ? undefined : lan);
+    return locateInNetwork(facts, port, portBecause, applied, settings, because, internal.value ? undefined : lan);
   }
-  if (internal.value) return inNetwork(facts, port, portBecause, applied, settings, internal.source);
+  if (internal.value) return locateInNetwork(facts, port, portBecause, applied, settings, internal.source);
   if (reach.kind === 'unpublished') {
     const { kind: _, ...refusal } = reach;
     return refusal;
@@ -146,49 +154,59 @@ function findPlace(
       reason: `bound to ${bound.address}, which only this host can reach`,
       hint: 'publish it on another address, or allow loopback bindings',
       set: [
-        byPublishing(candidate.text, String(bound.port), 'publishes the port on every address of this host'),
-        byFlag('loopback', 'true', 'registers such ports for use on the same host'),
+        publishSetting(candidate.text, String(bound.port), 'publishes the port on every address of this host'),
+        flagSetting('loopback', 'true', 'registers such ports for use on the same host'),
       ],
       meant: false,
     };
   }
-  return onHost(binding, bound.port, reach.because, ip, settings.hostAddress());
+  return locateOnHost(binding, bound.port, reach.because, ip, settings.hostAddress());
 }
 
 /** Chooses a host address in this order: `-ip`, the binding's specific address, the host's address. */
-function onHost(
+function locateOnHost(
   binding: HostBinding | undefined,
   port: number,
   portBecause: string,
   ip: string,
   host: HostAddress,
-): Place | Unknown {
-  const at = (address: string, because: string, set: Setting, tagged?: Record<string, ServiceAddress>): Place =>
-    place(address, port, [decision('address', address, because, set), decision('port', String(port), portBecause)], {
+): ServiceLocation | MissingAddress {
+  const at = (
+    address: string,
+    because: string,
+    set: Setting,
+    tagged?: Record<string, ServiceAddress>,
+  ): ServiceLocation =>
+    location(address, port, [decision('address', address, because, set), decision('port', String(port), portBecause)], {
       tagged,
     });
   const specific = binding && [binding.ipv4, binding.ipv6].find((each) => each && !isUnspecified(each.address));
-  if (ip !== '' && !(specific && isLoopback(specific.address))) return at(ip, '-ip', byFlag('ip', ip));
-  const set = byLabel('SERVICE_IP');
+  if (ip !== '' && !(specific && isLoopback(specific.address))) return at(ip, '-ip', flagSetting('ip', ip));
+  const set = labelSetting('SERVICE_IP');
   if (specific) {
     const both = binding?.ipv4 && binding.ipv6;
     return at(specific.address, 'the port is bound to it', set, both && taggedAddresses(binding.ipv4, binding.ipv6));
   }
   if (host.missing !== undefined) {
     const { reason, hint } = host.missing;
-    return { reason, hint, set: [byFlag('advertise'), byFlag('ip')], meant: false, port, portBecause };
+    return { reason, hint, set: [flagSetting('advertise'), flagSetting('ip')], meant: false, port, portBecause };
   }
   const because =
     host.reach === 'this-host'
       ? `address of this host for itself and its containers only (${host.source})`
       : `advertised address (${host.source})`;
-  const four = binding === undefined || binding.ipv4 ? usable(host.ipv4) : undefined;
-  const six = binding === undefined || binding.ipv6 ? usable(host.ipv6) : undefined;
-  if (four !== undefined && six !== undefined) {
+  const ipv4Address = binding === undefined || binding.ipv4 ? usable(host.ipv4) : undefined;
+  const ipv6Address = binding === undefined || binding.ipv6 ? usable(host.ipv6) : undefined;
+  if (ipv4Address !== undefined && ipv6Address !== undefined) {
     const portV6 = binding?.ipv6?.port ?? port;
-    return at(four, because, set, taggedAddresses({ address: four, port }, { address: six, port: portV6 }));
+    return at(
+      ipv4Address,
+      because,
+      set,
+      taggedAddresses({ address: ipv4Address, port }, { address: ipv6Address, port: portV6 }),
+    );
   }
-  if (four !== undefined || six !== undefined) return at((four ?? six)!, because, set);
+  if (ipv4Address !== undefined || ipv6Address !== undefined) return at((ipv4Address ?? ipv6Address)!, because, set);
   if (usable(host.ipv4) !== undefined || usable(host.ipv6) !== undefined) {
     const family = binding?.ipv4 ? 'IPv4' : 'IPv6';
     return {
@@ -203,7 +221,7 @@ function onHost(
   return {
     reason: 'no address of this host is known that others can reach',
     hint: 'set -advertise (agent) or -ip',
-    set: [byFlag('advertise'), byFlag('ip')],
+    set: [flagSetting('advertise'), flagSetting('ip')],
     meant: false,
     port,
     portBecause,
@@ -211,15 +229,15 @@ function onHost(
 }
 
 /** Uses the container's address on the chosen network and the container's port. */
-function inNetwork(
+function locateInNetwork(
   facts: ContainerFacts,
   port: number,
   portBecause: string,
-  applied: Applied,
+  applied: EffectiveVariables,
   settings: Settings,
   because: string,
   only?: readonly string[],
-): Place | Unknown {
+): ServiceLocation | MissingAddress {
   const choice = chooseNetwork(facts.owner ?? facts.inspect, applied, settings, only);
   if (choice === undefined) {
     return {
@@ -233,26 +251,26 @@ function inNetwork(
   }
   const { name, address, ipv6, notes } = choice;
   const owner = networkOwnerOf(facts.inspect) === undefined ? '' : ' of the container whose network it uses';
-  const whence = `${because}; network ${name}${owner}: ${choice.because}`;
+  const addressReason = `${because}; network ${name}${owner}: ${choice.because}`;
   const tagged =
     ipv6 === '' || ipv6 === address ? undefined : taggedAddresses({ address, port }, { address: ipv6, port });
-  return place(
+  return location(
     address,
     port,
     [
-      decision('address', address, whence, byLabel('SERVICE_NETWORK', name)),
+      decision('address', address, addressReason, labelSetting('SERVICE_NETWORK', name)),
       decision('port', String(port), portBecause),
     ],
     { tagged, notes },
   );
 }
 
-function place(
+function location(
   address: string,
   port: number,
   decisions: readonly Decision[],
   { tagged, notes = [] }: { tagged?: Record<string, ServiceAddress> | undefined; notes?: readonly string[] } = {},
-): Place {
+): ServiceLocation {
   return { address, port, tagged, decisions, notes };
 }
 
@@ -261,12 +279,12 @@ function usable(address: string | undefined): string | undefined {
 }
 
 function taggedAddresses(
-  four: { readonly address: string; readonly port: number },
-  six: { readonly address: string; readonly port: number },
+  ipv4Address: { readonly address: string; readonly port: number },
+  ipv6Address: { readonly address: string; readonly port: number },
 ): Record<string, ServiceAddress> {
   return {
-    lan_ipv4: { Address: four.address, Port: four.port },
-    lan_ipv6: { Address: six.address, Port: six.port },
+    lan_ipv4: { Address: ipv4Address.address, Port: ipv4Address.port },
+    lan_ipv6: { Address: ipv6Address.address, Port: ipv6Address.port },
   };
 }
 

@@ -29,13 +29,13 @@ export function pairBindings(bindings: readonly PortBinding[]): HostBinding[] {
   ipv4.sort(byPort);
   ipv6.sort(byPort);
   // Random host ports may differ between the IP families, so wildcard bindings are paired by position.
-  const byPlace = ipv4.length === ipv6.length && [...ipv4, ...ipv6].every((each) => isUnspecified(each.address));
-  const pairs: HostBinding[] = ipv4.map((four) => {
-    const at = byPlace ? 0 : ipv6.findIndex((six) => six.port === four.port && sameKind(four.address, six.address));
-    const six = at < 0 ? undefined : ipv6.splice(at, 1)[0];
-    return six === undefined ? { ipv4: four } : { ipv4: four, ipv6: six };
+  const byPosition = ipv4.length === ipv6.length && [...ipv4, ...ipv6].every((each) => isUnspecified(each.address));
+  const pairs: HostBinding[] = ipv4.map((v4) => {
+    const at = byPosition ? 0 : ipv6.findIndex((v6) => v6.port === v4.port && sameKind(v4.address, v6.address));
+    const v6 = at < 0 ? undefined : ipv6.splice(at, 1)[0];
+    return v6 === undefined ? { ipv4: v4 } : { ipv4: v4, ipv6: v6 };
   });
-  pairs.push(...ipv6.map((six) => ({ ipv6: six })));
+  pairs.push(...ipv6.map((v6) => ({ ipv6: v6 })));
   return pairs.sort((a, b) => (a.ipv4 ?? a.ipv6!).port - (b.ipv4 ?? b.ipv6!).port);
 }
 

@@ -6,7 +6,7 @@ import { BlockList, isIP } from 'node:net';
 import { hostPort } from '../../lib/index.ts';
 import { type ContainerFacts, networkModeOf } from '../engine/container-facts.ts';
 import type { Settings } from '../settings.ts';
-import type { Place } from './address.ts';
+import type { ServiceLocation } from './address.ts';
 import type { HostBinding } from './bindings.ts';
 import { isOwnContainer } from './container-filter.ts';
 import { isUnspecified } from './ip.ts';
@@ -17,7 +17,7 @@ export interface Endpoint {
   /** Undefined for a service without a port. */
   readonly candidate: Candidate | undefined;
   readonly binding: HostBinding | undefined;
-  readonly place: Place;
+  readonly location: ServiceLocation;
   /** The container's address on its chosen network, if it has one. */
   readonly containerAddress: string | undefined;
 }
@@ -39,17 +39,17 @@ export function checkTargetOf(
   protocol: 'tcp' | 'udp',
   settings: Settings,
 ): string | { readonly refused: string } {
-  if (endpoint.place.port === 0) return { refused: 'the service has no port to connect to' };
+  if (endpoint.location.port === 0) return { refused: 'the service has no port to connect to' };
   const { address, port } = chooseTarget(endpoint, settings);
   if (address === endpoint.containerAddress) return hostPort(address, port);
   const host = canonicalHost(address);
   if (host === undefined) return { refused: 'the address of the service is neither an IP address nor a host name' };
-  if (isIn(linkLocal, host) && !isOwnPort(endpoint, host, protocol, false)) {
+  if (isIn(linkLocal, host) && !isContainerPort(endpoint, host, protocol, false)) {
     return { refused: `a check may not connect to the link-local address ${address}` };
   }
   const isLoopback = isIn(loopback, host) || loopbackName.test(host) || host === settings.hostname.toLowerCase();
   const isAllowed = settings.loopback || sharesAgentNetwork(endpoint.facts, settings);
-  if (isLoopback && !isAllowed && !isOwnPort(endpoint, host, protocol, true)) {
+  if (isLoopback && !isAllowed && !isContainerPort(endpoint, host, protocol, true)) {
     return {
       refused:
         `${hostPort(address, port)} is on the agent's loopback interface and is not a port of this container; ` +
@@ -60,22 +60,22 @@ export function checkTargetOf(
 }
 
 function chooseTarget(
-  { place, candidate, containerAddress }: Endpoint,
+  { location, candidate, containerAddress }: Endpoint,
   settings: Settings,
-): Pick<Place, 'address' | 'port'> {
-  if (settings.checkTarget === 'loopback') return { address: '127.0.0.1', port: place.port };
-  if (settings.checkTarget === 'service' || containerAddress === undefined) return place;
-  return { address: containerAddress, port: candidate?.port ?? place.port };
+): Pick<ServiceLocation, 'address' | 'port'> {
+  if (settings.checkTarget === 'loopback') return { address: '127.0.0.1', port: location.port };
+  if (settings.checkTarget === 'service' || containerAddress === undefined) return location;
+  return { address: containerAddress, port: candidate?.port ?? location.port };
 }
 
 /** Returns whether the engine confirms that the container listens on the target. A label is not sufficient evidence. */
-function isOwnPort(endpoint: Endpoint, host: string, protocol: string, isLoopback: boolean): boolean {
-  const { facts, candidate, binding, place } = endpoint;
+function isContainerPort(endpoint: Endpoint, host: string, protocol: string, isLoopback: boolean): boolean {
+  const { facts, candidate, binding, location } = endpoint;
   // A container on the host's network can reach the loopback interface by itself.
   if (isLoopback && networkModeOf(facts.owner ?? facts.inspect) === 'host') return true;
   if (candidate?.protocol !== protocol) return false;
   const bound = isIP(host) === 6 ? binding?.ipv6 : binding?.ipv4;
-  return bound?.port === place.port && (bound.address === host || (isLoopback && isUnspecified(bound.address)));
+  return bound?.port === location.port && (bound.address === host || (isLoopback && isUnspecified(bound.address)));
 }
 
 function sharesAgentNetwork({ owner }: ContainerFacts, settings: Settings): boolean {

@@ -11,18 +11,18 @@ import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import type { CheckDefinition, CheckStatus } from '../../model/index.ts';
 import { hasHealthcheck, shortId } from '../engine/container-facts.ts';
-import { type Applied, isTrue, type Variable } from '../labels/parse.ts';
+import { type EffectiveVariables, isTrue, type Variable } from '../labels/parse.ts';
 import { needsShell, splitWords } from '../labels/shell-words.ts';
 import { checksPerServiceMax, commandLengthMax } from '../limits.ts';
 import type { Settings } from '../settings.ts';
-import { byLabel, type Decision } from './decisions.ts';
+import { labelSetting, type Decision } from './decisions.ts';
 import { mirrorHealth } from './health-mirror.ts';
-import { cutToBytes } from './meta.ts';
+import { truncateToBytes } from './meta.ts';
 import { printable } from './notes.ts';
 import { hidden, withoutUrlPasswords } from './secrets.ts';
 
 /** A check whose status the registrator sets, with its current status and output. */
-export interface FedCheck {
+export interface ManagedCheck {
   readonly checkId: string;
   /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
   readonly status: CheckStatus | undefined;
@@ -31,7 +31,7 @@ export interface FedCheck {
 
 export interface BuiltChecks {
   readonly checks: readonly CheckDefinition[];
-  readonly fed: readonly FedCheck[];
+  readonly managed: readonly ManagedCheck[];
   readonly decisions: readonly Decision[];
   readonly notes: readonly string[];
 }
@@ -51,7 +51,7 @@ export interface CheckSubject {
   /** The reason why the service is critical regardless of its checks. */
   readonly note: string | undefined;
   /** Messages about the service's unrecognized labels. */
-  readonly misread: readonly string[];
+  readonly lintMessages: readonly string[];
 }
 
 /** The default interval of gliderlabs/registrator for all checks except TTL checks. */
@@ -60,7 +60,7 @@ const intervalTextDefault = '10s';
  * The TTL of managed checks, in ms. A status is considered stale after an hour without confirmation from the engine.
  * The reconciler refreshes the checks after a quarter of the TTL.
  */
-export const fedTtlMs = 3_600_000;
+export const managedCheckTtlMs = 3_600_000;
 /** This is below Consul's output limit of 4096 bytes, so the agent stores the output without truncating it. */
 const outputBytesMax = 3_900;
 
@@ -100,7 +100,7 @@ export const checkWords: readonly string[] = [
   'shell',
 ];
 
-export const fedCheckId = {
+export const managedCheckId = {
   health: (serviceId: string): string => `service:${serviceId}:health`,
   state: (serviceId: string): string => `service:${serviceId}:container`,
   note: (serviceId: string, number: string): string =>
@@ -118,19 +118,19 @@ export function isContainerCheckId(checkId: string, serviceId: string): boolean 
 }
 
 /** Builds all checks of one service. */
-export function buildChecks(subject: CheckSubject, applied: Applied, settings: Settings): BuiltChecks {
+export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, settings: Settings): BuiltChecks {
   const checks: CheckDefinition[] = [];
-  const fed: FedCheck[] = [];
+  const managed: ManagedCheck[] = [];
   const decisions: Decision[] = [];
   const notes: string[] = [];
-  const feed = (check: FedCheck, name: string): void => {
+  const addManaged = (check: ManagedCheck, name: string): void => {
     checks.push({
       id: check.checkId,
       name,
-      ttlMs: fedTtlMs,
+      ttlMs: managedCheckTtlMs,
       status: check.status ?? 'critical',
     });
-    fed.push({ ...check, output: cutToBytes(check.output, outputBytesMax) });
+    managed.push({ ...check, output: truncateToBytes(check.output, outputBytesMax) });
   };
   for (const number of numbersOf(applied)) {
     const found = kindOf(number, subject, applied);
@@ -146,9 +146,9 @@ export function buildChecks(subject: CheckSubject, applied: Applied, settings: S
         // The health is unknown through no fault of the container. A warning is visible and keeps the service
         // discoverable.
         const { withheld } = check;
-        const checkId = fedCheckId.note(subject.serviceId, number);
+        const checkId = managedCheckId.note(subject.serviceId, number);
         notes.push(withheld);
-        feed({ checkId, status: 'warning', output: withheld }, 'Check that does not run');
+        addManaged({ checkId, status: 'warning', output: withheld }, 'Check that does not run');
         decisions.push({ what: `check ${checkId}`, value: 'warning', because: withheld, set: [] });
         continue;
       }
@@ -157,41 +157,45 @@ export function buildChecks(subject: CheckSubject, applied: Applied, settings: S
         what: `check ${check.id}`,
         value: describe(kind, check),
         because: variable.source,
-        set: [byLabel(variable.name, isShownInFull(check, variable) ? variable.value : undefined)],
+        set: [labelSetting(variable.name, isShownInFull(check, variable) ? variable.value : undefined)],
       });
     } catch (error) {
       if (!(error instanceof CheckError)) throw error;
       notes.push(`${error.message}; a critical check stands in its place`);
-      feed(
-        { checkId: fedCheckId.note(subject.serviceId, number), status: 'critical', output: printable(error.message) },
+      addManaged(
+        {
+          checkId: managedCheckId.note(subject.serviceId, number),
+          status: 'critical',
+          output: printable(error.message),
+        },
         'Invalid check',
       );
     }
   }
   const hasHealth = settings.healthcheck && hasHealthcheck(subject.inspect);
-  if (subject.misread.length > 0) {
-    const checkId = fedCheckId.labels(subject.serviceId);
+  if (subject.lintMessages.length > 0) {
+    const checkId = managedCheckId.labels(subject.serviceId);
     // This is a warning and never critical, because a label that had no effect so far must not remove a working service
     // from DNS.
     const status = 'warning';
-    const output = subject.misread.join('\n');
-    feed({ checkId, status, output }, 'Labels that are not understood');
-    notes.push(...subject.misread);
-    decisions.push({ what: `check ${checkId}`, value: status, because: subject.misread[0]!, set: [] });
+    const output = subject.lintMessages.join('\n');
+    addManaged({ checkId, status, output }, 'Labels that are not understood');
+    notes.push(...subject.lintMessages);
+    decisions.push({ what: `check ${checkId}`, value: status, because: subject.lintMessages[0]!, set: [] });
   }
   if (hasHealth) {
     const off = applied.flag('check_health');
     if (off?.value !== false) {
-      const checkId = fedCheckId.health(subject.serviceId);
-      const { status, output, decision, notes: wrong } = mirrorHealth(subject.inspect, applied, settings);
-      feed({ checkId, status, output }, 'Docker HEALTHCHECK');
+      const checkId = managedCheckId.health(subject.serviceId);
+      const { status, output, decision, notes: invalid } = mirrorHealth(subject.inspect, applied, settings);
+      addManaged({ checkId, status, output }, 'Docker HEALTHCHECK');
       decisions.push({ what: `check ${checkId}`, value: status ?? 'unchanged', ...decision });
-      notes.push(...wrong);
+      notes.push(...invalid);
     }
   }
   if (subject.note !== undefined) {
-    const checkId = fedCheckId.state(subject.serviceId);
-    feed({ checkId, status: 'critical', output: subject.note }, 'Container state');
+    const checkId = managedCheckId.state(subject.serviceId);
+    addManaged({ checkId, status: 'critical', output: subject.note }, 'Container state');
     decisions.push({ what: `check ${checkId}`, value: 'critical', because: subject.note, set: [] });
   }
   if (checks.length === 0) {
@@ -199,16 +203,19 @@ export function buildChecks(subject: CheckSubject, applied: Applied, settings: S
       what: 'check',
       value: '',
       because: 'no label asks for one, so it counts as healthy',
-      set: subject.protocol === 'tcp' ? [byLabel('SERVICE_CHECK_HTTP', '/'), byLabel('SERVICE_CHECK_TCP', 'true')] : [],
+      set:
+        subject.protocol === 'tcp'
+          ? [labelSetting('SERVICE_CHECK_HTTP', '/'), labelSetting('SERVICE_CHECK_TCP', 'true')]
+          : [],
     });
   }
-  return { checks, fed, decisions, notes };
+  return { checks, managed, decisions, notes };
 }
 
 class CheckError extends Error {}
 
 /** Returns "" for the unnumbered variables, followed by the check numbers in use. */
-function numbersOf(applied: Applied): string[] {
+function numbersOf(applied: EffectiveVariables): string[] {
   const numbers = new Set<string>();
   for (const { key } of applied.all()) {
     const match = /^check_(\d+)_/.exec(key);
@@ -225,13 +232,13 @@ function keyOf(number: string, key: string): string {
 function kindOf(
   number: string,
   subject: CheckSubject,
-  applied: Applied,
+  applied: EffectiveVariables,
 ): { kind: Kind; variable: Variable } | undefined {
   for (const kind of kinds) {
-    const variable = applied.filled(keyOf(number, kind));
+    const variable = applied.nonEmpty(keyOf(number, kind));
     if (variable === undefined || !isTrue(variable.value)) continue;
-    const isForOthers = (subject.protocol === 'udp' ? tcpKinds : udpKinds).has(kind);
-    if (isForOthers && variable.scope.kind === 'all') continue;
+    const isOtherProtocol = (subject.protocol === 'udp' ? tcpKinds : udpKinds).has(kind);
+    if (isOtherProtocol && variable.scope.kind === 'all') continue;
     return { kind, variable };
   }
   return undefined;
@@ -242,10 +249,10 @@ function buildCheck(
   variable: Variable,
   number: string,
   subject: CheckSubject,
-  applied: Applied,
+  applied: EffectiveVariables,
   settings: Settings,
 ): (CheckDefinition & { id: string }) | { withheld: string } {
-  const option = (key: string): Variable | undefined => applied.filled(keyOf(number, key));
+  const option = (key: string): Variable | undefined => applied.nonEmpty(keyOf(number, key));
   const id = number === '' ? `service:${subject.serviceId}` : `service:${subject.serviceId}:${number}`;
   const common: CheckDefinition & { id: string } = {
     id,
@@ -377,9 +384,12 @@ function tlsOf(
 }
 
 /** Reads headers from `CHECK_HEADERS={"Name":["value"]}` and `CHECK_HEADER_<NAME>=value`. */
-function headersOf(number: string, applied: Applied): Readonly<Record<string, readonly string[]>> | undefined {
+function headersOf(
+  number: string,
+  applied: EffectiveVariables,
+): Readonly<Record<string, readonly string[]>> | undefined {
   const headers: Record<string, readonly string[]> = {};
-  const json = applied.filled(keyOf(number, 'headers'));
+  const json = applied.nonEmpty(keyOf(number, 'headers'));
   if (json !== undefined) Object.assign(headers, parseHeaders(json));
   const prefix = keyOf(number, 'header_');
   for (const variable of applied.all()) {
@@ -395,18 +405,18 @@ function headersOf(number: string, applied: Applied): Readonly<Record<string, re
 }
 
 function parseHeaders(variable: Variable): Record<string, readonly string[]> {
-  const wrong = new CheckError(`${variable.source}: expected JSON such as {"X-Name":["value"]}`);
+  const invalid = new CheckError(`${variable.source}: expected JSON such as {"X-Name":["value"]}`);
   let value: unknown;
   try {
     value = JSON.parse(variable.value);
   } catch {
-    throw wrong;
+    throw invalid;
   }
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw wrong;
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid;
   return Object.fromEntries(
     Object.entries(value).map(([name, given]: [string, unknown]) => {
       const list: unknown[] = Array.isArray(given) ? given : [given];
-      if (!list.every((each) => typeof each === 'string')) throw wrong;
+      if (!list.every((each) => typeof each === 'string')) throw invalid;
       return [name, list];
     }),
   );

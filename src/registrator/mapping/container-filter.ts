@@ -4,18 +4,18 @@
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { composeLabels, containerName, labelsOf, matchesGlob, shortIdLength } from '../engine/container-facts.ts';
-import type { Applied } from '../labels/parse.ts';
-import { selects } from '../labels/selector.ts';
+import type { EffectiveVariables } from '../labels/parse.ts';
+import { matchesTerm } from '../labels/selector.ts';
 import type { Settings } from '../settings.ts';
-import { byFlag, byLabel, type Setting, type Skipped } from './decisions.ts';
+import { flagSetting, labelSetting, type Setting, type Skipped } from './decisions.ts';
 
 /** Whether the agent itself runs in this container. */
 export function isOwnContainer(inspect: ContainerInspect, settings: Settings): boolean {
-  return settings.ownContainerIds.some((own) => own.length >= shortIdLength && inspect.Id.startsWith(own));
+  return settings.ownContainerIds.some((ownId) => ownId.length >= shortIdLength && inspect.Id.startsWith(ownId));
 }
 
 /** Returns the reason why the container is skipped, or undefined if it is not. */
-export function refuseContainer(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
+export function containerSkipReason(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
   const skip = (reason: string, hint: string, ...set: readonly Setting[]): Skipped => {
     return { port: '', reason, hint, set, meant: true };
   };
@@ -25,11 +25,11 @@ export function refuseContainer(inspect: ContainerInspect, settings: Settings): 
   const name = containerName(inspect);
   const excluded = settings.exclude.find((pattern) => matchesGlob(pattern, name));
   if (excluded !== undefined) {
-    return skip(`name matches the exclude pattern "${excluded}"`, 'change the exclude list', byFlag('exclude'));
+    return skip(`name matches the exclude pattern "${excluded}"`, 'change the exclude list', flagSetting('exclude'));
   }
   if (settings.include.length > 0 && !settings.include.some((pattern) => matchesGlob(pattern, name))) {
     const patterns = settings.include.join(', ');
-    const wider = byFlag('include', `${patterns},${name}`);
+    const wider = flagSetting('include', `${patterns},${name}`);
     return skip(`name matches none of the include patterns ${patterns}`, 'extend the include list', wider);
   }
   const image = imagePath(inspect.Config?.Image ?? '');
@@ -38,23 +38,23 @@ export function refuseContainer(inspect: ContainerInspect, settings: Settings): 
     return skip(`image ${image} serves orchestration ("${imagePattern}")`, 'nothing to set: it offers no service');
   }
   const labels = labelsOf(inspect);
-  const failed = settings.selector.find((term) => !selects(term, labels));
+  const failed = settings.selector.find((term) => !matchesTerm(term, labels));
   if (failed === undefined) return undefined;
   const { key, values = [''], text, wanted } = failed;
   const reason = `the label selector "${text}" does not hold`;
   if (!wanted) return skip(reason, `remove the label ${key}, or give it another value`);
-  return skip(reason, `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`, byLabel(key, values[0]));
+  return skip(reason, `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`, labelSetting(key, values[0]));
 }
 
 /** Skips containers of `docker compose run`. They have the service's labels but run a different command. */
-export function refuseOneOff(inspect: ContainerInspect, applied: Applied): Skipped | undefined {
+export function oneOffSkipReason(inspect: ContainerInspect, applied: EffectiveVariables): Skipped | undefined {
   const isOneOff = labelsOf(inspect)[composeLabels.oneOff]?.toLowerCase() === 'true';
   if (!isOneOff || applied.flag('register')?.value === true) return undefined;
   return {
     port: '',
     reason: 'a one-off container of "docker compose run"',
     hint: 'run it with -e SERVICE_REGISTER=true',
-    set: [byLabel('SERVICE_REGISTER', 'true', 'registers it beside the containers of its service')],
+    set: [labelSetting('SERVICE_REGISTER', 'true', 'registers it beside the containers of its service')],
     meant: true,
   };
 }

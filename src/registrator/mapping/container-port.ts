@@ -44,13 +44,13 @@ export function parsePortList(entries: readonly string[], max = portsMax): Conta
 }
 
 /** Formats a list of ports for a message. */
-export function textOfPorts(ports: readonly ContainerPort[]): string {
+export function formatPorts(ports: readonly ContainerPort[]): string {
   const listed = ports.slice(0, listedMax).map(({ text }) => text);
   return listed.join(', ') + (ports.length > listedMax ? ` and ${ports.length - listedMax} more` : '');
 }
 
 /** Returns a constant-time membership test, because media servers can have ten thousand ports. */
-export function isAmong(ports: readonly ContainerPort[]): (port: ContainerPort) => boolean {
+export function portMatcher(ports: readonly ContainerPort[]): (port: ContainerPort) => boolean {
   const texts = new Set(ports.map(({ text }) => text));
   return ({ text }) => texts.has(text);
 }

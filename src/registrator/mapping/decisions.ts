@@ -73,17 +73,17 @@ const flags = {
   autoMeta: { name: '-auto-meta', key: 'registrator.auto_meta' },
 } as const satisfies Readonly<Record<string, { readonly name: string; readonly key: string }>>;
 
-export function byFlag(flag: keyof typeof flags, value?: string, effect?: string): Setting {
-  return { what: 'flag', ...flags[flag], ...given({ value, effect }) };
+export function flagSetting(flag: keyof typeof flags, value?: string, effect?: string): Setting {
+  return { what: 'flag', ...flags[flag], ...withoutUndefined({ value, effect }) };
 }
 
-export function byLabel(name: string, value?: string, effect?: string): Setting {
-  return { what: 'label', name, ...given({ value, effect }) };
+export function labelSetting(name: string, value?: string, effect?: string): Setting {
+  return { what: 'label', name, ...withoutUndefined({ value, effect }) };
 }
 
 /** @param port The container port, such as `80/tcp`. */
-export function byPublishing(port: string, hostPort?: string, effect?: string): Setting {
-  return { what: 'port', name: port, ...given({ value: hostPort, effect }) };
+export function publishSetting(port: string, hostPort?: string, effect?: string): Setting {
+  return { what: 'port', name: port, ...withoutUndefined({ value: hostPort, effect }) };
 }
 
 /** Scopes a label to one port: `SERVICE_IGNORE` becomes `SERVICE_443_IGNORE`. */
@@ -92,7 +92,9 @@ export function forPort(setting: Setting, port: number): Setting {
   return { ...setting, name: setting.name.replace(/^SERVICE_(?!\d)/, `SERVICE_${port}_`) };
 }
 
-function given<T extends Readonly<Record<string, string | undefined>>>(values: T): { [K in keyof T]?: string } {
+function withoutUndefined<T extends Readonly<Record<string, string | undefined>>>(
+  values: T,
+): { [K in keyof T]?: string } {
   return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as {
     [K in keyof T]?: string;
   };

@@ -1,20 +1,20 @@
-import type { Variable } from '../labels/parse.ts';
-import { servicesMax } from '../limits.ts';
-import { type ContainerPort, isAmong, parsePortList, sortPorts, textOfPorts } from './container-port.ts';
-import { byLabel, type Skipped } from './decisions.ts';
 /**
  * Handles `SERVICE_PORT`, which declares a port that the engine has no information about. Published ports are
  * authoritative, while the ports that an image exposes are only a hint that `SERVICE_PORT` can override. A label with
  * this name is always intended for the registrator. An environment variable may belong to the application (often as the
  * port of another service), so it does not override a usable exposed port.
  */
+import type { Variable } from '../labels/parse.ts';
+import { servicesMax } from '../limits.ts';
+import { type ContainerPort, portMatcher, parsePortList, sortPorts, formatPorts } from './container-port.ts';
+import { labelSetting, type Skipped } from './decisions.ts';
 import { type Candidate, hostPortsOf, type Reach } from './service-candidate.ts';
 
 /** One more than can be registered, so that the note about the limit appears. */
 const declaredMax = servicesMax + 1;
 
 /** The user's settings that affect port selection. */
-export interface PortWishes {
+export interface PortSettings {
   /** `SERVICE_PORT`. */
   readonly declared: Variable | undefined;
   /** Whether container addresses are registered. */
@@ -25,11 +25,11 @@ export interface PortWishes {
   readonly isNamed: (port: ContainerPort) => boolean;
 }
 
-export interface Choice {
+export interface PortSelection {
   /** Sorted by port and protocol. */
   readonly candidates: readonly Candidate[];
   /** The exposed ports that a more specific setting excludes. */
-  readonly passedOver: readonly Skipped[];
+  readonly excluded: readonly Skipped[];
   /** The number of excluded ports that still count when deciding whether names get a port suffix. */
   readonly counted: number;
   readonly notes: readonly string[];
@@ -41,53 +41,54 @@ export interface Choice {
  */
 export function chooseDeclared(
   found: readonly Candidate[],
-  { declared, internal, hasAddress, isNamed }: PortWishes,
+  { declared, internal, hasAddress, isNamed }: PortSettings,
   reachOf: (port: ContainerPort) => Reach,
   isPublished: (port: ContainerPort) => boolean,
-): Choice {
-  const unchanged = (...notes: string[]): Choice => ({ candidates: found, passedOver: [], counted: 0, notes });
+): PortSelection {
+  const unchanged = (...notes: string[]): PortSelection => ({ candidates: found, excluded: [], counted: 0, notes });
   if (declared === undefined) return unchanged();
   const { source, name, value } = declared;
-  const wanted = sortPorts(parsePortList(value.split(','), declaredMax));
-  if (wanted.length === 0) {
+  const declaredPorts = sortPorts(parsePortList(value.split(','), declaredMax));
+  if (declaredPorts.length === 0) {
     // "0" requests a service without a port, which is valid only if the container has no ports.
     if (value.trim() === '0' && found.length === 0) return unchanged();
     return unchanged(`${source}: "${value}" is no port; write the container's port, such as 8080 or 53/udp`);
   }
-  const isReached = ({ reach }: Candidate): boolean => reach.kind !== 'unpublished' || internal;
-  const asked = wanted.map((port): Candidate => {
+  const isReachable = ({ reach }: Candidate): boolean => reach.kind !== 'unpublished' || internal;
+  const declaredCandidates = declaredPorts.map((port): Candidate => {
     const reach = reachOf(port);
     const given = reach.kind === 'unpublished' && hasAddress;
-    return { ...port, reach: given ? { ...reach, kind: 'elsewhere' } : reach, saidBy: declared };
+    return { ...port, reach: given ? { ...reach, kind: 'elsewhere' } : reach, declaredBy: declared };
   });
-  const isFound = isAmong(found);
+  const isFound = portMatcher(found);
   // Users often give the host port instead of the container port, so both are accepted.
   const hostPorts = new Set(found.flatMap(({ reach }) => hostPortsOf(reach)));
   const isAdditional = (port: ContainerPort): boolean => !isFound(port) && !hostPorts.has(port.port);
-  const additional = textOfPorts(asked.filter(isAdditional));
-  const reached = found.filter(isReached);
-  if (found.some(isPublished) || (reached.length > 0 && !asked.some(isReached))) {
+  const additional = formatPorts(declaredCandidates.filter(isAdditional));
+  const reachable = found.filter(isReachable);
+  if (found.some(isPublished) || (reachable.length > 0 && !declaredCandidates.some(isReachable))) {
     if (additional === '') return unchanged();
-    return unchanged(`${source}: ${additional} is not published; registered is what is (${textOfPorts(reached)})`);
+    return unchanged(`${source}: ${additional} is not published; registered is what is (${formatPorts(reachable)})`);
   }
-  if (!asked.some(isReached)) return { ...unchanged(), candidates: sortPorts([...asked, ...found]) };
-  const isOnHost = asked.some(({ reach }) => reach.kind === 'host');
-  if (source.startsWith('env ') && reached.length > 0 && (additional === '' || !isOnHost)) {
+  if (!declaredCandidates.some(isReachable))
+    return { ...unchanged(), candidates: sortPorts([...declaredCandidates, ...found]) };
+  const isOnHost = declaredCandidates.some(({ reach }) => reach.kind === 'host');
+  if (source.startsWith('env ') && reachable.length > 0 && (additional === '' || !isOnHost)) {
     if (additional === '') return unchanged();
     return unchanged(
-      `${source} may be the program's own, so ${textOfPorts(reached)} is registered; ${additional} needs a label ${name}`,
+      `${source} may be the program's own, so ${formatPorts(reachable)} is registered; ${additional} needs a label ${name}`,
     );
   }
-  const candidates = sortPorts([...asked.filter(isReached), ...found.filter(isNamed)]);
-  const isChosen = isAmong(candidates);
+  const candidates = sortPorts([...declaredCandidates.filter(isReachable), ...found.filter(isNamed)]);
+  const isChosen = portMatcher(candidates);
   const rest = found.filter((port) => !isChosen(port));
   return {
     candidates,
-    passedOver: rest.map(({ text, port }) => ({
+    excluded: rest.map(({ text, port }) => ({
       port: text,
       reason: `${source} names another port`,
       hint: `name both: ${name}=${value},${port}`,
-      set: [byLabel(name, `${value},${port}`)],
+      set: [labelSetting(name, `${value},${port}`)],
       meant: true,
     })),
     counted: additional === '' ? rest.length : 0,

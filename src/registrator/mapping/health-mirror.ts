@@ -5,15 +5,15 @@
 import { formatGoDurationMs } from '../../codec/index.ts';
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import type { CheckStatus } from '../../model/index.ts';
-import type { Applied } from '../labels/parse.ts';
-import { healthStartings } from '../options.ts';
+import type { EffectiveVariables } from '../labels/parse.ts';
+import { healthStartingStatuses } from '../options.ts';
 import type { Settings } from '../settings.ts';
-import { byFlag, byLabel, type Decision } from './decisions.ts';
+import { flagSetting, labelSetting, type Decision } from './decisions.ts';
 
 /** The engine's default interval, in ms. A wait of up to this length needs no explanation. */
 const intervalMsDefault = 30_000;
 
-export interface Mirrored {
+export interface MirroredHealth {
   /** Undefined leaves the status unchanged, for example because a paused container has no meaningful health. */
   readonly status: CheckStatus | undefined;
   readonly output: string;
@@ -23,37 +23,44 @@ export interface Mirrored {
 
 export function mirrorHealth(
   { State: state, Config: config }: ContainerInspect,
-  applied: Applied,
+  applied: EffectiveVariables,
   settings: Settings,
-): Mirrored {
-  const off = byLabel('SERVICE_CHECK_HEALTH', 'false', 'leaves the HEALTHCHECK out');
+): MirroredHealth {
+  const off = labelSetting('SERVICE_CHECK_HEALTH', 'false', 'leaves the HEALTHCHECK out');
   const decision = { because: "the container's HEALTHCHECK", set: [off] };
   const last = state?.Health?.Log?.at(-1)?.Output?.trim();
   if (state?.Paused === true || state?.Running !== true) return { status: undefined, output: '', decision, notes: [] };
-  const said = state.Health?.Status;
-  if (said === 'healthy') return { status: 'passing', output: last ?? 'healthy', decision, notes: [] };
-  if (said === 'unhealthy') return { status: 'critical', output: last ?? 'unhealthy', decision, notes: [] };
+  const healthStatus = state.Health?.Status;
+  if (healthStatus === 'healthy') return { status: 'passing', output: last ?? 'healthy', decision, notes: [] };
+  if (healthStatus === 'unhealthy') return { status: 'critical', output: last ?? 'unhealthy', decision, notes: [] };
 
-  const wanted = applied.filled('check_health_starting');
-  const given = healthStartings.find((status) => status === wanted?.value.toLowerCase());
+  const startingVariable = applied.nonEmpty('check_health_starting');
+  const given = healthStartingStatuses.find((status) => status === startingVariable?.value.toLowerCase());
   const status = given ?? settings.healthStarting;
   const notes =
-    wanted === undefined || given !== undefined
+    startingVariable === undefined || given !== undefined
       ? []
-      : [`${wanted.source}: "${wanted.value}" is not passing, warning or critical`];
+      : [`${startingVariable.source}: "${startingVariable.value}" is not passing, warning or critical`];
   const { Interval: interval = 0, StartInterval: startInterval = 0 } = config?.Healthcheck ?? {};
   const firstMs = (startInterval || interval) / 1e6;
   const undecided = 'the HEALTHCHECK has not decided yet';
-  const meanwhile = byLabel('SERVICE_CHECK_HEALTH_STARTING', 'passing', 'counts it as healthy until it has decided');
+  const startingSetting = labelSetting(
+    'SERVICE_CHECK_HEALTH_STARTING',
+    'passing',
+    'counts it as healthy until it has decided',
+  );
   const output =
     firstMs <= intervalMsDefault || status === 'passing'
       ? undecided
       : `${undecided}: it runs for the first time ${formatGoDurationMs(firstMs)} after the start. ` +
-        `${meanwhile.name}=passing ${meanwhile.effect}`;
+        `${startingSetting.name}=passing ${startingSetting.effect}`;
   return {
     status,
     output: last ?? output,
-    decision: { because: output, set: [meanwhile, byFlag('healthStarting', 'passing', 'the same for all'), off] },
+    decision: {
+      because: output,
+      set: [startingSetting, flagSetting('healthStarting', 'passing', 'the same for all'), off],
+    },
     notes,
   };
 }

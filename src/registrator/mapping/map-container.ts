@@ -2,19 +2,19 @@
  * Maps container facts to the desired services. The mapping is pure: it uses no clock, randomness or network. Every
  * service includes the decisions behind it, and every skipped port includes the settings that would register it.
  */
-import { atOnce } from '../../interfaces/index.ts';
+import { runSync } from '../../interfaces/index.ts';
 import { type ContainerFacts, containerName, hasHealthcheck, networkModeOf } from '../engine/container-facts.ts';
-import { notingMisspelt } from '../labels/lint.ts';
-import { type Applied, isTrue, readingVariables } from '../labels/parse.ts';
+import { lintTyposSliced } from '../labels/lint.ts';
+import { type EffectiveVariables, isTrue, readVariablesSliced } from '../labels/parse.ts';
 import { skippedMax } from '../limits.ts';
 import type { Settings } from '../settings.ts';
-import { chosenAddress, internalOf } from './address.ts';
-import { refuseContainer, refuseOneOff } from './container-filter.ts';
-import { parsePortList, parsePorts, textOfPorts } from './container-port.ts';
-import { byFlag, byLabel, forPort, type Setting, type Skipped } from './decisions.ts';
-import { isGroup } from './naming.ts';
+import { addressFromLabels, internalOf } from './address.ts';
+import { containerSkipReason, oneOffSkipReason } from './container-filter.ts';
+import { parsePortList, parsePorts, formatPorts } from './container-port.ts';
+import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
+import { needsPortSuffix } from './naming.ts';
 import { Notes, printable } from './notes.ts';
-import { findingCandidates } from './port-candidates.ts';
+import { findCandidatesSliced } from './port-candidates.ts';
 import { type DesiredService, ServiceBuilder } from './service-builder.ts';
 import type { Candidate } from './service-candidate.ts';
 
@@ -27,16 +27,16 @@ export interface Mapping {
 
 /** Maps one running container. */
 export function mapContainer(facts: ContainerFacts, settings: Settings): Mapping {
-  return atOnce(mappingContainer(facts, settings));
+  return runSync(mapContainerSliced(facts, settings));
 }
 
 /**
  * The generator form of {@link mapContainer}, which yields often. It never throws, so one container cannot affect the
  * others.
  */
-export function* mappingContainer(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
+export function* mapContainerSliced(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   try {
-    return yield* mappingPorts(facts, settings);
+    return yield* mapPortsSliced(facts, settings);
   } catch (error) {
     const reason = printable(`the container could not be mapped to services: ${String(error)}`);
     const skipped = { port: '', reason, hint: 'check its labels, and report this as a bug', set: [], meant: false };
@@ -44,34 +44,34 @@ export function* mappingContainer(facts: ContainerFacts, settings: Settings): Ge
   }
 }
 
-function* mappingPorts(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
+function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   const { inspect } = facts;
   const notes = new Notes();
   const none = (skipped: Skipped): Mapping => ({ services: [], skipped: [skipped], notes: [] });
-  const variables = yield* readingVariables(inspect, settings.namespace, notes);
+  const variables = yield* readVariablesSliced(inspect, settings.namespace, notes);
   const general = variables.for(undefined);
-  const refused = refuseContainer(inspect, settings) ?? refuseOneOff(inspect, general);
+  const refused = containerSkipReason(inspect, settings) ?? oneOffSkipReason(inspect, general);
   if (refused !== undefined) return none(refused);
   if (settings.delayUntilHealthy && hasHealthcheck(inspect) && facts.everHealthy !== true) {
     return none({
       port: '',
       reason: 'waits until its HEALTHCHECK is healthy',
       hint: 'switch off delay-until-healthy',
-      set: [byFlag('delayUntilHealthy', 'false')],
+      set: [flagSetting('delayUntilHealthy', 'false')],
       meant: true,
     });
   }
-  const found = yield* findingCandidates(facts, settings.engine.podman, {
-    declared: general.filled('port'),
+  const found = yield* findCandidatesSliced(facts, settings.engine.podman, {
+    declared: general.nonEmpty('port'),
     internal: internalOf(general, settings).value,
-    hasAddress: facts.task !== undefined || chosenAddress(facts, general, settings)?.address !== undefined,
-    isNamed: (port) => variables.areAbout(port),
+    hasAddress: facts.task !== undefined || addressFromLabels(facts, general, settings)?.address !== undefined,
+    isNamed: (port) => variables.mentionsPort(port),
   });
   if ('refused' in found) return none(found.refused);
 
-  const build = new ServiceBuilder(facts, settings, notes);
+  const builder = new ServiceBuilder(facts, settings, notes);
   notes.addAll(found.notes);
-  yield* notingMisspelt(inspect, variables, found.candidates, notes);
+  yield* lintTyposSliced(inspect, variables, found.candidates, notes);
   const several = found.candidates.length > 1;
   const unreachable: Skipped[] = [];
   const unwanted: Skipped[] = [];
@@ -82,56 +82,56 @@ function* mappingPorts(facts: ContainerFacts, settings: Settings): Generator<voi
     if (reach.kind === 'unpublished' && !internalOf(applied, settings).value) {
       const { reason, hint, set, meant } = reach;
       // If the container has several ports, the suggested labels are scoped to this port.
-      const own = several ? set.map((setting) => forPort(setting, port)) : set;
-      unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: own, meant });
+      const portSettings = several ? set.map((setting) => forPort(setting, port)) : set;
+      unreachable.push(ignoredBy(candidate, applied, notes) ?? { port: text, reason, hint, set: portSettings, meant });
     } else {
-      const reason = refusePort(candidate, applied, settings, notes);
+      const reason = portSkipReason(candidate, applied, settings, notes);
       if (reason === undefined) wanted.push(candidate);
       else unwanted.push(reason);
     }
     yield;
   }
   const reachable = wanted.length + unwanted.length;
-  const group = isGroup(settings.naming, reachable + found.counted, wanted.length);
+  const hasSuffix = needsPortSuffix(settings.naming, reachable + found.counted, wanted.length);
   for (const candidate of wanted) {
-    if (build.isFull) break;
+    if (builder.isFull) break;
     const applied = variables.for(candidate);
     const bindings = candidate.reach.kind === 'published' ? candidate.reach.bindings : [undefined];
     const internal = internalOf(applied, settings).value;
     // A port has one endpoint on the container network, regardless of how often it is published.
     for (const binding of internal ? bindings.slice(0, 1) : bindings) {
-      yield* build.adding(candidate, binding, applied, group);
+      yield* builder.addPortSliced(candidate, binding, applied, hasSuffix);
       yield;
     }
   }
-  if (reachable === 0 && asksForPortless(general)) yield* build.addingPortless(general);
-  const skipped = [...found.passedOver, ...unreachable, ...unwanted, ...build.skipped];
-  if (found.candidates.length === 0 && build.services.length === 0 && skipped.length === 0) {
+  if (reachable === 0 && isPortlessRequested(general)) yield* builder.addPortlessSliced(general);
+  const skipped = [...found.excluded, ...unreachable, ...unwanted, ...builder.skipped];
+  if (found.candidates.length === 0 && builder.services.length === 0 && skipped.length === 0) {
     skipped.push(withoutPorts(facts, internalOf(general, settings).value));
   }
-  const joined = yield* joiningRuns(skipped);
+  const joined = yield* mergeRangesSliced(skipped);
   if (joined.length > skippedMax) notes.add(`only the first ${skippedMax} ports that are not registered are listed`);
-  return { services: build.services, skipped: joined.slice(0, skippedMax), notes: notes.list() };
+  return { services: builder.services, skipped: joined.slice(0, skippedMax), notes: notes.list() };
 }
 
 /**
  * Returns whether `SERVICE_REGISTER=true` or `SERVICE_PORT=0` requests a service without a port. A declared but
  * unreachable port does not.
  */
-function asksForPortless(applied: Applied): boolean {
+function isPortlessRequested(applied: EffectiveVariables): boolean {
   if (isIgnored(applied)) return false;
-  const port = applied.filled('port');
+  const port = applied.nonEmpty('port');
   if (port !== undefined && parsePortList(port.value.split(','), 1).length > 0) return false;
   return applied.flag('register')?.value === true || port !== undefined;
 }
 
-function isIgnored(applied: Applied): boolean {
-  const ignore = applied.filled('ignore');
+function isIgnored(applied: EffectiveVariables): boolean {
+  const ignore = applied.nonEmpty('ignore');
   return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
 }
 
-function ignoredBy(candidate: Candidate, applied: Applied, notes: Notes): Skipped | undefined {
-  const ignore = applied.filled('ignore');
+function ignoredBy(candidate: Candidate, applied: EffectiveVariables, notes: Notes): Skipped | undefined {
+  const ignore = applied.nonEmpty('ignore');
   if (ignore === undefined || !isIgnored(applied)) return undefined;
   if (!isTrue(ignore.value)) {
     notes.add(`${ignore.source}=${ignore.value} ignores the port, as any value does; remove it to register the port`);
@@ -141,16 +141,21 @@ function ignoredBy(candidate: Candidate, applied: Applied, notes: Notes): Skippe
 }
 
 /** Applies IGNORE and `-explicit`. */
-function refusePort(candidate: Candidate, applied: Applied, settings: Settings, notes: Notes): Skipped | undefined {
+function portSkipReason(
+  candidate: Candidate,
+  applied: EffectiveVariables,
+  settings: Settings,
+  notes: Notes,
+): Skipped | undefined {
   const ignored = ignoredBy(candidate, applied, notes);
   if (ignored !== undefined) return ignored;
   // A port declared with `SERVICE_PORT` counts as explicit.
-  if (settings.explicit && applied.filled('name') === undefined && candidate.saidBy === undefined) {
+  if (settings.explicit && applied.nonEmpty('name') === undefined && candidate.declaredBy === undefined) {
     return {
       port: candidate.text,
       reason: '-explicit is on and no name is given',
       hint: `set SERVICE_NAME or SERVICE_${candidate.port}_NAME`,
-      set: [byLabel(`SERVICE_${candidate.port}_NAME`)],
+      set: [labelSetting(`SERVICE_${candidate.port}_NAME`)],
       meant: true,
     };
   }
@@ -163,7 +168,7 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
     port: '',
     reason: 'no exposed or published ports',
     hint,
-    set: [...set, byLabel('SERVICE_REGISTER', 'true', 'registers the container without a port')],
+    set: [...set, labelSetting('SERVICE_REGISTER', 'true', 'registers the container without a port')],
     meant: true,
   });
   if (owner !== undefined && !internal) {
@@ -172,8 +177,8 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
     const name = containerName(owner);
     if (published.length > 0) {
       return skipped(
-        `set SERVICE_PORT to the port it listens on; published by ${name}, whose network it uses: ${textOfPorts(published)}`,
-        byLabel('SERVICE_PORT', String(published[0]!.port)),
+        `set SERVICE_PORT to the port it listens on; published by ${name}, whose network it uses: ${formatPorts(published)}`,
+        labelSetting('SERVICE_PORT', String(published[0]!.port)),
       );
     }
     if (networkModeOf(owner) !== 'host') {
@@ -181,17 +186,17 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
     }
   }
   if (internal || networkModeOf(owner ?? inspect) === 'host') {
-    return skipped('set SERVICE_PORT to the port it listens on', byLabel('SERVICE_PORT'));
+    return skipped('set SERVICE_PORT to the port it listens on', labelSetting('SERVICE_PORT'));
   }
   return skipped('publish a port with -p, add EXPOSE to the image, or set SERVICE_REGISTER=true');
 }
 
 /** The minimum number of consecutive ports with the same skip reason that are reported as a range. */
-const runMin = 10;
+const rangeLengthMin = 10;
 
 /** Merges consecutive skipped ports into ranges, because media servers can expose ten thousand ports. */
-function* joiningRuns(skipped: readonly Skipped[]): Generator<void, readonly Skipped[]> {
-  if (skipped.length < runMin) return skipped;
+function* mergeRangesSliced(skipped: readonly Skipped[]): Generator<void, readonly Skipped[]> {
+  if (skipped.length < rangeLengthMin) return skipped;
   const joined: Skipped[] = [];
   for (let at = 0; at < skipped.length && joined.length <= skippedMax;) {
     const first = skipped[at]!;
@@ -200,7 +205,7 @@ function* joiningRuns(skipped: readonly Skipped[]): Generator<void, readonly Ski
       end++;
       yield;
     }
-    if (end - at < runMin) joined.push(...skipped.slice(at, end));
+    if (end - at < rangeLengthMin) joined.push(...skipped.slice(at, end));
     else {
       const [from, protocol] = first.port.split('/');
       const range = `${from}-${skipped[end - 1]!.port.split('/')[0]}`;

@@ -25,8 +25,8 @@ export function buildMeta(
 ): MetaResult {
   const notes: string[] = [];
   const meta: Record<string, string> = {};
-  for (const { key: asked, value: askedValue, source } of wanted) {
-    const key = asked.replaceAll(/[^A-Za-z0-9_-]/g, '_');
+  for (const { key: rawKey, value: rawValue, source } of wanted) {
+    const key = rawKey.replaceAll(/[^A-Za-z0-9_-]/g, '_');
     if (key === '') {
       notes.push(`${source}: dropped from Meta, the key is empty; write SERVICE_<KEY>=value`);
       continue;
@@ -43,15 +43,15 @@ export function buildMeta(
       notes.push(`${source}: dropped from Meta, "${key}" marks the services Portolan owns; rename it`);
       continue;
     }
-    if (key !== asked) notes.push(`${source}: Meta key "${asked}" written as "${key}", allowed are A-Z a-z 0-9 _ -`);
-    const value = cutToBytes(askedValue, valueBytesMax);
-    if (value !== askedValue) notes.push(`${source}: Meta value cut to ${valueBytesMax} bytes`);
+    if (key !== rawKey) notes.push(`${source}: Meta key "${rawKey}" written as "${key}", allowed are A-Z a-z 0-9 _ -`);
+    const value = truncateToBytes(rawValue, valueBytesMax);
+    if (value !== rawValue) notes.push(`${source}: Meta value cut to ${valueBytesMax} bytes`);
     meta[key] = value;
   }
   const keys = Object.keys(meta).sort();
-  const room = pairsMax - Object.keys(own).length;
-  if (keys.length > room) {
-    const dropped = keys.slice(room);
+  const capacity = pairsMax - Object.keys(own).length;
+  if (keys.length > capacity) {
+    const dropped = keys.slice(capacity);
     for (const key of dropped) delete meta[key];
     notes.push(`Meta is limited to ${pairsMax} pairs; dropped ${dropped.join(', ')}`);
   }
@@ -59,7 +59,7 @@ export function buildMeta(
 }
 
 /** Returns the longest prefix of `text` that has at most `bytes` bytes in UTF-8. */
-export function cutToBytes(text: string, bytes: number): string {
+export function truncateToBytes(text: string, bytes: number): string {
   if (Buffer.byteLength(text) <= bytes) return text;
   const buffer = Buffer.from(text);
   let end = bytes;

@@ -12,7 +12,7 @@ import {
   labelsOf,
   swarmLabels,
 } from '../engine/container-facts.ts';
-import { type Applied, isPortSpecific } from '../labels/parse.ts';
+import { type EffectiveVariables, isPortSpecific } from '../labels/parse.ts';
 import type { NameSource, NamingPolicy } from '../options.ts';
 import type { Settings } from '../settings.ts';
 import type { Candidate } from './service-candidate.ts';
@@ -79,11 +79,11 @@ function lastElement(image: string): string {
 export function namesFor(
   facts: ContainerFacts,
   candidate: Candidate | undefined,
-  applied: Applied,
+  applied: EffectiveVariables,
   settings: Settings,
-  group: boolean,
+  hasSuffix: boolean,
 ): ChosenName {
-  const variable = applied.filled('name');
+  const variable = applied.nonEmpty('name');
   const given = variable?.value
     .split(',')
     .map((name) => name.trim())
@@ -91,16 +91,16 @@ export function namesFor(
   const fallback = defaultName(facts, settings);
   const names = given === undefined || given.length === 0 ? [fallback.name] : [...new Set(given)];
   const because = variable === undefined ? fallback.because : variable.source;
-  if (candidate === undefined || !group || (variable !== undefined && isPortSpecific(variable.scope))) {
+  if (candidate === undefined || !hasSuffix || (variable !== undefined && isPortSpecific(variable.scope))) {
     return { names, because };
   }
   return {
     names: names.map((name) => `${name}-${candidate.port}`),
-    because: `${because}; "-${candidate.port}" because ${groupBecause[settings.naming]}`,
+    because: `${because}; "-${candidate.port}" because ${suffixReasons[settings.naming]}`,
   };
 }
 
-const groupBecause: Readonly<Record<NamingPolicy, string>> = {
+const suffixReasons: Readonly<Record<NamingPolicy, string>> = {
   compatible: 'the container has several ports',
   'when-needed': 'the container registers several ports',
   always: 'naming is "always"',
@@ -108,7 +108,7 @@ const groupBecause: Readonly<Record<NamingPolicy, string>> = {
 };
 
 /** Returns whether names get the port as a suffix. */
-export function isGroup(policy: NamingPolicy, candidates: number, registered: number): boolean {
+export function needsPortSuffix(policy: NamingPolicy, candidates: number, registered: number): boolean {
   if (policy === 'always') return true;
   if (policy === 'never') return false;
   return (policy === 'compatible' ? candidates : registered) > 1;

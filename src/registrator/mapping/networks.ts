@@ -5,14 +5,14 @@
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { composeLabels, type ContainerFacts, labelsOf, networkModeOf } from '../engine/container-facts.ts';
-import type { Applied } from '../labels/parse.ts';
+import type { EffectiveVariables } from '../labels/parse.ts';
 import type { Settings } from '../settings.ts';
 
 /**
  * The drivers whose addresses only the host and its containers can reach. Other drivers attach the container to the
  * LAN.
  */
-const hiddenDrivers: ReadonlySet<string> = new Set(['bridge', 'overlay', 'host', 'null', 'none', '']);
+const hostLocalDrivers: ReadonlySet<string> = new Set(['bridge', 'overlay', 'host', 'null', 'none', '']);
 /** Swarm's ingress network carries published ports between nodes. Clients cannot reach addresses on it. */
 export const ingressNetwork = 'ingress';
 
@@ -21,7 +21,7 @@ export function lanNetworksOf(facts: ContainerFacts, network: ContainerInspect, 
   const mode = networkModeOf(network);
   return [...addressesOn(network).keys()].filter((name) => {
     const kind = facts.networks?.get(name);
-    if (kind !== undefined) return kind.Internal !== true && !hiddenDrivers.has(kind.Driver ?? '');
+    if (kind !== undefined) return kind.Internal !== true && !hostLocalDrivers.has(kind.Driver ?? '');
     // A socket proxy may block network inspection. On Podman, an empty port list is no evidence, because it always
     // omits unpublished ports.
     return !podman && mode !== 'bridge' && mode !== 'host' && name !== ingressNetwork;
@@ -68,7 +68,7 @@ function addressesOn(network: ContainerInspect): ReadonlyMap<string, Attached> {
  */
 export function chooseNetwork(
   network: ContainerInspect,
-  applied: Applied | undefined,
+  applied: EffectiveVariables | undefined,
   settings: Settings,
   only?: readonly string[],
 ): NetworkChoice | undefined {
@@ -83,11 +83,11 @@ export function chooseNetwork(
   const project = labelsOf(network)[composeLabels.project];
   const fullName = (name: string): string | undefined =>
     [name, ...(project === undefined ? [] : [`${project}_${name}`])].find((each) => names.includes(each));
-  const asked = applied?.filled('network');
-  if (asked !== undefined) {
-    const found = pick(fullName(asked.value), asked.source);
+  const requested = applied?.nonEmpty('network');
+  if (requested !== undefined) {
+    const found = pick(fullName(requested.value), requested.source);
     if (found) return found;
-    notes.push(`${asked.source}: not attached to network "${asked.value}" (attached: ${names.join(', ')})`);
+    notes.push(`${requested.source}: not attached to network "${requested.value}" (attached: ${names.join(', ')})`);
   }
   for (const name of settings.networks) {
     const found = pick(fullName(name), '-network');

@@ -2,28 +2,28 @@
  * Finds the container ports that may become services and determines how each is reached: through host bindings,
  * directly on the host network, at the container's LAN address, or only inside a container network.
  */
-import { mapping, type PortBinding, selecting } from '../../interfaces/index.ts';
+import { mapSliced, type PortBinding, filterSliced } from '../../interfaces/index.ts';
 import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
 import { portsMax } from '../limits.ts';
 import { pairBindings } from './bindings.ts';
-import { type ContainerPort, isAmong, parsePortList, sortPorts } from './container-port.ts';
-import { byPublishing, type Skipped } from './decisions.ts';
-import { chooseDeclared, type Choice, type PortWishes } from './declared-port.ts';
+import { type ContainerPort, portMatcher, parsePortList, sortPorts } from './container-port.ts';
+import { publishSetting, type Skipped } from './decisions.ts';
+import { chooseDeclared, type PortSelection, type PortSettings } from './declared-port.ts';
 import { lanNetworksOf } from './networks.ts';
 import type { Candidate, Reach } from './service-candidate.ts';
 import { isPauseOf, notPublished, whyUnpublished, withoutNetwork } from './unpublished.ts';
 
 /** @property refused The reason why none of the container's ports can be registered. */
-export type Candidates = Choice | { readonly refused: Skipped };
+export type Candidates = PortSelection | { readonly refused: Skipped };
 
 /**
  * The generator yields often, because a container may have tens of thousands of ports.
  * @param podman Podman omits unpublished ports from the runtime port map, which must not be mistaken for macvlan.
  */
-export function* findingCandidates(
+export function* findCandidatesSliced(
   facts: ContainerFacts,
   podman: boolean,
-  wishes: PortWishes,
+  portSettings: PortSettings,
 ): Generator<void, Candidates> {
   const { inspect } = facts;
   const refuse = (reason: string, hint: string): Candidates => ({
@@ -38,8 +38,8 @@ export function* findingCandidates(
     return refuse(`the container ${ownerRef} whose network it uses is not running`, 'start that container');
   }
   const mode = networkModeOf(network);
-  const elsewhere = mode === 'none' ? withoutNetwork(network) : undefined;
-  if (elsewhere !== undefined && !wishes.hasAddress) return { refused: { port: '', ...elsewhere } };
+  const noNetworkReason = mode === 'none' ? withoutNetwork(network) : undefined;
+  if (noNetworkReason !== undefined && !portSettings.hasAddress) return { refused: { port: '', ...noNetworkReason } };
   if (mode.startsWith('container:')) {
     return refuse(`the owner of its network, ${ownerRef}, has no network of its own`, 'join the network of its owner');
   }
@@ -58,7 +58,7 @@ export function* findingCandidates(
   }
   const direct = listed.length === 0 && lanNetworksOf(facts, network, podman).length > 0;
   const reachOf = (port: ContainerPort): Reach => {
-    if (elsewhere !== undefined) return { kind: 'elsewhere', ...elsewhere };
+    if (noNetworkReason !== undefined) return { kind: 'elsewhere', ...noNetworkReason };
     if (mode === 'host') return { kind: 'host' };
     if (direct) return { kind: 'direct' };
     const mesh = facts.mesh?.find(({ text }) => text === port.text);
@@ -74,33 +74,35 @@ export function* findingCandidates(
 
   const exposed = parsePortList(Object.keys(inspect.Config?.ExposedPorts ?? {}), portsMax + 1);
   yield;
-  const own = ownerRef === undefined ? [...published, ...parsePortList(listed, portsMax + 1)] : [];
+  const runtimeListed = ownerRef === undefined ? [...published, ...parsePortList(listed, portsMax + 1)] : [];
   yield;
   const isPublished = ({ text }: ContainerPort): boolean => runtime.has(text);
-  const lent = isPauseOf(network, inspect) && !exposed.some(isPublished) ? published : [];
+  const pausePorts = isPauseOf(network, inspect) && !exposed.some(isPublished) ? published : [];
   // At the limit, published ports take precedence over those that are only exposed.
   const known = [
-    ...new Map([...lent, ...(facts.mesh ?? []), ...own, ...exposed].map((port) => [port.text, port])).values(),
+    ...new Map(
+      [...pausePorts, ...(facts.mesh ?? []), ...runtimeListed, ...exposed].map((port) => [port.text, port]),
+    ).values(),
   ];
   yield;
   const all = sortPorts(known.slice(0, portsMax));
   yield;
   // The engine ignores `-p` on the host network, but the flag still shows which ports the user wants registered.
   const bound = mode === 'host' ? parsePortList(Object.keys(inspect.HostConfig?.PortBindings ?? {})) : [];
-  const isBound = isAmong(bound);
-  const counts = (port: ContainerPort): boolean => bound.length === 0 || isBound(port) || wishes.isNamed(port);
-  const counted = yield* selecting(sortPorts([...bound, ...all]), counts);
-  const found = yield* mapping(counted, (port): Candidate => ({ ...port, reach: reachOf(port) }));
-  const unbound = yield* mapping(
+  const isBound = portMatcher(bound);
+  const counts = (port: ContainerPort): boolean => bound.length === 0 || isBound(port) || portSettings.isNamed(port);
+  const counted = yield* filterSliced(sortPorts([...bound, ...all]), counts);
+  const found = yield* mapSliced(counted, (port): Candidate => ({ ...port, reach: reachOf(port) }));
+  const unbound = yield* mapSliced(
     all.filter((port) => !counts(port)),
     unboundPort,
   );
-  const chosen = chooseDeclared(found, wishes, reachOf, (port) => {
+  const chosen = chooseDeclared(found, portSettings, reachOf, (port) => {
     return isBound(port) || (ownerRef === undefined && reachOf(port).kind === 'published');
   });
   return {
     ...chosen,
-    passedOver: [...unbound, ...chosen.passedOver],
+    excluded: [...unbound, ...chosen.excluded],
     notes: [
       ...chosen.notes,
       ...(known.length > portsMax ? [`at most ${portsMax} ports of a container are read; the others are ignored`] : []),
@@ -114,7 +116,7 @@ function unboundPort({ text, port }: ContainerPort): Skipped {
     port: text,
     reason: `${notPublished}, as other ports of the container are`,
     hint: `publish it, too: -p ${port}:${port}; on the host network that only says which ports count`,
-    set: [byPublishing(text, String(port))],
+    set: [publishSetting(text, String(port))],
     meant: true,
   };
 }

@@ -12,8 +12,8 @@ import {
 import { type ContainerFacts, containerName, shortId } from '../engine/container-facts.ts';
 import { ContainerTemplates } from '../labels/container-templates.ts';
 import type { Template } from '../labels/go-template.ts';
-import { misreadOf } from '../labels/lint.ts';
-import { type Applied, isMetadataKey } from '../labels/parse.ts';
+import { lintVariables } from '../labels/lint.ts';
+import { type EffectiveVariables, isMetadataKey } from '../labels/parse.ts';
 import {
   checksMax,
   containerSizeMax,
@@ -23,13 +23,13 @@ import {
   servicesMax,
   tagsPerServiceMax,
 } from '../limits.ts';
-import { markOf, sealed } from '../reconcile/ownership.ts';
+import { ownershipMeta, withDigest } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
-import { locate, type Place } from './address.ts';
+import { locate, type ServiceLocation } from './address.ts';
 import type { HostBinding } from './bindings.ts';
 import { checkTargetOf, type Endpoint } from './check-target.ts';
-import { buildChecks, type BuiltChecks, type FedCheck } from './checks.ts';
-import { byFlag, byLabel, type Decision, type Setting, type Skipped } from './decisions.ts';
+import { buildChecks, type BuiltChecks, type ManagedCheck } from './checks.ts';
+import { flagSetting, labelSetting, type Decision, type Setting, type Skipped } from './decisions.ts';
 import { buildMeta } from './meta.ts';
 import { defaultId, namesFor, orchestratorName } from './naming.ts';
 import { chooseNetwork } from './networks.ts';
@@ -42,7 +42,7 @@ export interface DesiredService {
   readonly id: string;
   /** The complete definition, including the ownership metadata. */
   readonly definition: ServiceDefinition & { readonly id: string };
-  readonly fed: readonly FedCheck[];
+  readonly managed: readonly ManagedCheck[];
   /** The container port, such as `80/tcp`, or "0" for a service without a port. */
   readonly port: string;
   readonly decisions: readonly Decision[];
@@ -66,8 +66,8 @@ interface ServiceDraft extends Origin {
   readonly id: string;
   /** Identifies the service within its container in the ownership metadata, such as `80/tcp@9002`. */
   readonly portKey: string;
-  readonly located: Place;
-  readonly applied: Applied;
+  readonly located: ServiceLocation;
+  readonly applied: EffectiveVariables;
   /** The decisions about the name, ID, address and port. The name decision is first. */
   readonly decisions: readonly Decision[];
   /** The ID of the main service, if this service is an alias. */
@@ -102,56 +102,56 @@ export class ServiceBuilder {
   }
 
   /** Adds the services of one port and binding. */
-  *adding(
+  *addPortSliced(
     candidate: Candidate,
     binding: HostBinding | undefined,
-    applied: Applied,
-    group: boolean,
+    applied: EffectiveVariables,
+    hasSuffix: boolean,
   ): Generator<void, void> {
     const located = locate(this.#facts, candidate, binding, applied, this.#settings);
     if ('reason' in located) {
       this.skipped.push({ port: candidate.text, ...located });
       return;
     }
-    const further = this.#portsDone.has(candidate.text) && binding !== undefined ? bindingText(binding) : '';
+    const bindingSuffix = this.#portsDone.has(candidate.text) && binding !== undefined ? bindingText(binding) : '';
     this.#portsDone.add(candidate.text);
-    const names = namesFor(this.#facts, candidate, applied, this.#settings, group);
-    const id = this.#chooseId(candidate, applied, further);
-    yield* this.#addingNamed(
+    const names = namesFor(this.#facts, candidate, applied, this.#settings, hasSuffix);
+    const id = this.#chooseId(candidate, applied, bindingSuffix);
+    yield* this.#addNamesSliced(
       names,
       id,
       located,
       applied,
-      group,
+      hasSuffix,
       { candidate, binding },
-      further === '' ? candidate.text : `${candidate.text}@${further}`,
+      bindingSuffix === '' ? candidate.text : `${candidate.text}@${bindingSuffix}`,
     );
   }
 
   /** Adds a service without a port. */
-  *addingPortless(applied: Applied): Generator<void, void> {
+  *addPortlessSliced(applied: EffectiveVariables): Generator<void, void> {
     const located = locate(this.#facts, undefined, undefined, applied, this.#settings);
     if ('reason' in located) {
       this.skipped.push({ port: '', ...located });
       return;
     }
-    const because = (applied.filled('port') ?? applied.filled('register'))!.source;
+    const because = (applied.nonEmpty('port') ?? applied.nonEmpty('register'))!.source;
     const decisions = located.decisions.map((each) =>
-      each.what === 'port' ? { ...each, because, set: [byLabel('SERVICE_PORT')] } : each,
+      each.what === 'port' ? { ...each, because, set: [labelSetting('SERVICE_PORT')] } : each,
     );
     const names = namesFor(this.#facts, undefined, applied, this.#settings, false);
-    const own = applied.filled('id');
+    const own = applied.nonEmpty('id');
     const id = own
       ? { id: own.value, because: own.source }
       : { id: defaultId(this.#facts, 0, 'tcp', this.#settings.hostname), because: 'host name, container name, port' };
     const origin = { candidate: undefined, binding: undefined };
-    yield* this.#addingNamed(names, id, { ...located, decisions }, applied, false, origin, '0');
+    yield* this.#addNamesSliced(names, id, { ...located, decisions }, applied, false, origin, '0');
   }
 
-  #chooseId(candidate: Candidate, applied: Applied, further: string): { id: string; because: string } {
+  #chooseId(candidate: Candidate, applied: EffectiveVariables, bindingSuffix: string): { id: string; because: string } {
     const plain = defaultId(this.#facts, candidate.port, candidate.protocol, this.#settings.hostname);
-    const suffix = further === '' ? '' : `:${further}`;
-    const own = applied.filled('id');
+    const suffix = bindingSuffix === '' ? '' : `:${bindingSuffix}`;
+    const own = applied.nonEmpty('id');
     if (own !== undefined) {
       const id = `${own.value}${suffix}`;
       if (!this.#ids.has(id)) {
@@ -171,12 +171,12 @@ export class ServiceBuilder {
   }
 
   /** Adds the main service, a service for each additional name, and aliases that follow the main service's health. */
-  *#addingNamed(
+  *#addNamesSliced(
     chosen: { readonly names: readonly string[]; readonly because: string },
     id: { readonly id: string; readonly because: string },
-    located: Place,
-    applied: Applied,
-    group: boolean,
+    located: ServiceLocation,
+    applied: EffectiveVariables,
+    hasSuffix: boolean,
     origin: Origin,
     portKey: string,
   ): Generator<void, void> {
@@ -184,7 +184,7 @@ export class ServiceBuilder {
     this.#notes.addAll(located.notes);
     // If the container has several ports, only a port-scoped label sets exactly this value.
     const own = (key: string, value: string): Setting =>
-      byLabel(group && candidate !== undefined ? `SERVICE_${candidate.port}_${key}` : `SERVICE_${key}`, value);
+      labelSetting(hasSuffix && candidate !== undefined ? `SERVICE_${candidate.port}_${key}` : `SERVICE_${key}`, value);
     const push = (
       name: string,
       serviceId: string,
@@ -196,15 +196,15 @@ export class ServiceBuilder {
           what: 'name',
           value: name,
           because: alias?.because ?? chosen.because,
-          set: alias === undefined ? this.#waysToName(own, name, applied) : [byLabel('SERVICE_ALIAS', name)],
+          set: alias === undefined ? this.#nameSettings(own, name, applied) : [labelSetting('SERVICE_ALIAS', name)],
         },
         { what: 'id', value: serviceId, because: id.because, set: [own('ID', serviceId)] },
         ...located.decisions,
       ];
       this.#push({ ...origin, name, id: serviceId, portKey: key, located, applied, decisions, aliasOf: alias?.of });
     };
-    const alias = applied.filled('alias');
-    const suffix = candidate !== undefined && group && alias?.scope.kind === 'all' ? `-${candidate.port}` : '';
+    const alias = applied.nonEmpty('alias');
+    const suffix = candidate !== undefined && hasSuffix && alias?.scope.kind === 'all' ? `-${candidate.port}` : '';
     const aliases = (alias?.value.split(',') ?? []).map((each) => each.trim()).filter((each) => each !== '');
     const names = unique([...chosen.names, ...aliases.map((each) => `${each}${suffix}`)]);
     if (names.length > namesPerPortMax) {
@@ -221,11 +221,15 @@ export class ServiceBuilder {
     }
   }
 
-  #waysToName(own: (key: string, value: string) => Setting, name: string, applied: Applied): readonly Setting[] {
-    const called = applied.filled('name') === undefined ? orchestratorName(this.#facts) : undefined;
-    if (called === undefined || called.name === name) return [own('NAME', name)];
-    const { source } = called;
-    return [own('NAME', called.name), byFlag('nameFrom', source, `names all containers as ${source} does`)];
+  #nameSettings(
+    own: (key: string, value: string) => Setting,
+    name: string,
+    applied: EffectiveVariables,
+  ): readonly Setting[] {
+    const orchestrated = applied.nonEmpty('name') === undefined ? orchestratorName(this.#facts) : undefined;
+    if (orchestrated === undefined || orchestrated.name === name) return [own('NAME', name)];
+    const { source } = orchestrated;
+    return [own('NAME', orchestrated.name), flagSetting('nameFrom', source, `names all containers as ${source} does`)];
   }
 
   /** Builds one service and adds it, unless it is invalid or exceeds a limit. */
@@ -233,7 +237,7 @@ export class ServiceBuilder {
     const { name, id, applied, candidate, decisions } = draft;
     // Rejected services count too, because the limit also bounds the work.
     this.#size += applied.size + name.length;
-    if (!this.#hasRoom()) return;
+    if (!this.#isWithinLimits()) return;
     const refusal = this.#refusalOf(name, id);
     if (refusal !== undefined) {
       this.#refuse(candidate, refusal);
@@ -258,7 +262,7 @@ export class ServiceBuilder {
       return;
     }
     this.#checks += checks.length;
-    if (!this.#hasRoom()) return;
+    if (!this.#isWithinLimits()) return;
     this.#builtIds.add(id);
     this.services.push(service);
   }
@@ -268,8 +272,8 @@ export class ServiceBuilder {
     const network = chooseNetwork(this.#facts.owner ?? this.#facts.inspect, applied, this.#settings);
     const { tags, decision: tagsDecision } = this.#buildTags(draft, network?.name ?? '');
     const meta = this.#buildMeta(draft, network?.name ?? '');
-    const { checks, fed, decisions: checkDecisions } = this.#buildChecks(draft, network?.address);
-    const definition = sealed(
+    const { checks, managed, decisions: checkDecisions } = this.#buildChecks(draft, network?.address);
+    const definition = withDigest(
       {
         id,
         name,
@@ -281,15 +285,15 @@ export class ServiceBuilder {
         ...this.#extras(applied),
         checks,
       },
-      new Set(fed.map((each) => each.checkId)),
+      new Set(managed.map((each) => each.checkId)),
     );
     return {
       id,
       hasDefaultId: id === defaultId(this.#facts, candidate?.port ?? 0, protocolOf(draft), this.#settings.hostname),
-      hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.saidBy === undefined),
+      hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.declaredBy === undefined),
       hasOwnAddress: located.isAddressFromLabel !== true,
       definition,
-      fed,
+      managed,
       port: portKey,
       decisions: [...draft.decisions, tagsDecision, ...checkDecisions],
     };
@@ -301,7 +305,7 @@ export class ServiceBuilder {
     const settings = this.#settings;
     const protocol = protocolOf(draft);
     const tagVariable = applied.get('tags');
-    const tagTemplate = applied.filled('template_tags');
+    const tagTemplate = applied.nonEmpty('template_tags');
     const fromLabels = unique([
       ...splitTags(tagVariable?.value ?? ''),
       ...(tagTemplate ? splitTags(this.#templates.render(tagTemplate.source, tagTemplate.value, network)) : []),
@@ -327,8 +331,8 @@ export class ServiceBuilder {
       value: withoutUrlPasswords(tags.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',')),
       because: tagsBecause || (tags.length === 0 ? 'no label sets any' : `${protocol} port`),
       set: [
-        byLabel(tagVariable?.name ?? 'SERVICE_TAGS', tagVariable && withoutUrlPasswords(tagVariable.value)),
-        ...(settings.tags === '' ? [] : [byFlag('tags', settings.tags)]),
+        labelSetting(tagVariable?.name ?? 'SERVICE_TAGS', tagVariable && withoutUrlPasswords(tagVariable.value)),
+        ...(settings.tags === '' ? [] : [flagSetting('tags', settings.tags)]),
       ],
     };
     return { tags, decision };
@@ -354,7 +358,7 @@ export class ServiceBuilder {
           return isMetadataKey(key) ? [{ key, value, source }] : [];
         }),
       ],
-      markOf({ engine: settings.engine.id, container: this.#facts.inspect.Id, port: portKey }),
+      ownershipMeta({ engine: settings.engine.id, container: this.#facts.inspect.Id, port: portKey }),
     );
     this.#notes.addAll(notes);
     return meta;
@@ -365,14 +369,14 @@ export class ServiceBuilder {
     const { id, located, applied, candidate, binding, aliasOf } = draft;
     if (aliasOf !== undefined) {
       const checkId = `service:${id}`;
-      const because = applied.filled('alias')!.source;
+      const because = applied.nonEmpty('alias')!.source;
       return {
         checks: [{ id: checkId, name: `Alias of ${aliasOf}`, aliasService: aliasOf }],
-        fed: [],
+        managed: [],
         decisions: [{ what: `check ${checkId}`, value: `alias of ${aliasOf}`, because, set: [] }],
       };
     }
-    const endpoint: Endpoint = { facts: this.#facts, candidate, binding, place: located, containerAddress };
+    const endpoint: Endpoint = { facts: this.#facts, candidate, binding, location: located, containerAddress };
     const built = buildChecks(
       {
         serviceId: id,
@@ -383,7 +387,7 @@ export class ServiceBuilder {
         containerPort: candidate?.port ?? located.port,
         target: (protocol) => checkTargetOf(endpoint, protocol, this.#settings),
         note: this.#facts.note,
-        misread: misreadOf(applied),
+        lintMessages: lintVariables(applied),
       },
       applied,
       this.#settings,
@@ -392,7 +396,7 @@ export class ServiceBuilder {
     return built;
   }
 
-  #hasRoom(): boolean {
+  #isWithinLimits(): boolean {
     let limit: string;
     if (this.services.length >= servicesMax) limit = `${servicesMax} services`;
     else if (this.#checks > checksMax) limit = `${checksMax} checks`;
@@ -430,9 +434,9 @@ export class ServiceBuilder {
   }
 
   /** Reads the weights, tag override and token. */
-  #extras(applied: Applied): Partial<ServiceDefinition> {
+  #extras(applied: EffectiveVariables): Partial<ServiceDefinition> {
     const weight = (key: string, min: number): number | undefined => {
-      const variable = applied.filled(key);
+      const variable = applied.nonEmpty(key);
       if (variable === undefined) return undefined;
       const value = /^\d{1,5}$/.test(variable.value) ? Number(variable.value) : -1;
       if (value >= min && value <= 65_535) return value;
@@ -441,7 +445,7 @@ export class ServiceBuilder {
     };
     const passing = weight('weights_passing', 1);
     const warning = weight('weights_warning', 0);
-    const tokenName = applied.filled('token');
+    const tokenName = applied.nonEmpty('token');
     const { tokens } = this.#settings;
     const token = tokenName && Object.hasOwn(tokens, tokenName.value) ? tokens[tokenName.value] : undefined;
     if (tokenName !== undefined && token === undefined) {

@@ -1,5 +1,5 @@
-import type { Variable } from '../labels/parse.ts';
 /** A port that may become a service, and how it can be reached. */
+import type { Variable } from '../labels/parse.ts';
 import type { HostBinding } from './bindings.ts';
 import type { ContainerPort } from './container-port.ts';
 import type { Skipped } from './decisions.ts';
@@ -7,7 +7,7 @@ import type { Skipped } from './decisions.ts';
 export interface Candidate extends ContainerPort {
   readonly reach: Reach;
   /** The variable that declares the port (`label SERVICE_PORT`), if the port does not come from the engine. */
-  readonly saidBy?: Variable;
+  readonly declaredBy?: Variable;
 }
 
 export type Reach =

@@ -5,7 +5,7 @@
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { type ContainerFacts, containerName, ecsLabels, labelsOf, swarmLabels } from '../engine/container-facts.ts';
 import type { ContainerPort } from './container-port.ts';
-import { byLabel, byPublishing, type Skipped } from './decisions.ts';
+import { labelSetting, publishSetting, type Skipped } from './decisions.ts';
 import { ingressNetwork, onlyInternalNetworks } from './networks.ts';
 
 /** The prefix of the most common skip reason, which is logged at debug level. */
@@ -18,13 +18,13 @@ export function whyUnpublished(
   { port, protocol, text }: ContainerPort,
 ): Omit<Skipped, 'port'> {
   const { inspect } = facts;
-  const internally = byLabel(
+  const internally = labelSetting(
     'SERVICE_INTERNAL',
     'true',
     'registers the address that callers on the same container network use',
   );
-  const ignore = byLabel('SERVICE_IGNORE', 'yes', 'says that this is meant');
-  const publish = byPublishing(text, String(port), 'publishes the port on this host');
+  const ignore = labelSetting('SERVICE_IGNORE', 'yes', 'says that this is meant');
+  const publish = publishSetting(text, String(port), 'publishes the port on this host');
   const set = [publish, internally, ignore];
   if (inspect !== network) {
     const owner = containerName(network);
@@ -36,12 +36,12 @@ export function whyUnpublished(
     };
   }
   if (onlyInternalNetworks(facts)) {
-    const asked = inspect.HostConfig?.PortBindings ?? {};
+    const requestedBindings = inspect.HostConfig?.PortBindings ?? {};
     return {
       reason: `${notPublished}: its network is internal, where nothing is published`,
       hint: 'attach it to another network, too, or set SERVICE_INTERNAL=true for callers on the same network',
       set: [internally, ignore],
-      meant: !Object.hasOwn(asked, text) && !(protocol === 'tcp' && Object.hasOwn(asked, port)),
+      meant: !Object.hasOwn(requestedBindings, text) && !(protocol === 'tcp' && Object.hasOwn(requestedBindings, port)),
     };
   }
   const labels = labelsOf(inspect);
@@ -66,7 +66,7 @@ function isOnIngress(inspect: ContainerInspect): boolean {
 
 /** Explains why a container in network mode `none` has no address. */
 export function withoutNetwork(network: ContainerInspect): Omit<Skipped, 'port'> {
-  const set = [byLabel('SERVICE_IP')];
+  const set = [labelSetting('SERVICE_IP')];
   if (!isEcsPause(network)) {
     return {
       reason: 'network mode "none" has no address',

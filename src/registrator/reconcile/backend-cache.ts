@@ -4,30 +4,30 @@
  * over it.
  */
 import type { ServiceDefinition } from '../../model/index.ts';
-import type { HeldService } from '../backend.ts';
+import type { RegisteredService } from '../backend.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { metaKeys, type Ownership, ownershipOf } from './ownership.ts';
 
 interface Entry {
-  readonly held: HeldService;
+  readonly service: RegisteredService;
   readonly owner: Ownership | undefined;
   /** A write failed but may have been applied, so the entry never counts as up to date. */
   readonly uncertain: boolean;
 }
 
-export class HeldView {
+export class BackendCache {
   #entries = new Map<string, Entry>();
   /** The IDs of services with ownership metadata from any engine, by container. */
   #byContainer = new Map<string, Set<string>>();
   /** The IDs that were written while a list request is in progress. */
   #written: Set<string> | undefined;
 
-  get(id: string): HeldService | undefined {
-    return this.#entries.get(id)?.held;
+  get(id: string): RegisteredService | undefined {
+    return this.#entries.get(id)?.service;
   }
 
-  all(): Iterable<HeldService> {
-    return [...this.#entries.values()].map((entry) => entry.held);
+  all(): Iterable<RegisteredService> {
+    return [...this.#entries.values()].map((entry) => entry.service);
   }
 
   /** Returns the IDs of the services that a container on one of these engines owns. */
@@ -43,7 +43,7 @@ export class HeldView {
   }
 
   /** Reloads the cache from the backend's list. */
-  async refresh(list: () => Promise<ReadonlyMap<string, HeldService>>): Promise<void> {
+  async refresh(list: () => Promise<ReadonlyMap<string, RegisteredService>>): Promise<void> {
     const written = new Set<string>();
     this.#written = written;
     try {
@@ -51,8 +51,8 @@ export class HeldView {
       const before = this.#entries;
       this.#entries = new Map();
       this.#byContainer = new Map();
-      for (const [id, held] of listed)
-        if (!written.has(id)) this.#put(id, { held, owner: ownershipOf(held), uncertain: false });
+      for (const [id, service] of listed)
+        if (!written.has(id)) this.#put(id, { service, owner: ownershipOf(service), uncertain: false });
       for (const id of written) {
         const entry = before.get(id);
         if (entry !== undefined) this.#put(id, entry);
@@ -68,9 +68,9 @@ export class HeldView {
   }
 
   /** A read has shown that another owner has replaced or registered this service. */
-  foreign(held: HeldService): void {
-    this.#put(held.id, { held, owner: ownershipOf(held), uncertain: false });
-    this.touch(held.id);
+  recordForeign(service: RegisteredService): void {
+    this.#put(service.id, { service, owner: ownershipOf(service), uncertain: false });
+    this.touch(service.id);
   }
 
   /** Records a successful registration. */
@@ -79,12 +79,12 @@ export class HeldView {
   }
 
   /** Records a failed registration that the backend may still have applied. */
-  unsure(definition: ServiceDefinition & { readonly id: string }): void {
+  recordUncertain(definition: ServiceDefinition & { readonly id: string }): void {
     this.#store(definition, true);
   }
 
   /** Invalidates a service's entry, so that the next reconciliation writes the service again. */
-  doubt(id: string): void {
+  invalidate(id: string): void {
     const entry = this.#entries.get(id);
     if (entry !== undefined) this.#put(id, { ...entry, uncertain: true });
     this.touch(id);
@@ -97,34 +97,34 @@ export class HeldView {
     if (entry?.owner !== undefined) this.#unlink(entry.owner.container, id);
   }
 
-  checkFed(serviceId: string, checkId: string, status: string, output: string): void {
+  recordCheckUpdate(serviceId: string, checkId: string, status: string, output: string): void {
     const entry = this.#entries.get(serviceId);
     if (entry === undefined) return;
-    const checks = new Map(entry.held.checks).set(checkId, { status, output, type: 'ttl' });
-    this.#put(serviceId, { ...entry, held: { ...entry.held, checks } });
+    const checks = new Map(entry.service.checks).set(checkId, { status, output, type: 'ttl' });
+    this.#put(serviceId, { ...entry, service: { ...entry.service, checks } });
     this.touch(serviceId);
   }
 
   /** Returns whether the service is up to date in the backend. */
-  holds(desired: DesiredService): boolean {
+  isUpToDate(desired: DesiredService): boolean {
     const entry = this.#entries.get(desired.id);
     if (entry === undefined || entry.uncertain) return false;
-    const { held } = entry;
+    const { service } = entry;
     const { definition } = desired;
     return (
-      held.name === definition.name &&
-      held.address === definition.address &&
-      held.port === definition.port &&
-      sameMeta(held.meta, definition.meta ?? {}) &&
+      service.name === definition.name &&
+      service.address === definition.address &&
+      service.port === definition.port &&
+      sameMeta(service.meta, definition.meta ?? {}) &&
       // With tag override enabled, other API clients may change the tags.
-      (definition.enableTagOverride === true || sameList(held.tags, definition.tags ?? [])) &&
-      (definition.checks ?? []).every((check) => held.checks.has(check.id!))
+      (definition.enableTagOverride === true || sameList(service.tags, definition.tags ?? [])) &&
+      (definition.checks ?? []).every((check) => service.checks.has(check.id!))
     );
   }
 
   #store(definition: ServiceDefinition & { readonly id: string }, uncertain: boolean): void {
     const known = this.#entries.get(definition.id);
-    const held: HeldService = {
+    const service: RegisteredService = {
       id: definition.id,
       name: definition.name,
       address: definition.address ?? '',
@@ -134,11 +134,11 @@ export class HeldView {
       checks: new Map(
         (definition.checks ?? []).map((check) => [
           check.id!,
-          known?.held.checks.get(check.id!) ?? { status: check.status ?? 'critical', output: '', type: '' },
+          known?.service.checks.get(check.id!) ?? { status: check.status ?? 'critical', output: '', type: '' },
         ]),
       ),
     };
-    this.#put(definition.id, { held, owner: ownershipOf(held), uncertain });
+    this.#put(definition.id, { service, owner: ownershipOf(service), uncertain });
     this.touch(definition.id);
   }
 

@@ -2,11 +2,11 @@
  * Decides whether a container may write a service. Service IDs and check IDs are shared with configuration files, the
  * API and other containers, and an agent silently replaces whatever has the same ID.
  */
-import type { HeldService, Holders } from '../backend.ts';
+import type { RegisteredService, IdOwners } from '../backend.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { ownershipOf } from './ownership.ts';
 
-export interface Writer {
+export interface WriterIdentity {
   readonly container: string;
   /** The IDs that the container's engine has had. */
   readonly engines: ReadonlySet<string>;
@@ -15,11 +15,11 @@ export interface Writer {
 }
 
 /** Returns a note that names the owner of a conflicting ID, or undefined if the service may be written. */
-export function conflictOf(service: DesiredService, holders: Holders, writer: Writer): string | undefined {
-  const held = holders.service;
-  if (held !== undefined && !mayReplace(service, held, writer)) {
-    const advice = held.isFromFile === true ? '' : `, or run "portolan services deregister -id=${held.id}"`;
-    return `service ID ${held.id} is held by ${ownerName(held)}; give the container another SERVICE_ID${advice}`;
+export function conflictOf(service: DesiredService, holders: IdOwners, writer: WriterIdentity): string | undefined {
+  const existing = holders.service;
+  if (existing !== undefined && !mayReplace(service, existing, writer)) {
+    const advice = existing.isFromFile === true ? '' : `, or run "portolan services deregister -id=${existing.id}"`;
+    return `service ID ${existing.id} is held by ${ownerName(existing)}; give the container another SERVICE_ID${advice}`;
   }
   for (const { id } of service.definition.checks ?? []) {
     const serviceId = holders.checks.get(id!);
@@ -34,12 +34,12 @@ export function checkConflict(checkId: string, serviceId: string): string {
   return `check ID ${checkId} is held by ${owner}; give the container another SERVICE_ID`;
 }
 
-function mayReplace(service: DesiredService, held: HeldService, writer: Writer): boolean {
-  if (held.isFromFile === true) return false;
-  const owner = ownershipOf(held);
+function mayReplace(service: DesiredService, existing: RegisteredService, writer: WriterIdentity): boolean {
+  if (existing.isFromFile === true) return false;
+  const owner = ownershipOf(existing);
   // `Claims` resolves conflicts between containers of the same engine.
   if (owner !== undefined && (writer.engines.has(owner.engine) || owner.container === writer.container)) return true;
-  return isLeftover(service, held, writer.importsLeftovers);
+  return isLeftover(service, existing, writer.importsLeftovers);
 }
 
 /**
@@ -47,14 +47,16 @@ function mayReplace(service: DesiredService, held: HeldService, writer: Writer):
  * ownership metadata, so the evidence must be something that labels cannot forge: the default ID, or a port that the
  * engine reports for the container.
  */
-function isLeftover(service: DesiredService, held: HeldService, acceptsAnyAddress: boolean): boolean {
+function isLeftover(service: DesiredService, existing: RegisteredService, acceptsAnyAddress: boolean): boolean {
   const { name, address, port } = service.definition;
   if (service.hasDefaultId) return true;
-  if (!service.hasOwnPort || held.name !== name || held.port !== port) return false;
-  return acceptsAnyAddress || (service.hasOwnAddress && held.address === address);
+  if (!service.hasOwnPort || existing.name !== name || existing.port !== port) return false;
+  return acceptsAnyAddress || (service.hasOwnAddress && existing.address === address);
 }
 
-function ownerName(held: HeldService): string {
-  if (held.isFromFile === true) return 'a service from a configuration file';
-  return ownershipOf(held) === undefined ? 'a service that no container registered' : 'a container of another engine';
+function ownerName(existing: RegisteredService): string {
+  if (existing.isFromFile === true) return 'a service from a configuration file';
+  return ownershipOf(existing) === undefined
+    ? 'a service that no container registered'
+    : 'a container of another engine';
 }

@@ -4,7 +4,7 @@
  */
 import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
 
-export interface LinkStatus {
+export interface ConnectionStatus {
   readonly name: string;
   readonly state: 'connecting' | 'up' | 'down';
   /** The wall-clock time of the last change, in ms. */
@@ -12,7 +12,7 @@ export interface LinkStatus {
   readonly lastError: string | undefined;
 }
 
-interface LinkWords {
+interface ConnectionMessages {
   /** The name of the log field and the prefix of the gauge. */
   readonly key: string;
   readonly up: string;
@@ -20,50 +20,50 @@ interface LinkWords {
   readonly missing: string;
   readonly down: string;
   /** Whether a different error is logged while the connection stays down. */
-  readonly tellsEachReason: boolean;
+  readonly logsEachError: boolean;
 }
 
-export const engineWords: LinkWords = {
+export const engineMessages: ConnectionMessages = {
   key: 'engine',
   up: 'watching the engine',
   missing: 'no engine yet, its containers are registered when it answers',
   down: 'lost the engine, services stay as they are; trying again',
-  tellsEachReason: true,
+  logsEachError: true,
 };
 
-export const backendWords: LinkWords = {
+export const backendMessages: ConnectionMessages = {
   key: 'backend',
   up: 'registering',
   missing: 'no backend yet; trying again',
   down: 'lost the backend; trying again',
-  tellsEachReason: false,
+  logsEachError: false,
 };
 
-export class Link {
+export class ConnectionTracker {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #metrics: Metrics;
-  readonly #words: LinkWords;
+  readonly #messages: ConnectionMessages;
   readonly #changed: () => void;
-  #status: LinkStatus;
+  #status: ConnectionStatus;
   #wasUp = false;
 
   /** @param changed Called when the status has changed. */
   constructor(
     name: string,
-    words: LinkWords,
-    parts: { readonly clock: Clock; readonly logger: Logger; readonly metrics: Metrics },
+    messages: ConnectionMessages,
+    deps: { readonly clock: Clock; readonly logger: Logger; readonly metrics: Metrics },
     changed: () => void,
   ) {
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#metrics = parts.metrics;
-    this.#words = words;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#metrics = deps.metrics;
+    this.#messages = messages;
     this.#changed = changed;
-    this.#status = { name, state: 'connecting', sinceMs: parts.clock.wallMs(), lastError: undefined };
+    this.#status = { name, state: 'connecting', sinceMs: deps.clock.wallMs(), lastError: undefined };
   }
 
-  get status(): LinkStatus {
+  get status(): ConnectionStatus {
     return this.#status;
   }
 
@@ -73,15 +73,15 @@ export class Link {
 
   up(): void {
     this.#wasUp = true;
-    if (!this.isUp) this.#logger.info(this.#words.up, { [this.#words.key]: this.#status.name });
+    if (!this.isUp) this.#logger.info(this.#messages.up, { [this.#messages.key]: this.#status.name });
     this.#change('up', undefined);
   }
 
   down(error: Error): void {
     const { name, state, lastError } = this.#status;
-    if (state !== 'down' || (this.#words.tellsEachReason && lastError !== error.message)) {
-      const words = this.#wasUp ? this.#words.down : this.#words.missing;
-      this.#logger.warn(words, { [this.#words.key]: name, error: error.message });
+    if (state !== 'down' || (this.#messages.logsEachError && lastError !== error.message)) {
+      const messages = this.#wasUp ? this.#messages.down : this.#messages.missing;
+      this.#logger.warn(messages, { [this.#messages.key]: name, error: error.message });
     }
     this.#change('down', error.message);
   }
@@ -90,7 +90,7 @@ export class Link {
     const before = this.#status;
     const sinceMs = before.state === state ? before.sinceMs : this.#clock.wallMs();
     this.#status = { ...before, state, sinceMs, lastError };
-    this.#metrics.gauge(['registrator', `${this.#words.key}_up`], state === 'up' ? 1 : 0);
+    this.#metrics.gauge(['registrator', `${this.#messages.key}_up`], state === 'up' ? 1 : 0);
     if (before.state !== state || before.lastError !== lastError) this.#changed();
   }
 }

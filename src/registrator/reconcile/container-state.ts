@@ -38,7 +38,7 @@ const removingRecheckMs = 1_000;
  * The engine's initial restart delay, in ms. It doubles with each restart and resets after the container has run for
  * ten seconds.
  */
-const restartPauseMs = 100;
+const restartDelayMs = 100;
 /** The time that a start can take on a busy host, in ms. It is not counted as restart delay. */
 const startSlackMs = 2_000;
 /** The offset that shells and the engine add to a signal number in an exit code, and the highest signal number. */
@@ -66,7 +66,7 @@ export function signalNumber(text: string): number | undefined {
   return signalNumbers[name];
 }
 
-export class Lifecycle {
+export class ContainerState {
   /** The times of the most recent starts, oldest first. At most `flapsMax` are kept. */
   readonly #starts: number[] = [];
   #startedAt = '';
@@ -78,17 +78,17 @@ export class Lifecycle {
   /**
    * Records a `kill` event. `inspect` is the latest inspect response, which provides the stop signal and stop timeout.
    */
-  killed(signalText: string | undefined, inspect: ContainerInspect | undefined, nowMs: number): void {
+  recordKill(signalText: string | undefined, inspect: ContainerInspect | undefined, nowMs: number): void {
     const number = signalText === undefined ? undefined : signalNumber(signalText);
     if (number === undefined) return;
-    const own = signalNumber(inspect?.Config?.StopSignal ?? '');
-    if (number !== own && !terminating.has(number)) return;
+    const stopSignal = signalNumber(inspect?.Config?.StopSignal ?? '');
+    if (number !== stopSignal && !terminating.has(number)) return;
     const timeoutMs = (inspect?.Config?.StopTimeout ?? stopTimeoutMsDefault / 1000) * 1000;
     this.#signal = { number, untilMs: nowMs + timeoutMs + stopSlackMs };
   }
 
   /** Records an inspect response. Undefined means that the container was removed. */
-  observed(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): void {
+  observe(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): void {
     const state = inspect?.State;
     if (inspect !== undefined && state?.Running === true) {
       const startedAt = state.StartedAt ?? '';
@@ -97,8 +97,8 @@ export class Lifecycle {
         // The engine's restart count reveals restarts that happened between two inspections.
         const missed = Math.max(1, (inspect.RestartCount ?? 0) - this.#restartCount);
         for (let i = 0; i < (first ? 1 : missed); i++) this.#starts.push(nowMs);
-        const inARow = startsInARow(inspect, nowMs, wallMs);
-        if (inARow.length > this.#starts.length) this.#starts.splice(0, Infinity, ...inARow);
+        const estimated = estimateRecentStarts(inspect, nowMs, wallMs);
+        if (estimated.length > this.#starts.length) this.#starts.splice(0, Infinity, ...estimated);
         this.#startedAt = startedAt;
         this.#restartCount = inspect.RestartCount ?? 0;
         this.#signal = undefined;
@@ -113,13 +113,13 @@ export class Lifecycle {
   }
 
   /** Returns whether all recorded starts have expired, so that this state can be discarded. */
-  forgettable(policy: Policy, nowMs: number): boolean {
+  canBeDiscarded(policy: Policy, nowMs: number): boolean {
     return this.#starts.every((start) => start + policy.flapWindowMs <= nowMs);
   }
 
   /** Returns the verdict for the latest inspect response. */
-  judge(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): Verdict {
-    const loop = this.#loop(policy, nowMs, inspect?.State?.Restarting === true);
+  decide(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): Verdict {
+    const loop = this.#restartLoop(policy, nowMs, inspect?.State?.Restarting === true);
     if (inspect !== undefined && isRunning(inspect)) {
       if (inspect.State?.Paused === true) return { kind: 'present', note: 'the container is paused' };
       const stopping = this.#signal !== undefined && this.#signal.untilMs > nowMs ? this.#signal : undefined;
@@ -145,12 +145,12 @@ export class Lifecycle {
         if (restarting) return { kind: 'kept' };
         return { kind: isFailure(inspect.State?.ExitCode ?? 0) ? 'kept' : 'absent', ...recheck };
       case 'keep-critical': {
-        const leftMs = policy.deregister.keepMs - this.#endedSinceMs(inspect, nowMs, wallMs);
-        if (leftMs <= 0) return { kind: 'absent' };
+        const remainingMs = policy.deregister.keepMs - this.#endedSinceMs(inspect, nowMs, wallMs);
+        if (remainingMs <= 0) return { kind: 'absent' };
         const how = restarting ? 'is between two starts' : 'has ended';
         const oom = inspect?.State?.OOMKilled === true ? ', out of memory' : '';
         const note = `the container ${how}: exit code ${this.#exitCode ?? 'unknown'}${oom}`;
-        return { kind: 'kept', note, recheckMs: leftMs };
+        return { kind: 'kept', note, recheckMs: remainingMs };
       }
     }
   }
@@ -170,15 +170,15 @@ export class Lifecycle {
    * Detects a restart loop. The engine's restart delay grows to a minute, so the oldest start can leave the window
    * before the next start. A container that is waiting to be restarted therefore still counts as looping.
    */
-  #loop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
+  #restartLoop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
     if (policy.flapsMax === 0 || this.#starts.length < policy.flapsMax) return undefined;
     const [first, last] = [this.#starts[0]!, this.#starts.at(-1)!];
     if (last - first >= policy.flapWindowMs) return undefined;
-    const leftMs = (isRestarting ? last : first) + policy.flapWindowMs - nowMs;
-    if (leftMs <= 0) return undefined;
+    const remainingMs = (isRestarting ? last : first) + policy.flapWindowMs - nowMs;
+    if (remainingMs <= 0) return undefined;
     const exit = this.#exitCode === undefined ? '' : `, last exit code ${this.#exitCode}`;
     const note = `restart loop: ${this.#starts.length} starts within ${formatGoDurationMs(policy.flapWindowMs)}${exit}`;
-    return { note, recheckMs: leftMs };
+    return { note, recheckMs: remainingMs };
   }
 }
 
@@ -187,12 +187,12 @@ export class Lifecycle {
  * implies how many restarts preceded it, and no earlier delay was longer. The engine resets its restart count when a
  * user starts the container.
  */
-function startsInARow({ RestartCount = 0, State }: ContainerInspect, nowMs: number, wallMs: number): number[] {
+function estimateRecentStarts({ RestartCount = 0, State }: ContainerInspect, nowMs: number, wallMs: number): number[] {
   const startedMs = Date.parse(State?.StartedAt ?? '');
   const isPausing = State?.Restarting === true;
   // If the delay is still in progress, the elapsed time is a lower bound.
   const pauseMs = (isPausing ? wallMs : startedMs) - Date.parse(State?.FinishedAt ?? '');
-  const pauses = Math.min(RestartCount, 1 + Math.floor(Math.log2((pauseMs - startSlackMs) / restartPauseMs)));
+  const pauses = Math.min(RestartCount, 1 + Math.floor(Math.log2((pauseMs - startSlackMs) / restartDelayMs)));
   if (!(pauses > 0)) return [];
   const lastMs = nowMs - Math.max(0, wallMs - startedMs);
   const starts = isPausing ? pauses : pauses + 1;

@@ -13,7 +13,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { ServiceDefinition } from '../../model/index.ts';
-import type { HeldService } from '../backend.ts';
+import type { RegisteredService } from '../backend.ts';
 
 export const metaKeys = {
   source: 'external-source',
@@ -35,7 +35,7 @@ export interface Ownership {
 }
 
 /** Returns the ownership metadata. {@link withDigest} fills in the digest. */
-export function markOf(ownership: Omit<Ownership, 'digest'>): Record<string, string> {
+export function ownershipMeta(ownership: Omit<Ownership, 'digest'>): Record<string, string> {
   return {
     [metaKeys.source]: sourceName,
     [metaKeys.engine]: ownership.engine,
@@ -48,9 +48,9 @@ export function markOf(ownership: Omit<Ownership, 'digest'>): Record<string, str
 /**
  * Returns the definition with its digest. The statuses of managed checks change often and are excluded from the digest.
  */
-export function sealed<T extends ServiceDefinition>(definition: T, fedCheckIds: ReadonlySet<string>): T {
+export function withDigest<T extends ServiceDefinition>(definition: T, managedCheckIds: ReadonlySet<string>): T {
   const checks = (definition.checks ?? []).map((check) =>
-    check.id !== undefined && fedCheckIds.has(check.id) ? { ...check, status: '' } : check,
+    check.id !== undefined && managedCheckIds.has(check.id) ? { ...check, status: '' } : check,
   );
   const text = JSON.stringify({ ...definition, checks }, sortedKeys);
   const digest = createHash('sha256').update(text).digest('hex').slice(0, digestLength);
@@ -58,11 +58,11 @@ export function sealed<T extends ServiceDefinition>(definition: T, fedCheckIds: 
 }
 
 /** Returns the ownership metadata of a registered service, or undefined if no Portolan registrator owns it. */
-export function ownershipOf(held: Pick<HeldService, 'meta' | 'isFromFile'>): Ownership | undefined {
-  if (held.isFromFile === true) return undefined;
-  const { [metaKeys.engine]: engine, [metaKeys.container]: container, [metaKeys.port]: port } = held.meta;
+export function ownershipOf(service: Pick<RegisteredService, 'meta' | 'isFromFile'>): Ownership | undefined {
+  if (service.isFromFile === true) return undefined;
+  const { [metaKeys.engine]: engine, [metaKeys.container]: container, [metaKeys.port]: port } = service.meta;
   if (engine === undefined || container === undefined || port === undefined || container === '') return undefined;
-  return { engine, container, port, digest: held.meta[metaKeys.digest] ?? '' };
+  return { engine, container, port, digest: service.meta[metaKeys.digest] ?? '' };
 }
 
 /**

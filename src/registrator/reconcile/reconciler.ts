@@ -14,31 +14,38 @@ import {
   type ContainerInspect,
   type DockerEngine,
   type EngineEvent,
-  inTurns,
+  runSliced,
   type Logger,
   type Metrics,
   pacer,
   type Random,
   type Timer,
 } from '../../interfaces/index.ts';
-import { Changes } from '../../lib/index.ts';
+import { ChangeIndex } from '../../lib/index.ts';
 import type { RegistrationBackend } from '../backend.ts';
 import { type ContainerFacts, containerName, isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
-import { EngineFeed } from '../engine/event-stream.ts';
-import { EngineReader, type TaskAddressOf } from '../engine/inspector.ts';
-import { type ContainerExplanation, explain, explainMapping, type Explanation, isMeant, isSought } from '../explain.ts';
-import { fedCheckId } from '../mapping/checks.ts';
-import { type Mapping, mappingContainer } from '../mapping/map-container.ts';
+import { EngineEventStream } from '../engine/event-stream.ts';
+import { EngineInspector, type TaskAddressLookup } from '../engine/inspector.ts';
+import {
+  type ContainerExplanation,
+  explain,
+  explainMapping,
+  type Explanation,
+  matchesContainerRef,
+  isRelevant,
+} from '../explain.ts';
+import { managedCheckId } from '../mapping/checks.ts';
+import { type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
 import { Notes } from '../mapping/notes.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { notPublished } from '../mapping/unpublished.ts';
 import type { HostAddress, RegistratorOptions } from '../options.ts';
-import { comparingDocuments } from '../same-document.ts';
+import { deepEqualSliced } from '../same-document.ts';
 import { type Settings, settingsOf } from '../settings.ts';
-import { BackendLost, BackendWriter } from './backend-writer.ts';
+import { BackendUnavailableError, BackendWriter } from './backend-writer.ts';
 import { Claims } from './claims.ts';
-import { backendWords, engineWords, Link, type LinkStatus } from './connection-status.ts';
-import { Lifecycle, type Verdict } from './container-state.ts';
+import { backendMessages, engineMessages, ConnectionTracker, type ConnectionStatus } from './connection-status.ts';
+import { ContainerState, type Verdict } from './container-state.ts';
 import { leftoverContainer, ownershipOf } from './ownership.ts';
 import { Backoff, Limiter } from './retry.ts';
 
@@ -52,7 +59,7 @@ const retryFirstMs = 500;
 const retryMaxMs = 60_000;
 const backendRetryMaxMs = 15_000;
 /** Podman's `kill` event does not include the signal, so the container is inspected after this delay, in ms. */
-const killLookMs = 500;
+const killRecheckMs = 500;
 /**
  * The retry delay for a service whose ID another owner holds, in ms. Polling is needed because removing that service
  * causes no event.
@@ -61,7 +68,7 @@ const conflictRetryMs = 5_000;
 /** The maximum number of problems that `status` returns. */
 const problemsMax = 100;
 
-export interface RegistratorParts {
+export interface RegistratorDeps {
   readonly engine: DockerEngine;
   readonly backend: RegistrationBackend;
   readonly options: RegistratorOptions;
@@ -70,7 +77,7 @@ export interface RegistratorParts {
   readonly logger: Logger;
   readonly metrics: Metrics;
   /** Looks up the address of a container whose network the engine does not manage, such as an ECS awsvpc task. */
-  readonly taskAddress?: TaskAddressOf;
+  readonly taskAddress?: TaskAddressLookup;
   /** Called for each engine event as it arrives. */
   readonly onEngineEvent?: (event: EngineEvent) => void;
   /** Called when the engine connects or reconnects. */
@@ -78,8 +85,8 @@ export interface RegistratorParts {
 }
 
 export interface RegistratorStatus {
-  readonly engine: LinkStatus;
-  readonly backend: LinkStatus;
+  readonly engine: ConnectionStatus;
+  readonly backend: ConnectionStatus;
   /** The engine ID in the ownership metadata. It is "" until the engine has been reached. */
   readonly engineId: string;
   /** The number of tracked containers, whether running or not. */
@@ -118,13 +125,13 @@ export interface Registrator {
 }
 
 /** @throws TemplateError if a template is invalid. The caller should validate the options first. */
-export function createRegistrator(parts: RegistratorParts): Registrator {
-  return new Reconciler(parts);
+export function createRegistrator(deps: RegistratorDeps): Registrator {
+  return new Reconciler(deps);
 }
 
 interface ContainerRecord {
   readonly id: string;
-  readonly lifecycle: Lifecycle;
+  readonly lifecycle: ContainerState;
   readonly backoff: Backoff;
   working: Promise<void> | undefined;
   again: boolean;
@@ -159,16 +166,16 @@ interface ContainerRecord {
 }
 
 class Reconciler implements Registrator {
-  readonly #parts: RegistratorParts;
+  readonly #deps: RegistratorDeps;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: RegistratorOptions;
-  readonly #feed: EngineFeed;
-  readonly #reader: EngineReader;
+  readonly #eventStream: EngineEventStream;
+  readonly #inspector: EngineInspector;
   readonly #writer: BackendWriter;
-  readonly #engineLink: Link;
-  readonly #backendLink: Link;
-  readonly #changes = new Changes();
+  readonly #engineConnection: ConnectionTracker;
+  readonly #backendConnection: ConnectionTracker;
+  readonly #changes = new ChangeIndex();
   readonly #claims = new Claims();
   readonly #limiter = new Limiter(workersMax);
   readonly #records = new Map<string, ContainerRecord>();
@@ -180,59 +187,63 @@ class Reconciler implements Registrator {
   readonly #stopping = new AbortController();
   readonly #backendBackoff: Backoff;
   #settings: Settings | undefined;
-  #following: Promise<void> | undefined;
-  #full: Promise<void> | undefined;
+  #eventLoop: Promise<void> | undefined;
+  #fullRun: Promise<void> | undefined;
   #fullAgain = false;
-  #slow: Timer | undefined;
-  #probe: Timer | undefined;
+  #resyncTimer: Timer | undefined;
+  #backendRetryTimer: Timer | undefined;
   #reconciledMs: number | undefined;
 
-  constructor(parts: RegistratorParts) {
-    this.#parts = parts;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#options = parts.options;
+  constructor(deps: RegistratorDeps) {
+    this.#deps = deps;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#options = deps.options;
     // Each request in progress adds a listener. The limiter bounds their number.
     setMaxListeners(0, this.#stopping.signal);
-    this.#feed = new EngineFeed(parts.engine, parts.clock, parts.random);
-    this.#backendBackoff = new Backoff(parts.random, retryFirstMs, backendRetryMaxMs);
-    this.#engineLink = new Link(parts.engine.endpoint, engineWords, parts, () => this.#changes.rise());
-    this.#backendLink = new Link(parts.backend.name, backendWords, parts, () => this.#changes.rise());
-    this.#reader = new EngineReader(parts, this.#stopping.signal);
+    this.#eventStream = new EngineEventStream(deps.engine, deps.clock, deps.random);
+    this.#backendBackoff = new Backoff(deps.random, retryFirstMs, backendRetryMaxMs);
+    this.#engineConnection = new ConnectionTracker(deps.engine.endpoint, engineMessages, deps, () =>
+      this.#changes.increment(),
+    );
+    this.#backendConnection = new ConnectionTracker(deps.backend.name, backendMessages, deps, () =>
+      this.#changes.increment(),
+    );
+    this.#inspector = new EngineInspector(deps, this.#stopping.signal);
     this.#writer = new BackendWriter({
-      ...parts,
+      ...deps,
       stopping: this.#stopping.signal,
       lost: (error) => this.#backendLost(error),
     });
   }
 
   start(): void {
-    if (this.#following !== undefined) return;
-    this.#following = this.#feed.follow(
+    if (this.#eventLoop !== undefined) return;
+    this.#eventLoop = this.#eventStream.follow(
       {
-        prepare: async (signal) => void (await this.#learnEngine(signal)),
+        prepare: async (signal) => void (await this.#identifyEngine(signal)),
         opened: () => {
-          this.#engineLink.up();
-          this.#parts.onEngineUp?.();
+          this.#engineConnection.up();
+          this.#deps.onEngineUp?.();
           this.#runFull();
         },
-        lost: (error) => this.#engineLink.down(error),
+        lost: (error) => this.#engineConnection.down(error),
         event: (event) => this.#onEvent(event),
       },
       this.#stopping.signal,
     );
-    this.#armSlowTimer();
+    this.#scheduleResync();
   }
 
   async stop(mode: StopMode): Promise<void> {
     this.#stopping.abort(new Error('the registrator stops'));
-    this.#slow?.cancel();
-    this.#probe?.cancel();
+    this.#resyncTimer?.cancel();
+    this.#backendRetryTimer?.cancel();
     for (const record of this.#records.values()) record.timer?.cancel();
-    await this.#following;
-    await this.#full;
+    await this.#eventLoop;
+    await this.#fullRun;
     await Promise.all([...this.#records.values()].map(async (record) => record.working));
-    if (mode === 'deregister-all') await this.#writer.farewell(this.#engineIds);
+    if (mode === 'deregister-all') await this.#writer.deregisterAll(this.#engineIds);
   }
 
   reconcile(): void {
@@ -246,14 +257,14 @@ class Reconciler implements Registrator {
         if (problems.length < problemsMax) problems.push({ container: record.name, text });
     }
     return {
-      engine: this.#engineLink.status,
-      backend: this.#backendLink.status,
+      engine: this.#engineConnection.status,
+      backend: this.#backendConnection.status,
       engineId: this.#settings?.engine.id ?? '',
       containers: this.#records.size,
-      services: [...this.#writer.view.all()].flatMap((held) => {
-        const owner = ownershipOf(held);
+      services: [...this.#writer.cache.all()].flatMap((service) => {
+        const owner = ownershipOf(service);
         if (owner === undefined || !this.#engineIds.has(owner.engine)) return [];
-        return [{ id: held.id, name: held.name, container: owner.container }];
+        return [{ id: service.id, name: service.name, container: owner.container }];
       }),
       problems,
       reconciledMs: this.#reconciledMs,
@@ -261,16 +272,17 @@ class Reconciler implements Registrator {
   }
 
   async explain(containerRef?: string): Promise<Explanation> {
-    const settings = this.#settings ?? (await this.#learnEngine());
+    const settings = this.#settings ?? (await this.#identifyEngine());
     // The stored explanations may be stale while either connection is down.
-    const records = this.#engineLink.isUp && this.#backendLink.isUp ? this.#records : new Map<string, never>();
+    const records =
+      this.#engineConnection.isUp && this.#backendConnection.isUp ? this.#records : new Map<string, never>();
     return explain(
-      this.#reader,
+      this.#inspector,
       settings,
       {
         get: (id) => records.get(id)?.explanation,
         all: () => [...records.values()].flatMap(({ id, explanation }) => (explanation ? [[id, explanation]] : [])),
-        find: (ref) => [...records.values()].find(({ id, name }) => isMeant(ref, id, name))?.explanation,
+        find: (ref) => [...records.values()].find(({ id, name }) => matchesContainerRef(ref, id, name))?.explanation,
       },
       containerRef,
     );
@@ -278,7 +290,7 @@ class Reconciler implements Registrator {
 
   containerNames(): readonly string[] {
     return [...this.#records.values()]
-      .filter(({ explanation }) => explanation !== undefined && isSought(explanation))
+      .filter(({ explanation }) => explanation !== undefined && isRelevant(explanation))
       .map(({ name }) => name);
   }
 
@@ -294,13 +306,13 @@ class Reconciler implements Registrator {
 
   #backendLost(error: Error): void {
     if (this.#stopping.signal.aborted) return;
-    this.#backendLink.down(error);
-    this.#probe?.cancel();
-    this.#probe = this.#clock.after(this.#backendBackoff.next(), () => this.#runFull());
+    this.#backendConnection.down(error);
+    this.#backendRetryTimer?.cancel();
+    this.#backendRetryTimer = this.#clock.after(this.#backendBackoff.next(), () => this.#runFull());
   }
 
-  async #learnEngine(signal?: AbortSignal): Promise<Settings> {
-    const engine = await this.#reader.identify(signal);
+  async #identifyEngine(signal?: AbortSignal): Promise<Settings> {
+    const engine = await this.#inspector.identify(signal);
     this.#engineIds.add(engine.id);
     const old = this.#settings;
     if (old?.engine.id === engine.id && old.engine.name === engine.name && old.engine.podman === engine.podman) {
@@ -317,24 +329,24 @@ class Reconciler implements Registrator {
 
   #onEvent(event: EngineEvent): void {
     const { ID, Attributes: attributes } = event.Actor;
-    this.#parts.onEngineEvent?.(event);
+    this.#deps.onEngineEvent?.(event);
     if (event.Type === 'network') {
       const container = attributes['container'];
-      if (container !== undefined) this.#poke(container, true, event);
+      if (container !== undefined) this.#enqueue(container, true, event);
       return;
     }
     const action = event.Action.split(':', 1)[0]!;
-    this.#parts.metrics.count(['registrator', 'event'], 1, [{ name: 'action', value: action }]);
+    this.#deps.metrics.count(['registrator', 'event'], 1, [{ name: 'action', value: action }]);
     if (action === 'oom') {
       this.#logger.warn('a container ran out of memory', { container: attributes['name'] ?? shortId(ID) });
       return;
     }
     if (action === 'kill') {
       const record = this.#recordOf(ID);
-      record.lifecycle.killed(attributes['signal'], record.inspect, this.#clock.monotonicMs());
+      record.lifecycle.recordKill(attributes['signal'], record.inspect, this.#clock.monotonicMs());
       // The signal is unknown, so the container is inspected later to see whether it has exited.
       if (attributes['signal'] === undefined) {
-        this.#wakeLater(record, killLookMs);
+        this.#enqueueLater(record, killRecheckMs);
         return;
       }
       // No action is needed yet, and an inspect request would block while the engine tears down the container.
@@ -345,92 +357,95 @@ class Reconciler implements Registrator {
       const exitCode = Number(attributes['exitCode'] ?? 0);
       record.ended = action === 'die' ? { exitCode, atMs: Number(event.timeNano) / 1e6 } : undefined;
     }
-    this.#poke(ID, true, event);
-    for (const dependent of this.#dependents.get(ID) ?? []) this.#poke(dependent, true);
+    this.#enqueue(ID, true, event);
+    for (const dependent of this.#dependents.get(ID) ?? []) this.#enqueue(dependent, true);
   }
 
   // Full reconciliation
 
-  #armSlowTimer(): void {
-    const delayMs = this.#options.resyncMs * (0.9 + this.#parts.random.next() * 0.2);
-    this.#slow = this.#clock.after(delayMs, () => {
+  #scheduleResync(): void {
+    const delayMs = this.#options.resyncMs * (0.9 + this.#deps.random.next() * 0.2);
+    this.#resyncTimer = this.#clock.after(delayMs, () => {
       this.#runFull();
-      this.#armSlowTimer();
+      this.#scheduleResync();
     });
   }
 
   #runFull(): void {
     if (this.#stopping.signal.aborted) return;
-    if (this.#full !== undefined) {
+    if (this.#fullRun !== undefined) {
       this.#fullAgain = true;
       return;
     }
     this.#fullAgain = false;
     // Any remaining error comes from a malformed engine response, which must not crash the agent.
-    const confused = (error: Error): void => {
-      this.#engineLink.down(error);
-      this.#feed.restart(error);
+    const onUnexpectedError = (error: Error): void => {
+      this.#engineConnection.down(error);
+      this.#eventStream.restart(error);
     };
-    this.#full = this.#reconcileAll()
-      .catch(confused)
+    this.#fullRun = this.#reconcileAll()
+      .catch(onUnexpectedError)
       .then(() => {
-        this.#full = undefined;
+        this.#fullRun = undefined;
         if (this.#fullAgain) this.#runFull();
       });
   }
 
   async #reconcileAll(): Promise<void> {
-    if (!this.#engineLink.isUp) return;
-    const [listed, refreshed] = await Promise.allSettled([this.#reader.list({ all: false }), this.#writer.refresh()]);
+    if (!this.#engineConnection.isUp) return;
+    const [listed, refreshed] = await Promise.allSettled([
+      this.#inspector.list({ all: false }),
+      this.#writer.refresh(),
+    ]);
     if (this.#stopping.signal.aborted) return;
     if (listed.status === 'rejected') {
       const error = listed.reason as Error;
       // The stream may appear open on a dead connection. Reopening it triggers another list.
-      this.#engineLink.down(error);
-      this.#feed.restart(error);
+      this.#engineConnection.down(error);
+      this.#eventStream.restart(error);
       return;
     }
     if (refreshed.status === 'rejected') {
       const error = refreshed.reason as Error;
-      if (!(error instanceof BackendLost)) this.#backendLost(error);
+      if (!(error instanceof BackendUnavailableError)) this.#backendLost(error);
       return;
     }
-    this.#probe?.cancel();
+    this.#backendRetryTimer?.cancel();
     this.#backendBackoff.reset();
-    this.#backendLink.up();
+    this.#backendConnection.up();
     const running = new Set(listed.value.map(({ Id }) => Id));
     this.#adoptClaims(running);
     const { deregister } = this.#options;
     // With `never`, the registrator does not remove the services of containers that no longer exist.
-    const owners = this.#writer.view
+    const owners = this.#writer.cache
       .owners(this.#engineIds)
       .filter((id) => deregister.kind !== 'never' || this.#records.has(id));
     const ids = new Set([...running, ...owners, ...this.#records.keys(), ...this.#pending]);
     this.#pending.clear();
     const work = [...ids].map(async (id) => {
-      this.#poke(id, false);
+      this.#enqueue(id, false);
       await this.#records.get(id)?.working;
     });
     await Promise.all(work);
-    if (this.#options.importLeftovers && this.#backendLink.isUp) await this.#removeLeftovers();
-    if (this.#backendLink.isUp && this.#engineLink.isUp) {
+    if (this.#options.importLeftovers && this.#backendConnection.isUp) await this.#removeLeftovers();
+    if (this.#backendConnection.isUp && this.#engineConnection.isUp) {
       const isFirst = this.#reconciledMs === undefined;
       this.#reconciledMs = this.#clock.wallMs();
-      if (isFirst) this.#changes.rise();
+      if (isFirst) this.#changes.increment();
     }
-    this.#parts.metrics.gauge(['registrator', 'containers'], this.#records.size);
+    this.#deps.metrics.gauge(['registrator', 'containers'], this.#records.size);
   }
 
   /** Claims the ID of each registered service for its container before another container can request it. */
   #adoptClaims(running: ReadonlySet<string>): void {
-    for (const held of this.#writer.view.all()) {
-      const owner = ownershipOf(held);
-      if (owner === undefined || !this.#engineIds.has(owner.engine) || this.#claims.holder(held.id) !== undefined)
+    for (const service of this.#writer.cache.all()) {
+      const owner = ownershipOf(service);
+      if (owner === undefined || !this.#engineIds.has(owner.engine) || this.#claims.holder(service.id) !== undefined)
         continue;
       const weak = !running.has(owner.container);
       if (weak && this.#options.deregister.kind === 'never') continue;
-      this.#claims.take(held.id, owner.container, weak);
-      this.#recordOf(owner.container).claims.add(held.id);
+      this.#claims.take(service.id, owner.container, weak);
+      this.#recordOf(owner.container).claims.add(service.id);
     }
   }
 
@@ -439,15 +454,15 @@ class Reconciler implements Registrator {
    * claims.
    */
   async #removeLeftovers(): Promise<void> {
-    for (const held of this.#writer.view.all()) {
-      if (ownershipOf(held) !== undefined || this.#claims.holder(held.id) !== undefined) continue;
-      const container = leftoverContainer(held.id, this.#options.hostname);
+    for (const service of this.#writer.cache.all()) {
+      if (ownershipOf(service) !== undefined || this.#claims.holder(service.id) !== undefined) continue;
+      const container = leftoverContainer(service.id, this.#options.hostname);
       if (container === undefined) continue;
       try {
-        if (!(await this.#writer.deregister(held.id, undefined))) continue;
-        this.#logger.info('removed a leftover of another registrator', { service: held.id, container });
+        if (!(await this.#writer.deregister(service.id, undefined))) continue;
+        this.#logger.info('removed a leftover of another registrator', { service: service.id, container });
       } catch (error) {
-        this.#logger.warn('could not remove a leftover', { service: held.id, error: (error as Error).message });
+        this.#logger.warn('could not remove a leftover', { service: service.id, error: (error as Error).message });
         return;
       }
     }
@@ -460,8 +475,8 @@ class Reconciler implements Registrator {
     if (record === undefined) {
       record = {
         id,
-        lifecycle: new Lifecycle(),
-        backoff: new Backoff(this.#parts.random, retryFirstMs, retryMaxMs),
+        lifecycle: new ContainerState(),
+        backoff: new Backoff(this.#deps.random, retryFirstMs, retryMaxMs),
         working: undefined,
         again: false,
         timer: undefined,
@@ -484,11 +499,11 @@ class Reconciler implements Registrator {
   }
 
   /** Schedules a step for a container. If its worker is busy, the step runs after the current one. */
-  #poke(id: string, urgent: boolean, event?: EngineEvent): void {
+  #enqueue(id: string, urgent: boolean, event?: EngineEvent): void {
     if (this.#stopping.signal.aborted) return;
     // The state is unknown while the engine or the backend is down, so the container is left to the next full
     // reconciliation.
-    if (!this.#backendLink.isUp || !this.#engineLink.isUp) {
+    if (!this.#backendConnection.isUp || !this.#engineConnection.isUp) {
       this.#pending.add(id);
       return;
     }
@@ -517,9 +532,9 @@ class Reconciler implements Registrator {
   #failed(record: ContainerRecord, error: Error): void {
     if (this.#stopping.signal.aborted) return;
     // When the connection is restored, a full reconciliation inspects every known container.
-    if (error instanceof BackendLost || !this.#engineLink.isUp) return;
+    if (error instanceof BackendUnavailableError || !this.#engineConnection.isUp) return;
     const delayMs = record.backoff.next();
-    this.#parts.metrics.count(['registrator', 'error']);
+    this.#deps.metrics.count(['registrator', 'error']);
     this.#logger.warn('could not bring a container up to date; trying again', {
       container: record.name,
       error: error.message,
@@ -527,13 +542,13 @@ class Reconciler implements Registrator {
     });
     record.problems = [error.message];
     if (record.explanation !== undefined) record.explanation = { ...record.explanation, notes: record.problems };
-    this.#changes.rise();
-    this.#wakeLater(record, delayMs);
+    this.#changes.increment();
+    this.#enqueueLater(record, delayMs);
   }
 
-  #wakeLater(record: ContainerRecord, delayMs: number): void {
+  #enqueueLater(record: ContainerRecord, delayMs: number): void {
     record.timer?.cancel();
-    record.timer = this.#clock.after(delayMs, () => this.#poke(record.id, true));
+    record.timer = this.#clock.after(delayMs, () => this.#enqueue(record.id, true));
   }
 
   /**
@@ -569,36 +584,36 @@ class Reconciler implements Registrator {
   /** Inspects a container once and applies the result. */
   async #step(record: ContainerRecord): Promise<void> {
     const settings = this.#settings!;
-    const inspect = this.#takeEnded(record) ?? (await this.#reader.inspect(record.id));
+    const inspect = this.#takeEnded(record) ?? (await this.#inspector.inspect(record.id));
     const nowMs = this.#clock.monotonicMs();
     record.inspect = inspect;
     if (inspect !== undefined) record.name = containerName(inspect);
     const wallMs = this.#clock.wallMs();
-    record.lifecycle.observed(inspect, settings, nowMs, wallMs);
-    const verdict = record.lifecycle.judge(inspect, settings, nowMs, wallMs);
+    record.lifecycle.observe(inspect, settings, nowMs, wallMs);
+    const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs);
     let mapping: Mapping | undefined = { services: [], skipped: [], notes: [] };
     if (verdict.kind === 'present') {
       this.#noteHealth(record, inspect!);
-      record.facts = await this.#reader.factsOf(inspect!, record.healthyRun, verdict.note);
+      record.facts = await this.#inspector.factsOf(inspect!, record.healthyRun, verdict.note);
       mapping = await this.#map(record, record.facts, settings);
     } else if (verdict.kind === 'kept') {
       const { facts } = record;
       // The services stay unchanged, unless a note must be added and the facts to rebuild them are available.
       if (verdict.note === undefined) mapping = undefined;
       else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note: verdict.note }, settings);
-      else if (this.#areMarked(record)) mapping = undefined;
+      else if (this.#haveStateCheck(record)) mapping = undefined;
     }
     const weak = verdict.kind === 'kept';
     let recheckMs = verdict.recheckMs;
     if (mapping === undefined) {
-      for (const id of this.#writer.view.ownedBy(record.id, this.#engineIds)) this.#claim(record, id, true);
+      for (const id of this.#writer.cache.ownedBy(record.id, this.#engineIds)) this.#claim(record, id, true);
     } else {
       const { hasConflict } = await this.#apply(record, mapping, weak);
       if (hasConflict) recheckMs = Math.min(recheckMs ?? Infinity, conflictRetryMs);
     }
-    this.#remember(record, verdict.kind, mapping);
-    this.#link(record, inspect === undefined ? undefined : networkOwnerOf(inspect));
-    if (recheckMs !== undefined && record.timer === undefined) this.#wakeLater(record, recheckMs);
+    this.#storeExplanation(record, verdict.kind, mapping);
+    this.#setNetworkOwner(record, inspect === undefined ? undefined : networkOwnerOf(inspect));
+    if (recheckMs !== undefined && record.timer === undefined) this.#enqueueLater(record, recheckMs);
     this.#forgetWhenDone(record, verdict.kind, nowMs);
   }
 
@@ -606,9 +621,9 @@ class Reconciler implements Registrator {
    * Returns whether all of the container's services already have a container state check from before the registrator
    * restarted.
    */
-  #areMarked(record: ContainerRecord): boolean {
-    const { view } = this.#writer;
-    return view.ownedBy(record.id, this.#engineIds).every((id) => view.get(id)!.checks.has(fedCheckId.state(id)));
+  #haveStateCheck(record: ContainerRecord): boolean {
+    const { cache: view } = this.#writer;
+    return view.ownedBy(record.id, this.#engineIds).every((id) => view.get(id)!.checks.has(managedCheckId.state(id)));
   }
 
   /**
@@ -618,19 +633,19 @@ class Reconciler implements Registrator {
   async #map(record: ContainerRecord, facts: ContainerFacts, settings: Settings): Promise<Mapping> {
     const hostAddress = settings.hostAddress();
     const last = record.mapped;
-    const comparing = comparingDocuments([last?.facts, last?.hostAddress], [facts, hostAddress]);
-    if (last?.settings === settings && (await inTurns(this.#clock, comparing))) {
+    const comparing = deepEqualSliced([last?.facts, last?.hostAddress], [facts, hostAddress]);
+    if (last?.settings === settings && (await runSliced(this.#clock, comparing))) {
       // Keep the newer of the two equal documents, because the record references it too.
       record.mapped = { ...last, facts };
       return last.mapping;
     }
-    const mapping = await inTurns(this.#clock, mappingContainer(facts, settings));
+    const mapping = await runSliced(this.#clock, mapContainerSliced(facts, settings));
     record.mapped = { facts, settings, hostAddress, mapping };
     return mapping;
   }
 
   /** Stores the explanation of the step. */
-  #remember(record: ContainerRecord, kind: Verdict['kind'], mapping: Mapping | undefined): void {
+  #storeExplanation(record: ContainerRecord, kind: Verdict['kind'], mapping: Mapping | undefined): void {
     const { explanation: before, problems } = record;
     // A removed container is described by its last known facts.
     const inspect = record.inspect ?? (kind === 'kept' ? record.facts?.inspect : undefined);
@@ -641,7 +656,7 @@ class Reconciler implements Registrator {
       const state = record.inspect === undefined ? 'removed' : after.state;
       record.explanation = { ...after, state, startedAt: '', services, skipped: mapping?.skipped ?? [] };
     } else record.explanation = after;
-    if (record.inspect === undefined || !isDeepStrictEqual(record.explanation, before)) this.#changes.rise();
+    if (record.inspect === undefined || !isDeepStrictEqual(record.explanation, before)) this.#changes.increment();
   }
 
   #claim(record: ContainerRecord, id: string, weak: boolean): string | undefined {
@@ -653,7 +668,7 @@ class Reconciler implements Registrator {
     const status = inspect.State?.Health?.Status;
     const run = inspect.State?.StartedAt ?? '';
     // After a registrator restart, a container that is already registered must have been healthy earlier.
-    const inherited = status !== 'starting' && this.#writer.view.ownedBy(record.id, this.#engineIds).length > 0;
+    const inherited = status !== 'starting' && this.#writer.cache.ownedBy(record.id, this.#engineIds).length > 0;
     if (status === 'healthy' || (record.facts === undefined && inherited)) record.healthyRun = run;
   }
 
@@ -691,12 +706,12 @@ class Reconciler implements Registrator {
         found.push(conflict);
         wanted.delete(service.id);
       } catch (error) {
-        if (error instanceof BackendLost) throw error;
+        if (error instanceof BackendUnavailableError) throw error;
         failure ??= error as Error;
       }
     }
     // Old services are removed last, so that after an ID change the new service exists before the old one is removed.
-    for (const id of this.#writer.view.ownedBy(record.id, this.#engineIds)) {
+    for (const id of this.#writer.cache.ownedBy(record.id, this.#engineIds)) {
       if (wanted.has(id) || awaited.has(id)) continue;
       if (this.#claim(record, id, false) !== undefined) continue;
       await paced();
@@ -706,9 +721,9 @@ class Reconciler implements Registrator {
     for (const id of record.claims) {
       if (wanted.has(id) || awaited.has(id)) continue;
       record.claims.delete(id);
-      for (const waiting of this.#claims.release(id, record.id)) this.#poke(waiting, true);
+      for (const waiting of this.#claims.release(id, record.id)) this.#enqueue(waiting, true);
     }
-    this.#writer.keepFed(record.id, mapping.services);
+    this.#writer.pruneCheckUpdates(record.id, mapping.services);
     const notes = new Notes();
     notes.addAll(found);
     const problems = [...mapping.notes, ...notes.list()];
@@ -728,12 +743,12 @@ class Reconciler implements Registrator {
     for (const { port, reason, hint, set, meant } of mapping.skipped) {
       const fields = { container: record.name, ...(port === '' ? {} : { port }), hint };
       // Unpublished ports, and intentional skips that no setting changes, are logged at debug level.
-      const isNews = !reason.startsWith(notPublished) && !(meant && set.length === 0);
-      this.#logger[isNews ? 'info' : 'debug'](`not registered: ${reason}`, fields);
+      const isNotable = !reason.startsWith(notPublished) && !(meant && set.length === 0);
+      this.#logger[isNotable ? 'info' : 'debug'](`not registered: ${reason}`, fields);
     }
   }
 
-  #link(record: ContainerRecord, owner: string | undefined): void {
+  #setNetworkOwner(record: ContainerRecord, owner: string | undefined): void {
     if (record.owner === owner) return;
     if (record.owner !== undefined) {
       const dependents = this.#dependents.get(record.owner);
@@ -754,12 +769,12 @@ class Reconciler implements Registrator {
     if (kind === 'kept' && !(gone && never)) return;
     if (record.inspect !== undefined && (isRunning(record.inspect) || record.inspect.State?.Restarting === true))
       return;
-    if (!gone && !record.lifecycle.forgettable(this.#settings!, nowMs)) return;
-    this.#link(record, undefined);
+    if (!gone && !record.lifecycle.canBeDiscarded(this.#settings!, nowMs)) return;
+    this.#setNetworkOwner(record, undefined);
     for (const id of record.claims) {
-      for (const waiting of this.#claims.release(id, record.id)) this.#poke(waiting, true);
+      for (const waiting of this.#claims.release(id, record.id)) this.#enqueue(waiting, true);
     }
-    this.#writer.keepFed(record.id, []);
+    this.#writer.pruneCheckUpdates(record.id, []);
     this.#records.delete(record.id);
   }
 }

@@ -43,9 +43,9 @@ export function withDeadline<T>(
       reject(signal.reason as Error);
       return;
     }
-    const own = new AbortController();
+    const controller = new AbortController();
     const abort = (reason: Error): void => {
-      own.abort(reason);
+      controller.abort(reason);
       settle();
       reject(reason);
     };
@@ -56,7 +56,7 @@ export function withDeadline<T>(
       signal.removeEventListener('abort', onAbort);
     };
     signal.addEventListener('abort', onAbort, { once: true });
-    request(own.signal).then(
+    request(controller.signal).then(
       (value) => {
         settle();
         resolve(value);

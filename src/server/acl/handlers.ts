@@ -1,5 +1,5 @@
-import { byteStringFromUtf8 } from '../../lib/index.ts';
 /** Builds the handlers of all `ACL.*` methods, including `ACL.Authorize`, which reports a token's permissions. */
+import { byteStringFromUtf8 } from '../../lib/index.ts';
 import {
   type ACLAuthorizationRequest,
   type AclCalls,
@@ -28,14 +28,14 @@ export function aclHandlers(endpoint: AclEndpoint): Handlers<keyof AclCalls> {
     ...legacyHandlers(endpoint),
     'ACL.Authorize': async (request) => {
       requireDatacenter(endpoint, request);
-      await endpoint.resolver.learn(request.Token ?? '');
+      await endpoint.resolver.prefetch(request.Token ?? '');
       const authorizer = endpoint.resolver.resolve(request.Token ?? '');
       if (request.Requests.length > authorizationsMax) {
         throw new CallError(`Refusing to process more than ${authorizationsMax} authorizations at once`);
       }
-      return request.Requests.map((asked) => ({
-        ...asked,
-        Allow: authorizer === null || isAllowed(authorizer, asked),
+      return request.Requests.map((authorization) => ({
+        ...authorization,
+        Allow: authorizer === null || isAllowed(authorizer, authorization),
       }));
     },
     'ACL.ReplicationStatus': (request) => {
@@ -48,9 +48,9 @@ export function aclHandlers(endpoint: AclEndpoint): Handlers<keyof AclCalls> {
 
 /** Replaces each handler with one that fails, for use when ACLs are disabled. */
 function disabled<M extends CallName>(handlers: Handlers<M>): Handlers<M> {
-  const refuse = (): Promise<never> => Promise.reject(new CallError('ACL support disabled'));
+  const reject = (): Promise<never> => Promise.reject(new CallError('ACL support disabled'));
   return Object.fromEntries(
-    Object.keys(handlers).map((name): [string, Handler<M>] => [name, refuse]),
+    Object.keys(handlers).map((name): [string, Handler<M>] => [name, reject]),
   ) as unknown as Handlers<M>;
 }
 

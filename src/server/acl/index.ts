@@ -1,6 +1,6 @@
 export { Authorizer, type DefaultPolicy } from './policy/authorizer.ts';
 export { callPermissions } from './enforcement/call-permissions.ts';
-export { enforced } from './enforcement/enforce.ts';
+export { enforceAcls } from './enforcement/enforce.ts';
 export { aclHandlers } from './handlers.ts';
 export { initialiseAcl, TokenReaper } from './leader-setup.ts';
 export { filteredBy, isPublic, type Permission, provenBy, requires } from './enforcement/permission.ts';

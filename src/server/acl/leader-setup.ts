@@ -1,8 +1,8 @@
-import type { Logger, Timer } from '../../interfaces/index.ts';
 /**
  * The leader's ACL duties. Before it serves requests, the leader creates the global-management policy, the configured
  * master token and the anonymous token. Afterwards it periodically deletes expired tokens.
  */
+import type { Logger, Timer } from '../../interfaces/index.ts';
 import {
   anonymousTokenAccessor,
   anonymousTokenSecret,
@@ -12,7 +12,7 @@ import {
 } from '../../model/index.ts';
 import { aclPolicyHash, aclTokenHash, isUuid } from '../../state/index.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
-import { managementToken, now } from './tokens.ts';
+import { managementToken, nowTimestamp } from './tokens.ts';
 
 /** The interval between scans for expired tokens, in ms. An expired token is rejected even before it is deleted. */
 const reapIntervalMs = 30_000;
@@ -79,7 +79,7 @@ export async function initialiseAcl(endpoint: AclEndpoint, masterToken: string, 
       AccessorID: anonymousTokenAccessor,
       SecretID: anonymousTokenSecret,
       Description: 'Anonymous Token',
-      CreateTime: now(endpoint),
+      CreateTime: nowTimestamp(endpoint),
     };
     await log.propose({ type: 'ACLTokenSet', request: { Tokens: [{ ...token, Hash: aclTokenHash(token) }] } });
     logger.info('Created ACL anonymous token from configuration');

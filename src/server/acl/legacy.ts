@@ -1,8 +1,8 @@
-import { inTurns, mapping, selecting } from '../../interfaces/index.ts';
 /**
  * Handles `ACL.Apply`, `ACL.Get` and `ACL.List` for legacy tokens, which embed their rules instead of linking to
  * policies. The leader assigns an accessor ID immediately, so that the current API can also address these tokens.
  */
+import { runSliced, mapSliced, filterSliced } from '../../interfaces/index.ts';
 import {
   type ACLToken,
   anonymousTokenSecret,
@@ -15,7 +15,7 @@ import { aclTokenHash, isLegacyToken } from '../../state/index.ts';
 import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
 import { parseRules } from './policy/rules.ts';
-import { now } from './tokens.ts';
+import { nowTimestamp } from './tokens.ts';
 
 export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'ACL.Get' | 'ACL.List'> {
   const { store, log, queries, random, resolver, clock } = endpoint;
@@ -50,8 +50,8 @@ export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'A
         request,
         (watch) => {
           const { index, result } = store.acl.tokenBySecret(request.ACL, watch);
-          const shown = result !== null && result.Type !== '' && !resolver.isExpired(result);
-          return { ...queryMeta(endpoint, index), ACLs: shown ? [legacyOf(result)] : [] };
+          const isVisible = result !== null && result.Type !== '' && !resolver.isExpired(result);
+          return { ...queryMeta(endpoint, index), ACLs: isVisible ? [toLegacyAcl(result)] : [] };
         },
         signal,
       );
@@ -67,8 +67,8 @@ export function legacyHandlers(endpoint: AclEndpoint): Handlers<'ACL.Apply' | 'A
         signal,
       );
       const isListed = (token: ACLToken): boolean => !token.Local && token.Type !== '' && !resolver.isExpired(token);
-      const listed = await inTurns(clock, selecting(tokens, isListed));
-      return { ...meta, ACLs: await inTurns(clock, mapping(listed, legacyOf)) };
+      const listed = await runSliced(clock, filterSliced(tokens, isListed));
+      return { ...meta, ACLs: await runSliced(clock, mapSliced(listed, toLegacyAcl)) };
     },
   };
 }
@@ -87,7 +87,7 @@ function validate({ Type, Rules }: LegacyACL): void {
  * Converts a token that has a type to the legacy format. A current token has a type if the legacy system can express
  * its permissions, as with the master token.
  */
-export function legacyOf({ SecretID, Description, Type, Rules, CreateIndex, ModifyIndex }: ACLToken): LegacyACL {
+export function toLegacyAcl({ SecretID, Description, Type, Rules, CreateIndex, ModifyIndex }: ACLToken): LegacyACL {
   return { ID: SecretID, Name: Description, Type, Rules, CreateIndex, ModifyIndex };
 }
 
@@ -95,7 +95,7 @@ function upgraded(endpoint: AclEndpoint, token: ACLToken): ACLToken {
   const withAccessor: ACLToken = {
     ...token,
     AccessorID: endpoint.random.uuid(),
-    CreateTime: now(endpoint),
+    CreateTime: nowTimestamp(endpoint),
     Policies: token.Type === 'management' ? [{ ID: globalManagementPolicyId, Name: '' }] : token.Policies,
   };
   return { ...withAccessor, Hash: aclTokenHash(withAccessor) };

@@ -41,7 +41,7 @@ export function isRoleName(name: string): boolean {
  * Resolves links to IDs. Names are omitted because they can change.
  * @throws CallError if the target of a link does not exist.
  */
-export function resolvedLinks(
+export function resolveLinks(
   store: StateStore,
   kind: 'policy' | 'role',
   links: readonly ACLLink[] | null,

@@ -1,10 +1,10 @@
-import { inTurns, mapping, selecting } from '../../interfaces/index.ts';
 /** Handles `ACL.Policy*` and `ACL.Role*`. */
+import { runSliced, mapSliced, filterSliced } from '../../interfaces/index.ts';
 import { type ACLPolicy, type ACLRole, CallError, globalManagementPolicyId } from '../../model/index.ts';
 import { aclPolicyHash, aclRoleHash, isUuid } from '../../state/index.ts';
 import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
-import { requireIdentities, requireName, resolvedLinks } from './name-validation.ts';
+import { requireIdentities, requireName, resolveLinks } from './name-validation.ts';
 import { parseRules } from './policy/rules.ts';
 
 type PolicyCall = 'ACL.PolicyRead' | 'ACL.PolicySet' | 'ACL.PolicyDelete' | 'ACL.PolicyList';
@@ -58,26 +58,26 @@ export function policyHandlers(endpoint: AclEndpoint): Handlers<PolicyCall> {
   };
 }
 
-function validatedPolicy(endpoint: AclEndpoint, wanted: ACLPolicy): ACLPolicy {
+function validatedPolicy(endpoint: AclEndpoint, requested: ACLPolicy): ACLPolicy {
   const { acl } = endpoint.store;
-  requireName('Policy', wanted.Name);
-  const before = wanted.ID === '' ? null : existing('Policy', wanted.ID, (id) => acl.policy(id).result);
-  const twin = acl.policyByName(wanted.Name).result;
-  if (twin !== null && twin.ID !== before?.ID) {
+  requireName('Policy', requested.Name);
+  const before = requested.ID === '' ? null : requireExisting('Policy', requested.ID, (id) => acl.policy(id).result);
+  const sameName = acl.policyByName(requested.Name).result;
+  if (sameName !== null && sameName.ID !== before?.ID) {
     // Consul uses different messages for a create and an update.
     const what = before === null ? 'A Policy with Name' : 'A policy with name';
-    throw new CallError(`Invalid Policy: ${what} "${wanted.Name}" already exists`);
+    throw new CallError(`Invalid Policy: ${what} "${requested.Name}" already exists`);
   }
   if (before?.ID === globalManagementPolicyId) {
-    if (wanted.Datacenters !== null && wanted.Datacenters.length > 0) {
+    if (requested.Datacenters !== null && requested.Datacenters.length > 0) {
       throw new CallError('Changing the Datacenters of the builtin global-management policy is not permitted');
     }
-    if (wanted.Rules !== before.Rules) {
+    if (requested.Rules !== before.Rules) {
       throw new CallError('Changing the Rules for the builtin global-management policy is not permitted');
     }
   }
-  parseRules(wanted.Rules, wanted.Syntax);
-  const policy = { ...wanted, ID: before?.ID ?? unusedId(endpoint, (id) => acl.policyRecord(id)) };
+  parseRules(requested.Rules, requested.Syntax);
+  const policy = { ...requested, ID: before?.ID ?? unusedId(endpoint, (id) => acl.policyRecord(id)) };
   return { ...policy, Hash: aclPolicyHash(policy) };
 }
 
@@ -120,7 +120,7 @@ export function roleHandlers(endpoint: AclEndpoint): Handlers<RoleCall> {
         },
         signal,
       );
-      return { ...all, Roles: await inTurns(clock, listed(endpoint, all.Roles, request.Policy)) };
+      return { ...all, Roles: await runSliced(clock, listRoles(endpoint, all.Roles, request.Policy)) };
     },
   };
 }
@@ -129,28 +129,28 @@ export function roleHandlers(endpoint: AclEndpoint): Handlers<RoleCall> {
  * Returns the roles with their policy names filled in.
  * @param policy selects the roles that link to the policy with this ID, or all roles if it is "".
  */
-function* listed(
+function* listRoles(
   { store }: AclEndpoint,
   roles: readonly ACLRole[],
   policy: string,
 ): Generator<void, readonly ACLRole[]> {
-  const named = yield* mapping(roles, (role) => store.acl.withPolicyNames(role));
+  const named = yield* mapSliced(roles, (role) => store.acl.withPolicyNames(role));
   if (policy === '') return named;
-  return yield* selecting(named, ({ Policies }) => Policies?.some(({ ID }) => ID === policy) === true);
+  return yield* filterSliced(named, ({ Policies }) => Policies?.some(({ ID }) => ID === policy) === true);
 }
 
-function validatedRole(endpoint: AclEndpoint, wanted: ACLRole): ACLRole {
+function validatedRole(endpoint: AclEndpoint, requested: ACLRole): ACLRole {
   const { store } = endpoint;
-  requireName('Role', wanted.Name);
-  const before = wanted.ID === '' ? null : existing('Role', wanted.ID, (id) => store.acl.role(id).result);
-  const twin = store.acl.roleByName(wanted.Name).result;
-  if (twin !== null && twin.ID !== before?.ID) {
-    throw new CallError(`Invalid Role: A Role with Name "${wanted.Name}" already exists`);
+  requireName('Role', requested.Name);
+  const before = requested.ID === '' ? null : requireExisting('Role', requested.ID, (id) => store.acl.role(id).result);
+  const sameName = store.acl.roleByName(requested.Name).result;
+  if (sameName !== null && sameName.ID !== before?.ID) {
+    throw new CallError(`Invalid Role: A Role with Name "${requested.Name}" already exists`);
   }
-  const Policies = resolvedLinks(store, 'policy', wanted.Policies);
-  const identities = requireIdentities('role', wanted, false);
+  const Policies = resolveLinks(store, 'policy', requested.Policies);
+  const identities = requireIdentities('role', requested, false);
   const role = {
-    ...wanted,
+    ...requested,
     ...identities,
     Policies,
     ID: before?.ID ?? unusedId(endpoint, (id) => store.acl.roleRecord(id)),
@@ -162,7 +162,7 @@ function validatedRole(endpoint: AclEndpoint, wanted: ACLRole): ACLRole {
  * Returns the record to update.
  * @throws CallError with Consul's message.
  */
-function existing<T>(kind: 'Policy' | 'Role', id: string, find: (id: string) => T | null): T {
+function requireExisting<T>(kind: 'Policy' | 'Role', id: string, find: (id: string) => T | null): T {
   if (!isUuid(id)) throw new CallError(`${kind} ID invalid UUID`);
   const found = find(id);
   if (found === null) throw new CallError(`cannot find ${kind.toLowerCase()} ${id}`);

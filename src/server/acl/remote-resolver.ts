@@ -1,19 +1,19 @@
-import type { Clock, Logger } from '../../interfaces/index.ts';
-import { type ACLPolicy, type ACLRole, type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
-import type { ServersCaller } from '../../rpc/index.ts';
 /**
  * Resolves tokens on a client agent. It fetches a token, its roles and its policies from the servers and caches each
  * with a TTL. `acl.down_policy` selects the behaviour when no server responds.
  */
+import type { Clock, Logger } from '../../interfaces/index.ts';
+import { type ACLPolicy, type ACLRole, type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
+import type { ServersCaller } from '../../rpc/index.ts';
 import { boundedKey } from '../bounded-key.ts';
 import { Authorizer, type DefaultPolicy } from './policy/authorizer.ts';
-import { Authorizers, policyIdsOf } from './policy/grants.ts';
+import { AuthorizerCache, policyIdsOf } from './policy/grants.ts';
 import { expiryMs, rootDenied, rootSecrets, tokenNotFound } from './resolver.ts';
 
 /** The maximum number of entries in each of the token, role and policy caches. The oldest entries are evicted first. */
-const rememberedMax = 4096;
+const cacheEntriesMax = 4096;
 /** The maximum number of unknown templates that are logged. */
-const toldTemplatesMax = 100;
+const loggedTemplatesMax = 100;
 /** How long the agent treats ACLs as disabled after the servers report that they are, in ms. */
 const disabledMs = 120_000;
 
@@ -59,7 +59,7 @@ export function createRemoteResolver(options: {
 }
 
 /** Caches one kind of record by secret or ID. A null value means that the record does not exist. */
-class Remembered<T> {
+class TtlCache<T> {
   readonly #clock: Clock;
   readonly #ttlMs: number;
   readonly #entries = new Map<string, { readonly value: T | null; readonly atMs: number }>();
@@ -82,14 +82,14 @@ class Remembered<T> {
   put(key: string, value: T | null): void {
     this.#entries.delete(boundedKey(key));
     this.#entries.set(boundedKey(key), { value, atMs: this.#clock.monotonicMs() });
-    if (this.#entries.size <= rememberedMax) return;
+    if (this.#entries.size <= cacheEntriesMax) return;
     for (const oldest of this.#entries.keys()) {
       this.#entries.delete(oldest);
       break;
     }
   }
 
-  forget(key: string): void {
+  delete(key: string): void {
     this.#entries.delete(boundedKey(key));
   }
 }
@@ -100,13 +100,13 @@ class Resolver implements RemoteResolver {
   readonly #settings: RemoteAclSettings;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #tokens: Remembered<ACLToken>;
-  readonly #roles: Remembered<ACLRole>;
-  readonly #policies: Remembered<ACLPolicy>;
-  readonly #authorizers: Authorizers;
-  readonly #toldTemplates = new Set<string>();
+  readonly #tokens: TtlCache<ACLToken>;
+  readonly #roles: TtlCache<ACLRole>;
+  readonly #policies: TtlCache<ACLPolicy>;
+  readonly #authorizers: AuthorizerCache;
+  readonly #loggedTemplates = new Set<string>();
   /** The fetches in flight, by secret. Concurrent callers share one fetch. */
-  readonly #asking = new Map<string, Promise<void>>();
+  readonly #inFlight = new Map<string, Promise<void>>();
   #disabledUntilMs = Number.NEGATIVE_INFINITY;
   /** Whether the last request to the servers failed. */
   #isDown = false;
@@ -117,10 +117,12 @@ class Resolver implements RemoteResolver {
     this.#settings = settings;
     this.#clock = clock;
     this.#logger = logger.named('acl');
-    this.#tokens = new Remembered(clock, settings.tokenTtlMs);
-    this.#roles = new Remembered(clock, settings.roleTtlMs);
-    this.#policies = new Remembered(clock, settings.policyTtlMs);
-    this.#authorizers = new Authorizers(datacenter, settings.defaultPolicy, (name) => this.#tellOfTemplate(name));
+    this.#tokens = new TtlCache(clock, settings.tokenTtlMs);
+    this.#roles = new TtlCache(clock, settings.roleTtlMs);
+    this.#policies = new TtlCache(clock, settings.policyTtlMs);
+    this.#authorizers = new AuthorizerCache(datacenter, settings.defaultPolicy, (name) =>
+      this.#logUnknownTemplate(name),
+    );
   }
 
   async resolveToken(secret: string): Promise<Authorizer | null> {
@@ -130,13 +132,13 @@ class Resolver implements RemoteResolver {
     try {
       await this.#refresh(token);
     } catch (error) {
-      if (isVerdict(error)) throw error;
-      if (isDisabledText(error)) {
+      if (isTokenRejection(error)) throw error;
+      if (isAclDisabledError(error)) {
         this.#disabledUntilMs = this.#clock.monotonicMs() + disabledMs;
         this.#logger.debug('ACLs disabled on servers, will retry', { retry_interval: `${disabledMs / 1000}s` });
         return null;
       }
-      return this.#whenDown();
+      return this.#downPolicyAuthorizer();
     }
     return this.#authorizerOf(token);
   }
@@ -149,9 +151,9 @@ class Resolver implements RemoteResolver {
     return this.#tokens.get(token)?.AccessorID ?? '';
   }
 
-  #tellOfTemplate(template: string): void {
-    if (this.#toldTemplates.has(template) || this.#toldTemplates.size >= toldTemplatesMax) return;
-    this.#toldTemplates.add(template);
+  #logUnknownTemplate(template: string): void {
+    if (this.#loggedTemplates.has(template) || this.#loggedTemplates.size >= loggedTemplatesMax) return;
+    this.#loggedTemplates.add(template);
     this.#logger.warn('a token has a templated policy that this agent does not know; it gives no rights here', {
       template,
       fix: 'give the token a policy with the rules written out',
@@ -162,7 +164,7 @@ class Resolver implements RemoteResolver {
     return this.#clock.monotonicMs() < this.#disabledUntilMs;
   }
 
-  #whenDown(): Authorizer {
+  #downPolicyAuthorizer(): Authorizer {
     const { downPolicy, defaultPolicy } = this.#settings;
     return new Authorizer([], downPolicy === 'allow' || downPolicy === 'deny' ? downPolicy : defaultPolicy);
   }
@@ -180,37 +182,37 @@ class Resolver implements RemoteResolver {
   /** Ensures that the token, its roles and its policies are cached, and refreshes them if a server responds. */
   async #refresh(secret: string): Promise<void> {
     if (this.#isFresh(secret)) return;
-    let asking = this.#asking.get(secret);
-    if (asking === undefined) {
-      asking = this.#ask(secret).finally(() => this.#asking.delete(secret));
-      this.#asking.set(secret, asking);
+    let pending = this.#inFlight.get(secret);
+    if (pending === undefined) {
+      pending = this.#fetch(secret).finally(() => this.#inFlight.delete(secret));
+      this.#inFlight.set(secret, pending);
       // Callers that await the fetch receive its error. This handler covers a background refresh that has no such
       // caller.
-      asking.catch(() => undefined);
+      pending.catch(() => undefined);
     }
     const { downPolicy } = this.#settings;
     // While the servers are down, a cached token does not wait for another failing request.
-    const mayBeOld = downPolicy === 'async-cache' || (downPolicy === 'extend-cache' && this.#isDown);
-    if (mayBeOld && this.#isKnown(secret)) return;
-    await asking;
+    const allowsStale = downPolicy === 'async-cache' || (downPolicy === 'extend-cache' && this.#isDown);
+    if (allowsStale && this.#isCached(secret)) return;
+    await pending;
   }
 
   #isFresh(secret: string): boolean {
-    return this.#tokens.isFresh(secret) && this.#parts(secret).every(([kind, id]) => this.#of(kind).isFresh(id));
+    return this.#tokens.isFresh(secret) && this.#linksOf(secret).every(([kind, id]) => this.#cacheOf(kind).isFresh(id));
   }
 
-  #isKnown(secret: string): boolean {
+  #isCached(secret: string): boolean {
     return (
       this.#tokens.get(secret) !== undefined &&
-      this.#parts(secret).every(([kind, id]) => this.#of(kind).get(id) !== undefined)
+      this.#linksOf(secret).every(([kind, id]) => this.#cacheOf(kind).get(id) !== undefined)
     );
   }
 
-  #of(kind: 'role' | 'policy'): Remembered<ACLRole> | Remembered<ACLPolicy> {
+  #cacheOf(kind: 'role' | 'policy'): TtlCache<ACLRole> | TtlCache<ACLPolicy> {
     return kind === 'role' ? this.#roles : this.#policies;
   }
 
-  #parts(secret: string): readonly (readonly ['role' | 'policy', string])[] {
+  #linksOf(secret: string): readonly (readonly ['role' | 'policy', string])[] {
     const token = this.#tokens.get(secret);
     if (token === undefined || token === null) return [];
     return [
@@ -224,31 +226,31 @@ class Resolver implements RemoteResolver {
     return [...new Set([...policyIdsOf(token), ...ofRoles.map(({ ID }) => ID)])];
   }
 
-  async #ask(secret: string): Promise<void> {
+  async #fetch(secret: string): Promise<void> {
     try {
-      await this.#askToken(secret);
+      await this.#fetchToken(secret);
       const token = this.#tokens.get(secret);
       if (token === undefined || token === null) return;
       const common = { Datacenter: this.#datacenter, Token: secret, AllowStale: true };
-      await this.#askParts(
+      await this.#fetchRecords(
         this.#roles,
         (token.Roles ?? []).map(({ ID }) => ID),
         async (RoleIDs) => {
           return (await this.#caller.call('ACL.RoleResolve', { ...common, RoleIDs })).Roles;
         },
       );
-      await this.#askParts(this.#policies, this.#policyIds(token), async (PolicyIDs) => {
+      await this.#fetchRecords(this.#policies, this.#policyIds(token), async (PolicyIDs) => {
         return (await this.#caller.call('ACL.PolicyResolve', { ...common, PolicyIDs })).Policies;
       });
     } catch (error) {
       // Evict a rejected token, so that the cache cannot grant revoked permissions.
-      if (isVerdict(error)) this.#tokens.forget(secret);
+      if (isTokenRejection(error)) this.#tokens.delete(secret);
       if (textOf(error).includes(tokenNotFound().message)) this.#tokens.put(secret, null);
       throw error;
     }
   }
 
-  async #askToken(secret: string): Promise<void> {
+  async #fetchToken(secret: string): Promise<void> {
     if (this.#tokens.isFresh(secret)) return;
     const request = { Datacenter: this.#datacenter, TokenID: secret, TokenIDType: 'secret', Token: secret } as const;
     try {
@@ -263,18 +265,18 @@ class Resolver implements RemoteResolver {
     }
   }
 
-  async #askParts<T extends { readonly ID: string }>(
-    remembered: Remembered<T>,
+  async #fetchRecords<T extends { readonly ID: string }>(
+    cache: TtlCache<T>,
     ids: readonly string[],
-    ask: (ids: readonly string[]) => Promise<readonly T[]>,
+    fetchByIds: (ids: readonly string[]) => Promise<readonly T[]>,
   ): Promise<void> {
-    const stale = ids.filter((id) => !remembered.isFresh(id));
+    const stale = ids.filter((id) => !cache.isFresh(id));
     if (stale.length === 0) return;
     try {
-      const found = new Map((await ask(stale)).map((record) => [record.ID, record]));
-      for (const id of stale) remembered.put(id, found.get(id) ?? null);
+      const found = new Map((await fetchByIds(stale)).map((record) => [record.ID, record]));
+      for (const id of stale) cache.put(id, found.get(id) ?? null);
     } catch (error) {
-      this.#extend(error, remembered, stale);
+      this.#extend(error, cache, stale);
     }
   }
 
@@ -282,16 +284,16 @@ class Resolver implements RemoteResolver {
    * Renews the TTL of the entries after a failed request, if the down policy allows it and all of them are cached.
    * @throws the error otherwise.
    */
-  #extend<T>(error: unknown, remembered: Remembered<T>, keys: readonly string[]): void {
-    if (!isVerdict(error) && !isDisabledText(error)) {
+  #extend<T>(error: unknown, cache: TtlCache<T>, keys: readonly string[]): void {
+    if (!isTokenRejection(error) && !isAclDisabledError(error)) {
       if (!this.#isDown) this.#logger.error('Error resolving token', { error });
       this.#isDown = true;
     }
     const { downPolicy } = this.#settings;
-    const mayExtend = (downPolicy === 'extend-cache' || downPolicy === 'async-cache') && !isVerdict(error);
-    const known = keys.map((key) => [key, remembered.get(key)] as const);
-    if (!mayExtend || isDisabledText(error) || known.some(([, value]) => value === undefined)) throw error;
-    for (const [key, value] of known) remembered.put(key, value ?? null);
+    const mayExtend = (downPolicy === 'extend-cache' || downPolicy === 'async-cache') && !isTokenRejection(error);
+    const cached = keys.map((key) => [key, cache.get(key)] as const);
+    if (!mayExtend || isAclDisabledError(error) || cached.some(([, value]) => value === undefined)) throw error;
+    for (const [key, value] of cached) cache.put(key, value ?? null);
   }
 }
 
@@ -300,11 +302,11 @@ function textOf(error: unknown): string {
 }
 
 /** Returns whether a server rejected the token, as opposed to failing to respond. */
-function isVerdict(error: unknown): boolean {
+function isTokenRejection(error: unknown): boolean {
   const text = textOf(error);
   return text.includes('ACL not found') || text.includes('Permission denied');
 }
 
-function isDisabledText(error: unknown): boolean {
+function isAclDisabledError(error: unknown): boolean {
   return textOf(error).includes('ACL support disabled');
 }

@@ -1,13 +1,13 @@
-import type { Clock } from '../../interfaces/index.ts';
 /**
  * Resolves a token's secret to an authorizer that combines its policies, its roles' policies and its service and node
  * identities. The result is cached per token record until the token, a policy or a role changes, so a call costs two
  * map lookups.
  */
+import type { Clock } from '../../interfaces/index.ts';
 import { type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { Authorizer, DefaultPolicy } from './policy/authorizer.ts';
-import { Authorizers, type Grants } from './policy/grants.ts';
+import { AuthorizerCache, type GrantLookup } from './policy/grants.ts';
 
 /** The names of the legacy root policies, which must not be used as token secrets. */
 export const rootSecrets: ReadonlySet<string> = new Set(['allow', 'deny', 'manage']);
@@ -29,7 +29,7 @@ interface Resolved {
 }
 
 /** Identifies the state that token permissions currently depend on. */
-interface Edition {
+interface AclGeneration {
   readonly number: number;
   readonly replacements: number;
   readonly tokensIndex: number;
@@ -39,15 +39,15 @@ interface Edition {
 }
 
 /** Resolves tokens that are stored in another datacenter. */
-export interface TokensElsewhere {
+export interface RemoteTokenSource {
   /** Whether tokens must be resolved remotely instead of in the local store. */
-  readonly isAsked: () => boolean;
+  readonly isActive: () => boolean;
   /** @throws CallError `ACL not found`, `Permission denied…`. */
   resolveToken(secret: string): Promise<Authorizer | null>;
 }
 
 /** The maximum number of cached results for remote tokens. The oldest are evicted first. */
-const learnedMax = 4096;
+const remoteResultsMax = 4096;
 
 /** Creates the error for a token that does not exist or has expired. */
 export function tokenNotFound(): CallError {
@@ -73,12 +73,12 @@ export class AclResolver {
   /** The clock for filtering long lists in time slices. */
   readonly clock: Clock;
   readonly #resolved = new WeakMap<ACLToken, Resolved>();
-  readonly #authorizers: Authorizers;
-  readonly #grants: Grants;
-  readonly #elsewhere: TokensElsewhere | undefined;
+  readonly #authorizers: AuthorizerCache;
+  readonly #grants: GrantLookup;
+  readonly #remoteTokens: RemoteTokenSource | undefined;
   /** The latest result of remote resolution for each token. */
-  readonly #learned = new Map<string, Authorizer | CallError>();
-  #editionOf: Edition = {
+  readonly #remoteResults = new Map<string, Authorizer | CallError>();
+  #generation: AclGeneration = {
     number: 0,
     replacements: 0,
     tokensIndex: 0,
@@ -92,11 +92,11 @@ export class AclResolver {
     readonly store: StateStore;
     readonly clock: Clock;
     /** Set only in a secondary datacenter. */
-    readonly elsewhere?: TokensElsewhere | undefined;
+    readonly remoteTokens?: RemoteTokenSource | undefined;
   }) {
     this.settings = options.settings;
-    this.#elsewhere = options.elsewhere;
-    this.#authorizers = new Authorizers(options.datacenter, options.settings.defaultPolicy);
+    this.#remoteTokens = options.remoteTokens;
+    this.#authorizers = new AuthorizerCache(options.datacenter, options.settings.defaultPolicy);
     this.#store = options.store;
     this.clock = options.clock;
     // A restore replaces `store.acl`, so each lookup reads it again.
@@ -112,49 +112,49 @@ export class AclResolver {
    * A counter that increases whenever a token's permissions may have changed: a token, policy or role was written, or a
    * resolved token expired. It is undefined while tokens are resolved in another datacenter.
    */
-  get edition(): number | undefined {
-    if (this.#elsewhere?.isAsked() === true) return undefined;
+  get generation(): number | undefined {
+    if (this.#remoteTokens?.isActive() === true) return undefined;
     const { acl, replacements } = this.#store;
-    const of = this.#editionOf;
+    const current = this.#generation;
     const isSame =
-      of.replacements === replacements &&
-      of.tokensIndex === acl.tokensIndex() &&
-      of.grantsIndex === acl.grantsIndex &&
-      of.endsAtMs > this.clock.wallMs();
-    if (isSame) return of.number;
-    this.#editionOf = {
-      number: of.number + 1,
+      current.replacements === replacements &&
+      current.tokensIndex === acl.tokensIndex() &&
+      current.grantsIndex === acl.grantsIndex &&
+      current.endsAtMs > this.clock.wallMs();
+    if (isSame) return current.number;
+    this.#generation = {
+      number: current.number + 1,
       replacements,
       tokensIndex: acl.tokensIndex(),
       grantsIndex: acl.grantsIndex,
       endsAtMs: Number.POSITIVE_INFINITY,
     };
-    return this.#editionOf.number;
+    return this.#generation.number;
   }
 
   /**
    * Fetches a remote token so that {@link resolve} can return its authorizer synchronously.
    * @returns undefined if no fetch is needed.
    */
-  learn(secret: string): Promise<void> | undefined {
-    if (!this.settings.enabled || this.#elsewhere?.isAsked() !== true || rootSecrets.has(secret)) return undefined;
-    return this.#learn(secret, this.#elsewhere);
+  prefetch(secret: string): Promise<void> | undefined {
+    if (!this.settings.enabled || this.#remoteTokens?.isActive() !== true || rootSecrets.has(secret)) return undefined;
+    return this.#prefetch(secret, this.#remoteTokens);
   }
 
-  async #learn(secret: string, elsewhere: TokensElsewhere): Promise<void> {
+  async #prefetch(secret: string, remoteTokens: RemoteTokenSource): Promise<void> {
     let learned: Authorizer | CallError;
     try {
       // This server has ACLs enabled, so a missing authorizer must not allow anything.
-      learned = (await elsewhere.resolveToken(secret)) ?? permissionDenied();
+      learned = (await remoteTokens.resolveToken(secret)) ?? permissionDenied();
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       learned = error;
     }
-    this.#learned.delete(secret);
-    this.#learned.set(secret, learned);
-    if (this.#learned.size <= learnedMax) return;
-    for (const oldest of this.#learned.keys()) {
-      this.#learned.delete(oldest);
+    this.#remoteResults.delete(secret);
+    this.#remoteResults.set(secret, learned);
+    if (this.#remoteResults.size <= remoteResultsMax) return;
+    for (const oldest of this.#remoteResults.keys()) {
+      this.#remoteResults.delete(oldest);
       break;
     }
   }
@@ -167,8 +167,8 @@ export class AclResolver {
   resolve(secret: string): Authorizer | null {
     if (!this.settings.enabled) return null;
     if (rootSecrets.has(secret)) throw rootDenied();
-    if (this.#elsewhere?.isAsked() === true) {
-      const learned = this.#learned.get(secret) ?? tokenNotFound();
+    if (this.#remoteTokens?.isActive() === true) {
+      const learned = this.#remoteResults.get(secret) ?? tokenNotFound();
       if (learned instanceof CallError) throw learned;
       return learned;
     }
@@ -183,7 +183,7 @@ export class AclResolver {
       this.#resolved.set(token, resolved);
     }
     if (resolved.expiresAtMs <= this.clock.wallMs()) throw tokenNotFound();
-    if (resolved.expiresAtMs < this.#editionOf.endsAtMs) this.#editionOf.endsAtMs = resolved.expiresAtMs;
+    if (resolved.expiresAtMs < this.#generation.endsAtMs) this.#generation.endsAtMs = resolved.expiresAtMs;
     return resolved.authorizer;
   }
 

@@ -1,6 +1,6 @@
 /** Handles `ACL.Token*` and the ACL bootstrap. */
 import { formatGoDuration } from '../../codec/index.ts';
-import { inTurns } from '../../interfaces/index.ts';
+import { runSliced } from '../../interfaces/index.ts';
 import {
   type ACLToken,
   type ACLTokenListRequest,
@@ -14,7 +14,7 @@ import {
 import { aclTokenHash, isUuid } from '../../state/index.ts';
 import { type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 import { type AclEndpoint, requirePrimary } from './endpoint-context.ts';
-import { requireIdentities, resolvedLinks } from './name-validation.ts';
+import { requireIdentities, resolveLinks } from './name-validation.ts';
 import { tokenNotFound } from './resolver.ts';
 import { ListedToken } from './token-list-entry.ts';
 
@@ -59,19 +59,19 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
     'ACL.BootstrapTokens': async (request) => {
       requireDatacenter(endpoint, request);
       requirePrimary(endpoint);
-      const done = store.acl.bootstrapIndex;
-      const ResetIndex = done === 0 ? 0 : await resetIndex(endpoint);
-      if (done !== 0 && ResetIndex === 0) {
-        throw new CallError(`ACL bootstrap no longer allowed (reset index: ${done})`);
+      const bootstrapIndex = store.acl.bootstrapIndex;
+      const ResetIndex = bootstrapIndex === 0 ? 0 : await resetIndex(endpoint);
+      if (bootstrapIndex !== 0 && ResetIndex === 0) {
+        throw new CallError(`ACL bootstrap no longer allowed (reset index: ${bootstrapIndex})`);
       }
-      if (ResetIndex !== done) {
-        throw new CallError(`Invalid bootstrap reset index (specified ${ResetIndex}, reset index: ${done})`);
+      if (ResetIndex !== bootstrapIndex) {
+        throw new CallError(`Invalid bootstrap reset index (specified ${ResetIndex}, reset index: ${bootstrapIndex})`);
       }
       // The reset file is valid for one attempt, whether or not it succeeds.
       await endpoint.files?.remove(bootstrapResetFile);
       const token = managementToken(endpoint, endpoint.random.uuid(), 'Bootstrap Token (Global Management)');
       await log.propose({ type: 'ACLBootstrap', request: { Token: token, ResetIndex } });
-      return stored(endpoint, token.AccessorID);
+      return readStoredToken(endpoint, token.AccessorID);
     },
     'ACL.TokenRead': (request, signal) => {
       requireDatacenter(endpoint, request);
@@ -94,7 +94,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
       const { AccessorID, Description } = request.ACLToken;
       const token = visible(store.acl.tokenByAccessor(AccessorID).result);
       if (token === null) throw tokenNotFound();
-      if (!token.Local && !primary.isHere) return await primary.call('ACL.TokenClone', request);
+      if (!token.Local && !primary.isLocal) return await primary.call('ACL.TokenClone', request);
       if (token.AuthMethod !== '') throw new CallError('Cannot clone a token created from an auth method');
       if (token.Rules !== '') throw new CallError('Cannot clone a legacy ACL with this endpoint');
       return await setToken(endpoint, {
@@ -128,7 +128,7 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
         throw new CallError("Deletion of the request's authorization token is not permitted");
       }
       // An unknown token may be a global token that has not been replicated yet.
-      if (token?.Local !== true && !primary.isHere) return await primary.call('ACL.TokenDelete', request);
+      if (token?.Local !== true && !primary.isLocal) return await primary.call('ACL.TokenDelete', request);
       if (token === null) return '';
       await log.propose({ type: 'ACLTokenDelete', request: { TokenIDs: [TokenID] } });
       return TokenID;
@@ -143,13 +143,13 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
         },
         signal,
       );
-      return { ...all, Tokens: await inTurns(clock, listed(endpoint, all.Tokens, request)) };
+      return { ...all, Tokens: await runSliced(clock, listTokens(endpoint, all.Tokens, request)) };
     },
   };
 }
 
 /** Returns the tokens that match the request. Yields after each token, because there may be 100,000. */
-function* listed(
+function* listTokens(
   { store, resolver }: AclEndpoint,
   tokens: Iterable<ACLToken>,
   { Policy, Role, AuthMethod, IncludeLocal, IncludeGlobal }: ACLTokenListRequest,
@@ -178,17 +178,17 @@ export function managementToken(endpoint: AclEndpoint, secret: string, descripti
     Policies: [{ ID: globalManagementPolicyId, Name: '' }],
     // The type makes the token visible in the legacy API.
     Type: 'management',
-    CreateTime: now(endpoint),
+    CreateTime: nowTimestamp(endpoint),
   };
   return { ...token, Hash: aclTokenHash(token) };
 }
 
-export function now({ clock }: AclEndpoint): string {
+export function nowTimestamp({ clock }: AclEndpoint): string {
   return new Date(clock.wallMs()).toISOString();
 }
 
 /** Reads back a token after a write, with the names of its links filled in. */
-function stored({ store }: AclEndpoint, accessor: string): ACLToken {
+function readStoredToken({ store }: AclEndpoint, accessor: string): ACLToken {
   const token = store.acl.tokenByAccessor(accessor).result;
   // The token may have been deleted in the meantime. Consul returns an empty response in that case.
   if (token === null) throw tokenNotFound();
@@ -201,24 +201,24 @@ function stored({ store }: AclEndpoint, accessor: string): ACLToken {
  */
 export async function setToken(
   endpoint: AclEndpoint,
-  wanted: { readonly token: ACLToken; readonly create: boolean; readonly fromLogin?: boolean },
+  input: { readonly token: ACLToken; readonly create: boolean; readonly fromLogin?: boolean },
 ): Promise<ACLToken> {
   const { store, log } = endpoint;
-  const create = wanted.create || wanted.token.AccessorID === '';
-  const base = create ? newToken(endpoint, wanted) : updatedToken(endpoint, wanted.token);
+  const create = input.create || input.token.AccessorID === '';
+  const base = create ? newToken(endpoint, input) : updatedToken(endpoint, input.token);
   const links = {
-    Policies: resolvedLinks(store, 'policy', base.Policies),
-    Roles: resolvedLinks(store, 'role', base.Roles),
+    Policies: resolveLinks(store, 'policy', base.Policies),
+    Roles: resolveLinks(store, 'role', base.Roles),
   };
   const identities = requireIdentities('token', base, base.Local);
   if (base.Rules !== '') throw new CallError('Rules cannot be specified for this token');
-  if (wanted.token.Type !== '') throw new CallError('Type cannot be specified for this token');
+  if (input.token.Type !== '') throw new CallError('Type cannot be specified for this token');
   const token = { ...base, ...links, ...identities };
   await log.propose({
     type: 'ACLTokenSet',
-    request: { Tokens: [{ ...token, Hash: aclTokenHash(token) }], ProhibitUnprivileged: wanted.fromLogin === true },
+    request: { Tokens: [{ ...token, Hash: aclTokenHash(token) }], ProhibitUnprivileged: input.fromLogin === true },
   });
-  return stored(endpoint, token.AccessorID);
+  return readStoredToken(endpoint, token.AccessorID);
 }
 
 /** Validates or generates an ID. Accessor IDs and secret IDs share one namespace, so it must be unused as either. */
@@ -264,7 +264,7 @@ function newToken(
     ...token,
     AccessorID,
     SecretID,
-    CreateTime: now(endpoint),
+    CreateTime: nowTimestamp(endpoint),
     ExpirationTime: expiration(token, nowMs),
     ExpirationTTL: 0,
   };

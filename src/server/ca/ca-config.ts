@@ -13,7 +13,7 @@ import {
 import { type CAConfiguration, CallError, type CAProviderState, type CARoot } from '../../model/index.ts';
 import { isUuid } from '../../state/index.ts';
 
-type Settings = CAConfiguration['Config'];
+type StoredCaSettings = CAConfiguration['Config'];
 export type CaSettings = Readonly<Record<string, unknown>>;
 
 const defaultSettings = { LeafCertTTL: '72h', RotationPeriod: '2160h', IntermediateCertTTL: '8760h' };
@@ -33,42 +33,42 @@ const keyBits: Readonly<Record<string, { readonly allowed: readonly number[]; re
 };
 
 /** Returns the configured lifetime of service and agent certificates, in ms. */
-export function leafTtlMs(settings: Settings): number {
+export function leafTtlMs(settings: StoredCaSettings): number {
   return storedMs(settings, 'LeafCertTTL', leafTtlMsDefault);
 }
 
 /** Returns the configured lifetime of the secondary datacenters' intermediate certificates, in ms. */
-export function intermediateTtlMs(settings: Settings): number {
+export function intermediateTtlMs(settings: StoredCaSettings): number {
   return storedMs(settings, 'IntermediateCertTTL', intermediateTtlMsDefault);
 }
 
 /** Returns how long a root is retained after a rotation, which is twice the lifetime of a leaf certificate. */
-export function keepsOldRootMs(settings: Settings): number {
+export function oldRootRetentionMs(settings: StoredCaSettings): number {
   return 2 * leafTtlMs(settings);
 }
 
 /** Returns whether all certificates that a retired root has signed must have expired. */
-export function isOutOfUse(
+export function isPrunableRoot(
   { Active, RotatedOutAt = '' }: Pick<CARoot, 'Active' | 'RotatedOutAt'>,
   nowMs: number,
-  settings: Settings,
+  settings: StoredCaSettings,
 ): boolean {
   const outMs = Date.parse(RotatedOutAt);
-  return !Active && outMs > 0 && outMs < nowMs - keepsOldRootMs(settings);
+  return !Active && outMs > 0 && outMs < nowMs - oldRootRetentionMs(settings);
 }
 
-function storedMs(settings: Settings, key: (typeof durationKeys)[number], defaultMs: number): number {
+function storedMs(settings: StoredCaSettings, key: (typeof durationKeys)[number], defaultMs: number): number {
   const given = settings?.[key];
   return given === undefined || given === '' ? defaultMs : durationMs(key, given, []);
 }
 
 /** Returns the configured signing rate limit per second, or 0 for no limit. */
-export function certificatesPerSecond(settings: Settings): number {
+export function certificatesPerSecond(settings: StoredCaSettings): number {
   return Math.max(0, Number(settings?.['CSRMaxPerSecond'] ?? 0)) || 0;
 }
 
 /** @throws CallError if the settings are invalid. */
-export function requireValidCaSettings(settings: Settings): void {
+export function requireValidCaSettings(settings: StoredCaSettings): void {
   const problems: string[] = [];
   const durations = new Map(
     durationKeys.flatMap((key) => {
@@ -86,13 +86,13 @@ export function requireValidCaSettings(settings: Settings): void {
   if (typeof bits === 'object' && bits !== null) problems.push(unconvertible('PrivateKeyBits', 'int', bits));
   if (problems.length > 0) {
     const lines = problems.toSorted().map((problem) => `* ${problem}`);
-    throw refusal(`error decoding config: ${lines.length} error(s) decoding:\n\n${lines.join('\n')}`);
+    throw providerError(`error decoding config: ${lines.length} error(s) decoding:\n\n${lines.join('\n')}`);
   }
   const leaf = durations.get('LeafCertTTL') ?? leafTtlMsDefault;
-  if (leaf < leafTtlMsMin) throw refusal(`leaf cert TTL must be greater or equal than ${told(leafTtlMsMin)}`);
-  if (leaf > leafTtlMsMax) throw refusal(`leaf cert TTL must be less than ${told(leafTtlMsMax)}`);
+  if (leaf < leafTtlMsMin) throw providerError(`leaf cert TTL must be greater or equal than ${formatMs(leafTtlMsMin)}`);
+  if (leaf > leafTtlMsMax) throw providerError(`leaf cert TTL must be less than ${formatMs(leafTtlMsMax)}`);
   if ((durations.get('IntermediateCertTTL') ?? Infinity) < intermediateTtlMsMin) {
-    throw refusal('Intermediate Cert TTL must be greater or equal than 3h');
+    throw providerError('Intermediate Cert TTL must be greater or equal than 3h');
   }
   requireKeyKind(settings);
   requireUsableRoot(settings ?? {});
@@ -109,16 +109,20 @@ export function clusterIdOf({ ClusterID }: CaSettings): string {
 }
 
 /** Returns whether the settings supply a root that differs from the active root. */
-export function bringsOtherRoot({ PrivateKey, RootCert }: CaSettings, inUse: CAProviderState): boolean {
+export function hasDifferentRoot({ PrivateKey, RootCert }: CaSettings, inUse: CAProviderState): boolean {
   if (typeof PrivateKey !== 'string' || PrivateKey === '') return false;
   if (typeof RootCert === 'string' && RootCert !== '') return RootCert.trim() !== inUse.RootCert.trim();
   return !new X509Certificate(inUse.RootCert).checkPrivateKey(createPrivateKey(PrivateKey));
 }
 
 /** Returns the names of the configured settings that differ from those of the existing CA. */
-export function overruledSettings(settings: CaSettings, kept: Settings, root: string | undefined): readonly string[] {
+export function differingSettings(
+  settings: CaSettings,
+  stored: StoredCaSettings,
+  root: string | undefined,
+): readonly string[] {
   const others = Object.entries(withoutCluster(withoutRoot(settings))).filter(
-    ([key, value]) => String(kept?.[key]) !== String(value),
+    ([key, value]) => String(stored?.[key]) !== String(value),
   );
   // The cluster ID is not compared, because it cannot be changed.
   const { RootCert } = settings;
@@ -134,26 +138,26 @@ export function requireUsableCaSettings(settings: CaSettings): void {
   requireValidCaSettings(settings);
   const clusterId = settings['ClusterID'] ?? '';
   if (clusterId !== '' && !(typeof clusterId === 'string' && isUuid(clusterId))) {
-    throw refusal('cluster_id must be a UUID');
+    throw providerError('cluster_id must be a UUID');
   }
   if (settings['PrivateKeyType'] !== 'rsa' && Number(settings['PrivateKeyBits']) === 224) {
-    throw refusal('a root with a key of 224 bits cannot be made here; take 256');
+    throw providerError('a root with a key of 224 bits cannot be made here; take 256');
   }
 }
 
 function requireUsableRoot({ PrivateKey = '', RootCert = '' }: CaSettings): void {
   if (PrivateKey === '' && RootCert === '') return;
-  if (PrivateKey === '') throw refusal('must provide a private key when providing a root cert');
+  if (PrivateKey === '') throw providerError('must provide a private key when providing a root cert');
   const key = readPem('PrivateKey', PrivateKey, createPrivateKey);
   try {
     requireSigningKey(key);
   } catch (error) {
-    throw error instanceof CertificateError ? refusal(error.message) : error;
+    throw error instanceof CertificateError ? providerError(error.message) : error;
   }
   if (RootCert === '') return;
   const certificate = readPem('RootCert', RootCert, (pem) => new X509Certificate(pem));
-  if (!certificate.ca) throw refusal('RootCert is not the certificate of an authority');
-  if (!certificate.checkPrivateKey(key)) throw refusal('PrivateKey is not the key of RootCert');
+  if (!certificate.ca) throw providerError('RootCert is not the certificate of an authority');
+  if (!certificate.checkPrivateKey(key)) throw providerError('PrivateKey is not the key of RootCert');
 }
 
 /** Removes the root certificate and key from the settings. Empty values are kept. */
@@ -177,13 +181,13 @@ function readPem<T>(key: string, pem: unknown, read: (pem: string) => T): T {
   }
 }
 
-function requireKeyKind(settings: Settings): void {
+function requireKeyKind(settings: StoredCaSettings): void {
   const type = settings?.['PrivateKeyType'] ?? '';
   if (type === '') return;
   const kind = typeof type === 'string' && Object.hasOwn(keyBits, type) ? keyBits[type] : undefined;
-  if (kind === undefined) throw refusal("private key type must be either 'ec' or 'rsa'");
+  if (kind === undefined) throw providerError("private key type must be either 'ec' or 'rsa'");
   const bits = settings?.['PrivateKeyBits'];
-  if (bits !== undefined && !kind.allowed.includes(Number(bits))) throw refusal(kind.problem);
+  if (bits !== undefined && !kind.allowed.includes(Number(bits))) throw providerError(kind.problem);
 }
 
 function durationMs(key: string, given: unknown, problems: string[]): number {
@@ -206,10 +210,10 @@ function unconvertible(key: string, type: string, given: unknown): string {
   return `'${key}' expected type '${type}', got unconvertible type '${kind}'`;
 }
 
-function refusal(text: string): CallError {
+function providerError(text: string): CallError {
   return new CallError(`error configuring provider: ${text}`);
 }
 
-function told(ms: number): string {
+function formatMs(ms: number): string {
   return formatGoDuration(ms * 1e6);
 }

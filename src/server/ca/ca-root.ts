@@ -29,9 +29,9 @@ export async function makeCaRoot(
   clock: Clock,
   serial: number,
 ): Promise<NewCaRoot> {
-  const given = textOf(settings['PrivateKey']);
-  const made = given === '' ? await newCaKey(settings) : undefined;
-  const key = made?.private ?? createPrivateKey(given);
+  const configuredKey = textOf(settings['PrivateKey']);
+  const generated = configuredKey === '' ? await newCaKey(settings) : undefined;
+  const key = generated?.private ?? createPrivateKey(configuredKey);
   const RootCert = textOf(settings['RootCert']) || (await selfSigned(clusterId, key, random, clock, serial));
   const certificate = new X509Certificate(RootCert);
   return {
@@ -49,7 +49,7 @@ export async function makeCaRoot(
       PrivateKeyType: key.asymmetricKeyType ?? '',
       PrivateKeyBits: bitsOf(key),
     },
-    privateKey: made?.pem ?? given,
+    privateKey: generated?.pem ?? configuredKey,
   };
 }
 

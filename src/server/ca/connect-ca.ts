@@ -21,22 +21,22 @@ import {
 import type { CommandResult } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 import {
-  bringsOtherRoot,
+  hasDifferentRoot,
   type CaSettings,
   certificatesPerSecond,
   clusterIdOf,
   initialCaSettings,
   intermediateTtlMs,
-  isOutOfUse,
-  keepsOldRootMs,
+  isPrunableRoot,
+  oldRootRetentionMs,
   leafTtlMs,
-  overruledSettings,
+  differingSettings,
   requireValidCaSettings,
   withoutRoot,
 } from './ca-config.ts';
 import { backdatingMs, hexPairs, makeCaRoot, type NewCaRoot, rfc3339 } from './ca-root.ts';
 import { type LeafCsr, parseCsr, parseLeafCsr, requireSameDatacenter, requireTrustDomain } from './csr.ts';
-import { refuseServerNames, type ServerNameScope } from './server-names.ts';
+import { rejectServerNames, type ServerNameScope } from './server-names.ts';
 
 /** The interval at which the leader prunes expired roots, in ms. */
 const pruneIntervalMs = 3_600_000;
@@ -253,7 +253,7 @@ export class ConnectCa {
 
   #warnAboutIgnoredSettings(stored: CAConfiguration): void {
     const { settings, logger } = this.#options;
-    const ignored = overruledSettings(settings, stored.Config, this.#state.provider?.RootCert);
+    const ignored = differingSettings(settings, stored.Config, this.#state.provider?.RootCert);
     if (ignored.length === 0) return;
     logger.warn('connect.ca_config is for a new authority; change this one with "connect ca set-config"', {
       differs: ignored.join(','),
@@ -271,7 +271,7 @@ export class ConnectCa {
       this.#requireRootOwner();
       await this.#ensureRoot();
       const current = this.#requireProvider();
-      if (bringsOtherRoot(Config, current)) return await this.#rotateRoot(config, current);
+      if (hasDifferentRoot(Config, current)) return await this.#rotateRoot(config, current);
     }
     await this.#propose({ Op: 'set-config', Config: { ...config, Config: Config && withoutRoot(Config) } });
   }
@@ -341,7 +341,7 @@ export class ConnectCa {
       signingKey: createPrivateKey(oldProvider.PrivateKey),
       serial: BigInt(await this.#nextSerial()),
       notBeforeMs: nowMs - backdatingMs,
-      notAfterMs: nowMs + keepsOldRootMs(config.Config) + pruneIntervalMs,
+      notAfterMs: nowMs + oldRootRetentionMs(config.Config) + pruneIntervalMs,
     });
   }
 
@@ -369,7 +369,7 @@ export class ConnectCa {
     const { config, rootsIndex } = this.#state;
     const roots = this.#state.roots().result;
     const nowMs = this.#endpoint.clock.wallMs();
-    const remaining = roots.filter((root) => !isOutOfUse(root, nowMs, config?.Config ?? null));
+    const remaining = roots.filter((root) => !isPrunableRoot(root, nowMs, config?.Config ?? null));
     if (remaining.length === roots.length) return;
     const Roots = remaining.length > 1 ? remaining : remaining.map((root) => ({ ...root, IntermediateCerts: null }));
     await this.#propose({ Op: 'set-roots', Index: rootsIndex, Roots });
@@ -391,7 +391,7 @@ export class ConnectCa {
   async #issueLeaf(csr: LeafCsr): Promise<IssuedCert> {
     const { id, ...subject } = csr;
     const config = this.#requireEnabled();
-    refuseServerNames(subject.dnsNames, this.#options.serverNames());
+    rejectServerNames(subject.dnsNames, this.#options.serverNames());
     await this.#throttle(certificatesPerSecond(config.Config));
     const domain = `${config.ClusterID.slice(0, 8)}.consul`;
     const signed = await this.#sign({

@@ -9,8 +9,8 @@ import type { Logger, Random } from '../../interfaces/index.ts';
 import { CallError, type CAProviderState, type CARoot, type CARoots, type RaftIndex } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
 import type { Primary } from '../primary-datacenter.ts';
-import type { Followed } from '../replication/replicators.ts';
-import { isOutOfUse } from './ca-config.ts';
+import type { Replicator } from '../replication/replicators.ts';
+import { isPrunableRoot } from './ca-config.ts';
 import { hexPairs, newCaKey, rfc3339 } from './ca-root.ts';
 
 /** The wait time of the blocking query, in ns. The age of the intermediate is checked after each response. */
@@ -20,8 +20,8 @@ const renewAfter = 0.5;
 
 type Root = Omit<CARoot, keyof RaftIndex>;
 
-export class SecondaryCa implements Followed {
-  readonly what = "the mesh's roots";
+export class SecondaryCa implements Replicator {
+  readonly name = "the mesh's roots";
   readonly #endpoint: Endpoint;
   readonly #primary: Primary;
   readonly #random: Random;
@@ -37,16 +37,16 @@ export class SecondaryCa implements Followed {
     this.#logger = logger;
   }
 
-  async follow(after: number, signal: AbortSignal): Promise<number> {
+  async replicate(after: number, signal: AbortSignal): Promise<number> {
     const { datacenter: Datacenter, replicationToken: Token } = this.#primary;
     const wait = after === 0 ? {} : { MinQueryIndex: after, MaxQueryTime: waitNs };
-    const theirs = await this.#primary.call('ConnectCA.Roots', { Datacenter, Token, ...wait }, signal);
-    const active = theirs.Roots.find(({ ID, Active }) => Active && ID === theirs.ActiveRootID);
+    const primaryRoots = await this.#primary.call('ConnectCA.Roots', { Datacenter, Token, ...wait }, signal);
+    const active = primaryRoots.Roots.find(({ ID, Active }) => Active && ID === primaryRoots.ActiveRootID);
     if (active === undefined) throw new CallError('the primary datacenter has no root for its mesh yet');
-    const signed = this.#isSignedBy(active) ? undefined : await this.#sign(active, theirs, signal);
+    const signed = this.#isSignedBy(active) ? undefined : await this.#sign(active, primaryRoots, signal);
     signal.throwIfAborted();
-    await this.#write(theirs, active, signed);
-    return theirs.Index;
+    await this.#write(primaryRoots, active, signed);
+    return primaryRoots.Index;
   }
 
   /** Returns whether the intermediate is signed by this root and not yet due for renewal. */
@@ -75,14 +75,14 @@ export class SecondaryCa implements Followed {
   }
 
   /** Stores the primary's roots together with the local intermediate, unless nothing has changed. */
-  async #write(theirs: CARoots, active: CARoot, signed: CAProviderState | undefined): Promise<void> {
+  async #write(primaryRoots: CARoots, active: CARoot, signed: CAProviderState | undefined): Promise<void> {
     const { store, log, datacenter: Datacenter } = this.#endpoint;
     const { rootsIndex, config } = store.connectCa;
     const authority = signed ?? store.connectCa.provider;
     // Both exist in practice, because the leader writes the CA configuration before it starts replication.
     if (authority === undefined || config === undefined) return;
-    const ClusterID = theirs.TrustDomain.slice(0, theirs.TrustDomain.indexOf('.'));
-    const Roots = this.#merged(theirs.Roots, shownRoot(active, authority));
+    const ClusterID = primaryRoots.TrustDomain.slice(0, primaryRoots.TrustDomain.indexOf('.'));
+    const Roots = this.#merged(primaryRoots.Roots, withLocalIntermediate(active, authority));
     if (signed === undefined && ClusterID === config.ClusterID && isSame(Roots, store.connectCa.roots().result)) return;
     if (signed !== undefined) {
       // The new provider state is not used until the roots refer to it.
@@ -96,8 +96,8 @@ export class SecondaryCa implements Followed {
       request: { Datacenter, Op: 'set-roots-config', Index: rootsIndex, Roots, Config: { ...config, ClusterID } },
     });
     if (isDone === false) throw new CallError('the authority was changed by somebody else meanwhile: trying again');
-    for (const useless of store.connectCa.snapshot().providers.filter(({ ID }) => ID !== authority.ID)) {
-      const request = { Datacenter, Op: 'delete-provider-state', ProviderState: useless } as const;
+    for (const unused of store.connectCa.snapshot().providers.filter(({ ID }) => ID !== authority.ID)) {
+      const request = { Datacenter, Op: 'delete-provider-state', ProviderState: unused } as const;
       await log.propose({ type: 'ConnectCA', request });
     }
     this.#logger.info('took over the roots of the primary datacenter', {
@@ -110,17 +110,17 @@ export class SecondaryCa implements Followed {
    * Returns the primary's roots and the local roots that may still have valid certificates, so that a leaf certificate
    * from any datacenter is trusted until it expires.
    */
-  #merged(theirs: readonly CARoot[], active: Root): readonly Root[] {
+  #merged(primaryRoots: readonly CARoot[], active: Root): readonly Root[] {
     const { clock, store } = this.#endpoint;
     const nowMs = clock.wallMs();
     const settings = store.connectCa.config?.Config ?? null;
-    const own = store.connectCa
+    const localRoots = store.connectCa
       .roots()
       .result.filter(({ ID }) => ID !== active.ID)
       .map((root) => (root.Active ? { ...root, Active: false, RotatedOutAt: rfc3339(nowMs) } : root))
-      .filter((root) => theirs.some(({ ID }) => ID === root.ID) || !isOutOfUse(root, nowMs, settings));
-    const known = new Set([active.ID, ...own.map(({ ID }) => ID)]);
-    return [...own, ...theirs.filter(({ ID }) => !known.has(ID)), active].map(withoutIndex);
+      .filter((root) => primaryRoots.some(({ ID }) => ID === root.ID) || !isPrunableRoot(root, nowMs, settings));
+    const known = new Set([active.ID, ...localRoots.map(({ ID }) => ID)]);
+    return [...localRoots, ...primaryRoots.filter(({ ID }) => !known.has(ID)), active].map(withoutIndex);
   }
 }
 
@@ -128,7 +128,7 @@ export class SecondaryCa implements Followed {
  * Returns the primary's root as this datacenter reports it, with the local signing certificate as the last
  * intermediate.
  */
-function shownRoot(root: CARoot, { IntermediateCert = '' }: CAProviderState): Root {
+function withLocalIntermediate(root: CARoot, { IntermediateCert = '' }: CAProviderState): Root {
   return {
     ...withoutIndex(root),
     SigningKeyID: hexPairs(x509KeyId(new X509Certificate(IntermediateCert).publicKey)),

@@ -17,7 +17,7 @@ export interface ServerNameScope {
 }
 
 /** @throws CallError if a name is malformed, or a TLS client could accept it as the name of a server. */
-export function refuseServerNames(dnsNames: readonly string[], scope: ServerNameScope): void {
+export function rejectServerNames(dnsNames: readonly string[], scope: ServerNameScope): void {
   for (const name of dnsNames) {
     if (!hostNameCharacters.test(name)) {
       throw new CallError(`CSR contains an invalid DNS name: ${JSON.stringify(name)}`);

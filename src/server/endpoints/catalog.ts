@@ -1,6 +1,6 @@
-import { inTurns } from '../../interfaces/index.ts';
 /** Handles `Catalog.*`: registration, deregistration and catalog reads. */
-import { sorting } from '../../lib/index.ts';
+import { runSliced } from '../../interfaces/index.ts';
+import { sortSliced } from '../../lib/index.ts';
 import {
   type ByName,
   CallError,
@@ -15,7 +15,7 @@ import {
   serviceNodeFilterFields,
   type TagsByService,
 } from '../../model/index.ts';
-import { type Answer, meshNodes } from '../../state/index.ts';
+import { type IndexedResult, meshNodes } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
 import { validatedRegister } from './register-validation.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
@@ -107,7 +107,7 @@ function listHandlers(
         signal,
         { read: 'nodeInfos' },
       );
-      return { ...meta, Services: await inTurns(clock, unitingTags(nodes, pairs)) };
+      return { ...meta, Services: await runSliced(clock, mergeServiceTags(nodes, pairs)) };
     },
     'Catalog.ServiceNodes': async (request, signal) => {
       requireDatacenter(endpoint, request);
@@ -157,11 +157,11 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
    * An unknown node has the index 1. A client that blocks on a higher index has seen the node, so it gets the catalog's
    * index, which the deletion has increased.
    */
-  const metaOf = ({ MinQueryIndex = 0 }: QueryOptions, { index, result }: Answer<unknown>): QueryMeta =>
+  const metaOf = ({ MinQueryIndex = 0 }: QueryOptions, { index, result }: IndexedResult<unknown>): QueryMeta =>
     queryMeta(endpoint, result === null && MinQueryIndex > index ? store.dumpIndex() : index);
 
   /** Reads a node and the services that match the request's filter. `found` is null if the node is unknown. */
-  const listed = async (
+  const readNodeServices = async (
     request: CallRequest<'Catalog.NodeServiceList'>,
     signal: AbortSignal | undefined,
   ): Promise<QueryMeta & { readonly found: { readonly Node: Node; readonly list: readonly NodeService[] } | null }> => {
@@ -185,9 +185,9 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
       requireDatacenter(endpoint, request);
       if (request.Node === '') throw new CallError('Must provide node');
       if (request.Filter) {
-        const { found, ...meta } = await listed(request, signal);
+        const { found, ...meta } = await readNodeServices(request, signal);
         if (found === null) return { ...meta, NodeServices: null };
-        return { ...meta, NodeServices: { Node: found.Node, Services: await inTurns(clock, byId(found.list)) } };
+        return { ...meta, NodeServices: { Node: found.Node, Services: await runSliced(clock, byId(found.list)) } };
       }
       return await queries.run(
         request,
@@ -202,14 +202,14 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
     'Catalog.NodeServiceList': async (request, signal) => {
       requireDatacenter(endpoint, request);
       if (request.Node === '') throw new CallError('Must provide node');
-      const { found, ...meta } = await listed(request, signal);
+      const { found, ...meta } = await readNodeServices(request, signal);
       return { ...meta, NodeServices: { Node: found?.Node ?? null, Services: found?.list ?? null } };
     },
   };
 }
 
 /** Returns the services on the nodes whose metadata matches `pairs`, each with the union of its tags. */
-function* unitingTags(
+function* mergeServiceTags(
   nodes: readonly NodeInfo[],
   pairs: readonly (readonly [string, string])[],
 ): Generator<void, TagsByService> {
@@ -229,7 +229,7 @@ function* unitingTags(
     }
   }
   const inOrder = new Map<string, readonly string[]>();
-  for (const name of yield* sorting(names, (a, b) => (a < b ? -1 : 1))) {
+  for (const name of yield* sortSliced(names, (a, b) => (a < b ? -1 : 1))) {
     inOrder.set(name, Object.freeze([...tags.get(name)!]));
     yield;
   }
@@ -238,7 +238,7 @@ function* unitingTags(
 
 function* byId(services: readonly NodeService[]): Generator<void, ByName<NodeService>> {
   const map = new Map<string, NodeService>();
-  for (const service of yield* sorting(services, (a, b) => (a.ID < b.ID ? -1 : 1))) {
+  for (const service of yield* sortSliced(services, (a, b) => (a.ID < b.ID ? -1 : 1))) {
     map.set(service.ID, service);
     yield;
   }

@@ -6,7 +6,7 @@ import {
   type ConfigEntryKind,
   type ConfigEntryOf,
   isConfigEntryKind,
-  normalConfigEntry,
+  normalizeConfigEntry,
   type QueryMeta,
   type ServiceConfigRequest,
   type ServiceConfigResponse,
@@ -32,7 +32,7 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
   return {
     'ConfigEntry.Apply': async (request) => {
       requireDatacenter(endpoint, request);
-      const Entry = normalConfigEntry(request.Entry);
+      const Entry = normalizeConfigEntry(request.Entry);
       const problem = configEntryProblem(Entry);
       if (problem !== null) throw new CallError(problem);
       // An unknown operation is treated as `upsert`.
@@ -43,7 +43,7 @@ export function configEntryHandlers(endpoint: Endpoint): Handlers<Calls> {
     },
     'ConfigEntry.Delete': async (request) => {
       requireDatacenter(endpoint, request);
-      const Entry = normalConfigEntry(request.Entry);
+      const Entry = normalizeConfigEntry(request.Entry);
       return await timed(endpoint, deleteSample, async () => {
         await log.propose({ type: 'ConfigEntry', request: { ...request, Op: 'delete', Entry } });
         return null;

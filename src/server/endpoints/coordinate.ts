@@ -1,10 +1,10 @@
-import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
 /**
  * Handles `Coordinate.*`, the network coordinates of nodes. Updates are frequent and no caller waits for them, so the
  * leader writes them in batches and keeps only the latest update of each node.
  */
+import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
 import { CallError, coordinateDistance, type NodeCoordinate, unmeasuredCoordinate } from '../../model/index.ts';
-import { isOfOurSpace, isPoint, joinKey, type StateStore } from '../../state/index.ts';
+import { hasExpectedDimensions, isFiniteCoordinate, joinKey, type StateStore } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { DistancesFrom } from './sort-by-distance.ts';
@@ -69,11 +69,11 @@ export class CoordinateUpdates {
 /** Computes distances from the coordinates in `store`. */
 export function storedDistances(store: StateStore): DistancesFrom {
   return (from) => {
-    const here = store.coordinates.get(from);
-    if (here === undefined) return undefined;
+    const origin = store.coordinates.get(from);
+    if (origin === undefined) return undefined;
     return (to) => {
-      const there = store.coordinates.get(to);
-      return there === undefined ? undefined : coordinateDistance(here, there);
+      const target = store.coordinates.get(to);
+      return target === undefined ? undefined : coordinateDistance(origin, target);
     };
   };
 }
@@ -105,8 +105,8 @@ export function coordinateHandlers(
     'Coordinate.Update': async (request) => {
       requireDatacenter(endpoint, request);
       const { Node, Segment = '', Coord } = request;
-      if (Coord === null || !isPoint(Coord)) throw new CallError('invalid coordinate');
-      if (!isOfOurSpace(Coord)) throw new CallError('incompatible coordinate');
+      if (Coord === null || !isFiniteCoordinate(Coord)) throw new CallError('invalid coordinate');
+      if (!hasExpectedDimensions(Coord)) throw new CallError('incompatible coordinate');
       if (!disabled) updates.add({ Node, Segment, Coord });
       return null;
     },

@@ -37,11 +37,11 @@ export function discoveryChainHandlers(
   };
 }
 
-function chainRequest(request: DiscoveryChainRequest, here: string, trustDomain: string): ChainRequest {
+function chainRequest(request: DiscoveryChainRequest, localDatacenter: string, trustDomain: string): ChainRequest {
   return {
     service: request.Name,
-    datacenter: request.EvaluateInDatacenter || here,
-    useIn: here,
+    datacenter: request.EvaluateInDatacenter || localDatacenter,
+    useIn: localDatacenter,
     trustDomain,
     overrideProtocol: request.OverrideProtocol ?? '',
     overrideMeshGateway: request.OverrideMeshGateway ?? {},

@@ -1,8 +1,8 @@
-import type { Clock, Logger } from '../../interfaces/index.ts';
 /**
  * Handles `FederationState.*`, which lists the mesh gateways of each datacenter. The leader publishes the state of its
  * own datacenter.
  */
+import type { Clock, Logger } from '../../interfaces/index.ts';
 import { CallError, type CheckServiceNode } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
@@ -72,18 +72,18 @@ export function federationStateHandlers(endpoint: Endpoint): Handlers<Calls> {
 }
 
 /** Writes the local datacenter's federation state if it is missing or the mesh gateways have changed. */
-export class FederationStateUpkeep {
+export class FederationStatePublisher {
   readonly #store: StateStore;
   readonly #log: CommandLog;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #datacenter: string;
   readonly #primary: Primary;
-  readonly #follow: boolean;
+  readonly #watchesGateways: boolean;
   /** Cancels the pending watch or timer. It is null while this server is not the leader. */
-  #letGo: (() => void) | null = null;
+  #cancelWait: (() => void) | null = null;
 
-  constructor(parts: {
+  constructor(deps: {
     readonly store: StateStore;
     readonly log: CommandLog;
     readonly clock: Clock;
@@ -92,60 +92,60 @@ export class FederationStateUpkeep {
     /** The state is written in the primary datacenter and replicated to the secondaries. */
     readonly primary: Primary;
     /** Whether to watch for gateway changes. If gateways cannot exist, the state is written once. */
-    readonly follow: boolean;
+    readonly watchesGateways: boolean;
   }) {
-    this.#store = parts.store;
-    this.#log = parts.log;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#datacenter = parts.datacenter;
-    this.#primary = parts.primary;
-    this.#follow = parts.follow;
+    this.#store = deps.store;
+    this.#log = deps.log;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#datacenter = deps.datacenter;
+    this.#primary = deps.primary;
+    this.#watchesGateways = deps.watchesGateways;
   }
 
   /** Starts publishing. In the primary datacenter, it resolves after the first write has succeeded or failed. */
   async start(): Promise<void> {
-    this.#letGo ??= () => undefined;
-    const looked = this.#look();
+    this.#cancelWait ??= () => undefined;
+    const synced = this.#sync();
     // A secondary does not wait, because a remote write can be slow and the other leader duties do not depend on it.
-    if (this.#primary.isHere) await looked;
+    if (this.#primary.isLocal) await synced;
   }
 
   stop(): void {
-    this.#letGo?.();
-    this.#letGo = null;
+    this.#cancelWait?.();
+    this.#cancelWait = null;
   }
 
   /** Writes the state until it is up to date, then waits for the next change. */
-  async #look(): Promise<void> {
-    while (this.#letGo !== null) {
+  async #sync(): Promise<void> {
+    while (this.#cancelWait !== null) {
       const watch: string[] = [];
       const gateways = this.#store.healthOfKind(gatewayKind, watch).result;
-      const known = this.#store.federationStates.get(this.#datacenter, watch).result;
-      if (known !== undefined && sameInstances(known.MeshGateways ?? [], gateways)) {
-        if (this.#follow) this.#letGo = this.#store.watch(watch, () => this.#lookLater());
+      const stored = this.#store.federationStates.get(this.#datacenter, watch).result;
+      if (stored !== undefined && sameInstances(stored.MeshGateways ?? [], gateways)) {
+        if (this.#watchesGateways) this.#cancelWait = this.#store.watch(watch, () => this.#scheduleSync());
         return;
       }
       try {
         await this.#write(gateways);
       } catch (error) {
         // In a secondary, replication already logs problems with the primary.
-        this.#logger[this.#primary.isHere ? 'warn' : 'debug']('could not write the federation state', { error });
-        this.#lookLater();
+        this.#logger[this.#primary.isLocal ? 'warn' : 'debug']('could not write the federation state', { error });
+        this.#scheduleSync();
         return;
       }
-      if (!this.#primary.isHere) {
+      if (!this.#primary.isLocal) {
         // The written state arrives later through replication.
-        this.#lookLater();
+        this.#scheduleSync();
         return;
       }
     }
   }
 
-  #lookLater(): void {
-    if (this.#letGo === null) return;
-    const timer = this.#clock.after(pauseMs, () => void this.#look());
-    this.#letGo = () => timer.cancel();
+  #scheduleSync(): void {
+    if (this.#cancelWait === null) return;
+    const timer = this.#clock.after(pauseMs, () => void this.#sync());
+    this.#cancelWait = () => timer.cancel();
   }
 
   async #write(gateways: readonly CheckServiceNode[]): Promise<void> {
@@ -156,14 +156,14 @@ export class FederationStateUpkeep {
       PrimaryModifyIndex: 0,
     };
     const request = { Datacenter: this.#datacenter, Op: 'upsert', State } as const;
-    if (this.#primary.isHere) await this.#log.propose({ type: 'FederationState', request });
+    if (this.#primary.isLocal) await this.#log.propose({ type: 'FederationState', request });
     else await this.#primary.call('FederationState.Apply', { ...request, Token: this.#primary.replicationToken });
   }
 }
 
 /** Compares only indexes, which is sufficient because records are immutable. */
 function sameInstances(a: readonly CheckServiceNode[], b: readonly CheckServiceNode[]): boolean {
-  const marks = (all: readonly CheckServiceNode[]): string =>
+  const fingerprint = (all: readonly CheckServiceNode[]): string =>
     JSON.stringify(
       all.map(({ Node, Service, Checks }) => [
         [Node.Node, Node.ModifyIndex],
@@ -171,5 +171,5 @@ function sameInstances(a: readonly CheckServiceNode[], b: readonly CheckServiceN
         ...Checks.map(({ CheckID, ModifyIndex }) => [CheckID, ModifyIndex]),
       ]),
     );
-  return marks(a) === marks(b);
+  return fingerprint(a) === fingerprint(b);
 }

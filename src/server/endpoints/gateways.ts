@@ -1,5 +1,5 @@
-import { visitInTurns } from '../../interfaces/index.ts';
 /** Handles the RPC methods for gateways and service overviews, which mostly serve the UI. */
+import { forEachSliced } from '../../interfaces/index.ts';
 import {
   CallError,
   type CheckServiceNode,
@@ -54,7 +54,7 @@ export function gatewayHandlers(
       const all = await instancesOf(clock, sources);
       if (kind === undefined && filter === undefined) return { ...meta, Nodes: all };
       const Nodes: CheckServiceNode[] = [];
-      await visitInTurns(clock, all, (instance) => {
+      await forEachSliced(clock, all, (instance) => {
         if ((kind === undefined || instance.Service.Kind === kind) && filter?.(instance) !== false)
           Nodes.push(instance);
       });

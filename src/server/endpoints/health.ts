@@ -1,5 +1,5 @@
-import { inTurns, selecting } from '../../interfaces/index.ts';
 /** Handles `Health.*`, which returns checks and service instances with their checks. */
+import { runSliced, filterSliced } from '../../interfaces/index.ts';
 import {
   CallError,
   type CheckServiceNode,
@@ -11,9 +11,9 @@ import {
   type Node,
   type QueryMeta,
 } from '../../model/index.ts';
-import { type Answer, ingressHealth, meshHealth } from '../../state/index.ts';
+import { type IndexedResult, ingressHealth, meshHealth } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
-import type { Need } from '../sliced-reads.ts';
+import type { RequiredView } from '../sliced-reads.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
 import { sortNear } from './sort-by-distance.ts';
 
@@ -29,11 +29,11 @@ export function healthHandlers(
    * Runs a query for checks. Checks do not contain node metadata, so results that are filtered by it must not be
    * cached.
    */
-  const answerChecks = async (
+  const queryChecks = async (
     request: DCSpecificRequest,
     signal: AbortSignal | undefined,
-    read: (watch?: string[]) => Answer<readonly HealthCheck[]>,
-    need?: Need,
+    read: (watch?: string[]) => IndexedResult<readonly HealthCheck[]>,
+    view?: RequiredView,
   ): Promise<QueryMeta & { readonly HealthChecks: readonly HealthCheck[] }> => {
     requireDatacenter(endpoint, request);
     const filter = filterOf(request.Filter, healthCheckFilterFields);
@@ -47,21 +47,21 @@ export function healthHandlers(
         return { ...queryMeta(endpoint, Math.max(index, all?.index ?? 0)), checks: result, nodes: all?.result };
       },
       signal,
-      need,
+      view,
     );
-    const onNodes = nodes && pairs ? await inTurns(clock, selectingOn(nodes, pairs, checks)) : checks;
+    const onNodes = nodes && pairs ? await runSliced(clock, selectChecksOnNodes(nodes, pairs, checks)) : checks;
     const kept = filter === undefined ? onNodes : await select(clock, onNodes, request.Filter!, filter);
     return { ...meta, HealthChecks: await sortNear(endpoint, kept, (check) => check.Node, request.Source) };
   };
 
   return {
     'Health.ChecksInState': (request, signal) =>
-      answerChecks(request, signal, (watch) => store.checksInState(request.State, watch), {
+      queryChecks(request, signal, (watch) => store.checksInState(request.State, watch), {
         read: 'checksInState',
         name: request.State,
       }),
     'Health.NodeChecks': (request, signal) =>
-      answerChecks(request, signal, (watch) => store.nodeChecks(request.Node, watch), {
+      queryChecks(request, signal, (watch) => store.nodeChecks(request.Node, watch), {
         read: 'checksOfNode',
         name: request.Node,
       }),
@@ -69,7 +69,7 @@ export function healthHandlers(
     'Health.ServiceChecks': async (request, signal) => {
       requireDatacenter(endpoint, request);
       if (request.TagFilter) throw new CallError('Tag filtering is not supported');
-      return answerChecks(request, signal, (watch) => store.serviceChecks(request.ServiceName, watch), {
+      return queryChecks(request, signal, (watch) => store.serviceChecks(request.ServiceName, watch), {
         read: 'checksOfService',
         name: request.ServiceName,
       });
@@ -118,18 +118,18 @@ export function healthHandlers(
 }
 
 /** Returns the checks on the nodes whose metadata matches `pairs`. */
-function* selectingOn(
+function* selectChecksOnNodes(
   nodes: readonly Node[],
   pairs: readonly (readonly [string, string])[],
   checks: readonly HealthCheck[],
 ): Generator<void, readonly HealthCheck[]> {
-  const kept = yield* selecting(nodes, (node) => hasPairs(node.Meta, pairs));
+  const kept = yield* filterSliced(nodes, (node) => hasPairs(node.Meta, pairs));
   const names = new Set<string>();
   for (const { Node: name } of kept) {
     names.add(name);
     yield;
   }
-  return yield* selecting(checks, (check) => names.has(check.Node));
+  return yield* filterSliced(checks, (check) => names.has(check.Node));
 }
 
 /** Returns the predicate for an agent that requests server-side health filtering, or undefined for no filtering. */

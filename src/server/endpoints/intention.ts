@@ -25,31 +25,31 @@ export function intentionHandlers(
 
   /** Fills in IDs and timestamps on the leader, so that applying the log entry is deterministic. */
   const complete = (request: IntentionRequest): Partial<Intention> => {
-    const wanted = request.Intention;
+    const requested = request.Intention;
     const now = new Date(clock.wallMs()).toISOString();
     switch (request.Op) {
       case 'create':
-        if (wanted.ID) throw new CallError('ID must be empty when creating a new intention');
-        return filledIn({ ...wanted, ID: random.uuid(), CreatedAt: now, UpdatedAt: now });
+        if (requested.ID) throw new CallError('ID must be empty when creating a new intention');
+        return normalizeIntention({ ...requested, ID: random.uuid(), CreatedAt: now, UpdatedAt: now });
       case 'update':
-        requireExisting('modify', wanted.ID ?? '');
-        return filledIn({ ...wanted, UpdatedAt: now });
+        requireExisting('modify', requested.ID ?? '');
+        return normalizeIntention({ ...requested, UpdatedAt: now });
       case 'delete':
-        requireExisting('delete', wanted.ID ?? '');
-        return { ID: wanted.ID ?? '' };
+        requireExisting('delete', requested.ID ?? '');
+        return { ID: requested.ID ?? '' };
       default:
         throw new CallError(`Invalid Intention operation: ${request.Op as string}`);
     }
   };
 
   const requireExisting = (verb: string, id: string): void => {
-    let known: Intention | undefined;
+    let stored: Intention | undefined;
     try {
-      known = store.intentions.get(id).result;
+      stored = store.intentions.get(id).result;
     } catch (error) {
       throw new CallError(`Intention lookup failed: ${(error as Error).message}`, { cause: error });
     }
-    if (known === undefined) throw new CallError(`Cannot ${verb} non-existent intention: '${id}'`);
+    if (stored === undefined) throw new CallError(`Cannot ${verb} non-existent intention: '${id}'`);
   };
 
   return {
@@ -94,13 +94,13 @@ export function intentionHandlers(
       return queries.run(
         request,
         (watch) => {
-          const answers = Match.Entries.map((entry) => store.intentions.match(Match.Type, entry, watch));
+          const results = Match.Entries.map((entry) => store.intentions.match(Match.Type, entry, watch));
           return {
             ...queryMeta(
               endpoint,
-              answers.reduce((highest, { index }) => Math.max(highest, index), 1),
+              results.reduce((highest, { index }) => Math.max(highest, index), 1),
             ),
-            Matches: answers.map(({ result }) => (result.length === 0 ? null : result)),
+            Matches: results.map(({ result }) => (result.length === 0 ? null : result)),
           };
         },
         signal,
@@ -126,18 +126,18 @@ export function intentionHandlers(
  * Applies defaults and validates the intention.
  * @throws CallError that lists all problems.
  */
-function filledIn(wanted: Partial<Intention>): Partial<Intention> {
+function normalizeIntention(requested: Partial<Intention>): Partial<Intention> {
   const intention = {
-    ...wanted,
-    Description: wanted.Description ?? '',
-    SourceNS: wanted.SourceNS || defaultNamespace,
-    SourceName: wanted.SourceName ?? '',
-    DestinationNS: wanted.DestinationNS || defaultNamespace,
-    DestinationName: wanted.DestinationName ?? '',
-    SourceType: wanted.SourceType || 'consul',
-    Action: wanted.Action ?? '',
-    DefaultAddr: wanted.DefaultAddr ?? '',
-    Meta: wanted.Meta ?? {},
+    ...requested,
+    Description: requested.Description ?? '',
+    SourceNS: requested.SourceNS || defaultNamespace,
+    SourceName: requested.SourceName ?? '',
+    DestinationNS: requested.DestinationNS || defaultNamespace,
+    DestinationName: requested.DestinationName ?? '',
+    SourceType: requested.SourceType || 'consul',
+    Action: requested.Action ?? '',
+    DefaultAddr: requested.DefaultAddr ?? '',
+    Meta: requested.Meta ?? {},
   };
   const problems = intentionProblems(intention);
   if (problems.length > 0) throw new CallError(multiErrorText(problems));

@@ -17,15 +17,15 @@ export type KeyringOperation = (request: KeyringRequest) => Promise<readonly Key
  * Forwards the request to a server in another datacenter.
  * @throws CallError
  */
-type AskDatacenter = (request: KeyringRequest) => Promise<{ readonly Responses: readonly KeyringResponse[] }>;
+type ForwardKeyringRequest = (request: KeyringRequest) => Promise<{ readonly Responses: readonly KeyringResponse[] }>;
 
 export function keyringHandlers(
   endpoint: Endpoint,
-  parts: {
+  deps: {
     readonly operate: KeyringOperation;
     /** Returns the names of the other datacenters. */
     readonly others: () => readonly string[];
-    readonly ask: AskDatacenter;
+    readonly ask: ForwardKeyringRequest;
   },
 ): Handlers<'Internal.KeyringOperation'> {
   return {
@@ -35,24 +35,24 @@ export function keyringHandlers(
       if (LocalOnly && Operation !== 'list') {
         throw new CallError('argument error: LocalOnly can only be used for List operations');
       }
-      const own = await parts.operate(request);
+      const local = await deps.operate(request);
       // All datacenters share the WAN pool, so the other datacenters handle only their LAN pools.
-      const others = Forwarded || LocalOnly ? [] : parts.others();
-      const theirs = await Promise.all(
+      const others = Forwarded || LocalOnly ? [] : deps.others();
+      const remote = await Promise.all(
         others.map(async (Datacenter): Promise<readonly KeyringResponse[]> => {
           try {
-            return (await parts.ask({ ...request, Datacenter, Forwarded: true })).Responses;
+            return (await deps.ask({ ...request, Datacenter, Forwarded: true })).Responses;
           } catch (error) {
-            return [unanswered(Datacenter, (error as Error).message)];
+            return [errorResponse(Datacenter, (error as Error).message)];
           }
         }),
       );
-      return { ...queryMeta(endpoint, 0), Responses: [...own, ...theirs.flat()] };
+      return { ...queryMeta(endpoint, 0), Responses: [...local, ...remote.flat()] };
     },
   };
 }
 
-function unanswered(datacenter: string, problem: string): KeyringResponse {
+function errorResponse(datacenter: string, problem: string): KeyringResponse {
   return {
     WAN: false,
     Datacenter: datacenter,
@@ -76,12 +76,12 @@ export function noKeyring(server: {
   // oxlint-disable-next-line require-await -- the interface requires a promise
   return async ({ Operation, Key, Forwarded, LocalOnly }) => {
     const badKey = Operation === 'list' ? undefined : keyProblem(Key);
-    const nothing = `${Operation === 'list' ? 'Keyring is empty' : 'No keyring to modify'} (encryption not enabled)`;
+    const disabledMessage = `${Operation === 'list' ? 'Keyring is empty' : 'No keyring to modify'} (encryption not enabled)`;
     const response = (WAN: boolean): KeyringResponse => ({
       WAN,
       Datacenter: datacenter,
       Segment: '',
-      Messages: badKey === undefined ? { [WAN ? `${nodeName}.${datacenter}` : nodeName]: nothing } : null,
+      Messages: badKey === undefined ? { [WAN ? `${nodeName}.${datacenter}` : nodeName]: disabledMessage } : null,
       Keys: null,
       PrimaryKeys: null,
       NumNodes: badKey === undefined ? 1 : 0,

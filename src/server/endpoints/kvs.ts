@@ -1,8 +1,8 @@
-import { inTurns } from '../../interfaces/index.ts';
 /** Handles `KVS.*`, the key/value store. */
+import { runSliced } from '../../interfaces/index.ts';
 import type { ByteString } from '../../lib/index.ts';
 import { CallError, type DirEntry, kvOps, type QueryOptions } from '../../model/index.ts';
-import { namingKeys } from '../../state/index.ts';
+import { listKeyNames } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
 
 const applySample: readonly string[] = ['kvs', 'apply'];
@@ -48,8 +48,8 @@ export function kvsHandlers(endpoint: Endpoint): Handlers<'KVS.Apply' | 'KVS.Get
       requireDatacenter(endpoint, request);
       const { Entries, ...meta } = await list(request, request.Prefix, signal);
       if (Entries === null) return { ...meta, Keys: null };
-      const names = namingKeys(keysOf(Entries), request.Prefix, request.Seperator ?? '');
-      return { ...meta, Keys: await inTurns(clock, names) };
+      const names = listKeyNames(keysOf(Entries), request.Prefix, request.Seperator ?? '');
+      return { ...meta, Keys: await runSliced(clock, names) };
     },
   };
 }

@@ -49,10 +49,10 @@ export function operatorHandlers(
       };
     });
 
-  const removePeer = async (wanted: RaftServer | undefined, what: string): Promise<null> => {
-    if (wanted === undefined) throw new CallError(`${what} was not found in the Raft configuration`);
-    const { Address } = wanted;
-    await log.removeServer(log.configuration.Servers.find((server) => server.Address === Address)?.ID ?? wanted.ID);
+  const removePeer = async (peer: RaftServer | undefined, description: string): Promise<null> => {
+    if (peer === undefined) throw new CallError(`${description} was not found in the Raft configuration`);
+    const { Address } = peer;
+    await log.removeServer(log.configuration.Servers.find((server) => server.Address === Address)?.ID ?? peer.ID);
     return null;
   };
 
@@ -63,13 +63,13 @@ export function operatorHandlers(
     },
     'Operator.RaftRemovePeerByAddress': async (request) => {
       requireDatacenter(endpoint, request);
-      const wanted = servers().find(({ Address }) => Address === request.Address);
-      return await removePeer(wanted, `address ${JSON.stringify(request.Address ?? '')}`);
+      const peer = servers().find(({ Address }) => Address === request.Address);
+      return await removePeer(peer, `address ${JSON.stringify(request.Address ?? '')}`);
     },
     'Operator.RaftRemovePeerByID': async (request) => {
       requireDatacenter(endpoint, request);
-      const wanted = servers().find(({ ID }) => ID !== '' && ID === request.ID);
-      return await removePeer(wanted, `id ${JSON.stringify(request.ID ?? '')}`);
+      const peer = servers().find(({ ID }) => ID !== '' && ID === request.ID);
+      return await removePeer(peer, `id ${JSON.stringify(request.ID ?? '')}`);
     },
     'Operator.TransferLeader': async (request) => {
       requireDatacenter(endpoint, request);

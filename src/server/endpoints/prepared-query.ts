@@ -3,7 +3,7 @@
  * are validated by the state store, which has the necessary data.
  */
 import { GoDurationError, parseGoDuration } from '../../codec/index.ts';
-import { inTurns, type Random, selecting, shuffled } from '../../interfaces/index.ts';
+import { runSliced, type Random, filterSliced, shuffled } from '../../interfaces/index.ts';
 import {
   CallError,
   hiddenQueryToken,
@@ -29,7 +29,7 @@ const executeRemoteSample: readonly string[] = ['prepared-query', 'execute_remot
  * How many results are searched for the source node in order to move it first. Sorting by distance puts it within this
  * range.
  */
-const ownPlaceMax = 10;
+const sourceNodeSearchMax = 10;
 
 type PreparedQueryMethod =
   | 'PreparedQuery.Apply'
@@ -53,12 +53,12 @@ export function preparedQueryHandlers(
   };
 
   /** Returns the matching instances of the local datacenter in random order. */
-  const executeHere = async (query: PreparedQuery, forceConnect: boolean): Promise<PreparedQueryExecuteReply> => {
+  const executeLocally = async (query: PreparedQuery, forceConnect: boolean): Promise<PreparedQueryExecuteReply> => {
     const { Service, Connect } = query.Service;
     const isMesh = Connect || forceConnect;
     if (!isMesh) await queries.prepare({ read: 'health', name: Service });
     const { result } = isMesh ? store.connectHealth(Service) : store.serviceHealth(Service);
-    const wanted = await inTurns(endpoint.clock, selecting(result, selects(query.Service)));
+    const wanted = await runSliced(endpoint.clock, filterSliced(result, instanceFilter(query.Service)));
     return {
       ...queryMeta(endpoint, 0),
       Service,
@@ -134,18 +134,18 @@ export function preparedQueryHandlers(
       requireDatacenter(endpoint, request);
       return await timed(endpoint, executeSample, async () => {
         const query = resolve(request);
-        const reply = await executeHere(query, request.Connect ?? false);
+        const reply = await executeLocally(query, request.Connect ?? false);
         if (reply.Nodes.length === 0) return await failOver(query, reply, request, others);
         const source = sourceOf(query, request);
         const sorted = await sortNear(endpoint, reply.Nodes, ({ Node }) => Node.Node, source);
-        const own = source.Datacenter === datacenter ? withFirst(sorted, source.Node) : sorted;
+        const own = source.Datacenter === datacenter ? moveNodeFirst(sorted, source.Node) : sorted;
         return { ...reply, Nodes: limited(own, request.Limit) };
       });
     },
     'PreparedQuery.ExecuteRemote': async (request) => {
       requireDatacenter(endpoint, request);
       return await timed(endpoint, executeRemoteSample, async () => {
-        const reply = await executeHere(request.Query, request.Connect ?? false);
+        const reply = await executeLocally(request.Query, request.Connect ?? false);
         return { ...reply, Nodes: limited(reply.Nodes, request.Limit) };
       });
     },
@@ -198,7 +198,7 @@ function queryProblem({ Name, Session, Template, Token, Service, DNS }: Prepared
 type Instance = PreparedQueryExecuteReply['Nodes'][number];
 
 /** Returns a predicate for the instances that are healthy and match the query's tags and metadata. */
-function selects(query: ServiceQuery): (instance: Instance) => boolean {
+function instanceFilter(query: ServiceQuery): (instance: Instance) => boolean {
   const ignored = new Set(query.IgnoreCheckIDs);
   const unwanted = query.OnlyPassing
     ? (status: string) => status !== 'passing'
@@ -221,8 +221,8 @@ function selects(query: ServiceQuery): (instance: Instance) => boolean {
 }
 
 /** Swaps the instance on `node` to the front, so that it precedes other instances at the same distance. */
-function withFirst(instances: readonly Instance[], node: string): readonly Instance[] {
-  const at = node === '' ? -1 : instances.slice(0, ownPlaceMax).findIndex(({ Node }) => Node.Node === node);
+function moveNodeFirst(instances: readonly Instance[], node: string): readonly Instance[] {
+  const at = node === '' ? -1 : instances.slice(0, sourceNodeSearchMax).findIndex(({ Node }) => Node.Node === node);
   if (at <= 0) return instances;
   const result = instances.slice();
   [result[0], result[at]] = [result[at]!, result[0]!];

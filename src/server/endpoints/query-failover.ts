@@ -1,10 +1,10 @@
-import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 /**
  * Implements failover for a prepared query that has no local results. The nearest datacenters are tried first and then
  * the listed ones, each once, until one returns instances. A partitioned datacenter stays silent until gossip detects
  * the failure, which takes longer than DNS clients wait. The next datacenter is therefore queried in parallel after a
  * delay.
  */
+import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 import type {
   PreparedQuery,
   PreparedQueryExecuteRemoteRequest,
@@ -15,7 +15,7 @@ import type {
 /**
  * The delay before the next datacenter is queried in parallel, in ms. It allows several round trips around the world.
  */
-const patienceMs = 1_000;
+const failoverDelayMs = 1_000;
 
 /** The interface for querying other datacenters. */
 export interface OtherDatacenters {
@@ -44,11 +44,14 @@ export async function failOver(
   const empty: (PreparedQueryExecuteReply | undefined)[] = [];
 
   /** Resolves to undefined if the datacenter has no instances or the request fails. */
-  const ask = async (Datacenter: string, place: number): Promise<PreparedQueryExecuteReply | undefined> => {
+  const queryDatacenter = async (
+    Datacenter: string,
+    position: number,
+  ): Promise<PreparedQueryExecuteReply | undefined> => {
     try {
       const reply = await others.executeRemote({ ...options, Datacenter, Query: query }, signal);
       if (reply.Nodes.length > 0) return reply;
-      empty[place] = reply;
+      empty[position] = reply;
     } catch (error) {
       const { Service: service } = query.Service;
       if (!signal.aborted) {
@@ -58,24 +61,24 @@ export async function failOver(
     return undefined;
   };
 
-  const asked: Promise<PreparedQueryExecuteReply | undefined>[] = [];
+  const requests: Promise<PreparedQueryExecuteReply | undefined>[] = [];
   let found: PreparedQueryExecuteReply | undefined;
   for (const datacenter of candidates(query, others)) {
-    const answer = ask(datacenter, asked.length);
-    asked.push(answer);
-    const patience = sleep(clock, patienceMs, signal).catch(() => undefined);
-    found = await Promise.race([firstFound(asked), answer, patience.then(() => undefined)]);
+    const pending = queryDatacenter(datacenter, requests.length);
+    requests.push(pending);
+    const delay = sleep(clock, failoverDelayMs, signal).catch(() => undefined);
+    found = await Promise.race([firstFound(requests), pending, delay.then(() => undefined)]);
     if (found !== undefined) break;
   }
-  found ??= await firstFound(asked);
+  found ??= await firstFound(requests);
   settled.abort(new Error('the query has its answer'));
-  return { ...(found ?? empty.findLast((reply) => reply !== undefined) ?? own), Failovers: asked.length };
+  return { ...(found ?? empty.findLast((reply) => reply !== undefined) ?? own), Failovers: requests.length };
 }
 
 /** Resolves to the first defined result, or to undefined if there is none. */
-async function firstFound<T>(answers: readonly Promise<T | undefined>[]): Promise<T | undefined> {
-  const present = answers.map(async (answer) => {
-    const value = await answer;
+async function firstFound<T>(results: readonly Promise<T | undefined>[]): Promise<T | undefined> {
+  const present = results.map(async (pending) => {
+    const value = await pending;
     if (value === undefined) throw new Error('nothing found');
     return value;
   });

@@ -53,9 +53,9 @@ function uuidProblem(id: string): string | null {
   if (bytes.length !== uuidLength) return 'uuid string is wrong length';
   const parts = /^(.{8})-(.{4})-(.{4})-(.{4})-(.{12})$/s.exec(bytes);
   if (parts === null) return 'uuid is improperly formatted';
-  const odd = /[^\da-f]/i.exec(parts.slice(1).join(''))?.[0] ?? '';
-  const code = odd.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
-  return `encoding/hex: invalid byte: U+${code}${/[\x20-\x7e\xa1-\xac\xae-\xff]/.test(odd) ? ` '${odd}'` : ''}`;
+  const invalidChar = /[^\da-f]/i.exec(parts.slice(1).join(''))?.[0] ?? '';
+  const code = invalidChar.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
+  return `encoding/hex: invalid byte: U+${code}${/[\x20-\x7e\xa1-\xac\xae-\xff]/.test(invalidChar) ? ` '${invalidChar}'` : ''}`;
 }
 
 /**

@@ -4,7 +4,7 @@
  * on it stay valid.
  */
 import { compileFilter, type Filter, FilterError } from '../../codec/index.ts';
-import { type Clock, inTurns, selecting } from '../../interfaces/index.ts';
+import { type Clock, runSliced, filterSliced } from '../../interfaces/index.ts';
 import { CallError, type FilterFields, type Node } from '../../model/index.ts';
 
 /** The maximum number of cached results per input list. The cache is cleared when it is full. */
@@ -29,18 +29,18 @@ const filters = new WeakMap<FilterFields, Map<string, Filter>>();
  */
 export function select<T>(clock: Clock, rows: readonly T[], key: string, keep: (row: T) => boolean): Selected<T> {
   if (key === '') return rows;
-  if (key.length > cachedKeyLengthMax) return inTurns(clock, selecting(rows, keep));
-  let known = selections.get(rows);
-  if (known === undefined) selections.set(rows, (known = new Map()));
-  const found = known.get(key);
+  if (key.length > cachedKeyLengthMax) return runSliced(clock, filterSliced(rows, keep));
+  let cache = selections.get(rows);
+  if (cache === undefined) selections.set(rows, (cache = new Map()));
+  const found = cache.get(key);
   if (found !== undefined) return found as Selected<T>;
-  const selected = inTurns(clock, selecting(rows, keep));
-  if (known.size >= selectionsMax) known.clear();
-  known.set(key, selected);
+  const selected = runSliced(clock, filterSliced(rows, keep));
+  if (cache.size >= selectionsMax) cache.clear();
+  cache.set(key, selected);
   if (selected instanceof Promise) {
     selected.then(
-      (rest) => known.set(key, rest),
-      () => known.delete(key),
+      (rest) => cache.set(key, rest),
+      () => cache.delete(key),
     );
   }
   return selected;
@@ -52,25 +52,25 @@ export function select<T>(clock: Clock, rows: readonly T[], key: string, keep: (
  */
 export function filterOf(expression: string | undefined, fields: FilterFields): Filter | undefined {
   if (!expression) return undefined;
-  let known = filters.get(fields);
-  if (known === undefined) filters.set(fields, (known = new Map()));
-  const found = known.get(expression);
+  let cache = filters.get(fields);
+  if (cache === undefined) filters.set(fields, (cache = new Map()));
+  const found = cache.get(expression);
   if (found !== undefined) {
     found.renew();
     return found;
   }
-  const compiled = orRefused(() => compileFilter(expression, fields));
-  const filter = Object.assign((record: object) => orRefused(() => compiled(record)), {
+  const compiled = withCallError(() => compileFilter(expression, fields));
+  const filter = Object.assign((record: object) => withCallError(() => compiled(record)), {
     renew: () => compiled.renew(),
   });
   if (expression.length > cachedKeyLengthMax || mayExpand.test(expression)) return filter;
-  if (known.size >= filtersMax) known.clear();
-  known.set(expression, filter);
+  if (cache.size >= filtersMax) cache.clear();
+  cache.set(expression, filter);
   return filter;
 }
 
 /** @throws CallError if the filter is invalid or exceeds its budget. */
-function orRefused<T>(filter: () => T): T {
+function withCallError<T>(filter: () => T): T {
   try {
     return filter();
   } catch (error) {

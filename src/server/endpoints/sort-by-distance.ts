@@ -1,6 +1,6 @@
-import { type Clock, inTurns } from '../../interfaces/index.ts';
 /** Sorts results by network distance. If there are no coordinates, the input array is returned unchanged. */
-import { sorting } from '../../lib/index.ts';
+import { type Clock, runSliced } from '../../interfaces/index.ts';
+import { sortSliced } from '../../lib/index.ts';
 import type { QuerySource } from '../../model/index.ts';
 
 /**
@@ -29,18 +29,18 @@ export function sortNear<T>(
   if (!source?.Node || source.Datacenter !== datacenter) return rows;
   const distanceTo = distancesFrom(source.Node);
   if (distanceTo === undefined) return rows;
-  return inTurns(
+  return runSliced(
     clock,
-    sortingNear(rows, (row) => distanceTo(nodeOf(row)) ?? Number.POSITIVE_INFINITY),
+    sortByDistance(rows, (row) => distanceTo(nodeOf(row)) ?? Number.POSITIVE_INFINITY),
   );
 }
 
-function* sortingNear<T>(rows: readonly T[], distanceTo: (row: T) => number): Generator<void, readonly T[]> {
+function* sortByDistance<T>(rows: readonly T[], distanceTo: (row: T) => number): Generator<void, readonly T[]> {
   const placed: { readonly row: T; readonly distance: number }[] = [];
   for (const row of rows) {
     placed.push({ row, distance: distanceTo(row) });
     yield;
   }
-  const sorted = yield* sorting(placed, (a, b) => (a.distance === b.distance ? 0 : a.distance - b.distance));
+  const sorted = yield* sortSliced(placed, (a, b) => (a.distance === b.distance ? 0 : a.distance - b.distance));
   return sorted.map(({ row }) => row);
 }

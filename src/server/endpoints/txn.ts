@@ -13,7 +13,7 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
     'Txn.Apply': async (request) => {
       requireDatacenter(endpoint, request);
       return await timed(endpoint, applySample, async () => {
-        const { ops, errors } = checked(endpoint, request.Ops ?? []);
+        const { ops, errors } = validateOps(endpoint, request.Ops ?? []);
         if (errors.length > 0) return { Results: null, Errors: errors };
         return await log.propose({ type: 'Txn', request: { ...request, Ops: ops } });
       });
@@ -23,7 +23,7 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
       return await timed(endpoint, readSample, async () => {
         // A read transaction does not support blocking, so its response has no index.
         const meta = queryMeta(endpoint, 0);
-        const { ops, errors } = checked(endpoint, request.Ops ?? []);
+        const { ops, errors } = validateOps(endpoint, request.Ops ?? []);
         if (!ops.every(isTxnRead)) throw new CallError('Txn.Read takes operations that read; send writes to Txn.Apply');
         if (errors.length > 0) return { ...meta, Results: null, Errors: errors };
         return { ...meta, ...store.readTxn(ops) };
@@ -33,14 +33,14 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
 }
 
 /** Returns the normalized operations and their validation errors. */
-function checked(
+function validateOps(
   endpoint: Endpoint,
   given: readonly TxnOp[],
 ): { readonly ops: readonly TxnOp[]; readonly errors: readonly TxnError[] } {
   const errors: TxnError[] = [];
   const ops = given.map((op, OpIndex) => {
     try {
-      return checkedOp(endpoint, op);
+      return validateOp(endpoint, op);
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
       errors.push({ OpIndex, What: error.message });
@@ -50,7 +50,7 @@ function checked(
   return { ops, errors };
 }
 
-function checkedOp({ lockDelays }: Endpoint, op: TxnOp): TxnOp {
+function validateOp({ lockDelays }: Endpoint, op: TxnOp): TxnOp {
   if (op.KV) {
     const { Verb, DirEnt } = op.KV;
     if (DirEnt.Key === '' && Verb !== 'delete-tree') throw new CallError('Must provide key');

@@ -33,9 +33,9 @@ const nsPerMs = 1e6;
 /** The `LastContact` of a server that has never had contact with a leader, in ns. */
 const neverNs = -1;
 
-type Settings = Omit<AutopilotConfig, 'CreateIndex' | 'ModifyIndex'>;
+type AutopilotSettings = Omit<AutopilotConfig, 'CreateIndex' | 'ModifyIndex'>;
 
-export interface AutopilotParts {
+export interface AutopilotDeps {
   readonly store: StateStore;
   readonly log: Consensus;
   readonly lan: LanServers;
@@ -50,7 +50,7 @@ export interface AutopilotParts {
 }
 
 export class Autopilot {
-  readonly #parts: AutopilotParts;
+  readonly #deps: AutopilotDeps;
   /** The latest health of each server, by ID. */
   #health: ReadonlyMap<string, ServerHealth> = new Map();
   #healthTimer: Timer | undefined;
@@ -58,19 +58,19 @@ export class Autopilot {
   #healthPauseMs = 0;
   #promotionTimer: Timer | undefined;
   #isRunning = false;
-  #isAsking = false;
+  #isPolling = false;
   #isRemoving = false;
 
-  constructor(parts: AutopilotParts) {
-    this.#parts = parts;
+  constructor(deps: AutopilotDeps) {
+    this.#deps = deps;
   }
 
   start(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    this.#healthPauseMs = this.#parts.healthIntervalMs;
-    this.#askAll();
-    this.#lookLater();
+    this.#healthPauseMs = this.#deps.healthIntervalMs;
+    this.#pollPeriodically();
+    this.#schedulePromotion();
   }
 
   stop(): void {
@@ -82,7 +82,7 @@ export class Autopilot {
 
   /** The health of the Raft peers at the last poll. The list is empty unless this server is the leader. */
   get health(): OperatorHealth {
-    const { Servers } = this.#parts.log.configuration;
+    const { Servers } = this.#deps.log.configuration;
     const known = Servers.map(({ ID }) => this.#health.get(ID)).filter((one) => one !== undefined);
     const voters = known.filter(({ Voter }) => Voter);
     const spare = voters.filter(({ Healthy }) => Healthy).length - (Math.floor(voters.length / 2) + 1);
@@ -93,23 +93,23 @@ export class Autopilot {
     };
   }
 
-  get #settings(): Settings {
-    return this.#parts.store.autopilot.config ?? autopilotDefaults;
+  get #settings(): AutopilotSettings {
+    return this.#deps.store.autopilot.config ?? autopilotDefaults;
   }
 
   // --- health -------------------------------------------------------------------------------------------------------
 
-  #askAll(): void {
-    const { clock, healthIntervalMs } = this.#parts;
-    this.#healthTimer = clock.after(this.#healthPauseMs, () => this.#askAll());
+  #pollPeriodically(): void {
+    const { clock, healthIntervalMs } = this.#deps;
+    this.#healthTimer = clock.after(this.#healthPauseMs, () => this.#pollPeriodically());
     this.#healthPauseMs = Math.min(2 * this.#healthPauseMs, Math.max(healthIntervalMs, healthIntervalMsDefault));
-    if (this.#isAsking) return;
-    this.#isAsking = true;
-    void this.#ask().finally(() => (this.#isAsking = false));
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    void this.#pollHealth().finally(() => (this.#isPolling = false));
   }
 
-  async #ask(): Promise<void> {
-    const { log, lan, statsOf, logger, metrics } = this.#parts;
+  async #pollHealth(): Promise<void> {
+    const { log, lan, statsOf, logger, metrics } = this.#deps;
     const { Servers } = log.configuration;
     const stats = await Promise.all(
       Servers.map(async ({ ID, Address }) => {
@@ -129,18 +129,18 @@ export class Autopilot {
     const isSame =
       before.size === this.#health.size &&
       [...this.#health].every(([id, { Healthy }]) => before.get(id)?.Healthy === Healthy);
-    if (!isSame) this.#healthPauseMs = this.#parts.healthIntervalMs;
+    if (!isSame) this.#healthPauseMs = this.#deps.healthIntervalMs;
     const { Healthy, FailureTolerance } = this.health;
     metrics.gauge(healthyGauge, Healthy ? 1 : 0);
     metrics.gauge(toleranceGauge, FailureTolerance);
   }
 
   #healthOf({ ID, Address, Suffrage }: RaftServer, stats: ServerStats | undefined): ServerHealth {
-    const { log, lan, clock } = this.#parts;
+    const { log, lan, clock } = this.#deps;
     const server = lan.withId(ID) ?? lan.at(Address);
     const isAlive = server?.status === memberStatus.alive;
     const LastContact = stats === undefined ? 0 : contactNs(stats.LastContact);
-    const Healthy = isAlive && stats !== undefined && this.#isWell(stats, LastContact);
+    const Healthy = isAlive && stats !== undefined && this.#isHealthy(stats, LastContact);
     const before = this.#health.get(ID);
     return {
       ID: server?.id ?? ID,
@@ -158,8 +158,8 @@ export class Autopilot {
     };
   }
 
-  #isWell({ LastTerm, LastIndex }: ServerStats, lastContactNs: number): boolean {
-    const { log } = this.#parts;
+  #isHealthy({ LastTerm, LastIndex }: ServerStats, lastContactNs: number): boolean {
+    const { log } = this.#deps;
     const { LastContactThreshold, MaxTrailingLogs } = this.#settings;
     if (lastContactNs < 0 || lastContactNs > LastContactThreshold || LastTerm !== log.lastTerm) return false;
     return log.lastIndex <= MaxTrailingLogs || LastIndex >= log.lastIndex - MaxTrailingLogs;
@@ -167,15 +167,15 @@ export class Autopilot {
 
   // --- membership ---
 
-  #lookLater(): void {
-    this.#promotionTimer = this.#parts.clock.after(promotionIntervalMs, () => {
+  #schedulePromotion(): void {
+    this.#promotionTimer = this.#deps.clock.after(promotionIntervalMs, () => {
       void this.#promote().then(() => this.removeDeadServers());
-      this.#lookLater();
+      this.#schedulePromotion();
     });
   }
 
   async #promote(): Promise<void> {
-    const { log, clock, logger } = this.#parts;
+    const { log, clock, logger } = this.#deps;
     const stableMs = this.#settings.ServerStabilizationTime / nsPerMs;
     for (const { ID, Address, Suffrage } of log.configuration.Servers) {
       const health = this.#health.get(ID);
@@ -199,14 +199,14 @@ export class Autopilot {
     try {
       await this.#removeDead();
     } catch (error) {
-      this.#parts.logger.error('failed to remove dead servers', { error });
+      this.#deps.logger.error('failed to remove dead servers', { error });
     } finally {
       this.#isRemoving = false;
     }
   }
 
   async #removeDead(): Promise<void> {
-    const { log, lan, logger, forceLeave } = this.#parts;
+    const { log, lan, logger, forceLeave } = this.#deps;
     const { Servers } = log.configuration;
     const voters = Servers.filter(({ Suffrage }) => Suffrage === suffrage.voter);
     const stale = Servers.filter(({ ID, Address }) => lan.at(Address) === undefined && lan.withId(ID) === undefined);

@@ -9,9 +9,9 @@ import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
 
 /** The maximum number of attempts to fetch a server's peers. */
-const asksMax = 6;
+const peerRequestAttemptsMax = 6;
 /** The delay after the first failed attempt, in ms. It doubles with each further failure. */
-const askPauseMs = 1_000;
+const retryDelayMs = 1_000;
 /** Servers with a lower Raft protocol version use their address as their ID. */
 const raftVersionWithIds = 3;
 
@@ -25,9 +25,9 @@ export class Bootstrapper {
   readonly #logger: Logger;
   readonly #stopped = new AbortController();
   #isDone: boolean;
-  #isAsking = false;
+  #isAttempting = false;
 
-  constructor(parts: {
+  constructor(deps: {
     /**
      * The number of servers to wait for. 1 creates a single-server cluster, and 0 waits to be added to an existing
      * cluster.
@@ -41,30 +41,30 @@ export class Bootstrapper {
     readonly clock: Clock;
     readonly logger: Logger;
   }) {
-    this.#expect = parts.expect;
-    this.#self = parts.self;
-    this.#log = parts.log;
-    this.#lan = parts.lan;
-    this.#peersOf = parts.peersOf;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#isDone = parts.expect <= 0;
+    this.#expect = deps.expect;
+    this.#self = deps.self;
+    this.#log = deps.log;
+    this.#lan = deps.lan;
+    this.#peersOf = deps.peersOf;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#isDone = deps.expect <= 0;
   }
 
   /** Bootstraps the cluster if possible. Call it at startup and whenever a server joins. */
   async attempt(): Promise<void> {
-    if (this.#isDone || this.#isAsking) return;
+    if (this.#isDone || this.#isAttempting) return;
     if (this.#log.lastIndex > 0 || this.#log.peers.length > 0) {
       this.#isDone = true;
       return;
     }
-    this.#isAsking = true;
+    this.#isAttempting = true;
     try {
       await this.#bootstrap();
     } catch (error) {
       if (!this.#stopped.signal.aborted) this.#logger.error('failed to bootstrap the cluster', { error });
     } finally {
-      this.#isAsking = false;
+      this.#isAttempting = false;
     }
   }
 
@@ -83,7 +83,7 @@ export class Bootstrapper {
     const servers = this.#candidates();
     if (servers === undefined) return;
     for (const server of servers) {
-      if ((await this.#askedPeers(server)).length === 0) continue;
+      if ((await this.#fetchPeers(server)).length === 0) continue;
       this.#logger.info('a cluster exists already; this server waits to be taken in', { known: server.name });
       this.#isDone = true;
       return;
@@ -123,14 +123,14 @@ export class Bootstrapper {
   }
 
   /** A server that never responds is treated as having no peers. */
-  async #askedPeers(server: ConsulServer): Promise<readonly string[]> {
-    for (let attempt = 1; attempt <= asksMax; attempt++) {
+  async #fetchPeers(server: ConsulServer): Promise<readonly string[]> {
+    for (let attempt = 1; attempt <= peerRequestAttemptsMax; attempt++) {
       try {
         return await this.#peersOf(server);
       } catch (error) {
         if (this.#stopped.signal.aborted) throw error;
         this.#logger.warn('failed to ask a server for its peers, asking again', { server: server.name, error });
-        await sleep(this.#clock, askPauseMs * 2 ** (attempt - 1), this.#stopped.signal);
+        await sleep(this.#clock, retryDelayMs * 2 ** (attempt - 1), this.#stopped.signal);
       }
     }
     return [];

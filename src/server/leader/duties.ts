@@ -1,18 +1,18 @@
 /** Creates the background tasks that only the leader runs, and starts and stops them in the required order. */
 import { newLeaderEvent } from '../../gossip/index.ts';
-import { type ConfigEntryBody, type Member, normalConfigEntry } from '../../model/index.ts';
+import { type ConfigEntryBody, type Member, normalizeConfigEntry } from '../../model/index.ts';
 import type { CallServer } from '../../rpc/index.ts';
 import type { AclEndpoint } from '../acl/endpoint-context.ts';
 import { initialiseAcl, TokenReaper } from '../acl/index.ts';
 import type { ConnectCa } from '../ca/connect-ca.ts';
-import { FederationStateUpkeep } from '../endpoints/federation-state.ts';
+import { FederationStatePublisher } from '../endpoints/federation-state.ts';
 import { raftStats } from '../internal-calls.ts';
 import type { LanServers } from '../lan-servers.ts';
 import type { Replication } from '../replication/index.ts';
 import type { ServerOptions } from '../server-options.ts';
 import { Autopilot, healthIntervalMsDefault, statsTimeoutMs } from './autopilot.ts';
 import type { Duties } from './leadership.ts';
-import { type MemberNews, MemberReconciler } from './member-reconciler.ts';
+import { type MemberChange, MemberReconciler } from './member-reconciler.ts';
 import { SessionTimers } from './session-timers.ts';
 import { TombstoneGc } from './tombstone-gc.ts';
 
@@ -29,14 +29,14 @@ interface LeaderDutiesDeps {
   readonly replication: Replication;
 }
 
-export class LeaderDuties implements Duties<MemberNews> {
+export class LeaderDuties implements Duties<MemberChange> {
   readonly autopilot: Autopilot;
   readonly sessionTimers: SessionTimers;
   readonly #options: ServerOptions;
   readonly #deps: LeaderDutiesDeps;
   readonly #tokenReaper: TokenReaper;
   readonly #tombstoneGc: TombstoneGc;
-  readonly #federationState: FederationStateUpkeep;
+  readonly #federationState: FederationStatePublisher;
   readonly #reconciler: MemberReconciler;
   /** The time of the last snapshot restore, in monotonic ms. */
   #restoredMs = Number.NEGATIVE_INFINITY;
@@ -52,7 +52,11 @@ export class LeaderDuties implements Duties<MemberNews> {
     this.sessionTimers = new SessionTimers({ ...common, metrics });
     this.#tokenReaper = new TokenReaper(endpoint, logger);
     this.#tombstoneGc = new TombstoneGc(common);
-    this.#federationState = new FederationStateUpkeep({ ...common, primary, follow: options.connectEnabled ?? false });
+    this.#federationState = new FederationStatePublisher({
+      ...common,
+      primary,
+      watchesGateways: options.connectEnabled ?? false,
+    });
     this.#reconciler = new MemberReconciler({
       ...common,
       nodeName,
@@ -70,7 +74,7 @@ export class LeaderDuties implements Duties<MemberNews> {
     const { acl, autopilot, configEntries = [], store } = this.#options;
     const { endpoint, connectCa, replication } = this.#deps;
     // A secondary replicates the built-in policy, the tokens and the config entries from the primary.
-    const isPrimary = endpoint.primary.isHere;
+    const isPrimary = endpoint.primary.isLocal;
     if (acl?.enabled === true) {
       if (isPrimary) await initialiseAcl(endpoint, acl.masterToken, endpoint.logger);
       this.#tokenReaper.start();
@@ -99,11 +103,11 @@ export class LeaderDuties implements Duties<MemberNews> {
     const { lan, members } = this.#deps;
     lan.replace(members());
     const awaitsRejoins = this.#options.clock.monotonicMs() - this.#restoredMs < rejoinMs;
-    await this.#reconciler.all(members, signal, awaitsRejoins);
+    await this.#reconciler.reconcileAll(members, signal, awaitsRejoins);
   }
 
-  reconcileOne(change: MemberNews): Promise<void> {
-    return this.#reconciler.one(change);
+  reconcileOne(change: MemberChange): Promise<void> {
+    return this.#reconciler.reconcileOne(change);
   }
 
   /** Starts the period in which the nodes of a restored snapshot can rejoin. */
@@ -120,7 +124,7 @@ export class LeaderDuties implements Duties<MemberNews> {
   async #createConfigEntry(entry: ConfigEntryBody): Promise<void> {
     const { log, datacenter } = this.#options;
     // With the index 0, the check-and-set writes the entry only if it does not exist.
-    const Entry = { ...normalConfigEntry(entry), ModifyIndex: 0 };
+    const Entry = { ...normalizeConfigEntry(entry), ModifyIndex: 0 };
     await log.propose({ type: 'ConfigEntry', request: { Datacenter: datacenter, Op: 'upsert-cas', Entry } });
   }
 }

@@ -37,25 +37,25 @@ export class Leadership<Item> {
   readonly #logger: Logger;
   readonly #metrics: Metrics;
   readonly #duties: Duties<Item>;
-  #reign: Reign<Item> | undefined;
+  #loop: LeaderLoop<Item> | undefined;
   #last: Promise<void> = Promise.resolve();
   #isCaughtUp: boolean;
   #unsubscribe: (() => void) | undefined;
 
-  constructor(parts: {
+  constructor(deps: {
     readonly log: Consensus;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly metrics: Metrics;
     readonly duties: Duties<Item>;
   }) {
-    this.#metrics = parts.metrics;
-    this.#log = parts.log;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#duties = parts.duties;
+    this.#metrics = deps.metrics;
+    this.#log = deps.log;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#duties = deps.duties;
     // A log that starts as the leader has no entries from an earlier leader to apply.
-    this.#isCaughtUp = parts.log.isLeader;
+    this.#isCaughtUp = deps.log.isLeader;
   }
 
   /** Whether this server is the leader, holds the lease and has applied all entries that earlier leaders committed. */
@@ -68,9 +68,9 @@ export class Leadership<Item> {
    * leader loop. Otherwise it resolves immediately.
    */
   async start(): Promise<void> {
-    this.#unsubscribe ??= this.#log.onLeadership(() => this.#follow());
-    this.#follow();
-    await this.#reign?.begun;
+    this.#unsubscribe ??= this.#log.onLeadership(() => this.#onLeadershipChange());
+    this.#onLeadershipChange();
+    await this.#loop?.firstPass;
   }
 
   stop(): void {
@@ -81,22 +81,22 @@ export class Leadership<Item> {
 
   /** Queues a member for reconciliation. */
   enqueue(item: Item): void {
-    this.#reign?.enqueue(item);
+    this.#loop?.enqueue(item);
   }
 
   /** Restarts the duties after the state has been replaced. */
   reestablish(): void {
-    this.#reign?.reestablish();
+    this.#loop?.reestablish();
   }
 
-  #follow(): void {
+  #onLeadershipChange(): void {
     if (!this.#log.isLeader) {
       this.#end();
       return;
     }
-    if (this.#reign !== undefined) return;
+    if (this.#loop !== undefined) return;
     this.#logger.info('cluster leadership acquired');
-    this.#reign = new Reign({
+    this.#loop = new LeaderLoop({
       log: this.#log,
       clock: this.#clock,
       logger: this.#logger,
@@ -105,20 +105,20 @@ export class Leadership<Item> {
       onCaughtUp: () => (this.#isCaughtUp = true),
       after: this.#last,
     });
-    this.#last = this.#reign.done;
+    this.#last = this.#loop.done;
   }
 
   #end(): void {
-    if (this.#reign === undefined) return;
+    if (this.#loop === undefined) return;
     this.#logger.info('cluster leadership lost');
     this.#isCaughtUp = false;
-    const reign = this.#reign;
-    this.#reign = undefined;
-    reign.end();
+    const loop = this.#loop;
+    this.#loop = undefined;
+    loop.end();
   }
 }
 
-interface ReignParts<Item> {
+interface LeaderLoopDeps<Item> {
   readonly log: Consensus;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -129,21 +129,21 @@ interface ReignParts<Item> {
   readonly after: Promise<void>;
 }
 
-class Reign<Item> {
+class LeaderLoop<Item> {
   /** Settles when the duties have started and the first full reconciliation is complete, or when either fails. */
-  readonly begun: Promise<void>;
+  readonly firstPass: Promise<void>;
   /** Resolves when this loop has finished all its work. */
   readonly done: Promise<void>;
-  readonly #parts: ReignParts<Item>;
+  readonly #deps: LeaderLoopDeps<Item>;
   readonly #ended = new AbortController();
   #pending: Item[] = [];
   #isEstablished = false;
   #wake: () => void = () => undefined;
 
-  constructor(parts: ReignParts<Item>) {
-    this.#parts = parts;
-    parts.duties.announce();
-    this.begun = this.#begin();
+  constructor(deps: LeaderLoopDeps<Item>) {
+    this.#deps = deps;
+    deps.duties.announce();
+    this.firstPass = this.#begin();
     this.done = this.#run();
   }
 
@@ -155,18 +155,18 @@ class Reign<Item> {
 
   reestablish(): void {
     // Stop the running duties first, so that none is started twice.
-    if (this.#isEstablished) this.#parts.duties.revoke();
+    if (this.#isEstablished) this.#deps.duties.revoke();
     this.#isEstablished = false;
     this.#wake();
   }
 
   end(): void {
     this.#ended.abort(new Error('leadership lost'));
-    this.#parts.duties.revoke();
+    this.#deps.duties.revoke();
   }
 
   async #begin(): Promise<void> {
-    await this.#parts.after;
+    await this.#deps.after;
     await this.#pass();
   }
 
@@ -174,11 +174,11 @@ class Reign<Item> {
   async #pass(): Promise<void> {
     await this.#establish();
     const { signal } = this.#ended;
-    if (!signal.aborted) await this.#timed(reconcileSample, () => this.#parts.duties.reconcileAll(signal));
+    if (!signal.aborted) await this.#timed(reconcileSample, () => this.#deps.duties.reconcileAll(signal));
   }
 
   async #establish(): Promise<void> {
-    const { log, duties, onCaughtUp } = this.#parts;
+    const { log, duties, onCaughtUp } = this.#deps;
     await this.#timed(barrierSample, () => log.barrier());
     if (this.#ended.signal.aborted) return;
     onCaughtUp();
@@ -197,15 +197,15 @@ class Reign<Item> {
   }
 
   async #run(): Promise<void> {
-    const { clock, logger } = this.#parts;
+    const { clock, logger } = this.#deps;
     const { signal } = this.#ended;
-    for (let pass = this.begun; ; pass = this.#pass()) {
+    for (let pass = this.firstPass; ; pass = this.#pass()) {
       try {
         await pass;
       } catch (error) {
         if (signal.aborted) return;
         logger.error('failed to take up the duties of a leader', { error });
-        if (await this.#handOver()) return;
+        if (await this.#transferLeadership()) return;
         await sleep(clock, establishRetryMs, signal).catch(() => undefined);
       }
       if (this.#isEstablished) await this.#reconcileUntil(clock.monotonicMs() + reconcileIntervalMs);
@@ -215,7 +215,7 @@ class Reign<Item> {
 
   /** Reconciles queued members until the next full reconciliation is due. */
   async #reconcileUntil(dueMs: number): Promise<void> {
-    const { clock, logger, duties } = this.#parts;
+    const { clock, logger, duties } = this.#deps;
     while (!this.#ended.signal.aborted && this.#isEstablished) {
       const item = this.#pending.shift();
       if (item !== undefined) {
@@ -231,7 +231,7 @@ class Reign<Item> {
   }
 
   async #timed(sample: readonly string[], work: () => Promise<void>): Promise<void> {
-    const { clock, metrics } = this.#parts;
+    const { clock, metrics } = this.#deps;
     const startMs = clock.monotonicMs();
     await work();
     metrics.sample(sample, clock.monotonicMs() - startMs);
@@ -245,7 +245,7 @@ class Reign<Item> {
         this.#wake = () => undefined;
         resolve();
       };
-      const timer = this.#parts.clock.after(ms, done);
+      const timer = this.#deps.clock.after(ms, done);
       this.#wake = done;
       this.#ended.signal.addEventListener('abort', done, { once: true });
       if (this.#ended.signal.aborted) done();
@@ -253,8 +253,8 @@ class Reign<Item> {
   }
 
   /** @returns whether leadership was transferred. */
-  async #handOver(): Promise<boolean> {
-    const { log, logger } = this.#parts;
+  async #transferLeadership(): Promise<boolean> {
+    const { log, logger } = this.#deps;
     for (let attempt = 1; attempt <= transferAttemptsMax; attempt++) {
       try {
         await log.transferLeadership();

@@ -1,6 +1,6 @@
 /** Reconciles gossip members with the catalog and, for servers, with the Raft configuration. It runs on the leader. */
 import { type ConsulServer, clientRole } from '../../gossip/index.ts';
-import { type Clock, inTurns, type Logger, pacer, selecting } from '../../interfaces/index.ts';
+import { type Clock, runSliced, type Logger, pacer, filterSliced } from '../../interfaces/index.ts';
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
@@ -8,7 +8,7 @@ import type { Consensus } from '../log/command-log.ts';
 import { reconciledMember, reconcileMember, type ReconciledMember } from './member-to-catalog.ts';
 
 /** A gossip event about a member. */
-export interface MemberNews {
+export interface MemberChange {
   readonly member: Member;
   /** Whether gossip has removed the member from its list, so that no further events will follow. */
   readonly isReaped: boolean;
@@ -32,7 +32,7 @@ export class MemberReconciler {
   readonly #logger: Logger;
   readonly #onServerAdded: () => void;
 
-  constructor(parts: {
+  constructor(deps: {
     readonly datacenter: string;
     readonly nodeName: string;
     readonly store: StateStore;
@@ -43,38 +43,38 @@ export class MemberReconciler {
     /** Called when a server is added, because it may replace a dead server. */
     readonly onServerAdded: () => void;
   }) {
-    this.#datacenter = parts.datacenter;
-    this.#nodeName = parts.nodeName;
-    this.#store = parts.store;
-    this.#log = parts.log;
-    this.#lan = parts.lan;
-    this.#clock = parts.clock;
-    this.#logger = parts.logger;
-    this.#onServerAdded = parts.onServerAdded;
+    this.#datacenter = deps.datacenter;
+    this.#nodeName = deps.nodeName;
+    this.#store = deps.store;
+    this.#log = deps.log;
+    this.#lan = deps.lan;
+    this.#clock = deps.clock;
+    this.#logger = deps.logger;
+    this.#onServerAdded = deps.onServerAdded;
   }
 
   /**
    * Reconciles every member. Unless `othersMayCome` is set, it also deregisters the nodes that are no longer members.
    * @param members returns the current members, which can change during the pass.
    */
-  async all(members: () => readonly Member[], signal: AbortSignal, othersMayCome = false): Promise<void> {
+  async reconcileAll(members: () => readonly Member[], signal: AbortSignal, othersMayCome = false): Promise<void> {
     const paced = pacer(this.#clock);
     const all = members();
     for (const member of all) {
       if (signal.aborted) return;
-      await this.one({ member, isReaped: false }).catch((error: unknown) =>
+      await this.reconcileOne({ member, isReaped: false }).catch((error: unknown) =>
         this.#logger.error('failed to reconcile a member', { member: member.Name, error }),
       );
       await paced();
     }
     if (othersMayCome) return;
-    const forgotten = await this.#nodesWithout(all);
-    if (forgotten.length === 0) return;
-    const back = namesOf(members());
-    for (const node of forgotten) {
+    const formerMembers = await this.#nodesWithout(all);
+    if (formerMembers.length === 0) return;
+    const currentNames = namesOf(members());
+    for (const node of formerMembers) {
       if (signal.aborted) return;
-      if (back.has(node.Node.toLowerCase())) continue;
-      await this.#forgotten(node.Node, node.Address).catch((error: unknown) =>
+      if (currentNames.has(node.Node.toLowerCase())) continue;
+      await this.#removeFormerMember(node.Node, node.Address).catch((error: unknown) =>
         this.#logger.error('failed to reconcile a node that gossip forgot', { node: node.Node, error }),
       );
     }
@@ -83,15 +83,15 @@ export class MemberReconciler {
   /** Returns the catalog nodes that were once gossip members and are not in `members`. */
   async #nodesWithout(members: readonly Member[]): Promise<readonly Node[]> {
     const known = namesOf(members);
-    const making = this.#store.making('nodes');
-    if (making !== undefined) await inTurns(this.#clock, making);
+    const making = this.#store.prebuild('nodes');
+    if (making !== undefined) await runSliced(this.#clock, making);
     const wasMember = ({ Node }: Node): boolean =>
       !known.has(Node.toLowerCase()) && this.#store.nodeCheck(Node, serfHealthCheckId) !== undefined;
-    return await inTurns(this.#clock, selecting(this.#store.nodes().result, wasMember));
+    return await runSliced(this.#clock, filterSliced(this.#store.nodes().result, wasMember));
   }
 
   /** @throws CallError if a command fails, for example because another live node has the same name. */
-  async one({ member, isReaped }: MemberNews): Promise<void> {
+  async reconcileOne({ member, isReaped }: MemberChange): Promise<void> {
     const server = this.#lan.serverOf(member);
     const isClient = member.Tags['role'] === clientRole && member.Tags['dc'] === this.#datacenter;
     if (!isClient && (server === undefined || server.segment !== '')) return;
@@ -117,7 +117,7 @@ export class MemberReconciler {
   }
 
   /** Removes a catalog node that is no longer in the gossip pool. */
-  async #forgotten(name: string, address: string): Promise<void> {
+  async #removeFormerMember(name: string, address: string): Promise<void> {
     const service = this.#store.nodeService(name, consulServiceId);
     if (service !== undefined) {
       const at = raftAddress({ address, port: service.Port });

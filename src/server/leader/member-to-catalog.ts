@@ -74,10 +74,10 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
   // The agent may register itself between this read and the write. Consul's leader then erases the node's metadata
   // until the agent's next full sync. `SkipNodeUpdate` avoids that: it creates a missing node but does not change an
   // existing one.
-  const isHere = row?.Datacenter === datacenter;
-  const isNodeRight = row === undefined || (isHere && row.Address === member.address && row.ID === member.id);
+  const isLocal = row?.Datacenter === datacenter;
+  const isNodeCurrent = row === undefined || (isLocal && row.Address === member.address && row.ID === member.id);
   const unchanged =
-    isHere &&
+    isLocal &&
     row.Address === member.address &&
     store.nodeCheck(member.name, serfHealthCheckId)?.Status === status &&
     (!alive || server === undefined || sameMeta(store.nodeService(member.name, consulServiceId)?.Meta, server.meta));
@@ -92,7 +92,7 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
     NodeMeta: (alive && row?.Meta) || null,
     Service: alive && server !== undefined ? consulService(server) : null,
     Check: serfHealth(member.name, status, alive ? serfHealthAliveOutput : serfHealthFailedOutput),
-    SkipNodeUpdate: !alive || isNodeRight,
+    SkipNodeUpdate: !alive || isNodeCurrent,
   };
   return { type: 'Register', request };
 }

@@ -10,7 +10,7 @@ import type { SessionChange, StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 
 /** A session expires this many TTLs after its last renewal. */
-export const ttlsUntilEnd = 2;
+export const ttlMultiplier = 2;
 /** The maximum number of attempts to destroy an expired session. */
 export const destroyAttemptsMax = 6;
 /** The delay after the first failed attempt, in ms. It doubles with each further failure. */
@@ -48,7 +48,7 @@ export class SessionTimers {
 
   /** Starts a full-length timer for every session. */
   start(): void {
-    this.#unsubscribe ??= this.#store.onSessionChange((change) => this.#follow(change));
+    this.#unsubscribe ??= this.#store.onSessionChange((change) => this.#onSessionChange(change));
     for (const session of this.#store.sessions().result) this.renew(session);
   }
 
@@ -64,10 +64,10 @@ export class SessionTimers {
     // Only the leader runs timers.
     if (this.#unsubscribe === undefined) return;
     const ttlMs = session.TTL === '' ? 0 : parseGoDurationMs(session.TTL);
-    if (ttlMs > 0) this.#set(session.ID, ttlsUntilEnd * ttlMs, () => this.#expire(session.ID, 1));
+    if (ttlMs > 0) this.#set(session.ID, ttlMultiplier * ttlMs, () => this.#expire(session.ID, 1));
   }
 
-  #follow(change: SessionChange): void {
+  #onSessionChange(change: SessionChange): void {
     if (change.kind === 'created') {
       this.renew(change.session);
       return;
@@ -75,7 +75,7 @@ export class SessionTimers {
     const id = change.session.ID.toLowerCase();
     this.#timers.get(id)?.cancel();
     this.#timers.delete(id);
-    this.#showActive();
+    this.#updateGauge();
   }
 
   #set(id: string, delayMs: number, then: () => Promise<void>): void {
@@ -84,7 +84,7 @@ export class SessionTimers {
       id.toLowerCase(),
       this.#clock.after(delayMs, () => void then()),
     );
-    this.#showActive();
+    this.#updateGauge();
   }
 
   /** Destroys an expired session. On success, the resulting session change event clears the timer. */
@@ -107,7 +107,7 @@ export class SessionTimers {
     }
   }
 
-  #showActive(): void {
+  #updateGauge(): void {
     this.#metrics.gauge(activeGauge, this.#timers.size);
   }
 }

@@ -70,14 +70,14 @@ export class MeasuredState implements StateMachine {
   }
 
   preparing(): Iterator<void, void> {
-    return this.#state.preparing();
+    return this.#state.prepareSnapshot();
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
     return this.#state.snapshot();
   }
 
-  restore(pieces: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#state.restore(pieces);
+  restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#state.restore(chunks);
   }
 }

@@ -1,8 +1,8 @@
-import type { Clock, Metrics } from '../../interfaces/index.ts';
 /**
  * The in-memory log of a single server (`-dev`). It has no peers and no persistence, so it applies each command
  * immediately.
  */
+import type { Clock, Metrics } from '../../interfaces/index.ts';
 import { CallError } from '../../model/index.ts';
 import { type Configuration, snapshotMeta, suffrage } from '../../raft/index.ts';
 import {
@@ -29,7 +29,7 @@ const firstIndex = 2;
 const term = 2;
 
 /** The commands whose data is recreated at each start. Users expect the data of all other commands to persist. */
-const derived: ReadonlySet<CommandName> = new Set([
+const derivedCommands: ReadonlySet<CommandName> = new Set([
   'Register',
   'Deregister',
   'Tombstone',
@@ -53,7 +53,7 @@ export class MemoryLog implements Consensus {
   readonly #store: StateStore;
   readonly #clock: Clock;
   readonly #metrics: Metrics;
-  #onKeepsake: (() => void) | undefined;
+  #onFirstUserWrite: (() => void) | undefined;
 
   /**
    * @param options.id this server's ID.
@@ -76,8 +76,8 @@ export class MemoryLog implements Consensus {
   }
 
   /** Calls `callback` once, on the next command whose data users expect to survive a restart. */
-  onKeepsake(callback: () => void): void {
-    this.#onKeepsake = callback;
+  onFirstUserWrite(callback: () => void): void {
+    this.#onFirstUserWrite = callback;
   }
 
   get lastIndex(): number {
@@ -90,9 +90,9 @@ export class MemoryLog implements Consensus {
     // The decoded command is applied, so that the state holds exactly what a log or a snapshot would hold.
     const { decoded } = prepareCommand(command as Command);
     this.#metrics.count(applyCounter);
-    if (this.#onKeepsake !== undefined && !derived.has(command.type)) {
-      this.#onKeepsake();
-      this.#onKeepsake = undefined;
+    if (this.#onFirstUserWrite !== undefined && !derivedCommands.has(command.type)) {
+      this.#onFirstUserWrite();
+      this.#onFirstUserWrite = undefined;
     }
     try {
       return this.#store.apply(Math.max(firstIndex, this.#store.lastIndex + 1), decoded as CommandOf<T>);
@@ -105,10 +105,10 @@ export class MemoryLog implements Consensus {
   async verifyLeader(): Promise<void> {}
 
   addVoter(): Promise<void> {
-    return refuseMembers();
+    return rejectMembershipChange();
   }
   addNonvoter(): Promise<void> {
-    return refuseMembers();
+    return rejectMembershipChange();
   }
   transferLeadership(): Promise<void> {
     return Promise.reject(new CallError('cannot find peer to transfer leadership to'));
@@ -126,8 +126,8 @@ export class MemoryLog implements Consensus {
 
   /** Buffers the whole snapshot in memory, which is acceptable for a server that keeps all its state there. */
   async save(): Promise<SavedState> {
-    const pieces = [...writeSnapshot(this.#store.snapshot(), new Map())];
-    const size = pieces.reduce((sum, piece) => sum + piece.length, 0);
+    const chunks = [...writeSnapshot(this.#store.snapshot(), new Map())];
+    const size = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
     const { configuration, configurationIndex } = this;
     const index = Math.max(firstIndex, this.lastIndex);
     const meta = snapshotMeta(
@@ -135,12 +135,12 @@ export class MemoryLog implements Consensus {
       { index, term, configuration, configurationIndex },
       size,
     );
-    return { meta, pieces: () => streamOf(pieces) };
+    return { meta, pieces: () => streamOf(chunks) };
   }
 
-  async restore({ meta, pieces }: SavedState): Promise<void> {
+  async restore({ meta, pieces: chunks }: SavedState): Promise<void> {
     const restore = new SnapshotRestore();
-    for await (const piece of pieces()) restore.push(piece);
+    for await (const chunk of chunks()) restore.push(chunk);
     this.#store.replace(restore.finish().tables, Math.max(this.lastIndex, meta.Index) + 1);
   }
 
@@ -170,12 +170,12 @@ export class MemoryLog implements Consensus {
   }
 }
 
-function refuseMembers(): Promise<never> {
+function rejectMembershipChange(): Promise<never> {
   return Promise.reject(
     new CallError('this server keeps its state in memory and has no others; start it with a data directory instead'),
   );
 }
 
-async function* streamOf(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  yield* pieces;
+async function* streamOf(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield* chunks;
 }

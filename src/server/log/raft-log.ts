@@ -1,8 +1,8 @@
-import { type Clock, type Metrics, type Random, sleep } from '../../interfaces/index.ts';
 /**
  * Implements the command log with Raft. Commands become log entries, large commands are split into chunks, and Raft
  * errors are translated to RPC errors.
  */
+import { type Clock, type Metrics, type Random, sleep } from '../../interfaces/index.ts';
 import { CallError } from '../../model/index.ts';
 import {
   type Configuration,
@@ -13,14 +13,14 @@ import {
   type SnapshotStore,
 } from '../../raft/index.ts';
 import {
-  chunksOf,
+  splitCommand,
   type Command,
   type CommandName,
   type CommandOf,
   type CommandResult,
   prepareCommand,
 } from '../../state/index.ts';
-import { type Consensus, neverHeardNs, type SavedState } from './command-log.ts';
+import { type Consensus, neverContactedNs, type SavedState } from './command-log.ts';
 
 const applyCounter: readonly string[] = ['raft', 'apply'];
 const barrierCounter: readonly string[] = ['raft', 'barrier'];
@@ -94,7 +94,7 @@ export class RaftLog implements Consensus {
   }
   get lastContactNs(): number {
     const ms = this.#node.lastContactMs;
-    return ms === undefined ? neverHeardNs : Math.round(ms * 1e6);
+    return ms === undefined ? neverContactedNs : Math.round(ms * 1e6);
   }
 
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {
@@ -105,10 +105,10 @@ export class RaftLog implements Consensus {
     this.#operation = BigInt.asUintN(64, this.#operation + 1n);
     // All chunks are proposed synchronously, so that they are adjacent and in one term. Servers discard partial
     // commands from earlier terms.
-    const proposed = chunksOf(bytes, this.#operation).map(({ data, extensions }) =>
+    const proposed = splitCommand(bytes, this.#operation).map(({ data, extensions }) =>
       this.#node.propose(data, extensions),
     );
-    const applied = await translated(Promise.all(proposed));
+    const applied = await withCallErrors(Promise.all(proposed));
     this.#metrics.sample(commitSample, this.#clock.monotonicMs() - startMs);
     const { result } = applied.at(-1)!;
     if (result instanceof CallError) throw result;
@@ -117,26 +117,26 @@ export class RaftLog implements Consensus {
 
   async barrier(): Promise<void> {
     this.#metrics.count(barrierCounter);
-    await translated(this.#node.barrier());
+    await withCallErrors(this.#node.barrier());
   }
   verifyLeader(): Promise<void> {
     this.#metrics.count(verifyCounter);
-    return translated(this.#node.verifyLeader());
+    return withCallErrors(this.#node.verifyLeader());
   }
   async addVoter(id: string, address: string): Promise<void> {
-    await translated(this.#node.addVoter(id, address));
+    await withCallErrors(this.#node.addVoter(id, address));
   }
   async addNonvoter(id: string, address: string): Promise<void> {
-    await translated(this.#node.addNonvoter(id, address));
+    await withCallErrors(this.#node.addNonvoter(id, address));
   }
   async removeServer(id: string): Promise<void> {
-    await translated(this.#node.removeServer(id));
+    await withCallErrors(this.#node.removeServer(id));
   }
   transferLeadership(to?: string): Promise<void> {
-    return translated(this.#node.transferLeadership(to));
+    return withCallErrors(this.#node.transferLeadership(to));
   }
   bootstrap(configuration: Configuration): Promise<void> {
-    return translated(this.#node.bootstrap(configuration));
+    return withCallErrors(this.#node.bootstrap(configuration));
   }
   onLeadership(listener: () => void): () => void {
     return this.#node.onLeadership(listener);
@@ -153,8 +153,8 @@ export class RaftLog implements Consensus {
     return { meta, pieces: () => this.#snapshots.read(meta) };
   }
 
-  async restore({ meta, pieces }: SavedState): Promise<void> {
-    await translated(this.#node.restore({ index: meta.Index, pieces }));
+  async restore({ meta, pieces: chunks }: SavedState): Promise<void> {
+    await withCallErrors(this.#node.restore({ index: meta.Index, pieces: chunks }));
   }
 
   /** Counts role changes. A follower that switches to another leader is not counted. */
@@ -184,7 +184,7 @@ export class RaftLog implements Consensus {
  * Converts Raft errors to CallErrors. `not-leader` becomes `No cluster leader`, which callers can retry on another
  * server.
  */
-async function translated<T>(work: Promise<T>): Promise<T> {
+async function withCallErrors<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {

@@ -1,6 +1,6 @@
-import { type ShapeOf, shapes } from '../../codec/index.ts';
-import { type Clock, inTurns } from '../../interfaces/index.ts';
 /** Replicates the primary's ACL policies, roles and global tokens. */
+import { type ShapeOf, shapes } from '../../codec/index.ts';
+import { type Clock, runSliced } from '../../interfaces/index.ts';
 import {
   type ACLGrants,
   type ACLHash,
@@ -17,15 +17,15 @@ import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { Primary } from '../primary-datacenter.ts';
 import { batches } from './diff.ts';
-import type { Contact } from './primary-health.ts';
-import type { Followed, Followers } from './replicators.ts';
-import { type Command, copying } from './round.ts';
+import type { PrimaryHealth } from './primary-health.ts';
+import type { Replicator, ReplicatorRunner } from './replicators.ts';
+import { type Command, createReplicator } from './round.ts';
 import { planTokenWrite } from './token-conflicts.ts';
 
 const { fullList, index, localTime, str, struct } = shapes;
 
 /** The number of records per request. Decoding, writing and applying a batch each take one tick of about 5 ms. */
-const recordsPerQuestion = 128;
+const recordsPerRequest = 128;
 /** The maximum size of one command, in bytes, so that followers apply it quickly. */
 const commandBytesMax = 256 * 1024;
 /** The maximum number of IDs that one command deletes. */
@@ -34,14 +34,14 @@ const deletedPerCommand = 1024;
 const recordBytes = 300;
 const linkBytes = 60;
 
-interface AclParts {
+interface AclReplicationDeps {
   readonly primary: Primary;
   readonly store: StateStore;
   readonly log: CommandLog;
   readonly clock: Clock;
 }
 
-interface Marked {
+interface Hashed {
   readonly Hash: ACLHash;
 }
 
@@ -49,11 +49,11 @@ interface Marked {
  * The token list fields that are decoded, which are just enough to detect changes. The list can have 100,000 entries
  * and stays in memory for the minutes that replication takes, during which every garbage collection traverses it.
  */
-const tokenMarks = struct({
+const tokenFingerprints = struct({
   Index: index,
   Tokens: fullList(struct({ AccessorID: str, Hash: aclHash, CreateTime: localTime })),
 });
-type TokenMark = ShapeOf<typeof tokenMarks>['Tokens'][number];
+type TokenFingerprint = ShapeOf<typeof tokenFingerprints>['Tokens'][number];
 
 interface Named {
   readonly ID: string;
@@ -62,46 +62,46 @@ interface Named {
 
 /** Creates the ACL replicators and tracks their progress for `/v1/acl/replication`. */
 export class AclReplication {
-  readonly followed: readonly Followed[];
+  readonly replicators: readonly Replicator[];
   readonly #primary: Primary;
   readonly #clock: Clock;
   readonly #type: string;
   #progress = noProgress;
 
   /** @param replicatesTokens `acl.enable_token_replication`. */
-  constructor(parts: AclParts, replicatesTokens: boolean) {
-    this.#primary = parts.primary;
-    this.#clock = parts.clock;
+  constructor(deps: AclReplicationDeps, replicatesTokens: boolean) {
+    this.#primary = deps.primary;
+    this.#clock = deps.clock;
     this.#type = replicatesTokens ? 'tokens' : 'policies';
     const reports = (field: 'ReplicatedIndex' | 'ReplicatedRoleIndex' | 'ReplicatedTokenIndex') => ({
       done: (index: number) => (this.#progress = { ...this.#progress, [field]: index, LastSuccess: this.#now() }),
       failed: () => (this.#progress = { ...this.#progress, LastError: this.#now() }),
     });
-    this.followed = [
-      policies(parts, reports('ReplicatedIndex')),
-      roles(parts, reports('ReplicatedRoleIndex')),
-      ...(replicatesTokens ? [tokens(parts, reports('ReplicatedTokenIndex'))] : []),
+    this.replicators = [
+      policyReplicator(deps, reports('ReplicatedIndex')),
+      roleReplicator(deps, reports('ReplicatedRoleIndex')),
+      ...(replicatesTokens ? [tokens(deps, reports('ReplicatedTokenIndex'))] : []),
     ];
   }
 
-  /** @param followers the replicators, which run on the leader. */
+  /** @param runner the replicators, which run on the leader. */
   status(
-    followers: Pick<Followers, 'isRunning' | 'sameMs'>,
-    { silentMs }: Pick<Contact, 'silentMs'>,
+    runner: Pick<ReplicatorRunner, 'isRunning' | 'sameMs'>,
+    { silentMs }: Pick<PrimaryHealth, 'silentMs'>,
   ): ACLReplicationStatus {
-    const { isHere, datacenter } = this.#primary;
+    const { isLocal: isHere, datacenter } = this.#primary;
     if (isHere) return { ...noProgress, Enabled: false, Running: false, SourceDatacenter: '', ReplicationType: '' };
     const { LastSuccess, LastError } = this.#progress;
     // While all replicators are in a blocking query, each successful probe of the primary confirms that they are in
     // sync.
-    const sameMs = Math.min(...this.followed.map((one) => followers.sameMs(one) ?? Number.NEGATIVE_INFINITY));
+    const inSyncMs = Math.min(...this.replicators.map((one) => runner.sameMs(one) ?? Number.NEGATIVE_INFINITY));
     return {
       Enabled: true,
-      Running: followers.isRunning,
+      Running: runner.isRunning,
       SourceDatacenter: datacenter,
       ReplicationType: this.#type,
       ...this.#progress,
-      LastSuccess: laterOf(LastSuccess, sameMs),
+      LastSuccess: laterOf(LastSuccess, inSyncMs),
       LastError: laterOf(LastError, silentMs),
     };
   }
@@ -128,119 +128,119 @@ const noProgress = {
   LastError: zeroTime,
 };
 
-interface Reports {
+interface ProgressCallbacks {
   readonly done: (index: number) => void;
   readonly failed: () => void;
 }
 
-function policies(parts: AclParts, reports: Reports): Followed {
-  const { primary, store, log, clock } = parts;
-  return copying<ACLPolicy, ACLPolicyListStub>(
+function policyReplicator(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicator {
+  const { primary, store, log, clock } = deps;
+  return createReplicator<ACLPolicy, ACLPolicyListStub>(
     {
       ...reports,
-      what: 'ACL policies',
-      list: async (question, signal) => {
-        const { Index, Policies } = await primary.call('ACL.PolicyList', question, signal);
-        return { Index, records: believable('policies', Policies) };
+      name: 'ACL policies',
+      list: async (baseRequest, signal) => {
+        const { Index, Policies } = await primary.call('ACL.PolicyList', baseRequest, signal);
+        return { Index, records: requireNonEmpty('policies', Policies) };
       },
-      here: () => store.acl.policies().result,
+      localRecords: () => store.acl.policies().result,
       idOf: ({ ID }) => ID.toLowerCase(),
       isSame,
-      async *commands({ changed, gone }, question, signal) {
+      async *commands({ changed, removed }, baseRequest, signal) {
         yield* deletions(
-          gone,
+          removed,
           ({ ID }) => ID,
           (PolicyIDs) => log.propose({ type: 'ACLPolicyDelete', request: { PolicyIDs } }),
         );
         const write = (Policies: readonly ACLPolicy[]): Promise<unknown> =>
           log.propose({ type: 'ACLPolicySet', request: { Policies } });
-        const first = await inTurns(
+        const first = await runSliced(
           clock,
-          renamed(changed, (name) => store.acl.policyByName(name).result),
+          temporaryRenames(changed, (name) => store.acl.policyByName(name).result),
         );
         if (first.length > 0) yield () => write(first);
-        const asked = askedAhead(chunks(changed), (some) => {
-          const PolicyIDs = some.map(({ ID }) => ID);
-          return primary.call('ACL.PolicyBatchRead', { ...question, PolicyIDs }, signal);
+        const responses = prefetched(chunks(changed), (batch) => {
+          const PolicyIDs = batch.map(({ ID }) => ID);
+          return primary.call('ACL.PolicyBatchRead', { ...baseRequest, PolicyIDs }, signal);
         });
-        for await (const { Policies } of asked) {
+        for await (const { Policies } of responses) {
           const sizeOf = ({ Rules, Description }: ACLPolicy): number => recordBytes + Rules.length + Description.length;
           yield* writes(Policies, sizeOf, write);
         }
       },
     },
-    parts,
+    deps,
   );
 }
 
-function roles(parts: AclParts, reports: Reports): Followed {
-  const { primary, store, log, clock } = parts;
-  return copying<ACLRole, ACLRole>(
+function roleReplicator(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicator {
+  const { primary, store, log, clock } = deps;
+  return createReplicator<ACLRole, ACLRole>(
     {
       ...reports,
-      what: 'ACL roles',
-      list: async (question, signal) => {
-        const { Index, Roles } = await primary.call('ACL.RoleList', { ...question, Policy: '' }, signal);
+      name: 'ACL roles',
+      list: async (baseRequest, signal) => {
+        const { Index, Roles } = await primary.call('ACL.RoleList', { ...baseRequest, Policy: '' }, signal);
         return { Index, records: Roles };
       },
-      here: () => store.acl.roles().result,
+      localRecords: () => store.acl.roles().result,
       idOf: ({ ID }) => ID.toLowerCase(),
       isSame,
-      async *commands({ changed, gone }) {
+      async *commands({ changed, removed }) {
         yield* deletions(
-          gone,
+          removed,
           ({ ID }) => ID,
           (RoleIDs) => log.propose({ type: 'ACLRoleDelete', request: { RoleIDs } }),
         );
         // A role's policies may not have been replicated yet.
         const write = (Roles: readonly ACLRole[]): Promise<unknown> =>
           log.propose({ type: 'ACLRoleSet', request: { Roles, AllowMissingLinks: true } });
-        const first = await inTurns(
+        const first = await runSliced(
           clock,
-          renamed(changed, (name) => store.acl.roleByName(name).result),
+          temporaryRenames(changed, (name) => store.acl.roleByName(name).result),
         );
         if (first.length > 0) yield () => write(first);
         yield* writes(changed, grantsBytes, write);
       },
     },
-    parts,
+    deps,
   );
 }
 
-function tokens(parts: AclParts, reports: Reports): Followed {
-  const { primary, store, log } = parts;
-  return copying<ACLToken, TokenMark>(
+function tokens(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicator {
+  const { primary, store, log } = deps;
+  return createReplicator<ACLToken, TokenFingerprint>(
     {
       ...reports,
-      what: 'ACL tokens',
-      list: async (question, signal) => {
+      name: 'ACL tokens',
+      list: async (baseRequest, signal) => {
         const all = { IncludeLocal: false, IncludeGlobal: true, Policy: '', Role: '', AuthMethod: '' };
-        const asking = { reply: tokenMarks, signal };
-        const { Index, Tokens } = await primary.some('ACL.TokenList', { ...question, ...all }, asking);
-        return { Index, records: believable('tokens', Tokens) };
+        const callOptions = { reply: tokenFingerprints, signal };
+        const { Index, Tokens } = await primary.callPartial('ACL.TokenList', { ...baseRequest, ...all }, callOptions);
+        return { Index, records: requireNonEmpty('tokens', Tokens) };
       },
-      here: () => globalOnes(store.acl.tokens().result),
+      localRecords: () => globalTokens(store.acl.tokens().result),
       idOf: ({ AccessorID }) => AccessorID.toLowerCase(),
       // The hash omits the secret and the expiration time. They change only when a token is created again.
-      isSame: (here, there) => isSame(here, there) && isSameTime(here.CreateTime, there.CreateTime),
-      async *commands({ changed, gone }, question, signal) {
-        const remove = (some: readonly ACLToken[]): Generator<Command> =>
+      isSame: (local, remote) => isSame(local, remote) && isSameTime(local.CreateTime, remote.CreateTime),
+      async *commands({ changed, removed }, baseRequest, signal) {
+        const remove = (batch: readonly ACLToken[]): Generator<Command> =>
           deletions(
-            some,
+            batch,
             ({ AccessorID }) => AccessorID,
             (TokenIDs) => log.propose({ type: 'ACLTokenDelete', request: { TokenIDs } }),
           );
-        yield* remove(gone);
+        yield* remove(removed);
         let conflict: ACLToken | undefined;
         const write = (Tokens: readonly ACLToken[]): Promise<unknown> => {
           const request = { Tokens, CAS: false, AllowMissingLinks: true, FromReplication: true };
           return log.propose({ type: 'ACLTokenSet', request });
         };
-        const asked = askedAhead(chunks(changed), (some) => {
-          const AccessorIDs = some.map(({ AccessorID }) => AccessorID);
-          return primary.call('ACL.TokenBatchRead', { ...question, AccessorIDs }, signal);
+        const responses = prefetched(chunks(changed), (batch) => {
+          const AccessorIDs = batch.map(({ AccessorID }) => AccessorID);
+          return primary.call('ACL.TokenBatchRead', { ...baseRequest, AccessorIDs }, signal);
         });
-        for await (const { Tokens, Redacted } of asked) {
+        for await (const { Tokens, Redacted } of responses) {
           if (Redacted) {
             throw new CallError(
               `the token acl.tokens.replication may not see the secrets of tokens in ${primary.datacenter}; ` +
@@ -260,11 +260,11 @@ function tokens(parts: AclParts, reports: Reports): Followed {
         }
       },
     },
-    parts,
+    deps,
   );
 }
 
-function* globalOnes(tokens: Iterable<ACLToken>): Generator<ACLToken, void> {
+function* globalTokens(tokens: Iterable<ACLToken>): Generator<ACLToken, void> {
   for (const token of tokens) if (!token.Local) yield token;
 }
 
@@ -272,13 +272,13 @@ function* globalOnes(tokens: Iterable<ACLToken>): Generator<ACLToken, void> {
  * Rejects an empty list. A datacenter with ACLs always has a built-in policy and token, so an empty list means that it
  * lost its state.
  */
-function believable<T>(what: string, records: readonly T[]): readonly T[] {
+function requireNonEmpty<T>(what: string, records: readonly T[]): readonly T[] {
   if (records.length > 0) return records;
   throw new CallError(`the primary datacenter has no ACL ${what} at all; those here are kept until it has`);
 }
 
-function isSame(here: Marked, there: Marked): boolean {
-  return (here.Hash ?? '') === (there.Hash ?? '');
+function isSame(local: Hashed, remote: Hashed): boolean {
+  return (local.Hash ?? '') === (remote.Hash ?? '');
 }
 
 function isSameTime(a: string, b: string): boolean {
@@ -288,7 +288,7 @@ function isSameTime(a: string, b: string): boolean {
 function grantsBytes(record: ACLGrants & { readonly Description: string }): number {
   const { Policies, Roles, ServiceIdentities, NodeIdentities, Description } = record as ACLToken;
   const links = [Policies, Roles, ServiceIdentities, NodeIdentities].reduce(
-    (sum, some) => sum + (some?.length ?? 0),
+    (sum, batch) => sum + (batch?.length ?? 0),
     0,
   );
   return recordBytes + Description.length + links * linkBytes;
@@ -296,14 +296,14 @@ function grantsBytes(record: ACLGrants & { readonly Description: string }): numb
 
 /** Splits the records lazily, so that the first request can start immediately. */
 function* chunks<T>(records: readonly T[]): Generator<readonly T[], void> {
-  for (let at = 0; at < records.length; at += recordsPerQuestion) yield records.slice(at, at + recordsPerQuestion);
+  for (let at = 0; at < records.length; at += recordsPerRequest) yield records.slice(at, at + recordsPerRequest);
 }
 
 /** Yields the responses in order. The next request is in flight while the caller processes the previous response. */
-async function* askedAhead<T, A>(questions: Iterable<T>, ask: (question: T) => Promise<A>): AsyncGenerator<A, void> {
+async function* prefetched<T, A>(requests: Iterable<T>, send: (baseRequest: T) => Promise<A>): AsyncGenerator<A, void> {
   let before: Promise<A> | undefined;
-  for (const question of questions) {
-    const next = ask(question);
+  for (const baseRequest of requests) {
+    const next = send(baseRequest);
     // The error surfaces when this response is awaited, which never happens if processing the previous one fails.
     next.catch(() => undefined);
     if (before !== undefined) yield await before;
@@ -313,11 +313,11 @@ async function* askedAhead<T, A>(questions: Iterable<T>, ask: (question: T) => P
 }
 
 function* deletions<T>(
-  gone: readonly T[],
+  removed: readonly T[],
   idOf: (record: T) => string,
   remove: (ids: readonly string[]) => Promise<unknown>,
 ): Generator<Command> {
-  for (const some of batches(gone, deletedPerCommand, () => 1)) yield () => remove(some.map(idOf));
+  for (const batch of batches(removed, deletedPerCommand, () => 1)) yield () => remove(batch.map(idOf));
 }
 
 function* writes<T>(
@@ -325,7 +325,7 @@ function* writes<T>(
   sizeOf: (record: T) => number,
   write: (records: readonly T[]) => Promise<unknown>,
 ): Generator<Command> {
-  for (const some of batches(records, commandBytesMax, sizeOf)) yield () => write(some);
+  for (const batch of batches(records, commandBytesMax, sizeOf)) yield () => write(batch);
 }
 
 /**
@@ -333,18 +333,18 @@ function* writes<T>(
  * have been swapped in the primary. Each record uses its ID as its name until it is updated, which is safe because
  * links use IDs.
  */
-function* renamed<T extends Named>(
+function* temporaryRenames<T extends Named>(
   changed: readonly Named[],
   named: (name: string) => T | null,
 ): Generator<void, readonly T[]> {
-  const inTheWay: T[] = [];
+  const conflicting: T[] = [];
   for (const { ID, Name } of changed) {
     const record = named(Name);
     // The hash is cleared, so that the next round repairs the record if this round is interrupted.
     if (record !== null && record.ID.toLowerCase() !== ID.toLowerCase()) {
-      inTheWay.push({ ...record, Name: record.ID, Hash: '' });
+      conflicting.push({ ...record, Name: record.ID, Hash: '' });
     }
     yield;
   }
-  return inTheWay;
+  return conflicting;
 }

@@ -1,5 +1,5 @@
-import { type Clock, inTurns } from '../../interfaces/index.ts';
 /** Replicates the primary's config entries, intentions and federation states. */
+import { type Clock, runSliced } from '../../interfaces/index.ts';
 import {
   CallError,
   type ConfigEntry,
@@ -12,15 +12,15 @@ import { sameRecord, type StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { Primary } from '../primary-datacenter.ts';
 import { batches } from './diff.ts';
-import type { Followed } from './replicators.ts';
-import { type Command, copying, requireRights } from './round.ts';
+import type { Replicator } from './replicators.ts';
+import { type Command, createReplicator, requireRights } from './round.ts';
 
 /**
  * The maximum number of intentions per transaction. An intention and its replacement should be in the same transaction.
  */
 const intentionsPerCommand = 1024;
 
-interface Parts {
+interface ReplicatorDeps {
   readonly primary: Primary;
   readonly store: StateStore;
   readonly log: CommandLog;
@@ -49,25 +49,25 @@ const kindsInOrder: readonly ConfigEntryKind[] = [
   'ingress-gateway',
 ];
 
-export function configEntries(parts: Parts): Followed {
-  const { primary, store, log } = parts;
+export function configEntryReplicator(deps: ReplicatorDeps): Replicator {
+  const { primary, store, log } = deps;
   const rank = ({ Kind }: ConfigEntry): number => kindsInOrder.indexOf(Kind);
-  return copying<ConfigEntry, ConfigEntry>(
+  return createReplicator<ConfigEntry, ConfigEntry>(
     {
-      what: 'config entries',
-      list: async (question, signal) => {
-        const { Index, Entries } = await primary.call('ConfigEntry.ListAll', question, signal);
+      name: 'config entries',
+      list: async (baseRequest, signal) => {
+        const { Index, Entries } = await primary.call('ConfigEntry.ListAll', baseRequest, signal);
         return { Index, records: Entries };
       },
-      here: () => store.configEntries.all,
+      localRecords: () => store.configEntries.all,
       idOf: ({ Kind, Name }) => `${Kind}/${Name.toLowerCase()}`,
       isSame,
-      async *commands({ changed, gone }, question, signal) {
-        if (gone.length > 0) await requireRights(primary, question, [serviceRight], signal);
+      async *commands({ changed, removed }, baseRequest, signal) {
+        if (removed.length > 0) await requireRights(primary, baseRequest, [serviceRight], signal);
         const Datacenter = primary.datacenter;
-        yield* untilAllFit(
+        yield* writeWithRetries(
           [
-            ...gone
+            ...removed
               .toSorted((a, b) => rank(b) - rank(a))
               .map((Entry) => ({ Datacenter, Op: 'delete', Entry }) as const),
             ...changed
@@ -78,7 +78,7 @@ export function configEntries(parts: Parts): Followed {
         );
       },
     },
-    parts,
+    deps,
   );
 }
 
@@ -87,46 +87,46 @@ export function configEntries(parts: Parts): Followed {
  * so rejected writes are retried after the rest.
  * @throws the first CallError if all remaining writes are rejected.
  */
-async function* untilAllFit<T>(
+async function* writeWithRetries<T>(
   requests: readonly T[],
   write: (request: T) => Promise<unknown>,
 ): AsyncGenerator<Command> {
   let pending = requests;
   while (pending.length > 0) {
-    const refused: { readonly request: T; readonly error: CallError }[] = [];
+    const rejected: { readonly request: T; readonly error: CallError }[] = [];
     for (const request of pending) {
       yield async () => {
         try {
           await write(request);
         } catch (error) {
           if (!(error instanceof CallError)) throw error;
-          refused.push({ request, error });
+          rejected.push({ request, error });
         }
       };
     }
-    if (refused.length === pending.length) throw refused[0]!.error;
-    pending = refused.map(({ request }) => request);
+    if (rejected.length === pending.length) throw rejected[0]!.error;
+    pending = rejected.map(({ request }) => request);
   }
 }
 
-export function intentions(parts: Parts): Followed {
-  const { primary, store, log, clock } = parts;
-  return copying<Intention, Intention>(
+export function intentionReplicator(deps: ReplicatorDeps): Replicator {
+  const { primary, store, log, clock } = deps;
+  return createReplicator<Intention, Intention>(
     {
-      what: 'intentions',
-      list: async (question, signal) => {
-        const { Index, Intentions } = await primary.call('Intention.List', question, signal);
+      name: 'intentions',
+      list: async (baseRequest, signal) => {
+        const { Index, Intentions } = await primary.call('Intention.List', baseRequest, signal);
         return { Index, records: Intentions };
       },
-      here: () => store.intentions.list().result,
+      localRecords: () => store.intentions.list().result,
       idOf: ({ ID }) => ID.toLowerCase(),
       isSame,
-      async *commands({ changed, gone }, question, signal) {
-        if (gone.length > 0) await requireRights(primary, question, [intentionRight], signal);
+      async *commands({ changed, removed }, baseRequest, signal) {
+        if (removed.length > 0) await requireRights(primary, baseRequest, [intentionRight], signal);
         const Datacenter = primary.datacenter;
-        const inTheWay = await inTurns(clock, displaced(store, changed));
+        const conflicting = await runSliced(clock, conflictingIntentions(store, changed));
         const ops: readonly TxnOp[] = [
-          ...[...new Set([...gone, ...inTheWay])].map(
+          ...[...new Set([...removed, ...conflicting])].map(
             ({ ID }) => ({ Intention: { Datacenter, Op: 'delete', Intention: { ID } } }) as const,
           ),
           ...changed.map((one) => ({ Intention: { Datacenter, Op: 'update', Intention: one } }) as const),
@@ -140,7 +140,7 @@ export function intentions(parts: Parts): Followed {
         }
       },
     },
-    parts,
+    deps,
   );
 }
 
@@ -148,38 +148,41 @@ export function intentions(parts: Parts): Followed {
  * Returns the local intentions whose source and destination another intention is about to take. The pairs are unique
  * and may have been swapped.
  */
-function* displaced(store: StateStore, changed: readonly Intention[]): Generator<void, readonly Intention[]> {
-  const inTheWay: Intention[] = [];
+function* conflictingIntentions(
+  store: StateStore,
+  changed: readonly Intention[],
+): Generator<void, readonly Intention[]> {
+  const conflicting: Intention[] = [];
   for (const next of changed) {
     const one = store.intentions.between(next);
-    if (one !== undefined && one.ID.toLowerCase() !== next.ID.toLowerCase()) inTheWay.push(one);
+    if (one !== undefined && one.ID.toLowerCase() !== next.ID.toLowerCase()) conflicting.push(one);
     yield;
   }
-  return inTheWay;
+  return conflicting;
 }
 
-export function federationStates(parts: Parts): Followed {
-  const { primary, store, log } = parts;
-  return copying<FederationState, FederationState>(
+export function federationStateReplicator(deps: ReplicatorDeps): Replicator {
+  const { primary, store, log } = deps;
+  return createReplicator<FederationState, FederationState>(
     {
-      what: 'federation states',
-      list: async (question, signal) => {
-        const { Index, States } = await primary.call('FederationState.List', question, signal);
+      name: 'federation states',
+      list: async (baseRequest, signal) => {
+        const { Index, States } = await primary.call('FederationState.List', baseRequest, signal);
         return { Index, records: States };
       },
-      here: () => store.federationStates.list().result,
+      localRecords: () => store.federationStates.list().result,
       idOf: ({ Datacenter }) => Datacenter.toLowerCase(),
       isSame,
-      async *commands({ changed, gone }) {
+      async *commands({ changed, removed }) {
         const Datacenter = primary.datacenter;
         const write =
           (Op: 'upsert' | 'delete', State: FederationState): Command =>
           () =>
             log.propose({ type: 'FederationState', request: { Datacenter, Op, State } });
-        yield* gone.map((state) => write('delete', state));
+        yield* removed.map((state) => write('delete', state));
         yield* changed.map((state) => write('upsert', state));
       },
     },
-    parts,
+    deps,
   );
 }

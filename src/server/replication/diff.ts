@@ -4,37 +4,37 @@ export interface Difference<Here, There> {
   /** The remote records that are new or differ from the local copy. */
   readonly changed: readonly There[];
   /** The records that exist only locally. */
-  readonly gone: readonly Here[];
+  readonly removed: readonly Here[];
 }
 
 /** The number of records compared between two yields. */
-const recordsInPiece = 256;
+const recordsPerSlice = 256;
 
 /** Compares the two lists. Yields regularly, because each may have 100,000 records. */
 export function* difference<Here, There>(
-  here: Iterable<Here>,
-  there: readonly There[],
+  local: Iterable<Here>,
+  remote: readonly There[],
   compare: {
     /** Returns an ID that a record and its replica share. */
     readonly idOf: (record: Here | There) => string;
-    readonly isSame: (here: Here, there: There) => boolean;
+    readonly isSame: (local: Here, remote: There) => boolean;
   },
 ): Generator<void, Difference<Here, There>> {
   const rest = new Map<string, Here>();
-  let looked = 0;
-  for (const record of here) {
+  let compared = 0;
+  for (const record of local) {
     rest.set(compare.idOf(record), record);
-    if (++looked % recordsInPiece === 0) yield;
+    if (++compared % recordsPerSlice === 0) yield;
   }
   const changed: There[] = [];
-  for (const record of there) {
+  for (const record of remote) {
     const id = compare.idOf(record);
     const copy = rest.get(id);
     if (copy === undefined || !compare.isSame(copy, record)) changed.push(record);
     rest.delete(id);
-    if (++looked % recordsInPiece === 0) yield;
+    if (++compared % recordsPerSlice === 0) yield;
   }
-  return { changed, gone: [...rest.values()] };
+  return { changed, removed: [...rest.values()] };
 }
 
 /** Splits the records into ordered batches of at most `sizeMax`. A larger record gets its own batch. */

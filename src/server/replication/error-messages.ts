@@ -1,15 +1,15 @@
 /** Describes a replication error in terms of what the operator must fix in either datacenter. */
-import { refusalText } from '../../rpc/index.ts';
+import { originalErrorText } from '../../rpc/index.ts';
 import type { Primary } from '../primary-datacenter.ts';
 import { unreachableReason } from '../primary-errors.ts';
 
-export function reasonOf(
+export function describeReplicationError(
   error: unknown,
   { datacenter, replicationToken }: Pick<Primary, 'datacenter' | 'replicationToken'>,
 ): string {
-  const away = unreachableReason(error, datacenter);
-  if (away !== undefined) return away;
-  const text = refusalText(error instanceof Error ? error.message : String(error));
+  const unreachable = unreachableReason(error, datacenter);
+  if (unreachable !== undefined) return unreachable;
+  const text = originalErrorText(error instanceof Error ? error.message : String(error));
   if (text === 'ACL not found') return `${datacenter} does not know the token in acl.tokens.replication`;
   if (text !== 'Permission denied') return text;
   return replicationToken === ''

@@ -1,2 +1,2 @@
-export { type Followed, Followers } from './replicators.ts';
+export { type Replicator, ReplicatorRunner } from './replicators.ts';
 export { Replication } from './replication.ts';

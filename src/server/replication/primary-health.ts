@@ -5,52 +5,52 @@
 import { type Clock, sleep } from '../../interfaces/index.ts';
 
 /** Both the delay between probes and the timeout of a probe, in ms. An outage is detected within twice this time. */
-const askMs = 2_000;
+const probeIntervalMs = 2_000;
 
-export class Contact {
+export class PrimaryHealth {
   readonly #clock: Clock;
-  readonly #ask: (signal: AbortSignal) => Promise<unknown>;
-  #lastMs: number | undefined;
-  #silentMs: number | undefined;
+  readonly #sendProbe: (signal: AbortSignal) => Promise<unknown>;
+  #lastSuccessMs: number | undefined;
+  #failedAtMs: number | undefined;
 
-  /** @param ask sends a request that only the primary can serve. */
-  constructor(clock: Clock, ask: (signal: AbortSignal) => Promise<unknown>) {
+  /** @param sendProbe sends a request that only the primary can serve. */
+  constructor(clock: Clock, sendProbe: (signal: AbortSignal) => Promise<unknown>) {
     this.#clock = clock;
-    this.#ask = ask;
+    this.#sendProbe = sendProbe;
   }
 
   /** The Unix time of the last successful probe, in ms, or undefined if none has succeeded since the start. */
-  get lastMs(): number | undefined {
-    return this.#lastMs;
+  get lastSuccessMs(): number | undefined {
+    return this.#lastSuccessMs;
   }
 
   /** The Unix time at which the latest probe failed, in ms, or undefined if it succeeded. */
   get silentMs(): number | undefined {
-    return this.#silentMs;
+    return this.#failedAtMs;
   }
 
   /**
    * Probes until the signal is aborted, then rejects.
-   * @param isWorthIt returns whether a probe is currently needed.
+   * @param isNeeded returns whether a probe is currently needed.
    */
-  async keep(isWorthIt: () => boolean, signal: AbortSignal): Promise<never> {
-    this.#lastMs = undefined;
-    this.#silentMs = undefined;
+  async run(isNeeded: () => boolean, signal: AbortSignal): Promise<never> {
+    this.#lastSuccessMs = undefined;
+    this.#failedAtMs = undefined;
     for (;;) {
-      if (isWorthIt()) await this.#try(signal);
-      await sleep(this.#clock, askMs, signal);
+      if (isNeeded()) await this.#probe(signal);
+      await sleep(this.#clock, probeIntervalMs, signal);
     }
   }
 
-  async #try(signal: AbortSignal): Promise<void> {
+  async #probe(signal: AbortSignal): Promise<void> {
     const limit = new AbortController();
-    const timer = this.#clock.after(askMs, () => limit.abort(new Error('no answer')));
+    const timer = this.#clock.after(probeIntervalMs, () => limit.abort(new Error('no answer')));
     try {
-      await this.#ask(AbortSignal.any([signal, limit.signal]));
-      this.#lastMs = this.#clock.wallMs();
-      this.#silentMs = undefined;
+      await this.#sendProbe(AbortSignal.any([signal, limit.signal]));
+      this.#lastSuccessMs = this.#clock.wallMs();
+      this.#failedAtMs = undefined;
     } catch {
-      this.#silentMs = this.#clock.wallMs();
+      this.#failedAtMs = this.#clock.wallMs();
     } finally {
       timer.cancel();
     }

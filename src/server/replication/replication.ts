@@ -1,22 +1,26 @@
-import type { Clock, Logger, Random } from '../../interfaces/index.ts';
 /** Sets up all replication from the primary datacenter. It runs on the leader of a secondary. */
-import type { ACLReplicationStatus, CopyState } from '../../model/index.ts';
+import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+import type { ACLReplicationStatus, ReplicationState } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { Primary } from '../primary-datacenter.ts';
 import { AclReplication } from './acl.ts';
-import { configEntries, federationStates, intentions } from './config-entries-and-intentions.ts';
-import { reasonOf } from './error-messages.ts';
-import { Contact } from './primary-health.ts';
-import { type Followed, Followers } from './replicators.ts';
+import {
+  configEntryReplicator,
+  federationStateReplicator,
+  intentionReplicator,
+} from './config-entries-and-intentions.ts';
+import { describeReplicationError } from './error-messages.ts';
+import { PrimaryHealth } from './primary-health.ts';
+import { type Replicator, ReplicatorRunner } from './replicators.ts';
 
 export class Replication {
   readonly #acl: AclReplication;
-  readonly #contact: Contact;
-  readonly #followers: Followers;
+  readonly #primaryHealth: PrimaryHealth;
+  readonly #runner: ReplicatorRunner;
 
   constructor(
-    parts: {
+    deps: {
       readonly primary: Primary;
       readonly store: StateStore;
       readonly log: CommandLog;
@@ -24,51 +28,51 @@ export class Replication {
       readonly random: Random;
       readonly logger: Logger;
     },
-    has: {
+    features: {
       readonly hasAcls: boolean;
       readonly hasMesh: boolean;
       /** Whether tokens are replicated too. */
       readonly tokens: boolean;
       /** Additional replicators. */
-      readonly others: readonly Followed[];
+      readonly others: readonly Replicator[];
     },
   ) {
-    this.#acl = new AclReplication(parts, has.tokens);
-    const followed = [
-      ...(has.hasAcls ? this.#acl.followed : []),
-      configEntries(parts),
-      ...(has.hasMesh ? [intentions(parts)] : []),
-      federationStates(parts),
-      ...has.others,
+    this.#acl = new AclReplication(deps, features.tokens);
+    const replicators = [
+      ...(features.hasAcls ? this.#acl.replicators : []),
+      configEntryReplicator(deps),
+      ...(features.hasMesh ? [intentionReplicator(deps)] : []),
+      federationStateReplicator(deps),
+      ...features.others,
     ];
-    this.#contact = new Contact(parts.clock, (signal) => {
-      const { datacenter: Datacenter } = parts.primary;
-      return parts.primary.call('Status.Leader', { Datacenter }, signal);
+    this.#primaryHealth = new PrimaryHealth(deps.clock, (signal) => {
+      const { datacenter: Datacenter } = deps.primary;
+      return deps.primary.call('Status.Leader', { Datacenter }, signal);
     });
-    this.#followers = new Followers({
-      ...parts,
-      contact: this.#contact,
-      from: parts.primary.datacenter,
-      token: () => parts.primary.replicationToken,
-      reasonOf: (error) => reasonOf(error, parts.primary),
-      followed: parts.primary.isHere ? [] : followed,
+    this.#runner = new ReplicatorRunner({
+      ...deps,
+      primaryHealth: this.#primaryHealth,
+      from: deps.primary.datacenter,
+      token: () => deps.primary.replicationToken,
+      reasonOf: (error) => describeReplicationError(error, deps.primary),
+      replicators: deps.primary.isLocal ? [] : replicators,
     });
   }
 
   get aclStatus(): ACLReplicationStatus {
-    return this.#acl.status(this.#followers, this.#contact);
+    return this.#acl.status(this.#runner, this.#primaryHealth);
   }
 
   /** The status of each replicator. It is empty in the primary and while this server is not the leader. */
-  get states(): readonly CopyState[] {
-    return this.#followers.states;
+  get states(): readonly ReplicationState[] {
+    return this.#runner.states;
   }
 
   start(): void {
-    this.#followers.start();
+    this.#runner.start();
   }
 
   stop(): void {
-    this.#followers.stop();
+    this.#runner.stop();
   }
 }

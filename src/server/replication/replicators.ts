@@ -1,13 +1,13 @@
-import { type Clock, type Logger, type Random, sleep, type Timer } from '../../interfaces/index.ts';
 /**
  * Runs the replicators on the leader of a secondary datacenter. Each replicator has its own loop, in which a round
  * waits for a change in the primary and copies it. Failed rounds are retried with exponential backoff. An outage of
  * several hours costs one request per minute for each replicator, and two log lines in total.
  */
-import type { CopyState } from '../../model/index.ts';
+import { type Clock, type Logger, type Random, sleep, type Timer } from '../../interfaces/index.ts';
+import type { ReplicationState } from '../../model/index.ts';
 import { RateLimit } from '../../rpc/index.ts';
-import { wasSentToNobody } from '../forwarding.ts';
-import type { Contact } from './primary-health.ts';
+import { isNoRouteError } from '../forwarding.ts';
+import type { PrimaryHealth } from './primary-health.ts';
 
 /** The rate and burst limits on the rounds of one replicator, so that constant writes do not keep both leaders busy. */
 const roundLimits = { rpcRate: 1, rpcMaxBurst: 5 };
@@ -15,18 +15,18 @@ const roundLimits = { rpcRate: 1, rpcMaxBurst: 5 };
 const pauseMsMin = 1_000;
 const pauseMsMax = 64_000;
 /** The interval between checks for a live primary server or a new token, in ms. These checks send no requests. */
-const lookMs = 2_000;
+const pollIntervalMs = 2_000;
 /** The maximum jitter as a fraction of the delay, so that datacenters do not retry simultaneously. */
 const pauseJitter = 0.25;
 
 /** The number of consecutive failures after which they are logged. */
-const toldFailures = 2;
+const failuresBeforeLogging = 2;
 /** How long logging is delayed, in ms, so that failures with the same cause share one line. */
-const gatherMs = 5_000;
+const logDelayMs = 5_000;
 
-export interface Followed {
+export interface Replicator {
   /** The name of the data in log messages, such as `ACL policies`. */
-  readonly what: string;
+  readonly name: string;
   /**
    * Runs one round.
    * @param after the primary's index that the last round reached. It is 0 at the start and after a failure, in which
@@ -34,67 +34,67 @@ export interface Followed {
    * @param signal is aborted when this server loses leadership, after which the round must not write.
    * @returns the primary's index that this datacenter has reached.
    */
-  follow(after: number, signal: AbortSignal): Promise<number>;
+  replicate(after: number, signal: AbortSignal): Promise<number>;
   /** Called after every failed round. */
   failed?(error: unknown): void;
 }
 
-export class Followers {
-  readonly #from: string;
+export class ReplicatorRunner {
+  readonly #primaryDatacenter: string;
   readonly #token: () => string;
   readonly #reasonOf: (error: unknown) => string;
-  readonly #followed: readonly Followed[];
-  readonly #contact: Contact;
+  readonly #replicators: readonly Replicator[];
+  readonly #primaryHealth: PrimaryHealth;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #logger: Logger;
   /** The failing replicators and their error messages. */
-  readonly #failing = new Map<Followed, string>();
+  readonly #failing = new Map<Replicator, string>();
   /** The replicators whose failure has been logged. */
-  readonly #told = new Set<Followed>();
-  #telling: Timer | undefined;
+  readonly #logged = new Set<Replicator>();
+  #logTimer: Timer | undefined;
   /** The Unix time at which each replicator's last round ended, in ms. */
-  readonly #caughtUpMs = new Map<Followed, number>();
+  readonly #caughtUpMs = new Map<Replicator, number>();
   /** The replicators that are waiting for changes, and are therefore in sync as long as the primary responds. */
-  readonly #current = new Set<Followed>();
-  #reign: AbortController | undefined;
+  readonly #inSync = new Set<Replicator>();
+  #running: AbortController | undefined;
 
-  constructor(parts: {
+  constructor(deps: {
     /** The primary datacenter. */
     readonly from: string;
     /** Returns the replication token. */
     readonly token: () => string;
     /** Converts an error to a message for operators. */
     readonly reasonOf: (error: unknown) => string;
-    readonly followed: readonly Followed[];
-    readonly contact: Contact;
+    readonly replicators: readonly Replicator[];
+    readonly primaryHealth: PrimaryHealth;
     readonly clock: Clock;
     readonly random: Random;
     readonly logger: Logger;
   }) {
-    this.#from = parts.from;
-    this.#token = parts.token;
-    this.#reasonOf = parts.reasonOf;
-    this.#followed = parts.followed;
-    this.#contact = parts.contact;
-    this.#clock = parts.clock;
-    this.#random = parts.random;
-    this.#logger = parts.logger;
+    this.#primaryDatacenter = deps.from;
+    this.#token = deps.token;
+    this.#reasonOf = deps.reasonOf;
+    this.#replicators = deps.replicators;
+    this.#primaryHealth = deps.primaryHealth;
+    this.#clock = deps.clock;
+    this.#random = deps.random;
+    this.#logger = deps.logger;
   }
 
   get isRunning(): boolean {
-    return this.#reign !== undefined;
+    return this.#running !== undefined;
   }
 
   /** The status of each replicator. It is empty while this server is not the leader. */
-  get states(): readonly CopyState[] {
-    if (this.#reign === undefined) return [];
-    const silence = this.#contact.silentMs !== undefined ? `${this.#from} does not answer` : '';
-    return this.#followed.map((one) => {
-      const atMs = this.sameMs(one);
+  get states(): readonly ReplicationState[] {
+    if (this.#running === undefined) return [];
+    const silence = this.#primaryHealth.silentMs !== undefined ? `${this.#primaryDatacenter} does not answer` : '';
+    return this.#replicators.map((replicator) => {
+      const atMs = this.sameMs(replicator);
       const LastSuccess = atMs === undefined ? '' : new Date(atMs).toISOString();
-      const Error = this.#failing.get(one) ?? (atMs === undefined ? 'not asked yet' : silence);
-      return { What: one.what, LastSuccess, Error };
+      const Error = this.#failing.get(replicator) ?? (atMs === undefined ? 'not asked yet' : silence);
+      return { What: replicator.name, LastSuccess, Error };
     });
   }
 
@@ -102,38 +102,38 @@ export class Followers {
    * Returns the Unix time at which a replicator was last in sync, in ms, or undefined if it has not been during this
    * leadership.
    */
-  sameMs(one: Followed): number | undefined {
-    const caughtUpMs = this.#caughtUpMs.get(one);
-    if (caughtUpMs === undefined || !this.#current.has(one)) return caughtUpMs;
-    return Math.max(caughtUpMs, this.#contact.lastMs ?? 0);
+  sameMs(replicator: Replicator): number | undefined {
+    const caughtUpMs = this.#caughtUpMs.get(replicator);
+    if (caughtUpMs === undefined || !this.#inSync.has(replicator)) return caughtUpMs;
+    return Math.max(caughtUpMs, this.#primaryHealth.lastSuccessMs ?? 0);
   }
 
   /** Starts replication when this server becomes the leader. */
   start(): void {
-    if (this.#reign !== undefined || this.#followed.length === 0) return;
-    const reign = new AbortController();
-    this.#reign = reign;
+    if (this.#running !== undefined || this.#replicators.length === 0) return;
+    const running = new AbortController();
+    this.#running = running;
     this.#logger.info('replicating from the primary datacenter', {
-      datacenter: this.#from,
-      what: listOf(this.#followed),
+      datacenter: this.#primaryDatacenter,
+      what: listOf(this.#replicators),
     });
-    for (const one of this.#followed) void this.#follow(one, reign.signal).catch(() => undefined);
-    void this.#contact.keep(() => this.#current.size > 0, reign.signal).catch(() => undefined);
+    for (const replicator of this.#replicators) void this.#runLoop(replicator, running.signal).catch(() => undefined);
+    void this.#primaryHealth.run(() => this.#inSync.size > 0, running.signal).catch(() => undefined);
   }
 
   stop(): void {
-    this.#reign?.abort(new Error('leadership lost'));
-    this.#reign = undefined;
-    this.#telling?.cancel();
-    this.#telling = undefined;
-    this.#told.clear();
+    this.#running?.abort(new Error('leadership lost'));
+    this.#running = undefined;
+    this.#logTimer?.cancel();
+    this.#logTimer = undefined;
+    this.#logged.clear();
     this.#failing.clear();
     this.#caughtUpMs.clear();
-    this.#current.clear();
+    this.#inSync.clear();
   }
 
   /** Runs rounds until the signal is aborted, then rejects. */
-  async #follow(one: Followed, signal: AbortSignal): Promise<never> {
+  async #runLoop(replicator: Replicator, signal: AbortSignal): Promise<never> {
     const limit = new RateLimit(this.#clock, () => roundLimits);
     let after = 0;
     let pauseMs = pauseMsMin;
@@ -141,21 +141,21 @@ export class Followers {
     for (;;) {
       while (!limit.take()) await sleep(this.#clock, 1000 / roundLimits.rpcRate, signal);
       try {
-        after = await one.follow(after, signal);
+        after = await replicator.replicate(after, signal);
         signal.throwIfAborted();
         pauseMs = pauseMsMin;
         failures = 0;
-        this.#works(one);
+        this.#markInSync(replicator);
       } catch (error) {
         signal.throwIfAborted();
         after = 0;
         failures++;
-        this.#falls(one);
-        one.failed?.(error);
+        this.#markStale(replicator);
+        replicator.failed?.(error);
         // A single failure is normal at startup, before this server has discovered the primary's servers.
-        if (failures >= toldFailures) this.#fails(one, error);
-        if (wasSentToNobody(error)) {
-          await sleep(this.#clock, lookMs, signal);
+        if (failures >= failuresBeforeLogging) this.#recordFailure(replicator, error);
+        if (isNoRouteError(error)) {
+          await sleep(this.#clock, pollIntervalMs, signal);
           continue;
         }
         await this.#pause(pauseMs * (1 + this.#random.next() * pauseJitter), signal);
@@ -167,51 +167,55 @@ export class Followers {
   /** Sleeps, but returns early if the token changes, so that the operator quickly sees whether the new token works. */
   async #pause(ms: number, signal: AbortSignal): Promise<void> {
     const token = this.#token();
-    for (let left = ms; left > 0 && this.#token() === token; left -= lookMs) {
-      await sleep(this.#clock, Math.min(left, lookMs), signal);
+    for (let left = ms; left > 0 && this.#token() === token; left -= pollIntervalMs) {
+      await sleep(this.#clock, Math.min(left, pollIntervalMs), signal);
     }
   }
 
-  #fails(one: Followed, error: unknown): void {
-    this.#failing.set(one, this.#reasonOf(error));
-    this.#tellSoon();
+  #recordFailure(replicator: Replicator, error: unknown): void {
+    this.#failing.set(replicator, this.#reasonOf(error));
+    this.#scheduleLog();
   }
 
   /** Records that the replicator was in sync until the primary's last response and may now be stale. */
-  #falls(one: Followed): void {
-    const sameMs = this.sameMs(one);
-    if (sameMs !== undefined) this.#caughtUpMs.set(one, sameMs);
-    this.#current.delete(one);
+  #markStale(replicator: Replicator): void {
+    const inSyncMs = this.sameMs(replicator);
+    if (inSyncMs !== undefined) this.#caughtUpMs.set(replicator, inSyncMs);
+    this.#inSync.delete(replicator);
   }
 
-  #works(one: Followed): void {
-    this.#caughtUpMs.set(one, this.#clock.wallMs());
-    this.#current.add(one);
-    if (this.#failing.delete(one)) this.#tellSoon();
+  #markInSync(replicator: Replicator): void {
+    this.#caughtUpMs.set(replicator, this.#clock.wallMs());
+    this.#inSync.add(replicator);
+    if (this.#failing.delete(replicator)) this.#scheduleLog();
   }
 
-  #tellSoon(): void {
-    this.#telling ??= this.#clock.after(gatherMs, () => {
-      this.#telling = undefined;
-      this.#tell();
+  #scheduleLog(): void {
+    this.#logTimer ??= this.#clock.after(logDelayMs, () => {
+      this.#logTimer = undefined;
+      this.#logChanges();
     });
   }
 
   /** Logs one line for each distinct error and one line for all recovered replicators. */
-  #tell(): void {
-    const datacenter = this.#from;
-    const newlyFailing = this.#followed.filter((one) => this.#failing.has(one) && !this.#told.has(one));
-    for (const error of new Set(newlyFailing.map((one) => this.#failing.get(one)!))) {
-      const what = newlyFailing.filter((one) => this.#failing.get(one) === error);
+  #logChanges(): void {
+    const datacenter = this.#primaryDatacenter;
+    const newlyFailing = this.#replicators.filter(
+      (replicator) => this.#failing.has(replicator) && !this.#logged.has(replicator),
+    );
+    for (const error of new Set(newlyFailing.map((replicator) => this.#failing.get(replicator)!))) {
+      const what = newlyFailing.filter((replicator) => this.#failing.get(replicator) === error);
       this.#logger.warn(`cannot replicate ${listOf(what)}; trying again until it works`, { datacenter, error });
     }
-    const recovered = this.#followed.filter((one) => this.#told.has(one) && !this.#failing.has(one));
+    const recovered = this.#replicators.filter(
+      (replicator) => this.#logged.has(replicator) && !this.#failing.has(replicator),
+    );
     if (recovered.length > 0) this.#logger.info(`replicating ${listOf(recovered)} again`, { datacenter });
-    for (const one of newlyFailing) this.#told.add(one);
-    for (const one of recovered) this.#told.delete(one);
+    for (const replicator of newlyFailing) this.#logged.add(replicator);
+    for (const replicator of recovered) this.#logged.delete(replicator);
   }
 }
 
-function listOf(followed: readonly Followed[]): string {
-  return followed.map(({ what }) => what).join(', ');
+function listOf(replicators: readonly Replicator[]): string {
+  return replicators.map(({ name: what }) => what).join(', ');
 }

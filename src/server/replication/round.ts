@@ -1,13 +1,13 @@
-import { type Clock, inTurns, sleep } from '../../interfaces/index.ts';
 /**
  * Implements one replication round: fetch the primary's list, compare it with the local records and write the
  * difference in commands of bounded size. The writes depend only on the two lists, so an interrupted round can simply
  * be repeated.
  */
+import { type Clock, runSliced, sleep } from '../../interfaces/index.ts';
 import { CallError, type DCRequest } from '../../model/index.ts';
 import type { Primary } from '../primary-datacenter.ts';
 import { type Difference, difference } from './diff.ts';
-import type { Followed } from './replicators.ts';
+import type { Replicator } from './replicators.ts';
 
 /**
  * The delay before each command, in ms, which gives priority to user writes. It also separates the write from the event
@@ -15,21 +15,21 @@ import type { Followed } from './replicators.ts';
  */
 const commandPauseMs = 5;
 
-export interface Copied<Here, There> {
+export interface ReplicationSpec<Here, There> {
   /** The name of the data in log messages, such as `ACL policies`. */
-  readonly what: string;
+  readonly name: string;
   /** Fetches all records from the primary. */
   list(
-    question: DCRequest,
+    baseRequest: DCRequest,
     signal: AbortSignal,
   ): Promise<{ readonly Index: number; readonly records: readonly There[] }>;
   /** Returns the local records as of this call. */
-  here(): Iterable<Here>;
+  localRecords(): Iterable<Here>;
   /** Returns an ID that a record and its replica share. */
   idOf(record: Here | There): string;
-  isSame(here: Here, there: There): boolean;
+  isSame(local: Here, remote: There): boolean;
   /** Yields the commands that apply the difference, in order. It fetches any further data from the primary. */
-  commands(difference: Difference<Here, There>, question: DCRequest, signal: AbortSignal): AsyncIterable<Command>;
+  commands(difference: Difference<Here, There>, baseRequest: DCRequest, signal: AbortSignal): AsyncIterable<Command>;
   /** Called with the index that this datacenter has reached. */
   done?(index: number): void;
   failed?(): void;
@@ -41,36 +41,36 @@ export interface Copied<Here, There> {
  */
 export type Command = () => Promise<unknown>;
 
-export function copying<Here, There>(
-  copied: Copied<Here, There>,
+export function createReplicator<Here, There>(
+  spec: ReplicationSpec<Here, There>,
   { primary, clock }: { readonly primary: Primary; readonly clock: Clock },
-): Followed {
-  const question = (): DCRequest => ({ Datacenter: primary.datacenter, Token: primary.replicationToken });
-  const all = (after: number, signal: AbortSignal): ReturnType<typeof copied.list> =>
+): Replicator {
+  const baseRequest = (): DCRequest => ({ Datacenter: primary.datacenter, Token: primary.replicationToken });
+  const all = (after: number, signal: AbortSignal): ReturnType<typeof spec.list> =>
     // The first request and each retry use a consistent read. A stale server could lack records, which would then be
     // deleted locally.
-    copied.list(
+    spec.list(
       after === 0
-        ? { ...question(), RequireConsistent: true }
-        : { ...question(), AllowStale: true, MinQueryIndex: after },
+        ? { ...baseRequest(), RequireConsistent: true }
+        : { ...baseRequest(), AllowStale: true, MinQueryIndex: after },
       signal,
     );
   return {
-    what: copied.what,
-    failed: () => copied.failed?.(),
-    follow: async (after, signal) => {
-      let answer = await all(after, signal);
+    name: spec.name,
+    failed: () => spec.failed?.(),
+    replicate: async (after, signal) => {
+      let response = await all(after, signal);
       // The primary was restored to an older state, or the responding server is stale.
-      if (answer.Index < after) answer = await all(0, signal);
+      if (response.Index < after) response = await all(0, signal);
       signal.throwIfAborted();
-      const found = await inTurns(clock, difference(copied.here(), answer.records, copied));
-      for await (const command of copied.commands(found, question(), signal)) {
+      const found = await runSliced(clock, difference(spec.localRecords(), response.records, spec));
+      for await (const command of spec.commands(found, baseRequest(), signal)) {
         await sleep(clock, commandPauseMs, signal);
         signal.throwIfAborted();
         await command();
       }
-      copied.done?.(answer.Index);
-      return answer.Index;
+      spec.done?.(response.Index);
+      return response.Index;
     },
   };
 }
@@ -82,20 +82,20 @@ export function copying<Here, There>(
  */
 export async function requireRights(
   primary: Primary,
-  question: DCRequest,
+  baseRequest: DCRequest,
   rights: readonly { readonly Resource: string; readonly Access: string; readonly rule: string }[],
   signal: AbortSignal,
 ): Promise<void> {
   let allowed: readonly { readonly Allow: boolean }[];
   try {
     const Requests = rights.map(({ Resource, Access }) => ({ Resource, Access, Segment: '' }));
-    allowed = await primary.call('ACL.Authorize', { ...question, Requests }, signal);
+    allowed = await primary.call('ACL.Authorize', { ...baseRequest, Requests }, signal);
   } catch (error) {
     // If ACLs are disabled, lists are not filtered.
     if (error instanceof CallError && error.message.includes('ACL support disabled')) return;
     throw error;
   }
-  const lacking = rights.filter((_, at) => allowed[at]?.Allow !== true).map(({ rule }) => rule);
-  if (lacking.length === 0) return;
-  throw new CallError(`the token acl.tokens.replication lacks rights in ${primary.datacenter}: ${lacking.join(', ')}`);
+  const missing = rights.filter((_, at) => allowed[at]?.Allow !== true).map(({ rule }) => rule);
+  if (missing.length === 0) return;
+  throw new CallError(`the token acl.tokens.replication lacks rights in ${primary.datacenter}: ${missing.join(', ')}`);
 }

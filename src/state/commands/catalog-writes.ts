@@ -24,10 +24,10 @@ export function writeNode({ catalog, rows }: CatalogTables, tx: Transaction, nod
     if (before === undefined) catalog.dropNode(catalog.node(node.Node)!);
     else catalog.putNode(before);
   });
-  rows.move(tx, 'nodes');
+  rows.bump(tx, 'nodes');
   tx.touch(watchKeys.nodes);
   tx.touch(watchKeys.node(node.Node));
-  moveServicesOf(rows, tx, entry);
+  bumpServicesOfNode(rows, tx, entry);
 }
 
 /** Deletes the node with its services, checks, coordinates and sessions. */
@@ -40,7 +40,7 @@ export function deleteNode(tables: CatalogTables, tx: Transaction, entry: NodeEn
   tx.onRollback(() => {
     tables.catalog.putNode(node);
   });
-  tables.rows.move(tx, 'nodes');
+  tables.rows.bump(tx, 'nodes');
   tx.touch(watchKeys.nodes);
   tx.touch(watchKeys.node(node.Node));
   endSessionsOfNode(tables, tx, node.Node);
@@ -55,13 +55,13 @@ export function writeService(tables: CatalogTables, tx: Transaction, nodeName: s
     if (before === undefined) catalog.dropService(catalog.node(nodeName)!.services.get(service.ID.toLowerCase())!);
     else catalog.putService(catalog.node(nodeName)!, before.service);
   });
-  rows.move(tx, 'services');
-  moveService(rows, tx, service);
+  rows.bump(tx, 'services');
+  bumpService(rows, tx, service);
   // If the name or the destination changed, the instance leaves its old list, whose watchers must be notified.
   if (before !== undefined) {
     const former = before.service;
-    if (former.Service.toLowerCase() !== service.Service.toLowerCase()) moveFormerName(tables, tx, former);
-    if (connectTargetOf(former) !== connectTargetOf(service)) moveFormerTarget(tables, tx, former);
+    if (former.Service.toLowerCase() !== service.Service.toLowerCase()) bumpFormerName(tables, tx, former);
+    if (connectTargetOf(former) !== connectTargetOf(service)) bumpFormerTarget(tables, tx, former);
     touchService(tx, former);
   }
   touchInstance(tx, entry, service);
@@ -76,21 +76,21 @@ export function deleteService(tables: CatalogTables, tx: Transaction, instance: 
   catalog.dropService(instance);
   tx.onRollback(() => catalog.putService(catalog.node(nodeName)!, service));
   // The checks index rises even if the service had no checks. Clients see this in every response that uses that index.
-  rows.move(tx, 'checks');
-  rows.move(tx, 'services');
-  rows.move(tx, kindRow(service.Kind));
-  moveFormerName(tables, tx, service);
-  moveFormerTarget(tables, tx, service);
+  rows.bump(tx, 'checks');
+  rows.bump(tx, 'services');
+  rows.bump(tx, kindRow(service.Kind));
+  bumpFormerName(tables, tx, service);
+  bumpFormerTarget(tables, tx, service);
   touchInstance(tx, entry, service);
 }
 
 /** Raises the index of a service name that has lost an instance. */
-function moveFormerName({ catalog, rows }: CatalogTables, tx: Transaction, service: NodeService): void {
+function bumpFormerName({ catalog, rows }: CatalogTables, tx: Transaction, service: NodeService): void {
   if (catalog.service(service.Service) === undefined) {
     rows.delete(tx, serviceRow(service.Service));
-    rows.move(tx, serviceLastExtinction);
+    rows.bump(tx, serviceLastExtinction);
   } else {
-    rows.move(tx, serviceRow(service.Service));
+    rows.bump(tx, serviceRow(service.Service));
   }
 }
 
@@ -98,11 +98,11 @@ function moveFormerName({ catalog, rows }: CatalogTables, tx: Transaction, servi
  * Raises the index of a Connect target that has lost an instance. That index is the maximum over the remaining
  * instances, so raising one of them is enough.
  */
-function moveFormerTarget({ catalog, rows }: CatalogTables, tx: Transaction, service: NodeService): void {
+function bumpFormerTarget({ catalog, rows }: CatalogTables, tx: Transaction, service: NodeService): void {
   const target = connectTargetOf(service);
   if (target === undefined) return;
   const [remaining] = catalog.connect(target)?.instances.eachValue() ?? [];
-  rows.move(tx, remaining === undefined ? serviceLastExtinction : serviceRow(remaining.service.Service));
+  rows.bump(tx, remaining === undefined ? serviceLastExtinction : serviceRow(remaining.service.Service));
 }
 
 /** Writes the check. The caller ends the sessions that are bound to a critical check. */
@@ -115,9 +115,9 @@ export function writeCheck({ catalog, rows }: CatalogTables, tx: Transaction, ch
     if (before === undefined) catalog.dropCheck(catalog.node(check.Node)!, check);
     else catalog.putCheck(catalog.node(check.Node)!, before);
   });
-  rows.move(tx, 'checks');
-  moveServicesOfCheck(rows, tx, entry, check);
-  if (before !== undefined && before.ServiceID !== check.ServiceID) moveServicesOfCheck(rows, tx, entry, before);
+  rows.bump(tx, 'checks');
+  bumpServicesOfCheck(rows, tx, entry, check);
+  if (before !== undefined && before.ServiceID !== check.ServiceID) bumpServicesOfCheck(rows, tx, entry, before);
   if (before !== undefined) touchCheck(tx, entry, before);
   touchCheck(tx, entry, check);
 }
@@ -128,33 +128,33 @@ export function deleteCheck(tables: CatalogTables, tx: Transaction, entry: NodeE
   catalog.dropCheck(entry, check);
   const nodeName = entry.node.Node;
   tx.onRollback(() => catalog.putCheck(catalog.node(nodeName)!, check));
-  rows.move(tx, 'checks');
-  moveServicesOfCheck(rows, tx, entry, check);
-  if (check.ServiceID === '') rows.move(tx, 'services');
+  rows.bump(tx, 'checks');
+  bumpServicesOfCheck(rows, tx, entry, check);
+  if (check.ServiceID === '') rows.bump(tx, 'services');
   touchCheck(tx, entry, check);
   endSessionsOfCheck(tables, tx, nodeName, check.CheckID);
 }
 
-function moveServicesOfCheck(rows: IndexRows, tx: Transaction, entry: NodeEntry, check: HealthCheck): void {
+function bumpServicesOfCheck(rows: IndexRows, tx: Transaction, entry: NodeEntry, check: HealthCheck): void {
   if (check.ServiceID === '') {
-    moveServicesOf(rows, tx, entry);
+    bumpServicesOfNode(rows, tx, entry);
     return;
   }
   const instance = entry.services.get(check.ServiceID.toLowerCase());
-  if (instance !== undefined) moveService(rows, tx, instance.service);
+  if (instance !== undefined) bumpService(rows, tx, instance.service);
 }
 
 /** Raises the index of every service on the node, because service results include the node's fields and checks. */
-function moveServicesOf(rows: IndexRows, tx: Transaction, entry: NodeEntry): void {
+function bumpServicesOfNode(rows: IndexRows, tx: Transaction, entry: NodeEntry): void {
   entry.services.forEach(({ service }) => {
-    moveService(rows, tx, service);
+    bumpService(rows, tx, service);
     tx.touch(watchKeys.service(service.Service));
   });
 }
 
-function moveService(rows: IndexRows, tx: Transaction, service: NodeService): void {
-  rows.move(tx, serviceRow(service.Service));
-  rows.move(tx, kindRow(service.Kind));
+function bumpService(rows: IndexRows, tx: Transaction, service: NodeService): void {
+  rows.bump(tx, serviceRow(service.Service));
+  rows.bump(tx, kindRow(service.Kind));
 }
 
 function touchInstance(tx: Transaction, entry: NodeEntry, service: NodeService): void {

@@ -17,7 +17,7 @@ export interface Chunk {
  * Returns the log entries for a command.
  * @param operation a 64-bit ID that is unique among the commands in flight.
  */
-export function chunksOf(command: Uint8Array, operation: bigint): readonly Chunk[] {
+export function splitCommand(command: Uint8Array, operation: bigint): readonly Chunk[] {
   if (command[0] !== commandNumbers.KVS || command.length <= chunkBytesMax)
     return [{ data: command, extensions: null }];
   const count = Math.ceil(command.length / chunkBytesMax);
@@ -95,7 +95,7 @@ function decodeExtensions(bytes: Uint8Array): Extensions {
 }
 
 /** A chunk of an incomplete command, in the format that snapshots use. */
-export interface WaitingChunk {
+export interface PendingChunk {
   readonly OpNum: bigint;
   readonly SequenceNum: number;
   readonly NumChunks: number;
@@ -106,19 +106,19 @@ export interface WaitingChunk {
 /** Reassembles chunked commands. It is part of the replicated state, so it is identical on every server. */
 export class ChunkAssembler {
   /** Chunks by operation ID. A slot is undefined until its chunk arrives. */
-  #waiting = new Map<bigint, (WaitingChunk | undefined)[]>();
+  #pending = new Map<bigint, (PendingChunk | undefined)[]>();
   #term = 0;
 
   /** Returns the pending chunks by operation ID. Missing chunks are null. */
-  snapshot(): ReadonlyMap<bigint, readonly (WaitingChunk | null)[]> {
+  snapshot(): ReadonlyMap<bigint, readonly (PendingChunk | null)[]> {
     return new Map(
-      [...this.#waiting].map(([operation, chunks]) => [operation, Array.from(chunks, (one) => one ?? null)]),
+      [...this.#pending].map(([operation, chunks]) => [operation, Array.from(chunks, (one) => one ?? null)]),
     );
   }
 
   /** Restores the pending chunks from a snapshot. */
-  restore(waiting: ReadonlyMap<bigint, readonly (WaitingChunk | null)[]>): void {
-    this.#waiting = new Map(
+  restore(waiting: ReadonlyMap<bigint, readonly (PendingChunk | null)[]>): void {
+    this.#pending = new Map(
       [...waiting].map(([operation, chunks]) => [operation, chunks.map((one) => one ?? undefined)]),
     );
     this.#term = [...waiting.values()].flat().reduce((term, chunk) => Math.max(term, chunk?.Term ?? 0), 0);
@@ -132,13 +132,13 @@ export class ChunkAssembler {
    */
   add(term: number, data: Uint8Array, extensions: Uint8Array): Uint8Array | null {
     const { operation, sequence, count } = decodeExtensions(extensions);
-    if (term !== this.#term) this.#waiting.clear();
+    if (term !== this.#term) this.#pending.clear();
     this.#term = term;
-    let chunks = this.#waiting.get(operation);
-    if (chunks === undefined) this.#waiting.set(operation, (chunks = Array.from({ length: count }, () => undefined)));
+    let chunks = this.#pending.get(operation);
+    if (chunks === undefined) this.#pending.set(operation, (chunks = Array.from({ length: count }, () => undefined)));
     chunks[sequence] = { OpNum: operation, SequenceNum: sequence, NumChunks: count, Term: term, Data: data };
     if (chunks.includes(undefined)) return null;
-    this.#waiting.delete(operation);
+    this.#pending.delete(operation);
     return Buffer.concat(chunks.map((chunk) => chunk?.Data ?? new Uint8Array()));
   }
 }

@@ -18,43 +18,49 @@ export interface LockTables extends KvTables {
   readonly sessions: SessionTable;
 }
 
-type Wanted = KVSRequest['DirEnt'];
+type RequestedEntry = KVSRequest['DirEnt'];
 
 export function applyKvs(tables: LockTables, tx: Transaction, request: KVSRequest): boolean | null {
-  const wanted = request.DirEnt;
+  const requested = request.DirEnt;
   switch (request.Op) {
     case 'set':
-      set(tables, tx, wanted);
+      set(tables, tx, requested);
       return null;
     case 'cas':
-      return compareAndSet(tables, tx, wanted);
+      return compareAndSet(tables, tx, requested);
     case 'delete':
-      deleteKey(tables, tx, wanted.Key);
+      deleteKey(tables, tx, requested.Key);
       return null;
     case 'delete-cas':
-      return compareAndDelete(tables, tx, wanted);
+      return compareAndDelete(tables, tx, requested);
     case 'delete-tree':
-      deleteTree(tables, tx, wanted.Key);
+      deleteTree(tables, tx, requested.Key);
       return null;
     case 'lock':
-      return lock(tables, tx, wanted);
+      return lock(tables, tx, requested);
     case 'unlock':
-      return unlock(tables, tx, wanted);
+      return unlock(tables, tx, requested);
     default:
       throw new CallError(`Invalid KVS operation '${request.Op as string}'`);
   }
 }
 
 /** Keeps the lock holder but stores the request's lock index, which is 0 for a plain set. */
-export function set(tables: KvTables, tx: Transaction, wanted: Wanted): void {
-  write(tables, tx, wanted, wanted.LockIndex ?? 0, tables.kv.get(wanted.Key)?.Session ?? '');
+export function set(tables: KvTables, tx: Transaction, requested: RequestedEntry): void {
+  write(tables, tx, requested, requested.LockIndex ?? 0, tables.kv.get(requested.Key)?.Session ?? '');
 }
 
 /** Writes the entry unless it is unchanged. */
-function write({ kv, rows }: KvTables, tx: Transaction, wanted: Wanted, LockIndex: number, Session: string): void {
-  const before = kv.get(wanted.Key);
-  const Value = wanted.Value && wanted.Value.length > 0 ? wanted.Value : null;
-  const Flags = wanted.Flags ?? 0n;
+function write(
+  { kv, rows }: KvTables,
+  tx: Transaction,
+  requested: RequestedEntry,
+  LockIndex: number,
+  Session: string,
+): void {
+  const before = kv.get(requested.Key);
+  const Value = requested.Value && requested.Value.length > 0 ? requested.Value : null;
+  const Flags = requested.Flags ?? 0n;
   if (
     before !== undefined &&
     before.LockIndex === LockIndex &&
@@ -66,7 +72,7 @@ function write({ kv, rows }: KvTables, tx: Transaction, wanted: Wanted, LockInde
   }
   const entry: DirEntry = {
     LockIndex,
-    Key: wanted.Key,
+    Key: requested.Key,
     Flags,
     Value,
     Session,
@@ -81,16 +87,16 @@ function write({ kv, rows }: KvTables, tx: Transaction, wanted: Wanted, LockInde
  * the current holder locks again.
  * @returns false if another session holds the lock.
  */
-export function lock(tables: LockTables, tx: Transaction, wanted: Wanted): boolean {
-  const session = wanted.Session ?? '';
+export function lock(tables: LockTables, tx: Transaction, requested: RequestedEntry): boolean {
+  const session = requested.Session ?? '';
   if (session === '') throw new CallError('missing session');
   if (tables.sessions.get(session) === undefined) throw new CallError(`invalid session "${session}"`);
-  const before = tables.kv.get(wanted.Key);
+  const before = tables.kv.get(requested.Key);
   if (before !== undefined && before.Session !== '' && before.Session !== session) return false;
-  const again = before?.Session === session;
+  const isSameHolder = before?.Session === session;
   // A request can set any lock index, and a snapshot holds only safe integers.
-  const lockIndex = Math.min((before?.LockIndex ?? 0) + (again ? 0 : 1), Number.MAX_SAFE_INTEGER);
-  write(tables, tx, wanted, lockIndex, session);
+  const lockIndex = Math.min((before?.LockIndex ?? 0) + (isSameHolder ? 0 : 1), Number.MAX_SAFE_INTEGER);
+  write(tables, tx, requested, lockIndex, session);
   return true;
 }
 
@@ -98,12 +104,12 @@ export function lock(tables: LockTables, tx: Transaction, wanted: Wanted): boole
  * Releases the lock and writes the key. The lock index is unchanged.
  * @returns false if the session does not hold the lock.
  */
-export function unlock(tables: KvTables, tx: Transaction, wanted: Wanted): boolean {
-  const session = wanted.Session ?? '';
+export function unlock(tables: KvTables, tx: Transaction, requested: RequestedEntry): boolean {
+  const session = requested.Session ?? '';
   if (session === '') throw new CallError('missing session');
-  const before = tables.kv.get(wanted.Key);
+  const before = tables.kv.get(requested.Key);
   if (before === undefined || before.Session !== session) return false;
-  write(tables, tx, wanted, before.LockIndex, '');
+  write(tables, tx, requested, before.LockIndex, '');
   return true;
 }
 
@@ -113,25 +119,25 @@ export function releaseKey(tables: KvTables, tx: Transaction, key: ByteString): 
   if (before !== undefined) write(tables, tx, before, before.LockIndex, '');
 }
 
-export function compareAndSet(tables: KvTables, tx: Transaction, wanted: Wanted): boolean {
+export function compareAndSet(tables: KvTables, tx: Transaction, requested: RequestedEntry): boolean {
   // Index 0 matches only a key that does not exist.
-  if ((tables.kv.get(wanted.Key)?.ModifyIndex ?? 0) !== (wanted.ModifyIndex ?? 0)) return false;
-  set(tables, tx, wanted);
+  if ((tables.kv.get(requested.Key)?.ModifyIndex ?? 0) !== (requested.ModifyIndex ?? 0)) return false;
+  set(tables, tx, requested);
   return true;
 }
 
 export function deleteKey({ kv, rows }: KvTables, tx: Transaction, key: ByteString): void {
   if (kv.get(key) === undefined) return;
-  kv.bury(rows, tx, key);
+  kv.putTombstone(rows, tx, key);
   kv.remove(rows, tx, key);
 }
 
 /** Succeeds for a key that does not exist, regardless of the given index. */
-export function compareAndDelete(tables: KvTables, tx: Transaction, wanted: Wanted): boolean {
-  const before = tables.kv.get(wanted.Key);
+export function compareAndDelete(tables: KvTables, tx: Transaction, requested: RequestedEntry): boolean {
+  const before = tables.kv.get(requested.Key);
   if (before === undefined) return true;
-  if (before.ModifyIndex !== (wanted.ModifyIndex ?? 0)) return false;
-  deleteKey(tables, tx, wanted.Key);
+  if (before.ModifyIndex !== (requested.ModifyIndex ?? 0)) return false;
+  deleteKey(tables, tx, requested.Key);
   return true;
 }
 
@@ -144,8 +150,9 @@ export function deleteTree({ kv, rows }: KvTables, tx: Transaction, prefix: Byte
   if (keys.length === 0) return;
   for (const key of keys) kv.remove(rows, tx, key);
   // An older tombstone would hide the deletion from a longer prefix. Without one, that prefix has the table's index.
-  for (const longer of new Set(keys.map((key) => key.slice(0, prefix.length + 1)))) kv.forgetUnder(tx, longer);
-  if (prefix !== '') kv.bury(rows, tx, prefix);
+  for (const longer of new Set(keys.map((key) => key.slice(0, prefix.length + 1))))
+    kv.removeTombstonesUnder(tx, longer);
+  if (prefix !== '') kv.putTombstone(rows, tx, prefix);
 }
 
 function sameBytes(a: Uint8Array | null, b: Uint8Array | null): boolean {

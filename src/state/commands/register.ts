@@ -38,19 +38,19 @@ export function applyRegister(tables: CatalogTables, tx: Transaction, request: R
       TaggedAddresses: request.TaggedAddresses ?? null,
       Meta: request.NodeMeta ?? null,
     };
-    explained('failed inserting node: ', '', () => ensureNode(tables, tx, node));
+    withErrorContext('failed inserting node: ', '', () => ensureNode(tables, tx, node));
   }
   const { Service } = request;
-  if (Service) explained('failed inserting service: ', '', () => ensureService(tables, tx, name, Service));
+  if (Service) withErrorContext('failed inserting service: ', '', () => ensureService(tables, tx, name, Service));
   for (const check of [...(request.Check ? [request.Check] : []), ...(request.Checks ?? [])]) {
     if (check.Node !== name) throw new CallError(`check node "${check.Node}" does not match node "${name}"`);
-    explained('failed inserting check: ', ` on node "${name}"`, () => ensureCheck(tables, tx, check));
+    withErrorContext('failed inserting check: ', ` on node "${name}"`, () => ensureCheck(tables, tx, check));
   }
   return null;
 }
 
 /** Runs `step` and wraps the message of a CallError to name the part of the registration that failed. */
-function explained(before: string, after: string, step: () => void): void {
+function withErrorContext(before: string, after: string, step: () => void): void {
   try {
     step();
   } catch (error) {
@@ -62,11 +62,11 @@ function explained(before: string, after: string, step: () => void): void {
  * Writes the node unless it is unchanged.
  * @throws CallError if the name belongs to another live node.
  */
-export function ensureNode(tables: CatalogTables, tx: Transaction, wanted: Unindexed<Node>): void {
-  const existing = tables.catalog.node(wanted.Node);
-  if (existing !== undefined && sameRecord(existing.node, wanted, nodeIgnored)) return;
-  const CreateIndex = claimIdentity(tables, tx, wanted, existing) ?? tx.index;
-  writeNode(tables, tx, Object.freeze({ ...wanted, CreateIndex, ModifyIndex: tx.index }));
+export function ensureNode(tables: CatalogTables, tx: Transaction, requested: Unindexed<Node>): void {
+  const existing = tables.catalog.node(requested.Node);
+  if (existing !== undefined && sameRecord(existing.node, requested, nodeIgnored)) return;
+  const CreateIndex = claimIdentity(tables, tx, requested, existing) ?? tx.index;
+  writeNode(tables, tx, Object.freeze({ ...requested, CreateIndex, ModifyIndex: tx.index }));
 }
 
 /**
@@ -77,26 +77,26 @@ export function ensureNode(tables: CatalogTables, tx: Transaction, wanted: Unind
 function claimIdentity(
   tables: CatalogTables,
   tx: Transaction,
-  wanted: Unindexed<Node>,
-  named: NodeEntry | undefined,
+  requested: Unindexed<Node>,
+  sameName: NodeEntry | undefined,
 ): number | undefined {
-  if (wanted.ID === '') return named?.node.CreateIndex;
-  if (!isUuid(wanted.ID)) throw new CallError('index error: UUID must be 36 characters');
-  const known = tables.catalog.nodeById(wanted.ID);
-  if (known?.node.Node === wanted.Node) return known.node.CreateIndex;
-  const owner = named?.node;
-  if (owner !== undefined && owner.ID.toLowerCase() !== wanted.ID.toLowerCase() && isAlive(named!)) {
+  if (requested.ID === '') return sameName?.node.CreateIndex;
+  if (!isUuid(requested.ID)) throw new CallError('index error: UUID must be 36 characters');
+  const sameId = tables.catalog.nodeById(requested.ID);
+  if (sameId?.node.Node === requested.Node) return sameId.node.CreateIndex;
+  const owner = sameName?.node;
+  if (owner !== undefined && owner.ID.toLowerCase() !== requested.ID.toLowerCase() && isAlive(sameName!)) {
     // A node without an ID may be assigned one, but another node may not be renamed to its name.
-    if (owner.ID !== '' || known !== undefined) {
+    if (owner.ID !== '' || sameId !== undefined) {
       throw new CallError(
-        `Error while renaming Node ID: "${wanted.ID}": Node name ${wanted.Node} ` +
+        `Error while renaming Node ID: "${requested.ID}": Node name ${requested.Node} ` +
           `is reserved by node ${owner.ID} with name ${owner.Node} (${owner.Address})`,
       );
     }
   }
-  if (known === undefined) return owner?.CreateIndex;
-  const { CreateIndex } = known.node;
-  deleteNode(tables, tx, known);
+  if (sameId === undefined) return owner?.CreateIndex;
+  const { CreateIndex } = sameId.node;
+  deleteNode(tables, tx, sameId);
   return CreateIndex;
 }
 
@@ -121,7 +121,7 @@ export function ensureService(
   const entry = tables.catalog.node(node);
   if (entry === undefined) throw new CallError('Missing node registration');
   if (service.ID === '') throw new CallError('failed inserting service: object missing primary index');
-  const wanted: Unindexed<NodeService> = {
+  const requested: Unindexed<NodeService> = {
     ...service,
     Kind: service.Kind ?? '',
     Tags: service.Tags ?? null,
@@ -134,10 +134,10 @@ export function ensureService(
     Proxy: service.Proxy ?? emptyProxy,
     Connect: service.Connect ?? emptyConnect,
   };
-  const before = entry.services.get(wanted.ID.toLowerCase())?.service;
-  if (before !== undefined && sameRecord(before, wanted, serviceIgnored)) return;
+  const before = entry.services.get(requested.ID.toLowerCase())?.service;
+  if (before !== undefined && sameRecord(before, requested, serviceIgnored)) return;
   const CreateIndex = before?.CreateIndex ?? tx.index;
-  writeService(tables, tx, node, Object.freeze({ ...wanted, CreateIndex, ModifyIndex: tx.index }));
+  writeService(tables, tx, node, Object.freeze({ ...requested, CreateIndex, ModifyIndex: tx.index }));
 }
 
 /** Replaces missing or invalid weights. */
@@ -154,7 +154,7 @@ export function ensureCheck(tables: CatalogTables, tx: Transaction, check: Unind
   const service = ServiceID === '' ? undefined : entry.services.get(ServiceID.toLowerCase())?.service;
   if (ServiceID !== '' && service === undefined) throw new CallError('Missing service registration');
   if (check.CheckID === '') throw new CallError('failed inserting check: object missing primary index');
-  const wanted: Unindexed<HealthCheck> = {
+  const requested: Unindexed<HealthCheck> = {
     ...check,
     Name: check.Name ?? '',
     Status: check.Status || 'critical',
@@ -166,13 +166,13 @@ export function ensureCheck(tables: CatalogTables, tx: Transaction, check: Unind
     Type: check.Type ?? '',
     Definition: check.Definition ?? emptyCheckDefinition,
   };
-  const before = entry.checks.map.get(wanted.CheckID.toLowerCase());
-  if (before !== undefined && sameRecord(before, wanted, checkIgnored)) {
+  const before = entry.checks.map.get(requested.CheckID.toLowerCase());
+  if (before !== undefined && sameRecord(before, requested, checkIgnored)) {
     // Consul raises the checks index even for an unchanged check, and clients can see that index.
-    tables.rows.move(tx, 'checks');
+    tables.rows.bump(tx, 'checks');
   } else {
     const CreateIndex = before?.CreateIndex ?? tx.index;
-    writeCheck(tables, tx, Object.freeze({ ...wanted, CreateIndex, ModifyIndex: tx.index }));
+    writeCheck(tables, tx, Object.freeze({ ...requested, CreateIndex, ModifyIndex: tx.index }));
   }
-  if (wanted.Status === 'critical') endSessionsOfCheck(tables, tx, check.Node, check.CheckID);
+  if (requested.Status === 'critical') endSessionsOfCheck(tables, tx, check.Node, check.CheckID);
 }

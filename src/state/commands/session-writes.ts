@@ -13,7 +13,7 @@ export interface SessionTables extends KvTables {
 
 export function writeSession({ sessions, rows }: SessionTables, tx: Transaction, session: Session): void {
   sessions.put(tx, session);
-  rows.move(tx, 'sessions');
+  rows.bump(tx, 'sessions');
   touchSession(tx, session);
   tx.sessionChanges.push({ kind: 'created', session });
 }
@@ -47,7 +47,7 @@ export function endSessionsOfCheck(tables: SessionTables, tx: Transaction, node:
 
 function removeRow({ sessions, rows }: SessionTables, tx: Transaction, session: Session): void {
   sessions.remove(tx, session);
-  rows.move(tx, 'sessions');
+  rows.bump(tx, 'sessions');
   touchSession(tx, session);
 }
 

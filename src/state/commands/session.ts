@@ -28,21 +28,21 @@ export function applySession(
 function createSession(
   tables: SessionTables & { readonly catalog: Catalog },
   tx: Transaction,
-  wanted: SessionRequest['Session'],
+  requested: SessionRequest['Session'],
 ): string {
-  if (!wanted.ID) throw new CallError('Missing session ID');
-  const Behavior = sessionBehaviors.find((known) => known === (wanted.Behavior || 'release'));
-  if (Behavior === undefined) throw new CallError(`Invalid session behavior: ${wanted.Behavior}`);
+  if (!requested.ID) throw new CallError('Missing session ID');
+  const Behavior = sessionBehaviors.find((known) => known === (requested.Behavior || 'release'));
+  if (Behavior === undefined) throw new CallError(`Invalid session behavior: ${requested.Behavior}`);
   const session: Session = {
-    ID: wanted.ID,
-    Name: wanted.Name ?? '',
-    Node: wanted.Node ?? '',
-    LockDelay: wanted.LockDelay ?? 0,
+    ID: requested.ID,
+    Name: requested.Name ?? '',
+    Node: requested.Node ?? '',
+    LockDelay: requested.LockDelay ?? 0,
     Behavior,
-    TTL: wanted.TTL ?? '',
-    NodeChecks: wanted.NodeChecks ?? null,
-    ServiceChecks: wanted.ServiceChecks ?? null,
-    Checks: wanted.Checks ?? null,
+    TTL: requested.TTL ?? '',
+    NodeChecks: requested.NodeChecks ?? null,
+    ServiceChecks: requested.ServiceChecks ?? null,
+    Checks: requested.Checks ?? null,
     CreateIndex: tx.index,
     ModifyIndex: tx.index,
   };

@@ -77,22 +77,25 @@ function runKv(tables: CatalogTables, tx: Transaction, { Verb, DirEnt }: TxnKVOp
       set(tables, tx, DirEnt);
       return written();
     case 'cas':
-      demand(compareAndSet(tables, tx, DirEnt), `failed to set key ${key}, index is stale`);
+      failUnless(compareAndSet(tables, tx, DirEnt), `failed to set key ${key}, index is stale`);
       return written();
     case 'delete':
       deleteKey(tables, tx, Key);
       return [];
     case 'delete-cas':
-      demand(compareAndDelete(tables, tx, DirEnt), `failed to delete key ${key}, index is stale`);
+      failUnless(compareAndDelete(tables, tx, DirEnt), `failed to delete key ${key}, index is stale`);
       return [];
     case 'delete-tree':
       deleteTree(tables, tx, Key);
       return [];
     case 'lock':
-      demand(lock(tables, tx, DirEnt), `failed to lock key ${key}, lock is already held`);
+      failUnless(lock(tables, tx, DirEnt), `failed to lock key ${key}, lock is already held`);
       return written();
     case 'unlock':
-      demand(unlock(tables, tx, DirEnt), `failed to unlock key ${key}, lock isn't held, or is held by another session`);
+      failUnless(
+        unlock(tables, tx, DirEnt),
+        `failed to unlock key ${key}, lock isn't held, or is held by another session`,
+      );
       return written();
     case 'get':
       if (found === undefined) throw new CallError(`key ${key} doesn't exist`);
@@ -106,24 +109,24 @@ function runKv(tables: CatalogTables, tx: Transaction, { Verb, DirEnt }: TxnKVOp
     }
     case 'check-session': {
       if (found === undefined) throw new CallError(`failed to check session, key ${key} doesn't exist`);
-      const wanted = DirEnt.Session ?? '';
-      demand(
-        found.Session === wanted,
-        `failed session check for key ${key}, current session ${goQuote(found.Session)} != ${goQuote(wanted)}`,
+      const requested = DirEnt.Session ?? '';
+      failUnless(
+        found.Session === requested,
+        `failed session check for key ${key}, current session ${goQuote(found.Session)} != ${goQuote(requested)}`,
       );
       return [withoutValue(found)];
     }
     case 'check-index': {
       if (found === undefined) throw new CallError(`failed to check index, key ${key} doesn't exist`);
-      const wanted = DirEnt.ModifyIndex ?? 0;
-      demand(
-        found.ModifyIndex === wanted,
-        `failed index check for key ${key}, current modify index ${found.ModifyIndex} != ${wanted}`,
+      const requested = DirEnt.ModifyIndex ?? 0;
+      failUnless(
+        found.ModifyIndex === requested,
+        `failed index check for key ${key}, current modify index ${found.ModifyIndex} != ${requested}`,
       );
       return [withoutValue(found)];
     }
     case 'check-not-exists':
-      demand(found === undefined, `key ${key} exists`);
+      failUnless(found === undefined, `key ${key} exists`);
       return [];
     default:
       throw new CallError(`unknown KV verb ${goQuote(Verb)}`);
@@ -134,18 +137,18 @@ function withoutValue(entry: DirEntry): TxnResult {
   return { KV: entry.Value === null ? entry : Object.freeze({ ...entry, Value: null }) };
 }
 
-function runNode(tables: CatalogTables, tx: Transaction, { Verb, Node: wanted }: TxnNodeOp): readonly Node[] {
+function runNode(tables: CatalogTables, tx: Transaction, { Verb, Node: requested }: TxnNodeOp): readonly Node[] {
   const { catalog } = tables;
-  const name = goQuote(wanted.Node);
-  const named = catalog.node(wanted.Node);
+  const name = goQuote(requested.Node);
+  const existing = catalog.node(requested.Node);
   const given = (): Node | undefined => {
-    if (wanted.ID === '') return catalog.node(wanted.Node)?.node;
-    if (!isUuid(wanted.ID)) {
+    if (requested.ID === '') return catalog.node(requested.Node)?.node;
+    if (!isUuid(requested.ID)) {
       throw new CallError(
-        `node lookup by ID failed: index error: UUID must be 36 characters, got ${goQuote(wanted.ID)}`,
+        `node lookup by ID failed: index error: UUID must be 36 characters, got ${goQuote(requested.ID)}`,
       );
     }
-    return catalog.nodeById(wanted.ID)?.node;
+    return catalog.nodeById(requested.ID)?.node;
   };
   const stored = (): readonly Node[] => [given()!];
   switch (Verb) {
@@ -155,18 +158,18 @@ function runNode(tables: CatalogTables, tx: Transaction, { Verb, Node: wanted }:
       return [node];
     }
     case 'cas':
-      demand(fits(named?.node, wanted.ModifyIndex), `failed to set node ${name}, index is stale`);
-      ensureNode(tables, tx, unindexed(wanted));
+      failUnless(casMatches(existing?.node, requested.ModifyIndex), `failed to set node ${name}, index is stale`);
+      ensureNode(tables, tx, withoutIndexes(requested));
       return stored();
     case 'set':
-      ensureNode(tables, tx, unindexed(wanted));
+      ensureNode(tables, tx, withoutIndexes(requested));
       return stored();
     case 'delete-cas':
-      demand(isExactly(named?.node, wanted.ModifyIndex), `failed to delete node ${name}, index is stale`);
-      deleteNode(tables, tx, named!);
+      failUnless(existsAtIndex(existing?.node, requested.ModifyIndex), `failed to delete node ${name}, index is stale`);
+      deleteNode(tables, tx, existing!);
       return [];
     case 'delete':
-      if (named !== undefined) deleteNode(tables, tx, named);
+      if (existing !== undefined) deleteNode(tables, tx, existing);
       return [];
     default:
       throw new CallError(`unknown Node verb ${goQuote(Verb)}`);
@@ -174,58 +177,62 @@ function runNode(tables: CatalogTables, tx: Transaction, { Verb, Node: wanted }:
 }
 
 function runService(tables: CatalogTables, tx: Transaction, op: TxnServiceOp): readonly NodeService[] {
-  const { Verb, Service: wanted } = op;
-  const named = tables.catalog.node(op.Node)?.services.get(wanted.ID.toLowerCase());
-  const place = `service ${goQuote(wanted.ID)} on node ${goQuote(op.Node)}`;
+  const { Verb, Service: requested } = op;
+  const existing = tables.catalog.node(op.Node)?.services.get(requested.ID.toLowerCase());
+  const label = `service ${goQuote(requested.ID)} on node ${goQuote(op.Node)}`;
   const stored = (): readonly NodeService[] => [
-    tables.catalog.node(op.Node)!.services.get(wanted.ID.toLowerCase())!.service,
+    tables.catalog.node(op.Node)!.services.get(requested.ID.toLowerCase())!.service,
   ];
   switch (Verb) {
     case 'get':
-      if (named === undefined) throw new CallError(`${place} doesn't exist`);
-      return [named.service];
+      if (existing === undefined) throw new CallError(`${label} doesn't exist`);
+      return [existing.service];
     case 'cas':
-      demand(fits(named?.service, wanted.ModifyIndex), `failed to set ${place}, index is stale`);
-      ensureService(tables, tx, op.Node, unindexed(wanted));
+      failUnless(casMatches(existing?.service, requested.ModifyIndex), `failed to set ${label}, index is stale`);
+      ensureService(tables, tx, op.Node, withoutIndexes(requested));
       return stored();
     case 'set':
-      ensureService(tables, tx, op.Node, unindexed(wanted));
+      ensureService(tables, tx, op.Node, withoutIndexes(requested));
       return stored();
     case 'delete-cas':
-      demand(isExactly(named?.service, wanted.ModifyIndex), `failed to delete ${place}, index is stale`);
-      deleteService(tables, tx, named!);
+      failUnless(existsAtIndex(existing?.service, requested.ModifyIndex), `failed to delete ${label}, index is stale`);
+      deleteService(tables, tx, existing!);
       return [];
     case 'delete':
-      if (named !== undefined) deleteService(tables, tx, named);
+      if (existing !== undefined) deleteService(tables, tx, existing);
       return [];
     default:
       throw new CallError(`unknown Service verb ${goQuote(Verb)}`);
   }
 }
 
-function runCheck(tables: CatalogTables, tx: Transaction, { Verb, Check: wanted }: TxnCheckOp): readonly HealthCheck[] {
-  const entry = tables.catalog.node(wanted.Node);
-  const id = wanted.CheckID.toLowerCase();
-  const named = entry?.checks.map.get(id);
-  const place = `check ${goQuote(wanted.CheckID)} on node ${goQuote(wanted.Node)}`;
-  const stored = (): readonly HealthCheck[] => [tables.catalog.node(wanted.Node)!.checks.map.get(id)!];
+function runCheck(
+  tables: CatalogTables,
+  tx: Transaction,
+  { Verb, Check: requested }: TxnCheckOp,
+): readonly HealthCheck[] {
+  const entry = tables.catalog.node(requested.Node);
+  const id = requested.CheckID.toLowerCase();
+  const existing = entry?.checks.map.get(id);
+  const label = `check ${goQuote(requested.CheckID)} on node ${goQuote(requested.Node)}`;
+  const stored = (): readonly HealthCheck[] => [tables.catalog.node(requested.Node)!.checks.map.get(id)!];
   switch (Verb) {
     case 'get':
-      if (named === undefined) throw new CallError(`${place} doesn't exist`);
-      return [named];
+      if (existing === undefined) throw new CallError(`${label} doesn't exist`);
+      return [existing];
     case 'cas':
-      demand(fits(named, wanted.ModifyIndex), `failed to set ${place}, index is stale`);
-      ensureCheck(tables, tx, unindexed(wanted));
+      failUnless(casMatches(existing, requested.ModifyIndex), `failed to set ${label}, index is stale`);
+      ensureCheck(tables, tx, withoutIndexes(requested));
       return stored();
     case 'set':
-      ensureCheck(tables, tx, unindexed(wanted));
+      ensureCheck(tables, tx, withoutIndexes(requested));
       return stored();
     case 'delete-cas':
-      demand(isExactly(named, wanted.ModifyIndex), `failed to delete ${place}, index is stale`);
-      deleteCheck(tables, tx, entry!, named!);
+      failUnless(existsAtIndex(existing, requested.ModifyIndex), `failed to delete ${label}, index is stale`);
+      deleteCheck(tables, tx, entry!, existing!);
       return [];
     case 'delete':
-      if (named !== undefined) deleteCheck(tables, tx, entry!, named);
+      if (existing !== undefined) deleteCheck(tables, tx, entry!, existing);
       return [];
     default:
       throw new CallError(`unknown Check verb ${goQuote(Verb)}`);
@@ -246,21 +253,21 @@ interface Indexed {
 }
 
 /** Returns true if a compare-and-set may write. Index 0 matches only a row that does not exist. */
-function fits(stored: Indexed | undefined, index = 0): boolean {
+function casMatches(stored: Indexed | undefined, index = 0): boolean {
   return (stored?.ModifyIndex ?? 0) === index;
 }
 
 /** Returns true if a compare-and-delete may delete. Unlike for KV keys, it fails for a row that does not exist. */
-function isExactly(stored: Indexed | undefined, index = 0): boolean {
+function existsAtIndex(stored: Indexed | undefined, index = 0): boolean {
   return stored !== undefined && stored.ModifyIndex === index;
 }
 
-function demand(holds: boolean, text: string): void {
-  if (!holds) throw new CallError(text);
+function failUnless(condition: boolean, text: string): void {
+  if (!condition) throw new CallError(text);
 }
 
 /** Strips the request's indexes, which must not be stored in the row. */
-function unindexed<T extends { readonly CreateIndex?: number; readonly ModifyIndex?: number }>(
+function withoutIndexes<T extends { readonly CreateIndex?: number; readonly ModifyIndex?: number }>(
   given: T,
 ): Omit<T, 'CreateIndex' | 'ModifyIndex'> {
   const { CreateIndex: _, ModifyIndex: __, ...record } = given;

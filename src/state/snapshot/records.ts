@@ -26,7 +26,7 @@ import {
   registerFields,
   session,
 } from '../../model/wire/index.ts';
-import type { WaitingChunk } from '../commands/chunks.ts';
+import type { PendingChunk } from '../commands/chunks.ts';
 import type { IndexRow } from '../storage/index-rows.ts';
 
 const { bytes, fullList, index, list, nullable, str, uint64 } = shapes;
@@ -45,30 +45,30 @@ export type SnapshotRegister = Omit<RegisterRequest, 'Service' | 'Check' | 'Chec
     readonly Checks?: readonly HealthCheck[] | null;
   };
 
-const waitingChunk = record<WaitingChunk>({
+const pendingChunk = record<PendingChunk>({
   OpNum: uint64,
   SequenceNum: index,
   NumChunks: index,
   Term: index,
   Data: bytes,
 });
-const waitingList = list(nullable(waitingChunk));
-type WaitingMap = ReadonlyMap<bigint, readonly (WaitingChunk | null)[]>;
+const pendingList = list(nullable(pendingChunk));
+type PendingMap = ReadonlyMap<bigint, readonly (PendingChunk | null)[]>;
 /** This is the only map with numeric keys. */
-const waitingMap: Shape<WaitingMap> = {
+const pendingMap: Shape<PendingMap> = {
   write: (writer, value) => {
     writer.mapHeader(value.size);
     for (const [operation, chunks] of value) {
       writer.int(operation);
-      waitingList.write(writer, chunks);
+      pendingList.write(writer, chunks);
     }
   },
   read: (reader) => {
-    const waiting = new Map<bigint, readonly (WaitingChunk | null)[]>();
+    const pending = new Map<bigint, readonly (PendingChunk | null)[]>();
     for (let rest = reader.mapHeader() ?? 0; rest > 0; rest--) {
-      waiting.set(reader.uint64(), waitingList.read(reader) ?? []);
+      pending.set(reader.uint64(), pendingList.read(reader) ?? []);
     }
-    return waiting;
+    return pending;
   },
   zero: new Map(),
 };
@@ -110,7 +110,7 @@ export const recordShapes = {
   authMethod: { number: 27, shape: aclAuthMethod },
   chunks: {
     number: 29,
-    shape: record<{ readonly ChunkMap: WaitingMap }>({ ChunkMap: waitingMap }),
+    shape: record<{ readonly ChunkMap: PendingMap }>({ ChunkMap: pendingMap }),
   },
   federationState: { number: 30, shape: federationStateRequest },
 } as const;

@@ -61,7 +61,7 @@ const restorers: Restorers = {
     const token = { ...emptyToken, SecretID: ID, Description: Name, Type, Rules, CreateIndex, ModifyIndex };
     tables.acl.restoreToken(at(ModifyIndex), token);
   },
-  tombstone: ({ tables, at }, { Key, ModifyIndex }) => tables.kv.bury(tables.rows, at(ModifyIndex), Key),
+  tombstone: ({ tables, at }, { Key, ModifyIndex }) => tables.kv.putTombstone(tables.rows, at(ModifyIndex), Key),
   coordinates: ({ tables, at, lastIndex }, batch) => {
     for (const one of batch) tables.coordinates.restore(at(lastIndex), one);
   },
@@ -143,10 +143,10 @@ export class SnapshotRestore {
   }
 
   /** @throws SnapshotError */
-  push(piece: Uint8Array): void {
-    this.#stream.push(piece);
+  push(bytes: Uint8Array): void {
+    this.#stream.push(bytes);
     try {
-      for (let value = this.#stream.next(); value !== undefined; value = this.#stream.next()) this.#take(value);
+      for (let value = this.#stream.next(); value !== undefined; value = this.#stream.next()) this.#handleValue(value);
     } catch (error) {
       if (!(error instanceof MsgpackError) && !(error instanceof CallError)) throw error;
       const where = this.#type === undefined ? '' : `${this.#type}: `;
@@ -163,7 +163,7 @@ export class SnapshotRestore {
     return { tables: this.#tables, lastIndex: this.#lastIndex, chunks: this.#chunks };
   }
 
-  #take(value: Uint8Array): void {
+  #handleValue(value: Uint8Array): void {
     if (this.#lastIndex === undefined) {
       this.#lastIndex = decodeShape(header, value).LastIndex;
       return;

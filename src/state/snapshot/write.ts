@@ -9,9 +9,9 @@ import type { StateSnapshot } from '../store.ts';
 import { header, type RecordName, type RecordOf, recordShapes, type SnapshotRecord } from './records.ts';
 
 /** A buffer is emitted after the record that brings it to this many bytes. */
-const pieceBytes = 64 * 1024;
+const bufferBytes = 64 * 1024;
 /** Extra capacity for that last record. Without it, every buffer would be copied into one of twice the size. */
-const recordBytesUsual = 4 * 1024;
+const typicalRecordBytes = 4 * 1024;
 
 /** @param chunks the chunks of incomplete commands. */
 export function* writeSnapshot(
@@ -24,9 +24,9 @@ export function* writeSnapshot(
     const { number, shape } = recordShapes[type];
     writer.int(number);
     (shape as Shape<unknown>).write(writer, value);
-    if (writer.length < pieceBytes) continue;
+    if (writer.length < bufferBytes) continue;
     yield writer.bytes();
-    writer = new MsgpackWriter(pieceBytes + recordBytesUsual);
+    writer = new MsgpackWriter(bufferBytes + typicalRecordBytes);
   }
   if (writer.length > 0) yield writer.bytes();
 }

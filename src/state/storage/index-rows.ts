@@ -45,7 +45,7 @@ export class IndexRows {
   }
 
   /** Sets the row to the transaction's index. */
-  move(tx: Transaction, key: string): void {
+  bump(tx: Transaction, key: string): void {
     this.set(tx, key, tx.index);
   }
 
@@ -58,7 +58,7 @@ export class IndexRows {
     const highest = this.#highest;
     this.#put(lower, { Key: key, Value: value });
     tx.onRollback(() => {
-      this.#putBack(lower, before);
+      this.#putOrDelete(lower, before);
       this.#highest = highest;
     });
   }
@@ -72,13 +72,13 @@ export class IndexRows {
     const lower = key.toLowerCase();
     const before = this.#rows.get(lower);
     if (before === undefined) return;
-    this.#putBack(lower, undefined);
-    tx.onRollback(() => this.#putBack(lower, before));
+    this.#putOrDelete(lower, undefined);
+    tx.onRollback(() => this.#putOrDelete(lower, before));
   }
 
   /** Returns a point-in-time view of all rows, ordered by key. The call is O(1) and the iteration is lazy. */
   all(): Iterable<IndexRow> {
-    return this.#inOrder.valuesOfNow();
+    return this.#inOrder.snapshotValues();
   }
 
   #put(lower: string, row: IndexRow): void {
@@ -87,7 +87,7 @@ export class IndexRows {
     this.#inOrder.set(lower, row);
   }
 
-  #putBack(lower: string, before: IndexRow | undefined): void {
+  #putOrDelete(lower: string, before: IndexRow | undefined): void {
     if (before !== undefined) return this.#put(lower, before);
     this.#rows.delete(lower);
     this.#inOrder.delete(lower);

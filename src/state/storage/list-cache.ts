@@ -1,66 +1,66 @@
-import { atOnce } from '../../interfaces/index.ts';
 /**
  * Caches the values of an ordered map as a frozen array of rows, which keeps its identity until a row changes. A short
  * list is then rebuilt, while a long list reuses its unchanged rows. Long lists can be built in steps, so that they do
  * not block the event loop.
  */
-import { frozenList, sorting } from '../../lib/index.ts';
+import { runSync } from '../../interfaces/index.ts';
+import { frozenList, sortSliced } from '../../lib/index.ts';
 import type { Ordered } from './ordered-map.ts';
 
 /** The shared empty result. */
 export const noRows: readonly never[] = Object.freeze([]);
 
 /** Maps a value to its row, and a row back to its key in the map. */
-export interface Listed<V, R> {
+export interface RowMapping<V, R> {
   readonly rowOf: (value: V) => R;
   readonly keyOf: (row: R) => string;
   /** Builds the contents of a row in steps, for rows that contain long lists themselves. */
-  readonly making?: (value: V) => Generator<void, void>;
+  readonly prebuild?: (value: V) => Generator<void, void>;
 }
 
 /** Shorter lists are built in a fraction of a millisecond. */
-export const longMin = 1000;
+export const longListMin = 1000;
 /** A long list is discarded once one in this many rows has changed, because it may never be read again. */
-const changedMin = 4;
+const discardRatio = 4;
 /** Up to this many changes are spliced into a long list, at 0.5 ms per copy. More changes are merged in one pass. */
 const fewChangesMax = 8;
 /** The number of unchanged rows that one step copies. A step takes a few microseconds. */
-const takenMax = 512;
+const rowsPerStep = 512;
 
-export class Listing<V, R> {
+export class ListCache<V, R> {
   readonly #values: Ordered<V>;
-  readonly #listed: Listed<V, R>;
+  readonly #mapping: RowMapping<V, R>;
   #rows: readonly R[] | undefined;
   /** The keys that have changed since the list was built. They are tracked only for long lists. */
   #changed: Set<string> | undefined;
   /** The build in progress, which all waiting readers share, and the keys that have changed since it started. */
-  #next: { readonly work: Generator<void, void>; readonly changed: Set<string> } | undefined;
+  #pendingBuild: { readonly work: Generator<void, void>; readonly changed: Set<string> } | undefined;
 
-  constructor(values: Ordered<V>, listed: Listed<V, R>) {
+  constructor(values: Ordered<V>, mapping: RowMapping<V, R>) {
     this.#values = values;
-    this.#listed = listed;
+    this.#mapping = mapping;
   }
 
   get rows(): readonly R[] {
-    this.#renew();
+    this.#refresh();
     return this.#rows!;
   }
 
-  #renew(): void {
+  #refresh(): void {
     if (this.#rows === undefined) {
-      this.#take(this.#values.values().map(this.#listed.rowOf));
+      this.#setRows(this.#values.values().map(this.#mapping.rowOf));
     } else if (this.#changed !== undefined && this.#changed.size > 0) {
-      if (this.#changed.size <= fewChangesMax) this.#take(this.#patched(this.#rows, this.#changed));
-      else atOnce(this.#renewing(new Set()));
+      if (this.#changed.size <= fewChangesMax) this.#setRows(this.#patched(this.#rows, this.#changed));
+      else runSync(this.#refreshSteps(new Set()));
     }
   }
 
   /** Records that a row was added, removed or changed. */
   touch(key: string): void {
-    this.#next?.changed.add(key);
+    this.#pendingBuild?.changed.add(key);
     if (this.#rows === undefined) return;
     this.#changed?.add(key);
-    if (this.#changed !== undefined && this.#changed.size * changedMin < this.#rows.length) return;
+    if (this.#changed !== undefined && this.#changed.size * discardRatio < this.#rows.length) return;
     this.#rows = undefined;
     this.#changed = undefined;
   }
@@ -69,75 +69,77 @@ export class Listing<V, R> {
    * Builds or updates a long list in steps. {@link rows} then applies the changes that happened between the steps.
    * @returns undefined if there is too little work to need steps.
    */
-  making(): Generator<void, void> | undefined {
+  prebuild(): Generator<void, void> | undefined {
     if (this.#rows === undefined) {
-      if (this.#values.holds(longMin)) return this.#goingOn();
-      return this.#listed.making && this.#makingParts(this.#values.values());
+      if (this.#values.hasAtLeast(longListMin)) return this.#continueBuild();
+      return this.#mapping.prebuild && this.#prebuildRows(this.#values.values());
     }
     if (this.#changed === undefined || this.#changed.size === 0) return undefined;
-    return this.#changed.size > fewChangesMax ? this.#goingOn() : this.#patching(this.#changed);
+    return this.#changed.size > fewChangesMax ? this.#continueBuild() : this.#patchSteps(this.#changed);
   }
 
   /** Patches the list in a separate step, because one response may need several lists. */
-  *#patching(changed: Iterable<string>): Generator<void, void> {
-    if (this.#listed.making !== undefined) yield* this.#makingParts(this.#valuesAt(changed));
+  *#patchSteps(changed: Iterable<string>): Generator<void, void> {
+    if (this.#mapping.prebuild !== undefined) yield* this.#prebuildRows(this.#valuesAt(changed));
     yield;
-    this.#renew();
+    this.#refresh();
     yield;
   }
 
-  *#goingOn(): Generator<void, void> {
-    if (this.#next === undefined) {
+  *#continueBuild(): Generator<void, void> {
+    if (this.#pendingBuild === undefined) {
       const changed = new Set<string>();
-      this.#next = { work: this.#renewing(changed), changed };
+      this.#pendingBuild = { work: this.#refreshSteps(changed), changed };
     }
-    const next = this.#next;
+    const next = this.#pendingBuild;
     // The build is cleared or replaced if another reader has built the list synchronously in the meantime.
-    while (this.#next === next && next.work.next().done !== true) yield;
+    while (this.#pendingBuild === next && next.work.next().done !== true) yield;
   }
 
   /** @param changed collects the keys that change during the build. */
-  *#renewing(changed: Set<string>): Generator<void, void> {
+  *#refreshSteps(changed: Set<string>): Generator<void, void> {
     const rows =
-      this.#rows === undefined ? yield* this.#listing() : yield* this.#mending(this.#rows, this.#changed ?? noRows);
-    this.#take(rows, changed);
+      this.#rows === undefined
+        ? yield* this.#buildSteps()
+        : yield* this.#mergeSteps(this.#rows, this.#changed ?? noRows);
+    this.#setRows(rows, changed);
   }
 
-  *#listing(): Generator<void, readonly R[]> {
+  *#buildSteps(): Generator<void, readonly R[]> {
     const rows: R[] = [];
-    for (const value of this.#values.valuesOfNow()) {
-      yield* this.#listed.making?.(value) ?? noRows;
-      rows.push(this.#listed.rowOf(value));
+    for (const value of this.#values.snapshotValues()) {
+      yield* this.#mapping.prebuild?.(value) ?? noRows;
+      rows.push(this.#mapping.rowOf(value));
       yield;
     }
     return rows;
   }
 
-  *#mending(rows: readonly R[], changed: Iterable<string>): Generator<void, readonly R[]> {
-    const { keyOf } = this.#listed;
-    const mended: R[] = [];
+  *#mergeSteps(rows: readonly R[], changed: Iterable<string>): Generator<void, readonly R[]> {
+    const { keyOf } = this.#mapping;
+    const merged: R[] = [];
     let at = 0;
-    for (const key of [...(yield* sorting([...changed], (a, b) => (a < b ? -1 : 1))), undefined]) {
-      for (const end = key === undefined ? rows.length : placeOf(rows, key, keyOf, at); at < end; at++) {
-        mended.push(rows[at]!);
-        if (at % takenMax === 0) yield;
+    for (const key of [...(yield* sortSliced([...changed], (a, b) => (a < b ? -1 : 1))), undefined]) {
+      for (const end = key === undefined ? rows.length : lowerBound(rows, key, keyOf, at); at < end; at++) {
+        merged.push(rows[at]!);
+        if (at % rowsPerStep === 0) yield;
       }
       if (key === undefined) break;
       if (at < rows.length && keyOf(rows[at]!) === key) at++;
       for (const value of this.#valuesAt([key])) {
-        yield* this.#listed.making?.(value) ?? noRows;
-        mended.push(this.#listed.rowOf(value));
+        yield* this.#mapping.prebuild?.(value) ?? noRows;
+        merged.push(this.#mapping.rowOf(value));
       }
       yield;
     }
-    return mended;
+    return merged;
   }
 
   #patched(rows: readonly R[], changed: Iterable<string>): readonly R[] {
-    const { rowOf, keyOf } = this.#listed;
+    const { rowOf, keyOf } = this.#mapping;
     let patched = rows;
     for (const key of changed) {
-      const at = placeOf(patched, key, keyOf, 0);
+      const at = lowerBound(patched, key, keyOf, 0);
       const isListed = at < patched.length && keyOf(patched[at]!) === key;
       patched = patched.toSpliced(at, isListed ? 1 : 0, ...this.#valuesAt([key]).map(rowOf));
     }
@@ -145,9 +147,9 @@ export class Listing<V, R> {
   }
 
   /** Builds the contents of the rows for the given values. */
-  *#makingParts(values: readonly V[]): Generator<void, void> {
+  *#prebuildRows(values: readonly V[]): Generator<void, void> {
     for (const value of values) {
-      yield* this.#listed.making!(value);
+      yield* this.#mapping.prebuild!(value);
       yield;
     }
   }
@@ -158,16 +160,16 @@ export class Listing<V, R> {
   }
 
   /** @param changed the keys that have changed since the build of `rows` started. */
-  #take(rows: readonly R[], changed?: Set<string>): void {
+  #setRows(rows: readonly R[], changed?: Set<string>): void {
     this.#rows = rows.length === 0 ? noRows : frozenList(rows);
     const hasChanged = changed !== undefined && changed.size > 0;
-    this.#changed = hasChanged ? changed : rows.length < longMin ? undefined : new Set();
-    this.#next = undefined;
+    this.#changed = hasChanged ? changed : rows.length < longListMin ? undefined : new Set();
+    this.#pendingBuild = undefined;
   }
 }
 
 /** Returns the position of the first row whose key is not less than `key`. */
-function placeOf<R>(rows: readonly R[], key: string, keyOf: (row: R) => string, from: number): number {
+function lowerBound<R>(rows: readonly R[], key: string, keyOf: (row: R) => string, from: number): number {
   let low = from;
   let high = rows.length;
   while (low < high) {

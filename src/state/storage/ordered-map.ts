@@ -28,12 +28,12 @@ function rangeOf<V>(tree: BTree<V>, prefix: string): readonly [low: string, high
 /** A sorted collection: a whole map or a prefix view of one. */
 export interface Ordered<V> {
   /** Returns true if there are at least `count` values. */
-  holds(count: number): boolean;
+  hasAtLeast(count: number): boolean;
   get(key: string): V | undefined;
   /** Values in key order, as a new array. */
   values(): V[];
   /** Returns a point-in-time view of the values in key order, which can be iterated later. */
-  valuesOfNow(): Iterable<V>;
+  snapshotValues(): Iterable<V>;
 }
 
 export class OrderedMap<V> implements Ordered<V> {
@@ -50,7 +50,7 @@ export class OrderedMap<V> implements Ordered<V> {
     return this.#tree?.size ?? (this.#onlyKey === undefined ? 0 : 1);
   }
 
-  holds(count: number): boolean {
+  hasAtLeast(count: number): boolean {
     return this.size >= count;
   }
 
@@ -64,7 +64,7 @@ export class OrderedMap<V> implements Ordered<V> {
 
   set(key: string, value: V): void {
     if (this.#tree === undefined && (this.#onlyKey ?? key) === key) this.#keepOnly(key, value);
-    else this.#grown().set(key, value);
+    else this.#ensureTree().set(key, value);
   }
 
   delete(key: string): boolean {
@@ -83,7 +83,7 @@ export class OrderedMap<V> implements Ordered<V> {
   }
 
   /** O(1), like {@link clone}. */
-  valuesOfNow(): Iterable<V> {
+  snapshotValues(): Iterable<V> {
     const copy = this.clone();
     return { [Symbol.iterator]: () => copy.eachValue() };
   }
@@ -103,18 +103,18 @@ export class OrderedMap<V> implements Ordered<V> {
 
   /** Like {@link forEach} for the keys that start with `prefix`. The cost is proportional to the number of matches. */
   forPrefix(prefix: string, visit: (value: V, key: string) => void): void {
-    const tree = this.#grown();
+    const tree = this.#ensureTree();
     tree.forRange(...rangeOf(tree, prefix), (key, value) => {
       visit(value, key);
     });
   }
 
   /** Returns a live view of the keys that start with `prefix`. */
-  under(prefix: string): Ordered<V> {
+  prefixView(prefix: string): Ordered<V> {
     return {
-      holds: (count) => {
+      hasAtLeast: (count) => {
         let found = 0;
-        const tree = this.#grown();
+        const tree = this.#ensureTree();
         tree.forRange(...rangeOf(tree, prefix), () => (++found < count ? undefined : { break: found }));
         return found >= count;
       },
@@ -126,13 +126,13 @@ export class OrderedMap<V> implements Ordered<V> {
         });
         return values;
       },
-      valuesOfNow: () => valuesUnder(prefix, this.#grown().clone()),
+      snapshotValues: () => valuesWithPrefix(prefix, this.#ensureTree().clone()),
     };
   }
 
   /** Up to `limit` values whose keys begin with `prefix`. */
   firstOfPrefix(prefix: string, limit: number): V[] {
-    const tree = this.#grown();
+    const tree = this.#ensureTree();
     // The tree returns one more pair than the limit.
     const pairs = tree.getRange(...rangeOf(tree, prefix), limit);
     return pairs.slice(0, limit).map(([, value]) => value);
@@ -147,7 +147,7 @@ export class OrderedMap<V> implements Ordered<V> {
   }
 
   /** Returns the tree, and creates it if needed. */
-  #grown(): BTree<V> {
+  #ensureTree(): BTree<V> {
     if (this.#tree === undefined) {
       this.#tree = new BTree<string, V>(this.#onlyPairs(), compare);
       this.#keepOnly(undefined, undefined);
@@ -165,7 +165,7 @@ export class OrderedMap<V> implements Ordered<V> {
   }
 }
 
-function* valuesUnder<V>(prefix: string, tree: BTree<V>): Generator<V, void> {
+function* valuesWithPrefix<V>(prefix: string, tree: BTree<V>): Generator<V, void> {
   for (const [key, value] of tree.entries(prefix)) {
     if (!key.startsWith(prefix)) return;
     yield value;

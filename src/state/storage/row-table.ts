@@ -35,8 +35,8 @@ export class RowTable<T> {
   }
 
   /** A point-in-time view of all rows, for iteration in time slices. Creating it is O(1). */
-  get rowsOfNow(): Iterable<T> {
-    return this.#byKey.valuesOfNow();
+  get snapshotRows(): Iterable<T> {
+    return this.#byKey.snapshotValues();
   }
 
   /** The index of the last write, or 1 if there was none. */
@@ -86,7 +86,7 @@ export class RowTable<T> {
     const before = this.#byKey.get(key);
     this.#replace(key, row);
     tx.onRollback(() => this.#replace(key, before));
-    this.#rows.move(tx, this.#name);
+    this.#rows.bump(tx, this.#name);
     tx.touch(this.watchKey);
     tx.touch(this.rowWatchKey(key));
   }

@@ -75,7 +75,7 @@ export class Watches {
     return () => {
       if (watcher.done) return;
       watcher.done = true;
-      this.#leave(watcher);
+      this.#unsubscribe(watcher);
     };
   }
 
@@ -106,7 +106,7 @@ export class Watches {
         woken.push(watcher);
       }
     }
-    for (const watcher of woken) if (watcher.keys.length > 1) this.#leave(watcher);
+    for (const watcher of woken) if (watcher.keys.length > 1) this.#unsubscribe(watcher);
     for (const watcher of woken) watcher.callback();
   }
 
@@ -115,7 +115,7 @@ export class Watches {
     this.fire(new Set(this.#groups.values()));
   }
 
-  #leave(watcher: Watcher): void {
+  #unsubscribe(watcher: Watcher): void {
     for (const key of watcher.keys) {
       const group = this.#groups.get(key);
       if (group?.watchers.delete(watcher) && group.watchers.size === 0) this.#drop(key);

@@ -16,7 +16,7 @@ import {
   globalManagementPolicyId,
   type LegacyACLRequest,
 } from '../../model/index.ts';
-import type { Answer } from '../indexed-result.ts';
+import type { IndexedResult } from '../indexed-result.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 import { RowTable } from '../storage/row-table.ts';
@@ -125,7 +125,7 @@ export class AclTables {
 
   snapshot(): AclSnapshot {
     return {
-      tokens: this.#tokens.rowsOfNow,
+      tokens: this.#tokens.snapshotRows,
       policies: this.#policies.list,
       roles: this.#roles.list,
       authMethods: this.#methods.list,
@@ -147,24 +147,24 @@ export class AclTables {
   }
 
   /** Returns the token with this secret, with the names of its policies and roles. */
-  tokenBySecret(secret: string, watch?: WatchList): Answer<ACLToken | null> {
+  tokenBySecret(secret: string, watch?: WatchList): IndexedResult<ACLToken | null> {
     this.#watchTokens(watch);
-    return { index: this.#tokens.index, result: this.#shown(this.#tokens.get(secret)) };
+    return { index: this.#tokens.index, result: this.#withLinkNamesOrNull(this.#tokens.get(secret)) };
   }
 
   /** @throws CallError when the accessor is not a UUID. */
-  tokenByAccessor(accessor: string, watch?: WatchList): Answer<ACLToken | null> {
+  tokenByAccessor(accessor: string, watch?: WatchList): IndexedResult<ACLToken | null> {
     requireUuid(accessor, 'failed acl token lookup');
     this.#watchTokens(watch);
-    return { index: this.#tokens.index, result: this.#shown(this.#byAccessor(accessor)) };
+    return { index: this.#tokens.index, result: this.#withLinkNamesOrNull(this.#byAccessor(accessor)) };
   }
 
   /**
    * Returns a point-in-time view of all tokens, ordered by accessor. There may be 100,000, so callers iterate in time
    * slices and resolve the links with {@link withLinkNames}.
    */
-  tokens(watch?: WatchList): Answer<Iterable<ACLToken>> {
-    return { index: this.tokensIndex(watch), result: this.#byAccessors.valuesOfNow() };
+  tokens(watch?: WatchList): IndexedResult<Iterable<ACLToken>> {
+    return { index: this.tokensIndex(watch), result: this.#byAccessors.snapshotValues() };
   }
 
   /** Returns the index of the token table, for callers that read only some tokens. */
@@ -179,74 +179,74 @@ export class AclTables {
   }
 
   /** @throws CallError when the id is not a UUID. */
-  policy(id: string, watch?: WatchList): Answer<ACLPolicy | null> {
+  policy(id: string, watch?: WatchList): IndexedResult<ACLPolicy | null> {
     requireUuid(id, 'failed acl policy lookup');
     watch?.push(this.#policies.watchKey);
     return { index: this.#policies.index, result: this.#policies.get(lower(id)) ?? null };
   }
 
-  policyByName(name: string, watch?: WatchList): Answer<ACLPolicy | null> {
+  policyByName(name: string, watch?: WatchList): IndexedResult<ACLPolicy | null> {
     watch?.push(this.#policies.watchKey);
     return { index: this.#policies.index, result: this.#policies.getByName(lower(name)) ?? null };
   }
 
-  policies(watch?: WatchList): Answer<readonly ACLPolicy[]> {
+  policies(watch?: WatchList): IndexedResult<readonly ACLPolicy[]> {
     watch?.push(this.#policies.watchKey);
     return { index: this.#policies.index, result: this.#policies.list };
   }
 
   /** Returns the policies with these IDs, and skips unknown IDs. */
-  policiesOf(ids: Iterable<string>, watch?: WatchList): Answer<readonly ACLPolicy[]> {
+  policiesOf(ids: Iterable<string>, watch?: WatchList): IndexedResult<readonly ACLPolicy[]> {
     watch?.push(this.#policies.watchKey);
-    return { index: this.#policies.index, result: present(ids, (id) => this.policyRecord(id)) };
+    return { index: this.#policies.index, result: findExisting(ids, (id) => this.policyRecord(id)) };
   }
 
   /** @throws CallError when the id is not a UUID. */
-  role(id: string, watch?: WatchList): Answer<ACLRole | null> {
+  role(id: string, watch?: WatchList): IndexedResult<ACLRole | null> {
     requireUuid(id, 'failed acl role lookup');
     this.#watchRoles(watch);
     const found = this.#roles.get(lower(id));
     return { index: this.#roles.index, result: found === undefined ? null : this.withPolicyNames(found) };
   }
 
-  roleByName(name: string, watch?: WatchList): Answer<ACLRole | null> {
+  roleByName(name: string, watch?: WatchList): IndexedResult<ACLRole | null> {
     this.#watchRoles(watch);
     const found = this.#roles.getByName(lower(name));
     return { index: this.#roles.index, result: found === undefined ? null : this.withPolicyNames(found) };
   }
 
   /** Returns all roles. There may be thousands, so callers resolve the links with {@link withPolicyNames}. */
-  roles(watch?: WatchList): Answer<readonly ACLRole[]> {
+  roles(watch?: WatchList): IndexedResult<readonly ACLRole[]> {
     this.#watchRoles(watch);
     return { index: this.#roles.index, result: this.#roles.list };
   }
 
   /** Returns the roles with these IDs, and skips unknown IDs. */
-  rolesOf(ids: Iterable<string>, watch?: WatchList): Answer<readonly ACLRole[]> {
+  rolesOf(ids: Iterable<string>, watch?: WatchList): IndexedResult<readonly ACLRole[]> {
     this.#watchRoles(watch);
-    const found = present(ids, (id) => this.roleRecord(id));
+    const found = findExisting(ids, (id) => this.roleRecord(id));
     return { index: this.#roles.index, result: found.map((role) => this.withPolicyNames(role)) };
   }
 
-  authMethod(name: string, watch?: WatchList): Answer<ACLAuthMethod | null> {
+  authMethod(name: string, watch?: WatchList): IndexedResult<ACLAuthMethod | null> {
     watch?.push(this.#methods.watchKey);
     return { index: this.#methods.index, result: this.#methods.get(lower(name)) ?? null };
   }
 
-  authMethods(watch?: WatchList): Answer<readonly ACLAuthMethod[]> {
+  authMethods(watch?: WatchList): IndexedResult<readonly ACLAuthMethod[]> {
     watch?.push(this.#methods.watchKey);
     return { index: this.#methods.index, result: this.#methods.list };
   }
 
   /** @throws CallError when the id is not a UUID. */
-  bindingRule(id: string, watch?: WatchList): Answer<ACLBindingRule | null> {
+  bindingRule(id: string, watch?: WatchList): IndexedResult<ACLBindingRule | null> {
     requireUuid(id, 'failed acl binding rule lookup');
     watch?.push(this.#rules.watchKey);
     return { index: this.#rules.index, result: this.#rules.get(lower(id)) ?? null };
   }
 
   /** @param method the auth method to filter by, or "" for all rules. */
-  bindingRules(method: string, watch?: WatchList): Answer<readonly ACLBindingRule[]> {
+  bindingRules(method: string, watch?: WatchList): IndexedResult<readonly ACLBindingRule[]> {
     watch?.push(this.#rules.watchKey);
     const { list } = this.#rules;
     const result = method === '' ? list : list.filter(({ AuthMethod }) => lower(AuthMethod) === lower(method));
@@ -282,33 +282,37 @@ export class AclTables {
       throw new CallError(`Invalid bootstrap reset index (specified ${ResetIndex}, reset index: ${done})`);
     }
     this.#setToken(tx, Token, {});
-    this.#rows.move(tx, bootstrapRow);
+    this.#rows.bump(tx, bootstrapRow);
   }
 
   setTokens(tx: Transaction, { Tokens, ...options }: AclCommands['ACLTokenSet']['request']): void {
     for (const token of Tokens) this.#setToken(tx, token, options);
   }
 
-  #setToken(tx: Transaction, wanted: ACLToken, options: Omit<AclCommands['ACLTokenSet']['request'], 'Tokens'>): void {
-    if (wanted.SecretID === '') throw new CallError('Missing ACL Token SecretID');
-    if (wanted.AccessorID === '') throw new CallError('Missing ACL Token AccessorID');
-    const before = this.#byAccessor(wanted.AccessorID) ?? this.#tokens.get(wanted.SecretID);
-    if (options.CAS === true && (before?.ModifyIndex ?? 0) !== wanted.ModifyIndex) return;
-    if (before !== undefined && before.AccessorID !== '' && lower(before.AccessorID) !== lower(wanted.AccessorID)) {
+  #setToken(
+    tx: Transaction,
+    requested: ACLToken,
+    options: Omit<AclCommands['ACLTokenSet']['request'], 'Tokens'>,
+  ): void {
+    if (requested.SecretID === '') throw new CallError('Missing ACL Token SecretID');
+    if (requested.AccessorID === '') throw new CallError('Missing ACL Token AccessorID');
+    const before = this.#byAccessor(requested.AccessorID) ?? this.#tokens.get(requested.SecretID);
+    if (options.CAS === true && (before?.ModifyIndex ?? 0) !== requested.ModifyIndex) return;
+    if (before !== undefined && before.AccessorID !== '' && lower(before.AccessorID) !== lower(requested.AccessorID)) {
       throw new CallError('The ACL Token AccessorID field is immutable');
     }
-    if (before !== undefined && before.SecretID !== wanted.SecretID) {
+    if (before !== undefined && before.SecretID !== requested.SecretID) {
       throw new CallError('The ACL Token SecretID field is immutable');
     }
-    const ownLogin = wanted.AuthMethod !== '' && options.FromReplication !== true;
-    if (ownLogin && before === undefined && !this.#methods.get(lower(wanted.AuthMethod))) {
-      throw new CallError(`No such auth method with Name: ${wanted.AuthMethod}`);
+    const isLocalLogin = requested.AuthMethod !== '' && options.FromReplication !== true;
+    if (isLocalLogin && before === undefined && !this.#methods.get(lower(requested.AuthMethod))) {
+      throw new CallError(`No such auth method with Name: ${requested.AuthMethod}`);
     }
     const allowMissing = options.AllowMissingLinks === true;
     const token = {
-      ...wanted,
-      Policies: this.#checkedLinks(wanted.Policies, 'policy', allowMissing),
-      Roles: this.#checkedLinks(wanted.Roles, 'role', allowMissing),
+      ...requested,
+      Policies: this.#checkedLinks(requested.Policies, 'policy', allowMissing),
+      Roles: this.#checkedLinks(requested.Roles, 'role', allowMissing),
     };
     if (options.ProhibitUnprivileged === true && isUnprivileged(token)) return;
     this.#putToken(tx, {
@@ -354,15 +358,15 @@ export class AclTables {
   }
 
   setPolicies(tx: Transaction, policies: readonly ACLPolicy[]): void {
-    for (const wanted of policies) {
-      if (wanted.ID === '') throw new CallError('Missing ACL Policy ID');
-      if (wanted.Name === '') throw new CallError('Missing ACL Policy Name');
-      const before = this.policyRecord(wanted.ID);
-      if (before !== undefined && before.ID === globalManagementPolicyId && before.Rules !== wanted.Rules) {
+    for (const requested of policies) {
+      if (requested.ID === '') throw new CallError('Missing ACL Policy ID');
+      if (requested.Name === '') throw new CallError('Missing ACL Policy Name');
+      const before = this.policyRecord(requested.ID);
+      if (before !== undefined && before.ID === globalManagementPolicyId && before.Rules !== requested.Rules) {
         throw new CallError('Changing the Rules for the builtin global-management policy is not permitted');
       }
-      requireFreeName(this.#policies, wanted, 'Policy');
-      this.#policies.put(tx, indexed(tx, wanted, before));
+      requireFreeName(this.#policies, requested, 'Policy');
+      this.#policies.put(tx, indexed(tx, requested, before));
     }
   }
 
@@ -376,12 +380,12 @@ export class AclTables {
   }
 
   setRoles(tx: Transaction, { Roles, AllowMissingLinks }: AclCommands['ACLRoleSet']['request']): void {
-    for (const wanted of Roles) {
-      if (wanted.ID === '') throw new CallError('Missing ACL Role ID');
-      if (wanted.Name === '') throw new CallError('Missing ACL Role Name');
-      requireFreeName(this.#roles, wanted, 'Role');
-      const Policies = this.#checkedLinks(wanted.Policies, 'policy', AllowMissingLinks === true);
-      this.#roles.put(tx, indexed(tx, { ...wanted, Policies }, this.roleRecord(wanted.ID)));
+    for (const requested of Roles) {
+      if (requested.ID === '') throw new CallError('Missing ACL Role ID');
+      if (requested.Name === '') throw new CallError('Missing ACL Role Name');
+      requireFreeName(this.#roles, requested, 'Role');
+      const Policies = this.#checkedLinks(requested.Policies, 'policy', AllowMissingLinks === true);
+      this.#roles.put(tx, indexed(tx, { ...requested, Policies }, this.roleRecord(requested.ID)));
     }
   }
 
@@ -390,12 +394,12 @@ export class AclTables {
   }
 
   setBindingRules(tx: Transaction, rules: readonly ACLBindingRule[]): void {
-    for (const wanted of rules) {
-      if (wanted.ID === '') throw new CallError('Missing ACL Binding Rule ID');
-      if (!this.#methods.get(lower(wanted.AuthMethod))) {
+    for (const requested of rules) {
+      if (requested.ID === '') throw new CallError('Missing ACL Binding Rule ID');
+      if (!this.#methods.get(lower(requested.AuthMethod))) {
         throw new CallError(`failed inserting acl binding rule: auth method not found`);
       }
-      this.#rules.put(tx, indexed(tx, wanted, this.#rules.get(lower(wanted.ID))));
+      this.#rules.put(tx, indexed(tx, requested, this.#rules.get(lower(requested.ID))));
     }
   }
 
@@ -404,9 +408,9 @@ export class AclTables {
   }
 
   setAuthMethods(tx: Transaction, methods: readonly ACLAuthMethod[]): void {
-    for (const wanted of methods) {
-      if (wanted.Name === '') throw new CallError('Missing ACL Auth Method Name');
-      this.#methods.put(tx, indexed(tx, wanted, this.#methods.get(lower(wanted.Name))));
+    for (const requested of methods) {
+      if (requested.Name === '') throw new CallError('Missing ACL Auth Method Name');
+      this.#methods.put(tx, indexed(tx, requested, this.#methods.get(lower(requested.Name))));
     }
   }
 
@@ -435,16 +439,16 @@ export class AclTables {
       throw new CallError('failed inserting acl token: the SecretID is in use');
     }
     this.#tokens.put(tx, token);
-    if (inUse?.AccessorID === '') this.#link(tx, accessorKey(inUse), undefined);
-    this.#link(tx, accessorKey(token), token);
+    if (inUse?.AccessorID === '') this.#indexByAccessor(tx, accessorKey(inUse), undefined);
+    this.#indexByAccessor(tx, accessorKey(token), token);
   }
 
   #dropToken(tx: Transaction, token: ACLToken): void {
     this.#tokens.remove(tx, token.SecretID);
-    this.#link(tx, accessorKey(token), undefined);
+    this.#indexByAccessor(tx, accessorKey(token), undefined);
   }
 
-  #link(tx: Transaction, accessor: string, token: ACLToken | undefined): void {
+  #indexByAccessor(tx: Transaction, accessor: string, token: ACLToken | undefined): void {
     const before = this.#byAccessors.get(accessor);
     const set = (value: ACLToken | undefined): void => {
       if (value === undefined || value.ExpirationTime === null) this.#expiring.delete(accessor);
@@ -483,12 +487,12 @@ export class AclTables {
     watch?.push(this.#roles.watchKey, this.#policies.watchKey);
   }
 
-  #shown(token: ACLToken | undefined): ACLToken | null {
-    return token === undefined ? null : this.linked(token);
+  #withLinkNamesOrNull(token: ACLToken | undefined): ACLToken | null {
+    return token === undefined ? null : this.withLinkNames(token);
   }
 
   /** Returns the token with the names of its policies and roles, and without dangling links. */
-  linked(token: ACLToken): ACLToken {
+  withLinkNames(token: ACLToken): ACLToken {
     if (token.Policies === null && token.Roles === null) return token;
     return { ...token, Policies: this.policyLinks(token), Roles: this.roleLinks(token) };
   }
@@ -520,16 +524,16 @@ function requireUuid(id: string, what: string): void {
 
 function requireFreeName<T extends { readonly ID: string; readonly Name: string }>(
   table: RowTable<T>,
-  wanted: { readonly ID: string; readonly Name: string },
+  requested: { readonly ID: string; readonly Name: string },
   kind: string,
 ): void {
-  const other = table.getByName(nameOf(wanted));
-  if (other !== undefined && lower(other.ID) !== lower(wanted.ID)) {
-    throw new CallError(`A ${kind} with Name "${wanted.Name}" already exists`);
+  const other = table.getByName(nameOf(requested));
+  if (other !== undefined && lower(other.ID) !== lower(requested.ID)) {
+    throw new CallError(`A ${kind} with Name "${requested.Name}" already exists`);
   }
 }
 
-function present<T>(ids: Iterable<string>, find: (id: string) => T | undefined): readonly T[] {
+function findExisting<T>(ids: Iterable<string>, find: (id: string) => T | undefined): readonly T[] {
   return [...new Set(ids)].map(find).filter((record) => record !== undefined);
 }
 

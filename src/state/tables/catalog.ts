@@ -1,4 +1,3 @@
-import { atOnce } from '../../interfaces/index.ts';
 /**
  * The catalog tables: nodes, their services, and the checks of both. Secondary indexes by service name, Connect target,
  * address and check state serve every read in time proportional to its result.
@@ -10,6 +9,7 @@ import { atOnce } from '../../interfaces/index.ts';
  * Names are case-insensitive. Lists are ordered by node name, then by service or check ID. This file only stores rows;
  * catalog-writes.ts updates the index rows.
  */
+import { runSync } from '../../interfaces/index.ts';
 import { invariant } from '../../lib/index.ts';
 import {
   type CheckServiceNode,
@@ -21,66 +21,66 @@ import {
   type ServiceNode,
 } from '../../model/index.ts';
 import { joinKey } from '../join-key.ts';
-import { type Listed, Listing, longMin, noRows } from '../storage/list-cache.ts';
+import { type RowMapping, ListCache, longListMin, noRows } from '../storage/list-cache.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 
 /** Sorted rows with a cached list of them. */
 class Rows<T> {
   readonly map: OrderedMap<T>;
-  readonly #listing: Listing<T, T>;
+  readonly #listCache: ListCache<T, T>;
 
   constructor(keyOf: (row: T) => string) {
     this.map = new OrderedMap();
-    this.#listing = new Listing(this.map, { rowOf: itself, keyOf });
+    this.#listCache = new ListCache(this.map, { rowOf: identity, keyOf });
   }
 
   get answer(): readonly T[] {
-    return this.#listing.rows;
+    return this.#listCache.rows;
   }
 
   /** See {@link ListCache.prebuild}. */
-  making(): Generator<void, void> | undefined {
-    return this.#listing.making();
+  prebuild(): Generator<void, void> | undefined {
+    return this.#listCache.prebuild();
   }
 
   set(key: string, row: T): void {
     this.map.set(key, row);
-    this.#listing.touch(key);
+    this.#listCache.touch(key);
   }
 
   delete(key: string): void {
     this.map.delete(key);
-    this.#listing.touch(key);
+    this.#listCache.touch(key);
   }
 }
 
-const itself = <T>(row: T): T => row;
+const identity = <T>(row: T): T => row;
 
 const idOfCheck = ({ CheckID }: HealthCheck): string => CheckID.toLowerCase();
-const placeOfCheck = (check: HealthCheck): string => joinKey(check.Node.toLowerCase(), idOfCheck(check));
+const keyOfCheck = (check: HealthCheck): string => joinKey(check.Node.toLowerCase(), idOfCheck(check));
 
 const nameOfNode = ({ Node: name }: { readonly Node: string }): string => name.toLowerCase();
-const nodeRows: Listed<NodeEntry, Node> = { rowOf: (entry) => entry.node, keyOf: nameOfNode };
-const infoRows: Listed<NodeEntry, NodeInfo> = {
+const nodeRows: RowMapping<NodeEntry, Node> = { rowOf: (entry) => entry.node, keyOf: nameOfNode };
+const infoRows: RowMapping<NodeEntry, NodeInfo> = {
   rowOf: (entry) => entry.info,
   keyOf: nameOfNode,
-  making: (entry) => entry.making(),
+  prebuild: (entry) => entry.prebuild(),
 };
-const serviceRows: Listed<Instance, NodeService> = {
+const serviceRows: RowMapping<Instance, NodeService> = {
   rowOf: (instance) => instance.service,
   keyOf: ({ ID }) => ID.toLowerCase(),
 };
-const healthRows: Listed<Instance, CheckServiceNode> = {
+const healthRows: RowMapping<Instance, CheckServiceNode> = {
   rowOf: (instance) => instance.health,
   keyOf: ({ Node: { Node: name }, Service: { ID } }) => joinKey(name.toLowerCase(), ID.toLowerCase()),
 };
-const catalogRows: Listed<Instance, ServiceNode> = {
+const catalogRows: RowMapping<Instance, ServiceNode> = {
   rowOf: (instance) => instance.catalog,
   keyOf: ({ Node: name, ServiceID }) => joinKey(name.toLowerCase(), ServiceID.toLowerCase()),
 };
 /** Instances of a service, by its lower-cased name. */
 export type ServiceInstances = readonly [key: string, instances: readonly CheckServiceNode[]];
-const groupRows: Listed<ServiceGroup, ServiceInstances> = {
+const groupRows: RowMapping<ServiceGroup, ServiceInstances> = {
   rowOf: (group) => [group.name, group.health],
   keyOf: ([name]) => name,
 };
@@ -97,7 +97,7 @@ export class NodeEntry {
   readonly nodeChecks = new Rows(idOfCheck);
   /** Services by ID in its original case. */
   readonly #byId = new OrderedMap<NodeService>();
-  readonly #serviceList = new Listing(this.services, serviceRows);
+  readonly #serviceList = new ListCache(this.services, serviceRows);
   #serviceMap: OrderedMap<NodeService> | undefined;
   #info: NodeInfo | undefined;
 
@@ -111,14 +111,14 @@ export class NodeEntry {
   }
 
   /** See {@link ListCache.prebuild}. */
-  makingServices(): Generator<void, void> | undefined {
-    return this.#serviceList.making();
+  prebuildServices(): Generator<void, void> | undefined {
+    return this.#serviceList.prebuild();
   }
 
   /** Builds the long lists in {@link info} in steps. */
-  *making(): Generator<void, void> {
-    yield* this.#serviceList.making() ?? [];
-    yield* this.checks.making() ?? [];
+  *prebuild(): Generator<void, void> {
+    yield* this.#serviceList.prebuild() ?? [];
+    yield* this.checks.prebuild() ?? [];
   }
 
   /** Services by ID in its original case. */
@@ -158,7 +158,7 @@ export class NodeEntry {
   }
 
   /** Drops the cached values after a row has changed. */
-  forget(): void {
+  invalidate(): void {
     this.#serviceMap = undefined;
     this.#info = undefined;
   }
@@ -222,15 +222,15 @@ export class Instance {
   }
 
   /** Invalidates only the health row, because the catalog row contains no checks. */
-  forgetHealth(): void {
+  invalidateHealth(): void {
     this.#health = undefined;
-    for (const group of this.groups) group.forgetHealth(this.key);
+    for (const group of this.groups) group.invalidateHealth(this.key);
   }
 
-  forget(): void {
+  invalidate(): void {
     this.#catalog = undefined;
     this.#health = undefined;
-    for (const group of this.groups) group.forget(this.key);
+    for (const group of this.groups) group.invalidate(this.key);
   }
 }
 
@@ -239,12 +239,12 @@ export class ServiceGroup {
   /** The lower-cased key in the secondary index. */
   readonly name: string;
   readonly instances = new OrderedMap<Instance>();
-  readonly #health = new Listing(this.instances, healthRows);
-  readonly #catalog = new Listing(this.instances, catalogRows);
+  readonly #health = new ListCache(this.instances, healthRows);
+  readonly #catalog = new ListCache(this.instances, catalogRows);
   readonly #onTouch: (name: string) => void;
   #tags: ReadonlyMap<string, readonly string[]> | undefined;
   /** Identifies the tag merge in progress. A change to an instance resets it, which cancels the merge. */
-  #tagsUnderWay: object | undefined;
+  #tagsBuildId: object | undefined;
 
   /** @param onTouch is called with the group's name when its health list changes. */
   constructor(name: string, onTouch: (name: string) => void) {
@@ -261,47 +261,47 @@ export class ServiceGroup {
   }
 
   /** See {@link ListCache.prebuild}. */
-  making(list: 'health' | 'catalog'): Generator<void, void> | undefined {
-    return (list === 'health' ? this.#health : this.#catalog).making();
+  prebuild(list: 'health' | 'catalog'): Generator<void, void> | undefined {
+    return (list === 'health' ? this.#health : this.#catalog).prebuild();
   }
 
   /** Maps each spelling of the service name to the union of its instances' tags, in order of first appearance. */
   get tags(): ReadonlyMap<string, readonly string[]> {
-    if (this.#tags === undefined) atOnce(this.#unitingTags());
+    if (this.#tags === undefined) runSync(this.#mergeTagsSteps());
     return this.#tags!;
   }
 
   /** Builds {@link tags} in steps. It gives up if an instance changes meanwhile, because a retry might never finish. */
-  makingTags(): Generator<void, void> | undefined {
-    return this.#tags !== undefined || this.instances.size < longMin ? undefined : this.#unitingTags();
+  prebuildTags(): Generator<void, void> | undefined {
+    return this.#tags !== undefined || this.instances.size < longListMin ? undefined : this.#mergeTagsSteps();
   }
 
-  *#unitingTags(): Generator<void, void> {
-    const underWay = {};
-    this.#tagsUnderWay = underWay;
+  *#mergeTagsSteps(): Generator<void, void> {
+    const buildId = {};
+    this.#tagsBuildId = buildId;
     const tags = new Map<string, Set<string>>();
-    for (const { service } of this.instances.valuesOfNow()) {
+    for (const { service } of this.instances.snapshotValues()) {
       const union = tags.get(service.Service) ?? new Set();
       tags.set(service.Service, union);
       for (const tag of service.Tags ?? noTags) union.add(tag);
       yield;
-      if (this.#tagsUnderWay !== underWay) return;
+      if (this.#tagsBuildId !== buildId) return;
     }
     this.#tags = new Map([...tags].map(([name, union]) => [name, Object.freeze([...union])]));
   }
 
   /** @param key identifies the instance whose checks have changed. */
-  forgetHealth(key: string): void {
+  invalidateHealth(key: string): void {
     this.#health.touch(key);
     this.#onTouch(this.name);
   }
 
   /** @param key identifies the instance that was added, changed or removed. */
-  forget(key: string): void {
-    this.forgetHealth(key);
+  invalidate(key: string): void {
+    this.invalidateHealth(key);
     this.#catalog.touch(key);
     this.#tags = undefined;
-    this.#tagsUnderWay = undefined;
+    this.#tagsBuildId = undefined;
   }
 }
 
@@ -331,8 +331,8 @@ class Groups {
   readonly #groups = new Map<string, ServiceGroup>();
   /** The same groups sorted by name, for listing. */
   readonly #inOrder = new OrderedMap<ServiceGroup>();
-  readonly #listing = new Listing(this.#inOrder, groupRows);
-  readonly #onTouch = (name: string): void => this.#listing.touch(name);
+  readonly #listCache = new ListCache(this.#inOrder, groupRows);
+  readonly #onTouch = (name: string): void => this.#listCache.touch(name);
 
   get(name: string): ServiceGroup | undefined {
     return this.#groups.get(name);
@@ -340,16 +340,16 @@ class Groups {
 
   /** The instances of every group. */
   get health(): readonly ServiceInstances[] {
-    return this.#listing.rows;
+    return this.#listCache.rows;
   }
 
   /** Builds the health lists of all groups in steps. */
-  *making(): Generator<void, void> {
-    for (const group of this.#inOrder.valuesOfNow()) {
-      yield* group.making('health') ?? [];
+  *prebuild(): Generator<void, void> {
+    for (const group of this.#inOrder.snapshotValues()) {
+      yield* group.prebuild('health') ?? [];
       yield;
     }
-    yield* this.#listing.making() ?? [];
+    yield* this.#listCache.prebuild() ?? [];
   }
 
   add(name: string, instance: Instance): void {
@@ -361,14 +361,14 @@ class Groups {
     }
     group.instances.set(instance.key, instance);
     instance.groups.push(group);
-    group.forget(instance.key);
+    group.invalidate(instance.key);
   }
 
   remove(name: string, instance: Instance): void {
     const group = this.#groups.get(name);
     invariant(group !== undefined && group.instances.delete(instance.key), `${instance.key} is in group ${name}`);
     instance.groups.splice(instance.groups.indexOf(group), 1);
-    group.forget(instance.key);
+    group.invalidate(instance.key);
     if (group.instances.size > 0) return;
     this.#groups.delete(name);
     this.#inOrder.delete(name);
@@ -384,13 +384,13 @@ class CheckLists {
   }
 
   /** See {@link ListCache.prebuild}. */
-  making(column: string): Generator<void, void> | undefined {
-    return this.#lists.get(column)?.making();
+  prebuild(column: string): Generator<void, void> | undefined {
+    return this.#lists.get(column)?.prebuild();
   }
 
   add(column: string, key: string, check: HealthCheck): void {
     let list = this.#lists.get(column);
-    if (list === undefined) this.#lists.set(column, (list = new Rows(placeOfCheck)));
+    if (list === undefined) this.#lists.set(column, (list = new Rows(keyOfCheck)));
     list.set(key, check);
   }
 
@@ -409,8 +409,8 @@ export function connectTargetOf(service: NodeService): string | undefined {
 
 export class Catalog {
   readonly #nodes = new Rows<NodeEntry>(({ key }) => key);
-  readonly #nodeList = new Listing(this.#nodes.map, nodeRows);
-  readonly #nodeInfos = new Listing(this.#nodes.map, infoRows);
+  readonly #nodeList = new ListCache(this.#nodes.map, nodeRows);
+  readonly #nodeInfos = new ListCache(this.#nodes.map, infoRows);
   /** Nodes by lower-cased ID. Nodes without an ID are omitted. */
   readonly #nodeIds = new OrderedMap<NodeEntry>();
   readonly #services = new Groups();
@@ -429,7 +429,7 @@ export class Catalog {
   readonly #staleTags = new Set<string>();
   #tagsByService: OrderedMap<readonly string[]> | undefined;
   /** The node list for which all other lists were last built. */
-  #made: readonly NodeInfo[] | undefined;
+  #prebuiltFor: readonly NodeInfo[] | undefined;
 
   /** Looks up a node by its case-insensitive name. */
   node(name: string): NodeEntry | undefined {
@@ -483,7 +483,7 @@ export class Catalog {
 
   /** Maps each service name to the union of its instances' tags. Only changed services are recomputed. */
   get tagsByService(): OrderedMap<readonly string[]> {
-    atOnce(this.#renewingTags());
+    runSync(this.#refreshTagsSteps());
     return (this.#tagsByService ??= this.#tags.clone());
   }
 
@@ -497,44 +497,44 @@ export class Catalog {
    * between the steps.
    * @returns undefined if there is too little work to need steps.
    */
-  making(read: LongCatalogRead, name: string): Generator<void, void> | undefined {
+  prebuild(read: LongCatalogRead, name: string): Generator<void, void> | undefined {
     switch (read) {
       case 'nodes':
-        return this.#nodeList.making();
+        return this.#nodeList.prebuild();
       case 'nodeInfos':
-        return this.#nodeInfos.making();
+        return this.#nodeInfos.prebuild();
       case 'nodeInfo':
-        return this.node(name)?.making();
+        return this.node(name)?.prebuild();
       case 'servicesOfNode':
-        return (this.node(name) ?? this.nodeByIdPrefix(name))?.makingServices();
+        return (this.node(name) ?? this.nodeByIdPrefix(name))?.prebuildServices();
       case 'checksOfNode':
-        return this.node(name)?.checks.making();
+        return this.node(name)?.checks.prebuild();
       case 'health':
       case 'catalog':
-        return this.service(name)?.making(read);
+        return this.service(name)?.prebuild(read);
       case 'checksInState':
-        return this.#checksInState.making(name);
+        return this.#checksInState.prebuild(name);
       case 'checksOfService':
-        return this.#checksOfService.making(name.toLowerCase());
+        return this.#checksOfService.prebuild(name.toLowerCase());
       case 'tags':
-        return this.#staleTags.size === 0 ? undefined : this.#renewingTags();
+        return this.#staleTags.size === 0 ? undefined : this.#refreshTagsSteps();
       case 'everything':
-        return this.#makingEverything();
+        return this.#prebuildAll();
     }
   }
 
-  *#makingEverything(): Generator<void, void> {
-    yield* this.#nodeInfos.making() ?? [];
+  *#prebuildAll(): Generator<void, void> {
+    yield* this.#nodeInfos.prebuild() ?? [];
     const infos = this.nodeInfos;
-    if (infos === this.#made) return;
-    yield* this.#services.making();
-    yield* this.#renewingTags();
-    this.#made = infos;
+    if (infos === this.#prebuiltFor) return;
+    yield* this.#services.prebuild();
+    yield* this.#refreshTagsSteps();
+    this.#prebuiltFor = infos;
   }
 
-  *#renewingTags(): Generator<void, void> {
+  *#refreshTagsSteps(): Generator<void, void> {
     for (const key of this.#staleTags) {
-      yield* this.#services.get(key)?.makingTags() ?? [];
+      yield* this.#services.get(key)?.prebuildTags() ?? [];
       for (const name of this.#namesOfTags.get(key) ?? []) this.#tags.delete(name);
       const tags = this.#services.get(key)?.tags;
       if (tags === undefined) this.#namesOfTags.delete(key);
@@ -554,14 +554,14 @@ export class Catalog {
       entry = new NodeEntry(key, node);
       this.#nodes.set(key, entry);
     } else {
-      this.#forgetId(entry);
+      this.#removeId(entry);
       const moved = entry.node.Address !== node.Address;
       const instances = entry.services.values();
       if (moved) for (const instance of instances) this.#addresses.remove(addressOf(instance), instance);
       entry.node = node;
       if (moved) for (const instance of instances) this.#addresses.add(addressOf(instance), instance);
-      for (const instance of instances) instance.forget();
-      entry.forget();
+      for (const instance of instances) instance.invalidate();
+      entry.invalidate();
     }
     if (node.ID !== '') this.#nodeIds.set(node.ID.toLowerCase(), entry);
     this.#nodeList.touch(key);
@@ -573,7 +573,7 @@ export class Catalog {
   dropNode(entry: NodeEntry): void {
     invariant(entry.services.size === 0 && entry.checks.map.size === 0, `node ${entry.key} is empty when it goes`);
     this.#nodes.delete(entry.key);
-    this.#forgetId(entry);
+    this.#removeId(entry);
     this.#nodeList.touch(entry.key);
     this.#nodeInfos.touch(entry.key);
   }
@@ -590,7 +590,7 @@ export class Catalog {
     if (target !== undefined) this.#connect.add(target, instance);
     if (service.Kind !== '') this.#kinds.add(service.Kind, instance);
     this.#addresses.add(addressOf(instance), instance);
-    this.#forgetServices(entry);
+    this.#invalidateServices(entry);
   }
 
   /** The service must have no checks. */
@@ -598,7 +598,7 @@ export class Catalog {
     invariant(instance.checks.map.size === 0, `service ${instance.key} has no checks when it goes`);
     instance.on.dropInstance(instance.service.ID);
     this.#unlink(instance);
-    this.#forgetServices(instance.on);
+    this.#invalidateServices(instance.on);
   }
 
   putCheck(entry: NodeEntry, check: HealthCheck): void {
@@ -616,7 +616,7 @@ export class Catalog {
       invariant(instance !== undefined, `service ${check.ServiceID} of check ${check.CheckID} exists`);
       instance.checks.set(id, check);
     }
-    this.#forgetCheck(entry, check);
+    this.#invalidateCheck(entry, check);
   }
 
   dropCheck(entry: NodeEntry, check: HealthCheck): void {
@@ -640,22 +640,22 @@ export class Catalog {
     if (check.ServiceName !== '') this.#checksOfService.remove(check.ServiceName.toLowerCase(), key);
     if (check.ServiceID === '') entry.nodeChecks.delete(id);
     else entry.services.get(check.ServiceID.toLowerCase())?.checks.delete(id);
-    this.#forgetCheck(entry, check);
+    this.#invalidateCheck(entry, check);
   }
 
-  #forgetCheck(entry: NodeEntry, check: HealthCheck): void {
-    if (check.ServiceID === '') entry.services.forEach((instance) => instance.forgetHealth());
-    else entry.services.get(check.ServiceID.toLowerCase())?.forgetHealth();
-    entry.forget();
+  #invalidateCheck(entry: NodeEntry, check: HealthCheck): void {
+    if (check.ServiceID === '') entry.services.forEach((instance) => instance.invalidateHealth());
+    else entry.services.get(check.ServiceID.toLowerCase())?.invalidateHealth();
+    entry.invalidate();
     this.#nodeInfos.touch(entry.key);
   }
 
-  #forgetServices(entry: NodeEntry): void {
-    entry.forget();
+  #invalidateServices(entry: NodeEntry): void {
+    entry.invalidate();
     this.#nodeInfos.touch(entry.key);
   }
 
-  #forgetId(entry: NodeEntry): void {
+  #removeId(entry: NodeEntry): void {
     const id = entry.node.ID.toLowerCase();
     if (id !== '' && this.#nodeIds.get(id) === entry) this.#nodeIds.delete(id);
   }

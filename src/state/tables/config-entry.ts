@@ -11,7 +11,7 @@ import {
   wildcard,
 } from '../../model/index.ts';
 import { compileDiscoveryChain, type FindEntry, protocolOf } from '../discovery-chain.ts';
-import type { Answer } from '../indexed-result.ts';
+import type { IndexedResult } from '../indexed-result.ts';
 import { joinKey } from '../join-key.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { RowTable } from '../storage/row-table.ts';
@@ -45,14 +45,14 @@ export class ConfigEntryTable {
     return this.#table.get(keyOf(kind, name)) as ConfigEntryOf<K> | undefined;
   }
 
-  get(kind: string, name: string, watch?: WatchList): Answer<ConfigEntry | undefined> {
+  get(kind: string, name: string, watch?: WatchList): IndexedResult<ConfigEntry | undefined> {
     const key = keyOf(kind, name);
     watch?.push(this.#table.rowWatchKey(key));
     return { index: this.#table.index, result: this.#table.get(key) };
   }
 
   /** Returns the entries of one kind ordered by name, or all entries for "". */
-  list(kind: string, watch?: WatchList): Answer<readonly ConfigEntry[]> {
+  list(kind: string, watch?: WatchList): IndexedResult<readonly ConfigEntry[]> {
     const result = kind === '' ? this.all : this.#table.ofPrefix(keyOf(kind, ''));
     return { index: this.index(watch), result };
   }
@@ -78,21 +78,21 @@ export class ConfigEntryTable {
     const before = this.#table.get(key);
     if (Op === 'delete') {
       if (before === undefined) return null;
-      this.#refuseBroken(Entry.Kind, Entry.Name, undefined);
+      this.#validateChange(Entry.Kind, Entry.Name, undefined);
       this.#table.remove(tx, key);
       return null;
     }
     if (Op === 'upsert-cas' && (Entry.ModifyIndex ?? 0) !== (before?.ModifyIndex ?? 0)) return false;
     const CreateIndex = before?.CreateIndex ?? tx.index;
     const entry: ConfigEntry = Object.freeze({ ...Entry, CreateIndex, ModifyIndex: tx.index });
-    this.#refuseBroken(entry.Kind, entry.Name, entry);
+    this.#validateChange(entry.Kind, entry.Name, entry);
     this.#table.put(tx, entry);
     return true;
   }
 
   /** @throws CallError if replacing the entry with `next` would make the configuration inconsistent. */
-  #refuseBroken(kind: ConfigEntryKind, name: string, next: ConfigEntry | undefined): void {
-    if (next?.Kind === 'ingress-gateway' || next?.Kind === 'terminating-gateway') this.#refuseClash(next);
+  #validateChange(kind: ConfigEntryKind, name: string, next: ConfigEntry | undefined): void {
+    if (next?.Kind === 'ingress-gateway' || next?.Kind === 'terminating-gateway') this.#rejectNameConflict(next);
     if (kind === 'terminating-gateway') return;
     const changed = keyOf(kind, name);
     const find: FindEntry = <K extends ConfigEntryKind>(ofKind: K, ofName: string) =>
@@ -111,7 +111,7 @@ export class ConfigEntryTable {
           : this.ofKind('ingress-gateway').filter(
               (gateway) => everywhere || exposedServices(gateway).some(([service]) => service === name),
             );
-    for (const gateway of gateways) refuseOtherProtocols(find, gateway);
+    for (const gateway of gateways) validateListenerProtocols(find, gateway);
   }
 
   /**
@@ -121,13 +121,13 @@ export class ConfigEntryTable {
     const services = new Set<string>(name === undefined ? [] : [name]);
     for (const kind of chainKinds) {
       for (const entry of this.ofKind(kind)) {
-        if (name === undefined || mentions(entry, name)) services.add(entry.Name);
+        if (name === undefined || routesTo(entry, name)) services.add(entry.Name);
       }
     }
     return [...services];
   }
 
-  #refuseClash(entry: ConfigEntryOf<'ingress-gateway' | 'terminating-gateway'>): void {
+  #rejectNameConflict(entry: ConfigEntryOf<'ingress-gateway' | 'terminating-gateway'>): void {
     const other = entry.Kind === 'ingress-gateway' ? 'terminating-gateway' : 'ingress-gateway';
     if (this.find(other, entry.Name) === undefined) return;
     throw new CallError(
@@ -141,7 +141,7 @@ export class ConfigEntryTable {
 const trustDomainForChecks = 'b6fc9da3-03d4-4b5a-9134-c045e9b20152.consul';
 
 /** Whether the entry sends requests to the service. */
-function mentions(entry: ChainEntry, service: string): boolean {
+function routesTo(entry: ChainEntry, service: string): boolean {
   switch (entry.Kind) {
     case 'service-router':
       return entry.Routes?.some(({ Destination }) => Destination?.Service === service) ?? false;
@@ -162,12 +162,12 @@ function exposedServices({ Listeners = [] }: ConfigEntryOf<'ingress-gateway'>): 
   );
 }
 
-function refuseOtherProtocols(find: FindEntry, gateway: ConfigEntryOf<'ingress-gateway'>): void {
-  for (const [service, wanted] of exposedServices(gateway)) {
+function validateListenerProtocols(find: FindEntry, gateway: ConfigEntryOf<'ingress-gateway'>): void {
+  for (const [service, requested] of exposedServices(gateway)) {
     const protocol = protocolOf(find, service);
-    if (protocol === wanted) continue;
+    if (protocol === requested) continue;
     throw new CallError(
-      `service "${service}" has protocol "${protocol}", which does not match defined listener protocol "${wanted}"`,
+      `service "${service}" has protocol "${protocol}", which does not match defined listener protocol "${requested}"`,
     );
   }
 }

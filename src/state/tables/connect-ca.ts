@@ -6,7 +6,7 @@ import {
   type CARoot,
   CallError,
 } from '../../model/index.ts';
-import type { Answer } from '../indexed-result.ts';
+import type { IndexedResult } from '../indexed-result.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { RowTable } from '../storage/row-table.ts';
 import type { Transaction } from '../storage/transaction.ts';
@@ -55,7 +55,7 @@ export class ConnectCaTables {
     return this.#rows.get(rootsTable);
   }
 
-  roots(watch?: string[]): Answer<readonly CARoot[]> {
+  roots(watch?: string[]): IndexedResult<readonly CARoot[]> {
     watch?.push(this.#roots.watchKey, configWatchKey);
     return { index: Math.max(this.#roots.index, this.#config?.ModifyIndex ?? 0), result: this.#roots.list };
   }

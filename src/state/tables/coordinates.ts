@@ -3,7 +3,7 @@
  * unknown node are skipped, but the index still rises.
  */
 import { type Coordinate, coordinateDimensions, type NodeCoordinate } from '../../model/index.ts';
-import type { Answer } from '../indexed-result.ts';
+import type { IndexedResult } from '../indexed-result.ts';
 import { joinKey } from '../join-key.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { RowTable } from '../storage/row-table.ts';
@@ -26,13 +26,13 @@ export class CoordinateTable {
   }
 
   /** Returns all coordinates ordered by node. The array is cached until one changes. */
-  list(watch?: WatchList): Answer<readonly NodeCoordinate[]> {
+  list(watch?: WatchList): IndexedResult<readonly NodeCoordinate[]> {
     watch?.push(this.#table.watchKey);
     return { index: this.#table.index, result: this.#table.list };
   }
 
   /** Returns the coordinates of a node, one per segment. */
-  ofNode(node: string, watch?: WatchList): Answer<readonly NodeCoordinate[]> {
+  ofNode(node: string, watch?: WatchList): IndexedResult<readonly NodeCoordinate[]> {
     watch?.push(nodeWatchKey(node));
     return { index: this.#table.index, result: this.#table.ofPrefix(keyOf(node, '')) };
   }
@@ -44,11 +44,11 @@ export class CoordinateTable {
 
   apply(tx: Transaction, batch: readonly NodeCoordinate[], catalog: Catalog): void {
     for (const { Node, Segment, Coord } of batch) {
-      if (catalog.node(Node) === undefined || !isPoint(Coord)) continue;
+      if (catalog.node(Node) === undefined || !isFiniteCoordinate(Coord)) continue;
       this.#table.put(tx, Object.freeze({ Node, Segment, Coord: Object.freeze({ ...Coord }) }));
       tx.touch(nodeWatchKey(Node));
     }
-    this.#rows.move(tx, tableName);
+    this.#rows.bump(tx, tableName);
   }
 
   /** Stores a snapshot row unchanged. */
@@ -66,12 +66,12 @@ export class CoordinateTable {
 }
 
 /** Returns true if all components are finite. An infinite one would corrupt every distance. */
-export function isPoint({ Vec, Error, Adjustment, Height }: Coordinate): boolean {
+export function isFiniteCoordinate({ Vec, Error, Adjustment, Height }: Coordinate): boolean {
   return [...Vec, Error, Adjustment, Height].every(Number.isFinite);
 }
 
 /** Returns true if the coordinate has the number of dimensions that the cluster uses. */
-export function isOfOurSpace({ Vec }: Coordinate): boolean {
+export function hasExpectedDimensions({ Vec }: Coordinate): boolean {
   return Vec.length === coordinateDimensions;
 }
 

@@ -1,6 +1,6 @@
 /** Stores one federation state per datacenter. */
 import { CallError, type FederationState, type FederationStateRequest } from '../../model/index.ts';
-import type { Answer } from '../indexed-result.ts';
+import type { IndexedResult } from '../indexed-result.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { RowTable } from '../storage/row-table.ts';
 import type { Transaction } from '../storage/transaction.ts';
@@ -17,12 +17,12 @@ export class FederationStateTable {
   }
 
   /** Returns all states ordered by datacenter. The array is cached until one changes. */
-  list(watch?: WatchList): Answer<readonly FederationState[]> {
+  list(watch?: WatchList): IndexedResult<readonly FederationState[]> {
     watch?.push(this.#table.watchKey);
     return { index: this.#table.index, result: this.#table.list };
   }
 
-  get(datacenter: string, watch?: WatchList): Answer<FederationState | undefined> {
+  get(datacenter: string, watch?: WatchList): IndexedResult<FederationState | undefined> {
     const key = keyOf(datacenter);
     watch?.push(this.#table.rowWatchKey(key));
     return { index: this.#table.index, result: this.#table.get(key) };

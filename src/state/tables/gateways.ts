@@ -9,7 +9,7 @@ import {
   type ServiceNode,
   wildcard,
 } from '../../model/index.ts';
-import type { Answer } from '../indexed-result.ts';
+import type { IndexedResult } from '../indexed-result.ts';
 import type { StateStore } from '../store.ts';
 
 type WatchList = string[] | undefined;
@@ -21,7 +21,11 @@ type Link = Omit<GatewayService, 'Service' | 'FromWildcard'>;
 const serverService = 'consul';
 
 /** Returns a gateway's services ordered by name and port. The list is empty if the gateway has no config entry. */
-export function gatewayServices(store: StateStore, name: string, watch?: WatchList): Answer<readonly GatewayService[]> {
+export function gatewayServices(
+  store: StateStore,
+  name: string,
+  watch?: WatchList,
+): IndexedResult<readonly GatewayService[]> {
   const { configEntries } = store;
   const ingress = configEntries.get('ingress-gateway', name, watch);
   const terminating = configEntries.get('terminating-gateway', name, watch);
@@ -87,7 +91,7 @@ export function ingressHealth(
   store: StateStore,
   service: string,
   watch?: WatchList,
-): Answer<readonly CheckServiceNode[]> {
+): IndexedResult<readonly CheckServiceNode[]> {
   const index = store.configEntries.index(watch);
   return withInstances({ index, result: [] }, gatewaysOf(store, 'ingress-gateway', service), (name) => {
     const { index: of, result } = store.serviceHealth(name, watch);
@@ -96,7 +100,11 @@ export function ingressHealth(
 }
 
 /** Returns the mesh endpoints of a service: its proxies, Connect-native instances and terminating gateways. */
-export function meshHealth(store: StateStore, service: string, watch?: WatchList): Answer<readonly CheckServiceNode[]> {
+export function meshHealth(
+  store: StateStore,
+  service: string,
+  watch?: WatchList,
+): IndexedResult<readonly CheckServiceNode[]> {
   store.configEntries.index(watch);
   const own = store.connectHealth(service, watch);
   return withInstances(own, gatewaysOf(store, 'terminating-gateway', service), (name) => {
@@ -106,7 +114,11 @@ export function meshHealth(store: StateStore, service: string, watch?: WatchList
 }
 
 /** Like {@link meshHealth}, in the catalog format. */
-export function meshNodes(store: StateStore, service: string, watch?: WatchList): Answer<readonly ServiceNode[]> {
+export function meshNodes(
+  store: StateStore,
+  service: string,
+  watch?: WatchList,
+): IndexedResult<readonly ServiceNode[]> {
   store.configEntries.index(watch);
   const own = store.connectNodes(service, watch);
   return withInstances(own, gatewaysOf(store, 'terminating-gateway', service), (name) => {
@@ -116,14 +128,14 @@ export function meshNodes(store: StateStore, service: string, watch?: WatchList)
 }
 
 function withInstances<T>(
-  own: Answer<readonly T[]>,
+  own: IndexedResult<readonly T[]>,
   gateways: readonly string[],
-  instancesOf: (gateway: string) => Answer<readonly T[]>,
-): Answer<readonly T[]> {
+  instancesOf: (gateway: string) => IndexedResult<readonly T[]>,
+): IndexedResult<readonly T[]> {
   if (gateways.length === 0) return own;
-  const answers = gateways.map(instancesOf);
+  const results = gateways.map(instancesOf);
   return {
-    index: answers.reduce((highest, { index }) => Math.max(highest, index), own.index),
-    result: [...own.result, ...answers.flatMap(({ result }) => result)],
+    index: results.reduce((highest, { index }) => Math.max(highest, index), own.index),
+    result: [...own.result, ...results.flatMap(({ result }) => result)],
   };
 }

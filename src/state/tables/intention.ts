@@ -14,7 +14,7 @@ import {
   intentionText,
   wildcard,
 } from '../../model/index.ts';
-import type { Answer } from '../indexed-result.ts';
+import type { IndexedResult } from '../indexed-result.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 import { RowTable } from '../storage/row-table.ts';
@@ -34,7 +34,7 @@ export class IntentionTable {
   }
 
   /** Returns all intentions, the most specific first. The array is cached until one changes. */
-  list(watch?: WatchList): Answer<readonly Intention[]> {
+  list(watch?: WatchList): IndexedResult<readonly Intention[]> {
     watch?.push(this.#table.watchKey);
     return { index: this.#table.index, result: (this.#list ??= frozenList(this.#ordered.values())) };
   }
@@ -45,7 +45,7 @@ export class IntentionTable {
   }
 
   /** @throws CallError when the id is not a UUID. */
-  get(id: string, watch?: WatchList): Answer<Intention | undefined> {
+  get(id: string, watch?: WatchList): IndexedResult<Intention | undefined> {
     if (!isUuid(id)) throw new CallError('failed intention lookup: index error: UUID must be 36 characters');
     const key = id.toLowerCase();
     watch?.push(this.#table.rowWatchKey(key));
@@ -60,13 +60,13 @@ export class IntentionTable {
     end: 'source' | 'destination',
     { Namespace, Name }: { readonly Namespace: string; readonly Name: string },
     watch?: WatchList,
-  ): Answer<readonly Intention[]> {
+  ): IndexedResult<readonly Intention[]> {
     const { index, result } = this.list(watch);
-    const fits = (own: string, wanted: string): boolean => own === wildcard || own === wanted;
+    const matches = (own: string, requested: string): boolean => own === wildcard || own === requested;
     const covers =
       end === 'source'
-        ? (one: Intention) => fits(one.SourceNS, Namespace) && fits(one.SourceName, Name)
-        : (one: Intention) => fits(one.DestinationNS, Namespace) && fits(one.DestinationName, Name);
+        ? (one: Intention) => matches(one.SourceNS, Namespace) && matches(one.SourceName, Name)
+        : (one: Intention) => matches(one.DestinationNS, Namespace) && matches(one.DestinationName, Name);
     return { index, result: result.filter(covers) };
   }
 
@@ -75,35 +75,35 @@ export class IntentionTable {
     this.#write(tx, intention.ID, intention);
   }
 
-  apply(tx: Transaction, { Op, Intention: wanted }: IntentionRequest): void {
+  apply(tx: Transaction, { Op, Intention: requested }: IntentionRequest): void {
     switch (Op) {
       case 'create':
       case 'update':
-        return this.#set(tx, wanted);
+        return this.#set(tx, requested);
       case 'delete':
-        return this.#write(tx, wanted.ID ?? '', undefined);
+        return this.#write(tx, requested.ID ?? '', undefined);
       default:
         throw new CallError(`Invalid Intention operation '${Op as string}'`);
     }
   }
 
-  #set(tx: Transaction, wanted: Partial<Intention>): void {
-    if (!wanted.ID) throw new CallError('Missing Intention ID');
+  #set(tx: Transaction, requested: Partial<Intention>): void {
+    if (!requested.ID) throw new CallError('Missing Intention ID');
     const intention = {
       ...emptyIntention,
-      ...wanted,
-      Meta: wanted.Meta ?? {},
+      ...requested,
+      Meta: requested.Meta ?? {},
       CreateIndex: tx.index,
       ModifyIndex: tx.index,
     };
-    const before = this.get(wanted.ID).result;
+    const before = this.get(requested.ID).result;
     if (before !== undefined) {
       intention.CreateIndex = before.CreateIndex;
       intention.CreatedAt = before.CreatedAt;
     }
-    const twin = this.between(intention);
-    if (twin !== undefined && twin.ID !== intention.ID) {
-      throw new CallError(`duplicate intention found: ${intentionText(twin)}`);
+    const duplicate = this.between(intention);
+    if (duplicate !== undefined && duplicate.ID !== intention.ID) {
+      throw new CallError(`duplicate intention found: ${intentionText(duplicate)}`);
     }
     this.#write(tx, intention.ID, intention);
   }

@@ -8,7 +8,7 @@
 import type { ByteString } from '../../lib/index.ts';
 import type { DirEntry } from '../../model/index.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
-import { type Listed, Listing, longMin } from '../storage/list-cache.ts';
+import { type RowMapping, ListCache, longListMin } from '../storage/list-cache.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 import type { Transaction } from '../storage/transaction.ts';
 import { watchKeys } from '../storage/watches.ts';
@@ -20,7 +20,7 @@ export interface Tombstone {
 
 type Stored = readonly [DirEntry];
 
-const entryRows: Listed<Stored, DirEntry> = { rowOf: ([entry]) => entry, keyOf: ({ Key }) => Key };
+const entryRows: RowMapping<Stored, DirEntry> = { rowOf: ([entry]) => entry, keyOf: ({ Key }) => Key };
 /** The maximum number of large prefixes whose lists are cached. The oldest list is evicted first. */
 const listsMax = 32;
 
@@ -30,7 +30,7 @@ export class KvTable {
   /** Locked keys, by session and key. */
   readonly #held: OrderedMap<ByteString>;
   /** Cached lists by prefix. */
-  readonly #lists = new Map<ByteString, Listing<Stored, DirEntry>>();
+  readonly #lists = new Map<ByteString, ListCache<Stored, DirEntry>>();
 
   constructor(
     entries = new OrderedMap<Stored>(),
@@ -67,17 +67,17 @@ export class KvTable {
   }
 
   /** See {@link ListCache.prebuild}. */
-  making(prefix: ByteString): Generator<void, void> | undefined {
+  prebuild(prefix: ByteString): Generator<void, void> | undefined {
     let list = this.#lists.get(prefix);
     if (list === undefined) {
-      if (!this.#entries.holds(longMin)) return undefined;
-      const part = this.#entries.under(prefix);
-      if (!part.holds(longMin)) return undefined;
+      if (!this.#entries.hasAtLeast(longListMin)) return undefined;
+      const part = this.#entries.prefixView(prefix);
+      if (!part.hasAtLeast(longListMin)) return undefined;
       const [first = ''] = this.#lists.keys();
       if (this.#lists.size >= listsMax) this.#lists.delete(first);
-      this.#lists.set(prefix, (list = new Listing(part, entryRows)));
+      this.#lists.set(prefix, (list = new ListCache(part, entryRows)));
     }
-    return list.making();
+    return list.prebuild();
   }
 
   /** Keys whose lock the session holds, in order. */
@@ -106,7 +106,7 @@ export class KvTable {
     const before = this.#entries.get(entry.Key);
     this.#write(entry.Key, Object.freeze([entry] as const));
     tx.onRollback(() => this.#write(entry.Key, before));
-    rows.move(tx, 'kvs');
+    rows.bump(tx, 'kvs');
     tx.touchKv(entry.Key);
   }
 
@@ -116,25 +116,25 @@ export class KvTable {
     if (before === undefined) return;
     this.#write(key, undefined);
     tx.onRollback(() => this.#write(key, before));
-    rows.move(tx, 'kvs');
+    rows.bump(tx, 'kvs');
     tx.touchKv(key);
   }
 
-  bury(rows: IndexRows, tx: Transaction, key: ByteString): void {
+  putTombstone(rows: IndexRows, tx: Transaction, key: ByteString): void {
     const before = this.#tombstones.get(key);
     this.#tombstones.set(key, { Key: key, ModifyIndex: tx.index });
-    tx.onRollback(() => putBack(this.#tombstones, key, before));
-    rows.move(tx, 'tombstones');
+    tx.onRollback(() => setOrDelete(this.#tombstones, key, before));
+    rows.bump(tx, 'tombstones');
     tx.touch(watchKeys.tombstones);
   }
 
-  forget(tx: Transaction, tombstone: Tombstone): void {
+  removeTombstone(tx: Transaction, tombstone: Tombstone): void {
     this.#tombstones.delete(tombstone.Key);
     tx.onRollback(() => this.#tombstones.set(tombstone.Key, tombstone));
   }
 
-  forgetUnder(tx: Transaction, prefix: ByteString): void {
-    for (const tombstone of this.#tombstones.under(prefix).values()) this.forget(tx, tombstone);
+  removeTombstonesUnder(tx: Transaction, prefix: ByteString): void {
+    for (const tombstone of this.#tombstones.prefixView(prefix).values()) this.removeTombstone(tx, tombstone);
   }
 
   /**
@@ -153,7 +153,7 @@ export class KvTable {
   #write(key: ByteString, stored: Stored | undefined): void {
     const holder = this.#entries.get(key)?.[0].Session ?? '';
     const nextHolder = stored?.[0].Session ?? '';
-    putBack(this.#entries, key, stored);
+    setOrDelete(this.#entries, key, stored);
     for (const [prefix, list] of this.#lists) if (key.startsWith(prefix)) list.touch(key);
     if (holder === nextHolder) return;
     if (holder !== '') this.#held.delete(heldKey(holder, key));
@@ -166,7 +166,7 @@ function heldKey(session: string, key: ByteString): string {
   return `${session.toLowerCase()}\0${key}`;
 }
 
-function putBack<V>(map: OrderedMap<V>, key: string, before: V | undefined): void {
+function setOrDelete<V>(map: OrderedMap<V>, key: string, before: V | undefined): void {
   if (before === undefined) map.delete(key);
   else map.set(key, before);
 }

@@ -3,7 +3,7 @@
  * prefix. Names must therefore be unique and must not equal the ID of a query.
  */
 import { CallError, type PreparedQuery, type PreparedQueryRequest } from '../../model/index.ts';
-import type { Answer } from '../indexed-result.ts';
+import type { IndexedResult } from '../indexed-result.ts';
 import { compileQueryTemplate, isTemplate, type RenderQuery } from '../query-template.ts';
 import type { IndexRows } from '../storage/index-rows.ts';
 import { RowTable } from '../storage/row-table.ts';
@@ -33,13 +33,13 @@ export class QueryTable {
   }
 
   /** Returns all queries ordered by ID. The array is cached until one changes. */
-  list(watch?: WatchList): Answer<readonly PreparedQuery[]> {
+  list(watch?: WatchList): IndexedResult<readonly PreparedQuery[]> {
     watch?.push(this.#table.watchKey);
     return { index: this.#table.index, result: this.#table.list };
   }
 
   /** @throws CallError when the id is not a UUID. */
-  get(id: string, watch?: WatchList): Answer<PreparedQuery | undefined> {
+  get(id: string, watch?: WatchList): IndexedResult<PreparedQuery | undefined> {
     if (!isUuid(id)) throw new CallError('failed prepared query lookup: index error: UUID must be 36 characters');
     const key = id.toLowerCase();
     watch?.push(this.#table.rowWatchKey(key));
@@ -94,17 +94,17 @@ export class QueryTable {
     }
   }
 
-  #set(tx: Transaction, wanted: PreparedQuery, sessions: SessionTable): void {
-    if (wanted.ID === '') throw new CallError('Missing Query ID');
-    const before = this.get(wanted.ID).result;
-    this.#requireFreeName(wanted);
-    if (wanted.Session !== '' && !isUuid(wanted.Session)) {
+  #set(tx: Transaction, requested: PreparedQuery, sessions: SessionTable): void {
+    if (requested.ID === '') throw new CallError('Missing Query ID');
+    const before = this.get(requested.ID).result;
+    this.#requireFreeName(requested);
+    if (requested.Session !== '' && !isUuid(requested.Session)) {
       throw new CallError('invalid session: index error: UUID must be 36 characters');
     }
-    if (wanted.Session !== '' && sessions.get(wanted.Session) === undefined) {
-      throw new CallError(`invalid session ${JSON.stringify(wanted.Session)}`);
+    if (requested.Session !== '' && sessions.get(requested.Session) === undefined) {
+      throw new CallError(`invalid session ${JSON.stringify(requested.Session)}`);
     }
-    const query = Object.freeze({ ...wanted, CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index });
+    const query = Object.freeze({ ...requested, CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index });
     if (isTemplate(query)) {
       try {
         renderOf(query);

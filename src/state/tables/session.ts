@@ -25,11 +25,11 @@ export class SessionTable {
   }
 
   ofNode(node: string): readonly Session[] {
-    return found(this.#byNode, nodeKey(node, ''));
+    return sessionsWithPrefix(this.#byNode, nodeKey(node, ''));
   }
 
   ofCheck(node: string, checkId: string): readonly Session[] {
-    return found(this.#byCheck, checkKey(node, checkId, ''));
+    return sessionsWithPrefix(this.#byCheck, checkKey(node, checkId, ''));
   }
 
   put(tx: Transaction, session: Session): void {
@@ -66,7 +66,7 @@ function checkKey(node: string, checkId: string, id: string): string {
   return joinKey(node, joinKey(checkId, id)).toLowerCase();
 }
 
-function found(map: OrderedMap<Session>, prefix: string): Session[] {
+function sessionsWithPrefix(map: OrderedMap<Session>, prefix: string): Session[] {
   const sessions: Session[] = [];
   map.forPrefix(prefix, (session) => {
     sessions.push(session);

@@ -1,7 +1,7 @@
 /** Shows the error of a failed action next to its controls. */
 import type { JSX } from 'preact';
 
-export function Problem({ text }: { readonly text: string }): JSX.Element | null {
+export function ActionError({ text }: { readonly text: string }): JSX.Element | null {
   if (text === '') return null;
   return (
     <p class="note crit" role="alert">

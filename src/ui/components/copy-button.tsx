@@ -1,24 +1,24 @@
 /** A button that shows monospace text and copies it when clicked. */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { say } from './live-region.tsx';
+import { announce } from './live-region.tsx';
 
 /** How long the "copied" confirmation is shown, in ms. */
 const doneMs = 1_500;
 
-export function Copy({ text, children }: { readonly text: string; readonly children?: string }): JSX.Element {
+export function CopyButton({ text, children }: { readonly text: string; readonly children?: string }): JSX.Element {
   const [done, setDone] = useState(false);
   const copy = async (event: MouseEvent): Promise<void> => {
     const button = event.currentTarget as HTMLElement;
     try {
       await navigator.clipboard.writeText(text);
       setDone(true);
-      say('Copied');
+      announce('Copied');
       setTimeout(() => setDone(false), doneMs);
     } catch {
       // The clipboard API requires HTTPS or localhost. The fallback selects the text so that the user can copy it.
       getSelection()?.selectAllChildren(button);
-      say('Selected, copy it with your keyboard');
+      announce('Selected, copy it with your keyboard');
     }
   };
   return (

@@ -5,33 +5,33 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/ho
 import type { SummaryView } from '../../http/index.ts';
 import { useSummary } from '../data/catalog-summary.ts';
 import { keyList } from '../keyboard-shortcuts.ts';
-import { go, to } from '../router.ts';
+import { navigate, pageUrl } from '../router.ts';
 
-type Which = 'find' | 'keys';
-export const openDialog = signal<Which | undefined>(undefined);
+type DialogName = 'find' | 'keys';
+export const openDialog = signal<DialogName | undefined>(undefined);
 
 /** The maximum number of search results. */
 const hitsMax = 9;
 
 export function Dialogs(): JSX.Element | null {
-  const which = openDialog.value;
+  const dialogName = openDialog.value;
   const dialog = useRef<HTMLDialogElement>(null);
   // A layout effect opens the dialog before the next key event, so that text typed right after `/` reaches the input.
   useLayoutEffect(() => {
-    if (which !== undefined) dialog.current?.showModal();
-  }, [which]);
-  if (which === undefined) return null;
+    if (dialogName !== undefined) dialog.current?.showModal();
+  }, [dialogName]);
+  if (dialogName === undefined) return null;
   const close = (): void => {
     openDialog.value = undefined;
   };
   return (
     <dialog
       ref={dialog}
-      aria-label={which === 'find' ? 'Find' : 'Keys'}
+      aria-label={dialogName === 'find' ? 'Find' : 'Keys'}
       onClose={close}
       onClick={(event) => event.target === dialog.current && dialog.current?.close()}
     >
-      {which === 'find' ? <Find close={() => dialog.current?.close()} /> : <Keys />}
+      {dialogName === 'find' ? <Find close={() => dialog.current?.close()} /> : <Keys />}
     </dialog>
   );
 }
@@ -63,26 +63,26 @@ interface Hit {
 }
 
 const pages = (): readonly Hit[] => [
-  { name: 'keys', kind: 'page', target: to('kv') },
-  { name: 'operate', kind: 'page', target: to('operate') },
+  { name: 'keys', kind: 'page', target: pageUrl('kv') },
+  { name: 'operate', kind: 'page', target: pageUrl('operate') },
 ];
 
 const hitsOf = ({ Services, Nodes, Containers }: SummaryView): readonly Hit[] => [
-  ...Services.map(({ Name }) => ({ name: Name, kind: 'service', target: to('services', Name) })),
-  ...Nodes.map(({ Node }) => ({ name: Node, kind: 'node', target: to('nodes', Node) })),
+  ...Services.map(({ Name }) => ({ name: Name, kind: 'service', target: pageUrl('services', Name) })),
+  ...Nodes.map(({ Node }) => ({ name: Node, kind: 'node', target: pageUrl('nodes', Node) })),
   ...Containers.map(({ Name, Node }) => ({
     name: Name,
     kind: 'container',
-    target: to('nodes', Node, 'containers', Name),
+    target: pageUrl('nodes', Node, 'containers', Name),
   })),
 ];
 
 /** Returns the best matches, with exact matches first and prefix matches next. */
-function best(all: readonly Hit[], wanted: string): readonly Hit[] {
-  const rank = (name: string): number => (name === wanted ? 0 : name.startsWith(wanted) ? 1 : 2);
+function bestMatches(all: readonly Hit[], searchText: string): readonly Hit[] {
+  const rank = (name: string): number => (name === searchText ? 0 : name.startsWith(searchText) ? 1 : 2);
   return all
     .map((hit) => ({ hit, name: hit.name.toLowerCase() }))
-    .filter(({ name }) => name.includes(wanted))
+    .filter(({ name }) => name.includes(searchText))
     .sort((a, b) => rank(a.name) - rank(b.name))
     .slice(0, hitsMax)
     .map(({ hit }) => hit);
@@ -93,18 +93,18 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
   const [at, setAt] = useState(0);
   /** Whether Enter was pressed, possibly before the names were loaded. */
   const [isEntered, setEntered] = useState(false);
-  const { data, refused, renew } = useSummary();
+  const { data, error, refetch: renew } = useSummary();
   // The summary may be stale, because its blocking query returns for service and node changes but not for containers.
   useEffect(renew, []);
   const all = useMemo(() => (data === undefined ? pages() : [...hitsOf(data), ...pages()]), [data]);
-  const wanted = text.trim().toLowerCase();
-  const hits = useMemo(() => best(all, wanted), [all, wanted]);
+  const searchText = text.trim().toLowerCase();
+  const hits = useMemo(() => bestMatches(all, searchText), [all, searchText]);
   const open = (hit: Hit | undefined): void => {
     if (hit === undefined) return;
     close();
-    go(hit.target);
+    navigate(hit.target);
   };
-  const isWaiting = data === undefined && refused === undefined;
+  const isWaiting = data === undefined && error === undefined;
   useEffect(() => {
     if (isEntered && !isWaiting) open(hits[at]);
   }, [isEntered, isWaiting]);

@@ -2,33 +2,33 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 
-const said = signal('');
+const announcement = signal('');
 /** The minimum time between two throttled announcements, in ms, so that they do not interrupt each other. */
-const restMs = 5_000;
+const throttleMs = 5_000;
 let lastMs = 0;
-let waiting: ReturnType<typeof setTimeout> | undefined;
+let pendingTimer: ReturnType<typeof setTimeout> | undefined;
 
 /** Announces `text` immediately, as feedback for a user action. */
-export function say(text: string): void {
-  said.value = text;
+export function announce(text: string): void {
+  announcement.value = text;
 }
 
 /** Announces `text` after the throttle interval. A newer call replaces a pending announcement. */
-export function tell(text: string): void {
-  clearTimeout(waiting);
-  waiting = setTimeout(
+export function announceThrottled(text: string): void {
+  clearTimeout(pendingTimer);
+  pendingTimer = setTimeout(
     () => {
       lastMs = Date.now();
-      said.value = text;
+      announcement.value = text;
     },
-    Math.max(0, lastMs + restMs - Date.now()),
+    Math.max(0, lastMs + throttleMs - Date.now()),
   );
 }
 
 export function Announcer(): JSX.Element {
   return (
     <p class="sr" role="status">
-      {said.value}
+      {announcement.value}
     </p>
   );
 }

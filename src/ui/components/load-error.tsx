@@ -7,10 +7,10 @@ import { settings } from '../settings.ts';
 import { clock } from './live-time.ts';
 
 /** The delay before the loading message appears, in ms. */
-const patienceMs = 400;
+const loadingDelayMs = 400;
 
 /** The agent's error message when ACLs are disabled. */
-const aclsAreOff = 'ACL support disabled';
+const aclDisabledMessage = 'ACL support disabled';
 
 function WithoutAcls(): JSX.Element {
   return (
@@ -51,30 +51,30 @@ export function Loaded<T>(props: {
   readonly children: (data: T) => ComponentChildren;
 }): JSX.Element {
   const { live, what, rule, children } = props;
-  const { data, refused, lostSince } = live;
-  if (refused !== undefined) {
+  const { data, error, lostSince } = live;
+  if (error !== undefined) {
     return (
       <div class="pad above">
-        {refused.isDenied ? (
+        {error.isDenied ? (
           <Denied what={what} rule={rule} />
-        ) : refused.message === aclsAreOff ? (
+        ) : error.message === aclDisabledMessage ? (
           <WithoutAcls />
         ) : (
-          <p class="note">{refused.message}</p>
+          <p class="note">{error.message}</p>
         )}
       </div>
     );
   }
-  if (data === undefined) return lostSince === undefined ? <Awaited /> : <Lost since={lostSince} />;
+  if (data === undefined) return lostSince === undefined ? <Loading /> : <ConnectionLost since={lostSince} />;
   return (
     <>
-      {lostSince !== undefined && <Lost since={lostSince} />}
+      {lostSince !== undefined && <ConnectionLost since={lostSince} />}
       <div class={lostSince === undefined ? 'whole' : 'whole old'}>{children(data)}</div>
     </>
   );
 }
 
-function Lost({ since }: { readonly since: number }): JSX.Element {
+function ConnectionLost({ since }: { readonly since: number }): JSX.Element {
   return (
     <p class="lost" role="alert">
       <b>No answer since {clock(since)}.</b> Asking again; what is shown is from then.
@@ -82,10 +82,10 @@ function Lost({ since }: { readonly since: number }): JSX.Element {
   );
 }
 
-function Awaited(): JSX.Element {
+function Loading(): JSX.Element {
   const [isLong, setLong] = useState(false);
   useEffect(() => {
-    const timer = setTimeout(() => setLong(true), patienceMs);
+    const timer = setTimeout(() => setLong(true), loadingDelayMs);
     return () => clearTimeout(timer);
   }, []);
   return <p class="pad above muted">{isLong ? `Asking ${location.host}…` : ''}</p>;

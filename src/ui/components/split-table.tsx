@@ -24,8 +24,8 @@ export function Row(props: {
       aria-current={on ? 'true' : undefined}
       aria-rowindex={index}
     >
-      {cells.map(({ place, children }) => (
-        <div key={place} role={kind === 'head' ? 'columnheader' : 'cell'} class={place}>
+      {cells.map(({ place: className, children }) => (
+        <div key={className} role={kind === 'head' ? 'columnheader' : 'cell'} class={className}>
           {children}
         </div>
       ))}
@@ -33,7 +33,7 @@ export function Row(props: {
   );
 }
 
-export function Coast(props: {
+export function SplitTable(props: {
   readonly kind: string;
   readonly label: string;
   readonly head: readonly Cell[];

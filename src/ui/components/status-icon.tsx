@@ -15,7 +15,7 @@ const shapes: Readonly<Record<State, JSX.Element>> = {
   none: <circle class="line" cx="8" cy="8" r="4.5" stroke-dasharray="2.4 2.3" />,
 };
 
-export const tones: Readonly<Record<State, string>> = {
+export const stateClasses: Readonly<Record<State, string>> = {
   passing: 'ok',
   warning: 'warn',
   critical: 'crit',
@@ -25,21 +25,21 @@ export const tones: Readonly<Record<State, string>> = {
 
 export const shapeOf = (state: State): JSX.Element => shapes[state];
 
-export function Mark({ state }: { readonly state: State }): JSX.Element {
+export function StatusIcon({ state }: { readonly state: State }): JSX.Element {
   return (
-    <svg class={`mark ${tones[state]}`} viewBox="0 0 16 16" aria-hidden="true">
+    <svg class={`mark ${stateClasses[state]}`} viewBox="0 0 16 16" aria-hidden="true">
       {shapes[state]}
     </svg>
   );
 }
 
 /** A status icon in a semicircular notch of the split table's divider. */
-export function Harbour({ state }: { readonly state: State }): JSX.Element {
+export function DividerIcon({ state }: { readonly state: State }): JSX.Element {
   return (
     <svg class="harbour" viewBox="0 0 32 32" aria-hidden="true">
       <path class="bay" d="M18 3.5H16.25A12.5 12.5 0 0 0 16.25 28.5H18Z" />
       <path class="shore" d="M16.25 3A13 13 0 0 0 16.25 29" />
-      <g class={`mark ${tones[state]}`} transform="translate(8.25 8)">
+      <g class={`mark ${stateClasses[state]}`} transform="translate(8.25 8)">
         {shapes[state]}
       </g>
     </svg>
@@ -55,8 +55,8 @@ const words: Readonly<Record<State, string>> = {
 };
 
 /** The name of a state. Every state except passing is highlighted. */
-export function Word({ state }: { readonly state: State }): JSX.Element {
-  return state === 'passing' ? <>passing</> : <b class={tones[state]}>{words[state]}</b>;
+export function StatusText({ state }: { readonly state: State }): JSX.Element {
+  return state === 'passing' ? <>passing</> : <b class={stateClasses[state]}>{words[state]}</b>;
 }
 
 export function Health(props: {
@@ -68,7 +68,7 @@ export function Health(props: {
   return (
     <>
       <span class="is">
-        <Word state={state} />
+        <StatusText state={state} />
         {since !== '' && <span class="muted"> {since}</span>}
       </span>
       {line !== undefined && line !== '' && <small class={state === 'passing' ? 'calm' : ''}>{line}</small>}

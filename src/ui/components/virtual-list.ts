@@ -1,13 +1,13 @@
-import type { RefObject } from 'preact';
 /** Virtual scrolling for long lists. Only the rows near the viewport are rendered, and spacers replace the rest. */
+import type { RefObject } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 
 /** The height rendered beyond each end of the viewport, in px, so that fast scrolling shows no gap. */
-const beyondPx = 800;
+const overscanPx = 800;
 /** Lists up to this length are rendered completely, so that the browser's search finds every row. */
-const wholeMax = 200;
+const fullRenderMax = 200;
 
-export interface ListWindow {
+export interface VirtualRange {
   readonly first: number;
   /** The exclusive end index. */
   readonly last: number;
@@ -18,7 +18,7 @@ export interface ListWindow {
   readonly ref: RefObject<HTMLDivElement | null>;
 }
 
-export function useWindow(heights: readonly number[]): ListWindow {
+export function useVirtualList(heights: readonly number[]): VirtualRange {
   const ref = useRef<HTMLDivElement>(null);
   const [view, setView] = useState({ top: 0, height: 0 });
   const tops = useMemo(() => {
@@ -26,24 +26,24 @@ export function useWindow(heights: readonly number[]): ListWindow {
     for (const height of heights) sums.push(sums.at(-1)! + height);
     return sums;
   }, [heights]);
-  const isLong = heights.length > wholeMax;
+  const isLong = heights.length > fullRenderMax;
   useEffect(() => {
     if (!isLong) return undefined;
-    const look = (): void => {
+    const measure = (): void => {
       const start = ref.current?.getBoundingClientRect().top ?? 0;
       setView({ top: -start, height: innerHeight });
     };
-    look();
-    addEventListener('scroll', look, { passive: true });
-    addEventListener('resize', look);
+    measure();
+    addEventListener('scroll', measure, { passive: true });
+    addEventListener('resize', measure);
     return () => {
-      removeEventListener('scroll', look);
-      removeEventListener('resize', look);
+      removeEventListener('scroll', measure);
+      removeEventListener('resize', measure);
     };
   }, [isLong, heights]);
   if (!isLong) return { first: 0, last: heights.length, above: 0, below: 0, ref };
-  const first = rowAt(tops, view.top - beyondPx);
-  const last = Math.min(heights.length, rowAt(tops, view.top + view.height + beyondPx) + 1);
+  const first = rowAt(tops, view.top - overscanPx);
+  const last = Math.min(heights.length, rowAt(tops, view.top + view.height + overscanPx) + 1);
   return { first, last, above: tops[first]!, below: tops.at(-1)! - tops[last]!, ref };
 }
 

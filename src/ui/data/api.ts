@@ -14,7 +14,7 @@ export function setToken(secret: string): void {
 }
 
 /** The agent returned an error response. */
-export class RefusedError extends Error {
+export class ApiError extends Error {
   readonly status: number;
 
   constructor(status: number, text: string) {
@@ -29,23 +29,23 @@ export class RefusedError extends Error {
   }
 }
 
-export interface Reply {
+export interface ApiResponse {
   readonly text: string;
   /** The `X-Consul-Index` header, or 0 if the endpoint does not support blocking queries. */
   readonly index: number;
 }
 
-export async function ask(
+export async function apiRequest(
   path: string,
   options: {
     readonly method?: 'GET' | 'PUT' | 'POST' | 'DELETE';
     readonly body?: string | Uint8Array<ArrayBuffer>;
     readonly signal?: AbortSignal;
   } = {},
-): Promise<Reply> {
+): Promise<ApiResponse> {
   const { method = 'GET', body, signal: abort } = options;
   if (!isCanonicalPath(path)) {
-    throw new RefusedError(400, 'A name with an empty, "." or ".." path segment cannot be used in a URL.');
+    throw new ApiError(400, 'A name with an empty, "." or ".." path segment cannot be used in a URL.');
   }
   const response = await fetch(path, {
     method,
@@ -55,7 +55,7 @@ export async function ask(
     ...(abort === undefined ? {} : { signal: abort }),
   });
   const text = await response.text();
-  if (!response.ok) throw new RefusedError(response.status, text);
+  if (!response.ok) throw new ApiError(response.status, text);
   return { text, index: Number(response.headers.get('X-Consul-Index') ?? 0) };
 }
 

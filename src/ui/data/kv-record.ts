@@ -10,9 +10,9 @@ export interface KvRecord {
   readonly session: string;
 }
 
-export function parseKv(answer: string): KvRecord {
+export function parseKv(responseText: string): KvRecord {
   // The flags are quoted, because JSON.parse would round values beyond 2^53.
-  const exact = answer.replace(/"Flags":\s*(\d+)/g, '"Flags":"$1"');
+  const exact = responseText.replace(/"Flags":\s*(\d+)/g, '"Flags":"$1"');
   const [entry] = JSON.parse(exact) as readonly {
     readonly Key: string;
     readonly Value: string | null;

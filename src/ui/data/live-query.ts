@@ -5,38 +5,38 @@
  */
 import { effect, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
-import { ask, RefusedError, token, withQuery } from './api.ts';
+import { apiRequest, ApiError, token, withQuery } from './api.ts';
 
 /** The wait of a blocking query, in seconds. Proxies often close idle connections after a minute. */
 const waitS = 50;
 /** The minimum delay between queries, in ms, so that a busy cluster does not cause constant rendering. */
-const restMs = 300;
+const minDelayMs = 300;
 /** The polling interval for endpoints without blocking queries, in ms. */
 const pollMs = 10_000;
 /**
  * The polling interval for data that rarely changes, in ms. It keeps the load of 50 open pages on an agent negligible.
  */
-const settledMs = 60_000;
-const settledPaths: readonly string[] = ['/v1/agent/self', '/v1/catalog/datacenters'];
+const slowPollMs = 60_000;
+const slowPollPaths: readonly string[] = ['/v1/agent/self', '/v1/catalog/datacenters'];
 /** The initial and the maximum backoff after a failure, in ms. */
 const retryFirstMs = 500;
 const retryMaxMs = 8_000;
 /** The retry delay after a 4xx response, in ms. The permission may have been granted in the meantime. */
-const refusedMs = 10_000;
+const errorRetryMs = 10_000;
 
 export interface Live<T> {
   readonly data?: T;
   /** The agent's error response. If it is set, there is no data. */
-  readonly refused?: RefusedError;
+  readonly error?: ApiError;
   /** The wall-clock time since which the agent has been unreachable, in ms. */
   readonly lostSince?: number;
 }
 
-class Feed {
+class LiveQuery {
   readonly live: Signal<Live<unknown>> = signal({});
   readonly #path: string;
   readonly #parse: (text: string) => unknown;
-  #users = 0;
+  #subscribers = 0;
   #run: AbortController | undefined;
   #wake: () => void = () => undefined;
 
@@ -46,43 +46,43 @@ class Feed {
   }
 
   get isUsed(): boolean {
-    return this.#users > 0;
+    return this.#subscribers > 0;
   }
 
-  use(): () => void {
-    this.#users++;
-    this.look();
+  subscribe(): () => void {
+    this.#subscribers++;
+    this.updateRunning();
     return () => {
-      this.#users--;
+      this.#subscribers--;
       // The query is stopped after a delay, because users often return to a page immediately.
-      setTimeout(() => this.look(), restMs);
+      setTimeout(() => this.updateRunning(), minDelayMs);
     };
   }
 
   /** Starts or stops the query, depending on the tab's visibility and the number of subscribers. */
-  look(): void {
-    const isWanted = this.#users > 0 && !document.hidden;
+  updateRunning(): void {
+    const isWanted = this.#subscribers > 0 && !document.hidden;
     if (isWanted && this.#run === undefined) {
       this.#run = new AbortController();
-      void this.#ask(this.#run.signal);
-    } else if (!isWanted) this.#end();
+      void this.#runQueries(this.#run.signal);
+    } else if (!isWanted) this.#stop();
   }
 
   /** Discards the data and queries again, for example after the token changes. */
   restart(): void {
-    this.#end();
+    this.#stop();
     this.live.value = {};
-    this.look();
+    this.updateRunning();
   }
 
   /**
    * Queries again immediately and keeps the current data meanwhile. It detects changes that do not wake a blocking
    * query.
    */
-  renew(): void {
+  refetch(): void {
     if (this.live.peek().data === undefined) return;
-    this.#end();
-    this.look();
+    this.#stop();
+    this.updateRunning();
   }
 
   /** Skips the rest of the delay before the next query. */
@@ -90,30 +90,30 @@ class Feed {
     this.#wake();
   }
 
-  #end(): void {
+  #stop(): void {
     this.#run?.abort();
     this.#run = undefined;
   }
 
-  async #ask(abort: AbortSignal): Promise<void> {
+  async #runQueries(abort: AbortSignal): Promise<void> {
     let index = 0;
     let retryMs = retryFirstMs;
     while (!abort.aborted) {
-      let pauseMs = restMs;
+      let pauseMs = minDelayMs;
       try {
         const path = index > 0 ? withQuery(withQuery(this.#path, 'index', index), 'wait', `${waitS}s`) : this.#path;
-        const reply = await ask(path, { signal: abort });
-        this.live.value = { data: this.#parse(reply.text) };
+        const response = await apiRequest(path, { signal: abort });
+        this.live.value = { data: this.#parse(response.text) };
         retryMs = retryFirstMs;
         // An index that went backwards means that the agent restarted, so the next query does not block.
-        index = reply.index < index ? 0 : reply.index;
-        if (reply.index === 0) pauseMs = settledPaths.includes(this.#path) ? settledMs : pollMs;
+        index = response.index < index ? 0 : response.index;
+        if (response.index === 0) pauseMs = slowPollPaths.includes(this.#path) ? slowPollMs : pollMs;
       } catch (error) {
         if (abort.aborted) return;
         index = 0;
-        if (error instanceof RefusedError && error.status < 500) {
-          this.live.value = { refused: error };
-          pauseMs = refusedMs;
+        if (error instanceof ApiError && error.status < 500) {
+          this.live.value = { error };
+          pauseMs = errorRetryMs;
         } else {
           const { data, lostSince = Date.now() } = this.live.value;
           this.live.value = { ...(data === undefined ? {} : { data }), lostSince };
@@ -130,44 +130,48 @@ class Feed {
   }
 }
 
-const feeds = new Map<string, Feed>();
+const queries = new Map<string, LiveQuery>();
 /** The maximum number of cached queries. Their last responses let a revisited page render immediately. */
-const feedsMax = 60;
+const cachedQueriesMax = 60;
 
-function feedOf(path: string, parse: (text: string) => unknown): Feed {
-  let feed = feeds.get(path);
-  if (feed === undefined) {
-    feed = new Feed(path, parse);
-    feeds.set(path, feed);
-    if (feeds.size > feedsMax) {
-      const idle = [...feeds].find(([, { isUsed }]) => !isUsed);
-      if (idle !== undefined) feeds.delete(idle[0]);
+function queryFor(path: string, parse: (text: string) => unknown): LiveQuery {
+  let query = queries.get(path);
+  if (query === undefined) {
+    query = new LiveQuery(path, parse);
+    queries.set(path, query);
+    if (queries.size > cachedQueriesMax) {
+      const idle = [...queries].find(([, { isUsed }]) => !isUsed);
+      if (idle !== undefined) queries.delete(idle[0]);
     }
   }
-  return feed;
+  return query;
 }
 
 document.addEventListener('visibilitychange', () => {
-  for (const feed of feeds.values()) feed.look();
+  for (const query of queries.values()) query.updateRunning();
 });
 let lastToken = token.peek();
 effect(() => {
   if (token.value === lastToken) return;
   lastToken = token.value;
-  for (const feed of feeds.values()) feed.restart();
+  for (const query of queries.values()) query.restart();
 });
 
 /** Returns the current response and re-renders the component for each new one. Without a path, no request is sent. */
 export function useLive<T>(
   path: string | undefined,
   parse: (text: string) => unknown = JSON.parse,
-): Live<T> & { refresh(): void; readonly renew: () => void } {
-  const feed = useMemo(() => (path ? feedOf(path, parse) : undefined), [path]);
-  useEffect(() => feed?.use(), [feed]);
-  return { ...(feed?.live.value as Live<T> | undefined), refresh: () => feed?.refresh(), renew: () => feed?.renew() };
+): Live<T> & { refresh(): void; readonly refetch: () => void } {
+  const query = useMemo(() => (path ? queryFor(path, parse) : undefined), [path]);
+  useEffect(() => query?.subscribe(), [query]);
+  return {
+    ...(query?.live.value as Live<T> | undefined),
+    refresh: () => query?.refresh(),
+    refetch: () => query?.refetch(),
+  };
 }
 
 /** Refreshes the query for `path`, for example after a write from this page. */
 export function refresh(path: string): void {
-  feeds.get(path)?.refresh();
+  queries.get(path)?.refresh();
 }

@@ -1,9 +1,9 @@
 /** Checks whether this tab's token has write access, so that pages can hide buttons that would fail. */
 import { useEffect, useState } from 'preact/hooks';
 import { datacenter } from '../router.ts';
-import { ask, token } from './api.ts';
+import { apiRequest, token } from './api.ts';
 
-export interface Right {
+export interface Permission {
   /** `key`, `acl`, `intention`, `session`, `query`, `operator`, … */
   readonly resource: string;
   readonly segment?: string;
@@ -13,8 +13,8 @@ export interface Right {
  * Returns true unless the agent denies the permission. If the check itself fails, a forbidden write still fails later
  * with its own error.
  */
-export function useMayWrite({ resource, segment = '' }: Right): boolean {
-  const [may, setMay] = useState(true);
+export function useCanWrite({ resource, segment = '' }: Permission): boolean {
+  const [canWrite, setCanWrite] = useState(true);
   const secret = token.value;
   const dc = datacenter.value;
   useEffect(() => {
@@ -22,16 +22,16 @@ export function useMayWrite({ resource, segment = '' }: Right): boolean {
     const body = JSON.stringify([
       { Resource: resource, Access: 'write', ...(segment === '' ? {} : { Segment: segment }) },
     ]);
-    ask(`/v1/internal/acl/authorize?dc=${encodeURIComponent(dc)}`, { method: 'POST', body }).then(
+    apiRequest(`/v1/internal/acl/authorize?dc=${encodeURIComponent(dc)}`, { method: 'POST', body }).then(
       ({ text }) => {
-        const [answer] = JSON.parse(text) as readonly { readonly Allow: boolean }[];
-        if (isCurrent) setMay(answer?.Allow !== false);
+        const [result] = JSON.parse(text) as readonly { readonly Allow: boolean }[];
+        if (isCurrent) setCanWrite(result?.Allow !== false);
       },
-      () => isCurrent && setMay(true),
+      () => isCurrent && setCanWrite(true),
     );
     return () => {
       isCurrent = false;
     };
   }, [resource, segment, secret, dc]);
-  return may;
+  return canWrite;
 }

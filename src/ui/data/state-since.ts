@@ -4,27 +4,27 @@
  */
 import type { State } from '../../views/index.ts';
 
-interface Seen {
+interface Observation {
   readonly state: State;
   readonly sinceMs: number | undefined;
 }
 
 /** The maximum number of tracked instances. Beyond it, the tracker is cleared. */
-export const seenMax = 20_000;
+export const trackedMax = 20_000;
 
-export class Turned {
-  readonly #seen = new Map<string, Seen>();
+export class StateChangeTracker {
+  readonly #observations = new Map<string, Observation>();
 
   /**
    * Records the current state of an instance.
    * @returns the time of its last state change, or undefined if no change was observed.
    */
-  note(instance: string, state: State, nowMs: number): number | undefined {
-    const before = this.#seen.get(instance);
+  record(instance: string, state: State, nowMs: number): number | undefined {
+    const before = this.#observations.get(instance);
     if (before?.state === state) return before.sinceMs;
     const sinceMs = before === undefined ? undefined : nowMs;
-    if (this.#seen.size >= seenMax && before === undefined) this.#seen.clear();
-    this.#seen.set(instance, { state, sinceMs });
+    if (this.#observations.size >= trackedMax && before === undefined) this.#observations.clear();
+    this.#observations.set(instance, { state, sinceMs });
     return sinceMs;
   }
 }

@@ -1,6 +1,6 @@
 /** Computes the timeline lanes, which show the states of each of a host's services over the last hour. */
 import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
-import { byTrouble, checksByService, type State, stateOf, worstOf } from '../../views/index.ts';
+import { bySeverity, checksByService, type State, stateOf, worstOf } from '../../views/index.ts';
 
 interface Segment {
   readonly state: string;
@@ -23,34 +23,34 @@ export interface Lane {
 export function lanesOf(events: readonly TimelineEvent[], checks: readonly HealthCheck[]): readonly Lane[] {
   const lanes = new Map<
     string,
-    { id: string; name: string; container: string; hasTurned: boolean; segments: Segment[] }
+    { id: string; name: string; container: string; hasChanged: boolean; segments: Segment[] }
   >();
-  for (const { kind, serviceId, service, container, at, to: turnedTo } of events) {
+  for (const { kind, serviceId, service, container, at, to: newState } of events) {
     if (serviceId === '') continue;
-    const lane = lanes.get(serviceId) ?? { id: serviceId, name: service, container, hasTurned: false, segments: [] };
+    const lane = lanes.get(serviceId) ?? { id: serviceId, name: service, container, hasChanged: false, segments: [] };
     lanes.set(serviceId, lane);
     const open = lane.segments.at(-1);
     if (open !== undefined) lane.segments[lane.segments.length - 1] = { ...open, to: Math.min(open.to, at) };
-    if (kind === 'turned') lane.hasTurned = true;
-    const state = kind === 'turned' ? (turnedTo ?? '') : (open?.state ?? 'passing');
+    if (kind === 'turned') lane.hasChanged = true;
+    const state = kind === 'turned' ? (newState ?? '') : (open?.state ?? 'passing');
     if (kind !== 'gone') lane.segments.push({ state, from: at, to: Number.MAX_SAFE_INTEGER });
   }
   const checksOf = checksByService(checks);
   for (const [id, lane] of lanes) {
     // A service without a recorded state change has had its current state since it was registered.
-    if (lane.hasTurned) continue;
+    if (lane.hasChanged) continue;
     const state = worstOf(checksOf(id).map(({ Status }) => stateOf(Status)));
     lane.segments = lane.segments.map((segment) => ({ ...segment, state }));
   }
-  const named = new Map<string, number>();
-  for (const { name } of lanes.values()) named.set(name, (named.get(name) ?? 0) + 1);
+  const nameCounts = new Map<string, number>();
+  for (const { name } of lanes.values()) nameCounts.set(name, (nameCounts.get(name) ?? 0) + 1);
   const lastOf = ({ segments }: Lane): State => stateOf(segments.at(-1)?.state ?? '');
   return [...lanes.values()]
     .filter(({ segments }) => segments.length > 0)
     .map(({ id, name, container, segments }) => ({
       id,
-      label: named.get(name) === 1 ? name : container || id,
+      label: nameCounts.get(name) === 1 ? name : container || id,
       segments,
     }))
-    .sort((a, b) => byTrouble(lastOf(a), lastOf(b)));
+    .sort((a, b) => bySeverity(lastOf(a), lastOf(b)));
 }

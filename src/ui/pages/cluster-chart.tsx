@@ -4,23 +4,23 @@
  */
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { byTrouble } from '../../views/index.ts';
-import { shapeOf, tones } from '../components/status-icon.tsx';
-import type { ServiceLine } from '../data/service-row.ts';
-import { go, to } from '../router.ts';
+import { bySeverity } from '../../views/index.ts';
+import { shapeOf, stateClasses } from '../components/status-icon.tsx';
+import type { ServiceRow } from '../data/service-row.ts';
+import { navigate, pageUrl } from '../router.ts';
 
 const height = 164;
 /** The y coordinate of the baseline, above the axis letters, in px. */
-const floor = height - 16;
+const baseline = height - 16;
 /** The minimum width of a point, in px. Services are grouped into one point if it would be narrower. */
 const pointPx = 3;
 /** The maximum number of labels that stay legible. */
 const namesMax = 12;
 const nameGapPx = 18;
 /** The maximum number of markers for failing services. More would merge into a line. */
-const marksMax = 500;
+const markersMax = 500;
 
-export function Profile({ services }: { readonly services: readonly ServiceLine[] }): JSX.Element {
+export function ClusterChart({ services }: { readonly services: readonly ServiceRow[] }): JSX.Element {
   const frame = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
   useEffect(() => {
@@ -40,22 +40,23 @@ function Drawing({
   services,
   width,
 }: {
-  readonly services: readonly ServiceLine[];
+  readonly services: readonly ServiceRow[];
   readonly width: number;
 }): JSX.Element {
   const group = Math.ceil((pointPx * services.length) / width);
   const step = (width * group) / services.length;
-  const top = ({ instances }: ServiceLine): number => floor - 2 - Math.min(60, 10 * Math.log2(Math.max(1, instances)));
+  const top = ({ instances }: ServiceRow): number =>
+    baseline - 2 - Math.min(60, 10 * Math.log2(Math.max(1, instances)));
   const points = Array.from({ length: Math.ceil(services.length / group) }, (_, index): readonly [number, number] => [
     (index + 0.5) * step,
     Math.min(...services.slice(index * group, (index + 1) * group).map(top)),
   ]);
-  const line = coastline(points, width);
-  const trouble = services
+  const line = smoothPath(points, width);
+  const failing = services
     .map((service, index) => ({ service, index }))
     .filter(({ service }) => service.state !== 'passing')
-    .sort((a, b) => byTrouble(a.service.state, b.service.state));
-  const named = spread(trouble, services.length).sort((a, b) => a.index - b.index);
+    .sort((a, b) => bySeverity(a.service.state, b.service.state));
+  const labelled = chooseLabels(failing, services.length).sort((a, b) => a.index - b.index);
   let taken = -nameGapPx;
   return (
     <svg
@@ -72,24 +73,26 @@ function Drawing({
           {letter}
         </text>
       ))}
-      {trouble.slice(0, marksMax).map(({ service, index }) => {
+      {failing.slice(0, markersMax).map(({ service, index }) => {
         const [x, y] = points[Math.floor(index / group)]!;
-        return <circle key={service.name} class={tones[service.state]} cx={x} cy={y} r={2} fill="currentColor" />;
+        return (
+          <circle key={service.name} class={stateClasses[service.state]} cx={x} cy={y} r={2} fill="currentColor" />
+        );
       })}
-      {named.map(({ service, index }) => {
+      {labelled.map(({ service, index }) => {
         const [x, y] = points[Math.floor(index / group)]!;
         const left = Math.max(x, taken + nameGapPx);
         taken = left;
-        const isLate = left > width - 110;
-        const target = to('services', service.name);
+        const isNearRightEdge = left > width - 110;
+        const target = pageUrl('services', service.name);
         return (
           <a
             key={service.name}
             href={target}
-            class={tones[service.state]}
+            class={stateClasses[service.state]}
             onClick={(event) => {
               event.preventDefault();
-              go(target);
+              navigate(target);
             }}
           >
             <path class="rhumb" d={`M${x.toFixed(1)} ${(y - 9).toFixed(1)}L${left.toFixed(1)} 76`} fill="none" />
@@ -97,17 +100,17 @@ function Drawing({
               {shapeOf(service.state)}
             </g>
             <text
-              transform={`translate(${left.toFixed(1)} 72) rotate(${isLate ? 50 : -50})`}
-              text-anchor={isLate ? 'end' : undefined}
+              transform={`translate(${left.toFixed(1)} 72) rotate(${isNearRightEdge ? 50 : -50})`}
+              text-anchor={isNearRightEdge ? 'end' : undefined}
             >
               {service.name.length > 18 ? `${service.name.slice(0, 17)}…` : service.name}
             </text>
           </a>
         );
       })}
-      {trouble.length > namesMax && (
+      {failing.length > namesMax && (
         <text class="letter" x={width - 90} y={14}>
-          and {trouble.length - namesMax} more
+          and {failing.length - namesMax} more
         </text>
       )}
     </svg>
@@ -118,10 +121,10 @@ function Drawing({
  * Chooses the failing services to label. It prefers those that are spaced apart, so that labels spread across the
  * chart, and then fills up in order.
  */
-function spread<T extends { readonly index: number }>(trouble: readonly T[], all: number): T[] {
+function chooseLabels<T extends { readonly index: number }>(failing: readonly T[], all: number): T[] {
   const chosen: T[] = [];
   for (const gap of [all / (2 * namesMax), 0]) {
-    for (const each of trouble) {
+    for (const each of failing) {
       if (chosen.length === namesMax) return chosen;
       if (chosen.includes(each)) continue;
       if (chosen.every(({ index }) => Math.abs(index - each.index) >= gap)) chosen.push(each);
@@ -131,7 +134,7 @@ function spread<T extends { readonly index: number }>(trouble: readonly T[], all
 }
 
 /** Builds a smooth SVG path. Midway between two points, the curve is tangent to the straight line between them. */
-function coastline(points: readonly (readonly [number, number])[], width: number): string {
+function smoothPath(points: readonly (readonly [number, number])[], width: number): string {
   const curves = points.map(([x, y], index) => {
     const [nextX, nextY] = points[index + 1] ?? [width, y];
     return `Q${x.toFixed(1)} ${y.toFixed(1)} ${((x + nextX) / 2).toFixed(1)} ${((y + nextY) / 2).toFixed(1)}`;
@@ -140,7 +143,7 @@ function coastline(points: readonly (readonly [number, number])[], width: number
 }
 
 /** Returns the initial letters for the axis, omitting those that would overlap. */
-function letters(services: readonly ServiceLine[], width: number): readonly { letter: string; x: number }[] {
+function letters(services: readonly ServiceRow[], width: number): readonly { letter: string; x: number }[] {
   const found: { letter: string; x: number }[] = [];
   const seen = new Set<string>();
   let free = 4;

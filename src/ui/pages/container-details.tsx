@@ -5,16 +5,24 @@
 import type { JSX } from 'preact';
 import type { TimelineEvent } from '../../model/index.ts';
 import type { Decision } from '../../registrator/index.ts';
-import { applyLine, capital, happened, type HostLine, hostPort, justBefore, snippetOf } from '../../views/index.ts';
-import { Copy } from '../components/copy-button.tsx';
+import {
+  composeUpCommand,
+  capitalize,
+  describeEvent,
+  type HostRow,
+  hostPort,
+  precedingEvents,
+  snippetOf,
+} from '../../views/index.ts';
+import { CopyButton } from '../components/copy-button.tsx';
 import { age, clock } from '../components/live-time.ts';
-import { Mark, Word } from '../components/status-icon.tsx';
-import { to } from '../router.ts';
+import { StatusIcon, StatusText } from '../components/status-icon.tsx';
+import { pageUrl } from '../router.ts';
 import { settings } from '../settings.ts';
-import { Reach } from './query-examples.tsx';
+import { QueryExamples } from './query-examples.tsx';
 
-export function Explain(props: {
-  readonly line: HostLine;
+export function ContainerDetails(props: {
+  readonly line: HostRow;
   readonly node: string;
   readonly events: readonly TimelineEvent[];
 }): JSX.Element {
@@ -28,7 +36,7 @@ export function Explain(props: {
         {back}
         <h2 class="sea-name">{name}</h2>
         <p>
-          <Mark state={line.state} /> <Word state={line.state} />{' '}
+          <StatusIcon state={line.state} /> <StatusText state={line.state} />{' '}
           {line.since !== undefined && (
             <span class="muted">
               since {clock(line.since)}, {age(line.since)}
@@ -50,7 +58,7 @@ export function Explain(props: {
             it one:
           </p>
           <div class="snip">
-            <Copy
+            <CopyButton
               text={
                 line.container
                   ? 'SERVICE_CHECK_HTTP: /health'
@@ -60,12 +68,12 @@ export function Explain(props: {
           </div>
         </section>
       )}
-      <JustBefore line={line} events={events} node={node} />
+      <PrecedingEvents line={line} events={events} node={node} />
       <section>
         <h3>Ask for it</h3>
-        <Reach name={name} />
+        <QueryExamples name={name} />
         <p class="muted">
-          <a href={to('services', name)}>All instances of {name}</a>
+          <a href={pageUrl('services', name)}>All instances of {name}</a>
           {line.state === 'critical' && '. This one is left out of the answers while it is critical.'}
         </p>
       </section>
@@ -86,7 +94,7 @@ export function Explain(props: {
 
 const Back = ({ node }: { readonly node: string }): JSX.Element => (
   <p class="back">
-    <a href={to('nodes', node)}>All containers of {node}</a>
+    <a href={pageUrl('nodes', node)}>All containers of {node}</a>
   </p>
 );
 
@@ -94,7 +102,7 @@ const Back = ({ node }: { readonly node: string }): JSX.Element => (
  * The panel for a container without a row, which is reached from a bookmark or the timeline.
  * @param props.reason Why the container is intentionally excluded, if it is.
  */
-export function NotHere(props: {
+export function MissingContainer(props: {
   readonly name: string;
   readonly node: string;
   readonly reason: string | undefined;
@@ -106,13 +114,13 @@ export function NotHere(props: {
       <h2 class="sea-name">{name.replace(/^=/, '')}</h2>
       <p>{reason === undefined ? 'It does not run here.' : `Left out on purpose: ${reason}.`}</p>
       <p class="muted">
-        <a href={to('nodes', node, 'timeline')}>What happened on {node}</a>
+        <a href={pageUrl('nodes', node, 'timeline')}>What happened on {node}</a>
       </p>
     </div>
   );
 }
 
-function Reason({ decision, line }: { readonly decision: Decision; readonly line: HostLine }): JSX.Element {
+function Reason({ decision, line }: { readonly decision: Decision; readonly line: HostRow }): JSX.Element {
   const { what, value, because, set } = decision;
   return (
     <details>
@@ -126,8 +134,8 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
         {set.length === 0 && 'Nothing changes this one.'}
         {set.map((setting) => (
           <div key={setting.name + (setting.effect ?? '')}>
-            {setting.effect !== undefined && <p class="muted">{capital(setting.effect)}:</p>}
-            <Copy text={snippetOf(setting, line.container!)} />
+            {setting.effect !== undefined && <p class="muted">{capitalize(setting.effect)}:</p>}
+            <CopyButton text={snippetOf(setting, line.container!)} />
           </div>
         ))}
       </div>
@@ -135,17 +143,17 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
   );
 }
 
-function NotRegistered({ line, back }: { readonly line: HostLine; readonly back: JSX.Element }): JSX.Element {
+function NotRegistered({ line, back }: { readonly line: HostRow; readonly back: JSX.Element }): JSX.Element {
   const container = line.container!;
   const { reason, hint, set } = line.skipped!;
-  const apply = applyLine(container);
+  const apply = composeUpCommand(container);
   return (
     <>
       <div>
         {back}
         <h2>{container.name}</h2>
         <p>
-          <Mark state="none" /> <b>not registered</b>{' '}
+          <StatusIcon state="none" /> <b>not registered</b>{' '}
           {line.since !== undefined && <span class="muted">since it started at {clock(line.since)}</span>}
         </p>
       </div>
@@ -153,20 +161,20 @@ function NotRegistered({ line, back }: { readonly line: HostLine; readonly back:
         <h3>Why</h3>
         <p>
           {line.port === '' ? '' : `Port ${line.port}: `}
-          {line.port === '' ? capital(reason) : reason}.
+          {line.port === '' ? capitalize(reason) : reason}.
         </p>
       </section>
       {set.length === 0 && (
         <section>
           <h3>To change it</h3>
-          <p>{capital(hint)}.</p>
+          <p>{capitalize(hint)}.</p>
         </section>
       )}
       {set.map((setting, index) => (
         <section key={setting.name + index}>
           <h3>{setting.effect === undefined ? 'To change it' : `This ${setting.effect}`}</h3>
           <div class="snip">
-            <Copy text={snippetOf(setting, container)} />
+            <CopyButton text={snippetOf(setting, container)} />
           </div>
         </section>
       ))}
@@ -174,7 +182,7 @@ function NotRegistered({ line, back }: { readonly line: HostLine; readonly back:
         <section>
           <h3>Then</h3>
           <p>
-            <Copy text={apply} />
+            <CopyButton text={apply} />
           </p>
         </section>
       )}
@@ -183,7 +191,7 @@ function NotRegistered({ line, back }: { readonly line: HostLine; readonly back:
   );
 }
 
-function Notes({ line }: { readonly line: HostLine }): JSX.Element | null {
+function Notes({ line }: { readonly line: HostRow }): JSX.Element | null {
   const notes = line.container?.notes ?? [];
   if (notes.length === 0) return null;
   return (
@@ -191,7 +199,7 @@ function Notes({ line }: { readonly line: HostLine }): JSX.Element | null {
       <h3>Worth a look</h3>
       <ul class="lines">
         {notes.map((note) => (
-          <li key={note}>{capital(note)}</li>
+          <li key={note}>{capitalize(note)}</li>
         ))}
       </ul>
     </section>
@@ -202,20 +210,20 @@ function Notes({ line }: { readonly line: HostLine }): JSX.Element | null {
  * Lists the host's events shortly before the check changed state, nearest first. The wording does not claim that they
  * caused the change.
  */
-function JustBefore(props: {
-  readonly line: HostLine;
+function PrecedingEvents(props: {
+  readonly line: HostRow;
   readonly events: readonly TimelineEvent[];
   readonly node: string;
 }): JSX.Element | null {
   const { line, events, node } = props;
-  const before = line.state === 'passing' ? [] : justBefore(line.service?.id ?? line.own?.ID ?? '', events);
+  const before = line.state === 'passing' ? [] : precedingEvents(line.service?.id ?? line.own?.ID ?? '', events);
   if (before.length === 0) return null;
   return (
     <section>
       <h3>Just before</h3>
       {before.map(({ event, seconds }) => (
         <p key={event.index}>
-          {event.container || event.service} {happened(event)} {seconds} s earlier.
+          {event.container || event.service} {describeEvent(event)} {seconds} s earlier.
         </p>
       ))}
       <p>

@@ -3,9 +3,9 @@
  * resulting row.
  */
 import type { JSX } from 'preact';
-import { Copy } from '../components/copy-button.tsx';
-import { Coast, Row } from '../components/split-table.tsx';
-import { Harbour } from '../components/status-icon.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { SplitTable, Row } from '../components/split-table.tsx';
+import { DividerIcon } from '../components/status-icon.tsx';
 
 const compose = `services:
   hello:
@@ -15,11 +15,11 @@ const compose = `services:
       SERVICE_NAME: hello
       SERVICE_CHECK_HTTP: /`;
 
-export function FirstStart({ title, address }: { readonly title: JSX.Element; readonly address: string }): JSX.Element {
+export function EmptyHost({ title, address }: { readonly title: JSX.Element; readonly address: string }): JSX.Element {
   return (
     <div class="list">
       {title}
-      <Coast
+      <SplitTable
         kind="host"
         label="Containers and their services"
         head={[
@@ -41,13 +41,13 @@ export function FirstStart({ title, address }: { readonly title: JSX.Element; re
                   <div>
                     <p class="label">Type this in a shell</p>
                     <div class="snip">
-                      <Copy text="docker run -d --name hello -p 8080:80 nginx" />
+                      <CopyButton text="docker run -d --name hello -p 8080:80 nginx" />
                     </div>
                   </div>
                   <div>
                     <p class="label">or add it to a compose file, with a name and a check of your own</p>
                     <div class="snip">
-                      <Copy text={compose} />
+                      <CopyButton text={compose} />
                     </div>
                   </div>
                   <p class="label">Then a line like this appears within a second, with its reasons:</p>
@@ -75,7 +75,7 @@ export function FirstStart({ title, address }: { readonly title: JSX.Element; re
                 place: 'name',
                 children: (
                   <>
-                    <Harbour state="passing" />
+                    <DividerIcon state="passing" />
                     <b>nginx</b>
                     <small>named after the image</small>
                   </>
@@ -102,7 +102,7 @@ export function FirstStart({ title, address }: { readonly title: JSX.Element; re
             ]}
           />
         </div>
-      </Coast>
+      </SplitTable>
     </div>
   );
 }

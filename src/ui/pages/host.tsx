@@ -4,29 +4,29 @@ import { useEffect, useMemo } from 'preact/hooks';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../http/index.ts';
 import type { HealthCheck, NodeService } from '../../model/index.ts';
 import {
-  byTrouble,
-  capital,
+  bySeverity,
+  capitalize,
   count,
   countStates,
-  gist,
-  type HostLine,
+  summarizeOutput,
+  type HostRow,
   hostPort,
   hostView,
   type HostView,
-  sentenceOf,
-  some,
+  summarizeHost,
+  formatList,
 } from '../../views/index.ts';
-import { Copy } from '../components/copy-button.tsx';
-import { tell } from '../components/live-region.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { announceThrottled } from '../components/live-region.tsx';
 import { age } from '../components/live-time.ts';
 import { Loaded } from '../components/load-error.tsx';
-import { Coast, Row } from '../components/split-table.tsx';
-import { Harbour, Health, Mark } from '../components/status-icon.tsx';
-import { useWindow } from '../components/virtual-list.ts';
+import { SplitTable, Row } from '../components/split-table.tsx';
+import { DividerIcon, Health, StatusIcon } from '../components/status-icon.tsx';
+import { useVirtualList } from '../components/virtual-list.ts';
 import { useLive } from '../data/live-query.ts';
-import { go, to } from '../router.ts';
-import { Explain, NotHere } from './container-details.tsx';
-import { FirstStart } from './empty-host.tsx';
+import { navigate, pageUrl } from '../router.ts';
+import { ContainerDetails, MissingContainer } from './container-details.tsx';
+import { EmptyHost } from './empty-host.tsx';
 
 const agentRule = 'agent_prefix "" { policy = "read" }';
 const head = [
@@ -61,13 +61,13 @@ export function HostPage(props: { readonly node: string; readonly selected: stri
           nodeAddress: self.data?.Member.Addr ?? '',
         });
         const name = self.data?.Config.NodeName ?? props.node;
-        return <HostCoast {...props} name={name} view={view} lines={lines} events={timeline.data?.events ?? []} />;
+        return <HostTable {...props} name={name} view={view} lines={lines} events={timeline.data?.events ?? []} />;
       }}
     </Loaded>
   );
 }
 
-function HostCoast(props: {
+function HostTable(props: {
   readonly node: string;
   readonly name: string;
   readonly selected: string;
@@ -76,13 +76,13 @@ function HostCoast(props: {
   readonly events: TimelineView['events'];
 }): JSX.Element {
   const { name, selected, view, lines: shown } = props;
-  const { lines, meant, ended } = shown;
-  const at = selected === '' ? 0 : lineOf(lines, selected);
+  const { rows: lines, meant: excluded, ended } = shown;
+  const at = selected === '' ? 0 : selectedRowIndex(lines, selected);
   const line = lines[at];
   const heights = useMemo(() => lines.map(() => rowPx), [lines]);
-  const { first, last, above, below, ref } = useWindow(heights);
-  const sentence = sentenceOf(shown, view.engines.length > 0);
-  useEffect(() => tell(sentence), [sentence]);
+  const { first, last, above, below, ref } = useVirtualList(heights);
+  const sentence = summarizeHost(shown, view.engines.length > 0);
+  useEffect(() => announceThrottled(sentence), [sentence]);
   const address = view.hostAddress.ipv4 ?? view.hostAddress.ipv6;
   const title = (
     <div class="title">
@@ -112,18 +112,18 @@ function HostCoast(props: {
       </p>
     </div>
   );
-  if (lines.length === 0) return <FirstStart title={title} address={address ?? 'ADDRESS'} />;
+  if (lines.length === 0) return <EmptyHost title={title} address={address ?? 'ADDRESS'} />;
   return (
     <div class={selected === '' ? 'split' : 'split detail'}>
       <div class="list">
         {title}
-        <Coast kind="host" label="Containers and their services, problems first, then newest" head={head}>
+        <SplitTable kind="host" label="Containers and their services, problems first, then newest" head={head}>
           <div ref={ref} class="rest" role="presentation" style={{ height: `${above}px` }} />
           {lines.slice(first, last).map((each, index) => (
-            <HostRow key={each.key} line={each} node={name} on={first + index === at} />
+            <HostTableRow key={each.key} line={each} node={name} on={first + index === at} />
           ))}
           <div class="rest" role="presentation" style={{ height: `${below}px` }} />
-          {(meant.length > 0 || ended > 0) && (
+          {(excluded.length > 0 || ended > 0) && (
             <Row
               cells={[
                 { place: 'land' },
@@ -132,11 +132,11 @@ function HostCoast(props: {
                   place: 'name wide last',
                   children: (
                     <div class="muted">
-                      {meant.length > 0 && (
+                      {excluded.length > 0 && (
                         <details>
-                          <summary>Left out on purpose: {some(meant.map((each) => each.name))}</summary>
+                          <summary>Left out on purpose: {formatList(excluded.map((each) => each.name))}</summary>
                           <ul>
-                            {meant.map((each) => (
+                            {excluded.map((each) => (
                               <li key={each.name}>
                                 {each.name}: {each.reason}
                               </li>
@@ -151,13 +151,17 @@ function HostCoast(props: {
               ]}
             />
           )}
-        </Coast>
+        </SplitTable>
       </div>
       <aside class="panel follows" aria-label="Explanation">
         {line === undefined ? (
-          <NotHere name={selected} node={name} reason={meant.find((each) => each.name === selected)?.reason} />
+          <MissingContainer
+            name={selected}
+            node={name}
+            reason={excluded.find((each) => each.name === selected)?.reason}
+          />
         ) : (
-          <Explain line={line} node={name} events={props.events} />
+          <ContainerDetails line={line} node={name} events={props.events} />
         )}
       </aside>
     </div>
@@ -168,25 +172,25 @@ function HostCoast(props: {
  * Returns the index of the selected row. If that port is gone it returns the container's first row, and if the
  * container is gone it returns -1.
  */
-function lineOf(lines: readonly HostLine[], selected: string): number {
+function selectedRowIndex(lines: readonly HostRow[], selected: string): number {
   const at = lines.findIndex(({ key }) => key === selected);
   return at >= 0 ? at : lines.findIndex(({ container }) => container?.name === selected.split('/')[0]);
 }
 
-function HostRow({
+function HostTableRow({
   line,
   node,
   on,
 }: {
-  readonly line: HostLine;
+  readonly line: HostRow;
   readonly node: string;
   readonly on: boolean;
 }): JSX.Element {
-  const { container, isFirst, port, service, own, skipped, state, since, checks } = line;
-  const target = to('nodes', node, 'containers', ...line.key.split('/'));
+  const { container, isFirst, port, service, own: agentService, skipped, state, since, checks } = line;
+  const target = pageUrl('nodes', node, 'containers', ...line.key.split('/'));
   // Moving the focus with j and k updates the panel without adding a history entry.
-  const follow = (): void => go(target, { replace: true });
-  const land = {
+  const follow = (): void => navigate(target, { replace: true });
+  const containerCell = {
     place: 'land',
     children:
       container === undefined ? (
@@ -209,7 +213,7 @@ function HostRow({
       <Row
         on={on}
         cells={[
-          land,
+          containerCell,
           // Narrow layouts keep this port, but show the address instead of the port for a registered service.
           {
             place: 'port only',
@@ -224,11 +228,11 @@ function HostRow({
             place: 'name wide last',
             children: (
               <>
-                <Mark state="none" />{' '}
+                <StatusIcon state="none" />{' '}
                 <a class="go" href={target} onFocus={follow}>
                   Not registered
                 </a>
-                <small class="full">{capital(skipped.reason)}</small>
+                <small class="full">{capitalize(skipped.reason)}</small>
               </>
             ),
           },
@@ -236,22 +240,22 @@ function HostRow({
       />
     );
   }
-  const name = service?.name ?? own!.Service;
-  const tags = service?.tags ?? own!.Tags ?? [];
-  const address = service?.address ?? own!.Address;
-  const at = service?.port ?? own!.Port;
-  const worst = [...checks].sort((a, b) => byTrouble(stateWord(a), stateWord(b)))[0];
+  const name = service?.name ?? agentService!.Service;
+  const tags = service?.tags ?? agentService!.Tags ?? [];
+  const address = service?.address ?? agentService!.Address;
+  const at = service?.port ?? agentService!.Port;
+  const worst = [...checks].sort((a, b) => bySeverity(stateWord(a), stateWord(b)))[0];
   return (
     <Row
       on={on}
       cells={[
-        land,
+        containerCell,
         { place: 'port', children: port },
         {
           place: 'name',
           children: (
             <>
-              <Harbour state={state} />
+              <DividerIcon state={state} />
               <a class="go" href={target} onFocus={follow}>
                 {name}
               </a>
@@ -261,7 +265,7 @@ function HostRow({
         },
         {
           place: 'addr',
-          children: address !== '' && <Copy text={hostPort(address, at)} />,
+          children: address !== '' && <CopyButton text={hostPort(address, at)} />,
         },
         {
           place: 'health',
@@ -269,7 +273,7 @@ function HostRow({
             <Health
               state={state}
               since={since === undefined ? '' : age(since)}
-              line={worst === undefined ? 'no check' : gist(worst)}
+              line={worst === undefined ? 'no check' : summarizeOutput(worst)}
             />
           ),
         },

@@ -4,16 +4,16 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { bytes } from '../../views/index.ts';
-import { Problem } from '../components/action-error.tsx';
-import { Copy } from '../components/copy-button.tsx';
-import { say } from '../components/live-region.tsx';
+import { ActionError } from '../components/action-error.tsx';
+import { CopyButton } from '../components/copy-button.tsx';
+import { announce } from '../components/live-region.tsx';
 import { Denied, Loaded } from '../components/load-error.tsx';
-import { ask } from '../data/api.ts';
+import { apiRequest } from '../data/api.ts';
 import { kvApi, kvPath } from '../data/kv-paths.ts';
 import { describe, type KvRecord, parseKv } from '../data/kv-record.ts';
 import { refresh, useLive } from '../data/live-query.ts';
-import { useMayWrite } from '../data/permissions.ts';
-import { go } from '../router.ts';
+import { useCanWrite } from '../data/permissions.ts';
+import { navigate } from '../router.ts';
 
 /** The number of bytes of a binary value that are shown. */
 const hexBytes = 256;
@@ -21,8 +21,8 @@ const writeRule = (name: string): string => `key "${name}" { policy = "write" }`
 
 export function KvEditor({ name }: { readonly name: string }): JSX.Element {
   const live = useLive<KvRecord>(kvApi(name), parseKv);
-  const may = useMayWrite({ resource: 'key', segment: name });
-  if (live.refused?.status === 404) {
+  const canWrite = useCanWrite({ resource: 'key', segment: name });
+  if (live.error?.status === 404) {
     return (
       <p>
         <b>{name} does not exist.</b> It may have been deleted a moment ago.{' '}
@@ -32,26 +32,26 @@ export function KvEditor({ name }: { readonly name: string }): JSX.Element {
   }
   return (
     <Loaded live={live} what={`read ${name}`} rule={`key "${name}" { policy = "read" }`}>
-      {(record) => <Value record={record} may={may} />}
+      {(record) => <Value record={record} canWrite={canWrite} />}
     </Loaded>
   );
 }
 
-function Value({ record, may }: { readonly record: KvRecord; readonly may: boolean }): JSX.Element {
+function Value({ record, canWrite }: { readonly record: KvRecord; readonly canWrite: boolean }): JSX.Element {
   /** `base` is the record that editing started from, and `draft` is the edited text. */
   const [base, setBase] = useState(record);
   const [draft, setDraft] = useState(record.text ?? '');
   const [problem, setProblem] = useState('');
-  const [isSure, setSure] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const short = record.key.slice(record.key.lastIndexOf('/') + 1);
   const isChanged = draft !== (base.text ?? '');
-  const isOvertaken = record.version !== base.version;
+  const hasRemoteChange = record.version !== base.version;
   // Without local edits, the new value replaces the old one without a prompt.
-  if (isOvertaken && !isChanged) {
+  if (hasRemoteChange && !isChanged) {
     setBase(record);
     setDraft(record.text ?? '');
   }
-  const take = (): void => {
+  const acceptRemote = (): void => {
     setBase(record);
     setDraft(record.text ?? '');
   };
@@ -59,25 +59,25 @@ function Value({ record, may }: { readonly record: KvRecord; readonly may: boole
     setProblem('');
     try {
       const path = `${kvApi(record.key)}&cas=${version}&flags=${record.flags}`;
-      const { text } = await ask(path, { method: 'PUT', body });
+      const { text } = await apiRequest(path, { method: 'PUT', body });
       if (text.trim() !== 'true') {
         setProblem('Somebody changed it in this moment. Look at their value, then save again.');
         refresh(kvApi(record.key));
         return;
       }
-      const { text: now } = await ask(kvApi(record.key));
+      const { text: now } = await apiRequest(kvApi(record.key));
       const saved = parseKv(now);
       setBase(saved);
       setDraft(saved.text ?? '');
-      say('Saved');
+      announce('Saved');
     } catch (error) {
       setProblem((error as Error).message);
     }
   };
   const remove = async (): Promise<void> => {
     try {
-      const { text } = await ask(`${kvApi(record.key)}&cas=${record.version}`, { method: 'DELETE' });
-      if (text.trim() === 'true') go(kvPath(record.key.slice(0, record.key.lastIndexOf('/') + 1)));
+      const { text } = await apiRequest(`${kvApi(record.key)}&cas=${record.version}`, { method: 'DELETE' });
+      if (text.trim() === 'true') navigate(kvPath(record.key.slice(0, record.key.lastIndexOf('/') + 1)));
       else setProblem('It was changed in this moment, and is still there.');
     } catch (error) {
       setProblem((error as Error).message);
@@ -96,15 +96,15 @@ function Value({ record, may }: { readonly record: KvRecord; readonly may: boole
           {record.session !== '' && ', locked by a session'}
         </p>
       </div>
-      {!may && <Denied what="change this" rule={writeRule(record.key)} />}
-      {isOvertaken && isChanged && (
+      {!canWrite && <Denied what="change this" rule={writeRule(record.key)} />}
+      {hasRemoteChange && isChanged && (
         <div class="note" role="alert">
           <p>
             <b>Somebody else changed it while you were writing</b>, to version {record.version}:
           </p>
           <pre>{record.text ?? `${bytes(record.bytes.length)} that are no text`}</pre>
           <p class="bar">
-            <button class="button quiet" type="button" onClick={take}>
+            <button class="button quiet" type="button" onClick={acceptRemote}>
               Take theirs
             </button>
             <button class="button quiet" type="button" onClick={() => void put(draft, record.version)}>
@@ -114,25 +114,25 @@ function Value({ record, may }: { readonly record: KvRecord; readonly may: boole
         </div>
       )}
       {record.text === undefined ? (
-        <Binary record={record} may={may} put={put} />
+        <Binary record={record} canWrite={canWrite} put={put} />
       ) : (
         <textarea
           aria-label={`Value of ${short}`}
           spellcheck={false}
-          readOnly={!may}
+          readOnly={!canWrite}
           value={draft}
           onInput={(event) => setDraft(event.currentTarget.value)}
         />
       )}
-      <Problem text={problem} />
-      {may && (
+      <ActionError text={problem} />
+      {canWrite && (
         <div class="bar">
           {record.text !== undefined && (
             <>
               <button
                 class="button"
                 type="button"
-                disabled={!isChanged || isOvertaken}
+                disabled={!isChanged || hasRemoteChange}
                 onClick={() => void put(draft, base.version)}
               >
                 Save
@@ -140,8 +140,12 @@ function Value({ record, may }: { readonly record: KvRecord; readonly may: boole
               <span class="muted">Only if it is still version {base.version}</span>
             </>
           )}
-          <button class="button quiet" type="button" onClick={() => (isSure ? void remove() : setSure(true))}>
-            {isSure ? `Yes, delete ${short}` : 'Delete'}
+          <button
+            class="button quiet"
+            type="button"
+            onClick={() => (isConfirming ? void remove() : setConfirming(true))}
+          >
+            {isConfirming ? `Yes, delete ${short}` : 'Delete'}
           </button>
         </div>
       )}
@@ -149,7 +153,9 @@ function Value({ record, may }: { readonly record: KvRecord; readonly may: boole
         <h3>The same from a shell</h3>
         <ul class="lines">
           <li>
-            <Copy text={`portolan kv get ${/^[\w./-]+$/.test(record.key) ? record.key : JSON.stringify(record.key)}`} />
+            <CopyButton
+              text={`portolan kv get ${/^[\w./-]+$/.test(record.key) ? record.key : JSON.stringify(record.key)}`}
+            />
           </li>
         </ul>
       </section>
@@ -160,10 +166,10 @@ function Value({ record, may }: { readonly record: KvRecord; readonly may: boole
 /** Shows a binary value, which a textarea would corrupt, as hex. The user can download it or replace it with a file. */
 function Binary(props: {
   readonly record: KvRecord;
-  readonly may: boolean;
+  readonly canWrite: boolean;
   readonly put: (body: Uint8Array<ArrayBuffer>, version: number) => Promise<void>;
 }): JSX.Element {
-  const { record, may, put } = props;
+  const { record, canWrite, put } = props;
   const hex = Array.from(record.bytes.slice(0, hexBytes), (byte) => byte.toString(16).padStart(2, '0')).join(' ');
   const save = (): void => {
     const url = URL.createObjectURL(new Blob([record.bytes]));
@@ -186,7 +192,7 @@ function Binary(props: {
         <button class="button quiet" type="button" onClick={save}>
           Download
         </button>
-        {may && (
+        {canWrite && (
           <label>
             Replace by a file: <input type="file" onChange={(event) => void replace(event.currentTarget.files?.[0])} />
           </label>
@@ -200,13 +206,13 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
   const [name, setName] = useState('');
   const [value, setValue] = useState('');
   const [problem, setProblem] = useState('');
-  const may = useMayWrite({ resource: 'key', segment: folder + name });
+  const canWrite = useCanWrite({ resource: 'key', segment: folder + name });
   const key = folder + name;
   const create = async (): Promise<void> => {
     try {
       // `cas=0` creates the key only if it does not exist.
-      const { text } = await ask(`${kvApi(key)}&cas=0`, { method: 'PUT', body: value });
-      if (text.trim() === 'true') go(key.endsWith('/') ? kvPath(key) : `${kvPath(key)}/edit`);
+      const { text } = await apiRequest(`${kvApi(key)}&cas=0`, { method: 'PUT', body: value });
+      if (text.trim() === 'true') navigate(key.endsWith('/') ? kvPath(key) : `${kvPath(key)}/edit`);
       else setProblem(`${key} exists already.`);
     } catch (error) {
       setProblem((error as Error).message);
@@ -221,7 +227,7 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
       }}
     >
       <h2>New key{folder === '' ? '' : ` in ${folder}`}</h2>
-      {!may && <Denied what="create keys here" rule={writeRule(key)} />}
+      {!canWrite && <Denied what="create keys here" rule={writeRule(key)} />}
       <p>
         <label for="new-key">Name; a slash at its end makes a folder</label>
         <input id="new-key" class="field" value={name} onInput={(event) => setName(event.currentTarget.value)} />
@@ -232,8 +238,8 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
         value={value}
         onInput={(event) => setValue(event.currentTarget.value)}
       />
-      <Problem text={problem} />
-      {may && (
+      <ActionError text={problem} />
+      {canWrite && (
         <div class="bar">
           <button class="button" type="submit" disabled={name === ''}>
             Create

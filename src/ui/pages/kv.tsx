@@ -22,7 +22,7 @@ export function KvPage({ path }: { readonly path: string }): JSX.Element {
     : place.slice(0, place.lastIndexOf('/') + 1);
   const keys = useLive<readonly string[]>(kvApi(folder, '&keys&separator=/'));
   // A 404 means that the folder is empty.
-  const live = keys.refused?.status === 404 ? { data: [] } : keys;
+  const live = keys.error?.status === 404 ? { data: [] } : keys;
   return (
     <div class={action === undefined ? 'split even' : 'split even detail'}>
       <div class="list">

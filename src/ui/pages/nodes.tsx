@@ -5,16 +5,25 @@
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
 import type { HealthCheck, Member, NodeService, NodeSummary } from '../../model/index.ts';
-import { byTrouble, count, gist, hostPort, portText, some, stateOf, worstOf } from '../../views/index.ts';
-import { Copy } from '../components/copy-button.tsx';
+import {
+  bySeverity,
+  count,
+  summarizeOutput,
+  hostPort,
+  portText,
+  formatList,
+  stateOf,
+  worstOf,
+} from '../../views/index.ts';
+import { CopyButton } from '../components/copy-button.tsx';
 import { Loaded } from '../components/load-error.tsx';
-import { Coast, Row } from '../components/split-table.tsx';
-import { Harbour, Health, tones } from '../components/status-icon.tsx';
-import { useWindow } from '../components/virtual-list.ts';
+import { SplitTable, Row } from '../components/split-table.tsx';
+import { DividerIcon, Health, stateClasses } from '../components/status-icon.tsx';
+import { useVirtualList } from '../components/virtual-list.ts';
 import { stateOfSummary, useSummary } from '../data/catalog-summary.ts';
-import { useTrouble } from '../data/failing-checks.ts';
+import { useFailingChecks } from '../data/failing-checks.ts';
 import { useLive } from '../data/live-query.ts';
-import { datacenter, to } from '../router.ts';
+import { datacenter, pageUrl } from '../router.ts';
 import { settings } from '../settings.ts';
 
 /** The response of `/v1/internal/ui/node/NAME`. */
@@ -40,29 +49,30 @@ export function NodesPage(): JSX.Element {
 function Nodes({ nodes }: { readonly nodes: readonly NodeSummary[] }): JSX.Element {
   const members = useLive<readonly Member[]>('/v1/agent/members');
   const byName = useMemo(() => new Map((members.data ?? []).map((member) => [member.Name, member])), [members.data]);
-  const sorted = useMemo(() => [...nodes].sort((a, b) => byTrouble(stateOfSummary(a), stateOfSummary(b))), [nodes]);
+  const sorted = useMemo(() => [...nodes].sort((a, b) => bySeverity(stateOfSummary(a), stateOfSummary(b))), [nodes]);
   const heights = useMemo(() => sorted.map(() => rowPx), [sorted]);
-  const { first, last, above, below, ref } = useWindow(heights);
-  const why = useTrouble('Node');
-  const bad = sorted.filter((each) => each.Critical > 0);
+  const { first, last, above, below, ref } = useVirtualList(heights);
+  const why = useFailingChecks('Node');
+  const failing = sorted.filter((each) => each.Critical > 0);
   const warned = sorted.filter((each) => each.Critical === 0 && each.Warning > 0);
-  const rest = nodes.length - bad.length - warned.length;
+  const rest = nodes.length - failing.length - warned.length;
   return (
     <>
       <div class="title">
         <h1>Nodes in {datacenter.value}</h1>
         <p class="say">
-          {bad.length > 0 && (
+          {failing.length > 0 && (
             <b class="crit">
-              {some(bad.map(({ Node }) => Node))} {bad.length === 1 ? 'has' : 'have'} a critical check.{' '}
+              {formatList(failing.map(({ Node }) => Node))} {failing.length === 1 ? 'has' : 'have'} a critical
+              check.{' '}
             </b>
           )}
           {warned.length > 0 && (
             <b class="warn">
-              {some(warned.map(({ Node }) => Node))} {warned.length === 1 ? 'has' : 'have'} a warning.{' '}
+              {formatList(warned.map(({ Node }) => Node))} {warned.length === 1 ? 'has' : 'have'} a warning.{' '}
             </b>
           )}
-          {bad.length + warned.length === 0 ? (
+          {failing.length + warned.length === 0 ? (
             <b>
               {nodes.length === 1
                 ? 'The one node is well.'
@@ -73,7 +83,7 @@ function Nodes({ nodes }: { readonly nodes: readonly NodeSummary[] }): JSX.Eleme
           )}
         </p>
       </div>
-      <Coast
+      <SplitTable
         kind="nodes"
         label="Nodes, problems first"
         count={sorted.length + 1}
@@ -96,7 +106,7 @@ function Nodes({ nodes }: { readonly nodes: readonly NodeSummary[] }): JSX.Eleme
           />
         ))}
         <div class="rest" role="presentation" style={{ height: `${below}px` }} />
-      </Coast>
+      </SplitTable>
     </>
   );
 }
@@ -117,7 +127,7 @@ function NodeRow(props: {
           place: 'land',
           children: (
             <>
-              <a class="go" href={to('nodes', node.Node)}>
+              <a class="go" href={pageUrl('nodes', node.Node)}>
                 {node.Node}
               </a>
               <small>
@@ -132,8 +142,8 @@ function NodeRow(props: {
           place: 'name',
           children: (
             <>
-              <Harbour state={state} />
-              {some(node.Services, node.ServiceCount) || 'none yet'}
+              <DividerIcon state={state} />
+              {formatList(node.Services, node.ServiceCount) || 'none yet'}
             </>
           ),
         },
@@ -152,10 +162,10 @@ function AgentOf({ member }: { readonly member: Member | undefined }): JSX.Eleme
   if (member === undefined) return <span class="muted">no agent, registered from outside</span>;
   const { role, build = '' } = member.Tags;
   // A Portolan agent's build tag holds the compatible Consul version, followed by `:portolan`.
-  const [version, ours] = build.split(':');
+  const [version, product] = build.split(':');
   return (
     <>
-      {ours === 'portolan' ? 'Portolan' : `Consul ${version}`}
+      {product === 'portolan' ? 'Portolan' : `Consul ${version}`}
       <small>
         <span class="again">, </span>
         {role === 'consul' ? 'server' : 'client'}
@@ -180,25 +190,25 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
     const own = checks.filter(({ ServiceID }) => ServiceID === service.ID);
     return { service, own, state: worstOf(own.map(({ Status }) => stateOf(Status))) };
   });
-  services.sort((a, b) => byTrouble(a.state, b.state));
+  services.sort((a, b) => bySeverity(a.state, b.state));
   const ofNode = checks.filter(({ ServiceID }) => ServiceID === '');
   const [worst] = services;
-  const bad = services.filter(({ state }) => state === worst?.state && state !== 'passing');
+  const failing = services.filter(({ state }) => state === worst?.state && state !== 'passing');
   const hasAgent = ofNode.some(({ CheckID }) => CheckID === 'serfHealth');
-  const lost = ofNode.find(({ Status }) => Status === 'critical');
+  const criticalNodeCheck = ofNode.find(({ Status }) => Status === 'critical');
   return (
     <div class="split">
       <div class="list">
         <div class="title">
           <h1>{node.Node}</h1>
           <p class="say">
-            {lost !== undefined ? (
+            {criticalNodeCheck !== undefined ? (
               <b class="crit">
-                {lost.Name}: {gist(lost)}
+                {criticalNodeCheck.Name}: {summarizeOutput(criticalNodeCheck)}
               </b>
-            ) : bad.length > 0 ? (
-              <b class={tones[worst!.state]}>
-                {some(bad.map(({ service }) => service.Service))} {bad.length === 1 ? 'is' : 'are'}{' '}
+            ) : failing.length > 0 ? (
+              <b class={stateClasses[worst!.state]}>
+                {formatList(failing.map(({ service }) => service.Service))} {failing.length === 1 ? 'is' : 'are'}{' '}
                 {worst!.state === 'critical' ? 'critical' : 'in warning'}.
               </b>
             ) : services.length === 0 ? (
@@ -211,7 +221,7 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
             <span>{node.Address}</span>
           </p>
         </div>
-        <Coast
+        <SplitTable
           kind="host"
           label={`Services of ${node.Node}`}
           head={[
@@ -232,23 +242,26 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
                   place: 'name',
                   children: (
                     <>
-                      <Harbour state={state} />
-                      <a class="go" href={to('services', service.Service)}>
+                      <DividerIcon state={state} />
+                      <a class="go" href={pageUrl('services', service.Service)}>
                         {service.Service}
                       </a>
                       <small>{(service.Tags ?? []).join(', ')}</small>
                     </>
                   ),
                 },
-                { place: 'addr', children: <Copy text={hostPort(service.Address || node.Address, service.Port)} /> },
+                {
+                  place: 'addr',
+                  children: <CopyButton text={hostPort(service.Address || node.Address, service.Port)} />,
+                },
                 {
                   place: 'health last',
-                  children: <Health state={state} line={own[0] === undefined ? 'no check' : gist(own[0])} />,
+                  children: <Health state={state} line={own[0] === undefined ? 'no check' : summarizeOutput(own[0])} />,
                 },
               ]}
             />
           ))}
-        </Coast>
+        </SplitTable>
       </div>
       <aside class="panel" aria-label={`More about ${node.Node}`}>
         {ofNode.map((check) => (
@@ -265,7 +278,7 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
             <p>Its containers, the reasons for their names and addresses, and what is not registered. Ask there:</p>
             <ul class="lines">
               <li>
-                <Copy text={`ssh ${node.Node} portolan ps`} />
+                <CopyButton text={`ssh ${node.Node} portolan ps`} />
               </li>
             </ul>
           </section>

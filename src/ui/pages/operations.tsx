@@ -3,13 +3,13 @@
  */
 import type { JSX } from 'preact';
 import type { DatacenterView } from '../../http/index.ts';
-import { count, datacenterLines, datacentersInWords } from '../../views/index.ts';
+import { count, datacenterRows, summarizeDatacenters } from '../../views/index.ts';
 import { clock, now } from '../components/live-time.ts';
 import { Loaded } from '../components/load-error.tsx';
-import { Coast, Row } from '../components/split-table.tsx';
-import { Harbour, Health } from '../components/status-icon.tsx';
+import { SplitTable, Row } from '../components/split-table.tsx';
+import { DividerIcon, Health } from '../components/status-icon.tsx';
 import { type Live, useLive } from '../data/live-query.ts';
-import { datacenter, to } from '../router.ts';
+import { datacenter, pageUrl } from '../router.ts';
 import { settings } from '../settings.ts';
 import { kinds } from './record-kinds.tsx';
 
@@ -35,7 +35,7 @@ export function OperatePage(): JSX.Element {
   const health = useLive<Autopilot>(`/v1/operator/autopilot/health?dc=${dc}`, parseHealth);
   // An unhealthy cluster returns its report with status 429.
   const live: Live<Autopilot> =
-    health.refused?.status === 429 ? { data: JSON.parse(health.refused.message) as Autopilot } : health;
+    health.error?.status === 429 ? { data: JSON.parse(health.error.message) as Autopilot } : health;
   return (
     <>
       <Loaded live={live} what="see the servers" rule='operator = "read"'>
@@ -48,7 +48,7 @@ export function OperatePage(): JSX.Element {
             {Object.entries(kinds).map(([path, { title, about }]) => (
               <tr key={path}>
                 <td>
-                  <a href={to(...path.split('/'))}>{title}</a>
+                  <a href={pageUrl(...path.split('/'))}>{title}</a>
                 </td>
                 <td>{about}</td>
               </tr>
@@ -64,14 +64,14 @@ export function OperatePage(): JSX.Element {
 function Datacenters(): JSX.Element | null {
   const { data } = useLive<readonly DatacenterView[]>('/v1/internal/ui/datacenters');
   if (data === undefined || data.length < 2) return null;
-  const lines = datacenterLines(data, now.value);
+  const lines = datacenterRows(data, now.value);
   return (
     <>
       <div class="title">
         <h2>Datacenters</h2>
-        <p class="say">{datacentersInWords(data)}</p>
+        <p class="say">{summarizeDatacenters(data)}</p>
       </div>
-      <Coast
+      <SplitTable
         kind="nodes short"
         label="Datacenters"
         head={[
@@ -95,7 +95,7 @@ function Datacenters(): JSX.Element | null {
                 place: 'name',
                 children: (
                   <>
-                    <Harbour state={state} />
+                    <DividerIcon state={state} />
                     {leader}
                   </>
                 ),
@@ -105,7 +105,7 @@ function Datacenters(): JSX.Element | null {
             ]}
           />
         ))}
-      </Coast>
+      </SplitTable>
     </>
   );
 }
@@ -116,7 +116,7 @@ function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
   const { Servers: servers, FailureTolerance: tolerance } = health;
   const leader = servers.find(({ Leader }) => Leader);
   const newest = Math.max(...servers.map(({ LastIndex }) => LastIndex));
-  const sick = servers.filter(({ Healthy }) => !Healthy);
+  const unhealthy = servers.filter(({ Healthy }) => !Healthy);
   return (
     <>
       <div class="title">
@@ -124,9 +124,9 @@ function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
         <p class="say">
           {servers.length === 1 ? 'One server' : `${servers.length} servers`}
           {leader === undefined ? <b class="crit">, nobody leads</b> : `, ${leader.Name} leads`}.{' '}
-          {sick.length > 0 && (
+          {unhealthy.length > 0 && (
             <b class="crit">
-              {sick.map(({ Name }) => Name).join(', ')} {sick.length === 1 ? 'is' : 'are'} not well.{' '}
+              {unhealthy.map(({ Name }) => Name).join(', ')} {unhealthy.length === 1 ? 'is' : 'are'} not well.{' '}
             </b>
           )}
           <b>
@@ -139,7 +139,7 @@ function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
           {tolerance > 0 && ' without loss.'}
         </p>
       </div>
-      <Coast
+      <SplitTable
         kind="nodes short"
         label="Servers"
         head={[
@@ -171,7 +171,7 @@ function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
                 place: 'name',
                 children: (
                   <>
-                    <Harbour state={server.Healthy ? 'passing' : 'critical'} />
+                    <DividerIcon state={server.Healthy ? 'passing' : 'critical'} />
                     {server.Leader ? 'leads' : server.Voter ? `follows, heard ${server.LastContact} ago` : 'catches up'}
                     <small>stable since {clock(Date.parse(server.StableSince))}</small>
                   </>
@@ -187,7 +187,7 @@ function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
             ]}
           />
         ))}
-      </Coast>
+      </SplitTable>
     </>
   );
 }

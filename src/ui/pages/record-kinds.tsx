@@ -8,7 +8,7 @@ export interface RecordKind {
   readonly title: string;
   readonly about: string;
   /** The singular name, for buttons and sentences. */
-  readonly one: string;
+  readonly singular: string;
   readonly list: string;
   readonly columns: readonly (readonly [string, (entry: Entry) => ComponentChildren])[];
   /** Returns the record's unique key, which is used in the URL of its page. */
@@ -43,7 +43,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   sessions: {
     title: 'Sessions',
     about: 'who holds locks, and until when',
-    one: 'session',
+    singular: 'session',
     list: '/v1/session/list',
     columns: [
       ['Session', (entry) => text('Name')(entry) || id(entry)],
@@ -58,7 +58,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   intentions: {
     title: 'Intentions',
     about: 'who may call whom through the mesh',
-    one: 'intention',
+    singular: 'intention',
     list: '/v1/connect/intentions',
     columns: [
       ['From', text('SourceName')],
@@ -80,7 +80,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   queries: {
     title: 'Prepared queries',
     about: 'names with rules of their own: failover, nearness, tags',
-    one: 'query',
+    singular: 'query',
     list: '/v1/query',
     columns: [
       ['Name', (entry) => text('Name')(entry) || id(entry)],
@@ -100,7 +100,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   'config-entries': {
     title: 'Config entries',
     about: 'defaults, routers, splitters and gateways of the mesh',
-    one: 'config entry',
+    singular: 'config entry',
     list: '/v1/config/',
     columns: [
       ['Kind', text('Kind')],
@@ -120,7 +120,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   'acls/tokens': {
     title: 'Tokens',
     about: 'who may do what',
-    one: 'token',
+    singular: 'token',
     list: '/v1/acl/tokens',
     columns: [
       ['Token', (entry) => text('Description')(entry) || text('AccessorID')(entry)],
@@ -141,7 +141,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   'acls/policies': {
     title: 'Policies',
     about: 'sets of rules for tokens and roles',
-    one: 'policy',
+    singular: 'policy',
     list: '/v1/acl/policies',
     columns: [
       ['Policy', text('Name')],
@@ -161,7 +161,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   'acls/roles': {
     title: 'Roles',
     about: 'the same policies for several tokens',
-    one: 'role',
+    singular: 'role',
     list: '/v1/acl/roles',
     columns: [
       ['Role', text('Name')],
@@ -177,7 +177,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   'acls/auth-methods': {
     title: 'Auth methods',
     about: 'whose word is taken for who somebody is',
-    one: 'auth method',
+    singular: 'auth method',
     list: '/v1/acl/auth-methods',
     columns: [
       ['Method', text('Name')],

@@ -5,13 +5,13 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { count } from '../../views/index.ts';
-import { Problem } from '../components/action-error.tsx';
-import { say } from '../components/live-region.tsx';
+import { ActionError } from '../components/action-error.tsx';
+import { announce } from '../components/live-region.tsx';
 import { Denied, Loaded } from '../components/load-error.tsx';
-import { ask } from '../data/api.ts';
+import { apiRequest } from '../data/api.ts';
 import { refresh, useLive } from '../data/live-query.ts';
-import { useMayWrite } from '../data/permissions.ts';
-import { datacenter, go, to } from '../router.ts';
+import { useCanWrite } from '../data/permissions.ts';
+import { datacenter, navigate, pageUrl } from '../router.ts';
 import type { Entry, RecordKind } from './record-kinds.tsx';
 
 const inDatacenter = (path: string): string =>
@@ -24,27 +24,36 @@ export function RecordsPage(props: {
 }): JSX.Element {
   const { path, kind, selected } = props;
   const list = useLive<readonly Entry[] | null>(inDatacenter(kind.list));
-  const may = useMayWrite({ resource: kind.resource });
+  const canWrite = useCanWrite({ resource: kind.resource });
   return (
     <div class={selected === '' ? 'split even' : 'split even detail'}>
       <div class="list">
         <div class="title">
           <p>
-            <a href={to('operate')}>Operate</a>
+            <a href={pageUrl('operate')}>Operate</a>
           </p>
           <h1>{kind.title}</h1>
         </div>
         <Loaded live={list} what={`see ${kind.title.toLowerCase()}`} rule={kind.rule.read}>
-          {(entries) => <List path={path} kind={kind} entries={entries ?? []} selected={selected} may={may} />}
+          {(entries) => (
+            <List path={path} kind={kind} entries={entries ?? []} selected={selected} canWrite={canWrite} />
+          )}
         </Loaded>
       </div>
-      <section class={selected === '' ? 'panel follows' : 'panel'} aria-label={`One ${kind.one}`}>
+      <section class={selected === '' ? 'panel follows' : 'panel'} aria-label={`One ${kind.singular}`}>
         {selected === '' ? (
           list.data != null && <p class="muted">Open one to read it whole.</p>
         ) : selected === 'create' ? (
-          <Editor key="create" path={path} kind={kind} id="" entry={kind.create?.template ?? {}} may={may} />
+          <Editor key="create" path={path} kind={kind} id="" entry={kind.create?.template ?? {}} canWrite={canWrite} />
         ) : (
-          <One key={selected} path={path} kind={kind} id={selected} entries={list.data ?? []} may={may} />
+          <SelectedRecord
+            key={selected}
+            path={path}
+            kind={kind}
+            id={selected}
+            entries={list.data ?? []}
+            canWrite={canWrite}
+          />
         )}
       </section>
     </div>
@@ -56,14 +65,16 @@ function List(props: {
   readonly kind: RecordKind;
   readonly entries: readonly Entry[];
   readonly selected: string;
-  readonly may: boolean;
+  readonly canWrite: boolean;
 }): JSX.Element {
-  const { path, kind, entries, selected, may } = props;
-  const pathOf = (key: string): string => to(...path.split('/'), key);
+  const { path, kind, entries, selected, canWrite } = props;
+  const pathOf = (key: string): string => pageUrl(...path.split('/'), key);
   return (
     <div class="pad">
       <p class="say">
-        {entries.length === 0 ? `There is none yet.` : `${count(entries.length, kind.one, kind.title.toLowerCase())}.`}
+        {entries.length === 0
+          ? `There is none yet.`
+          : `${count(entries.length, kind.singular, kind.title.toLowerCase())}.`}
       </p>
       {entries.length > 0 && (
         <table class="plain above">
@@ -88,14 +99,14 @@ function List(props: {
           </tbody>
         </table>
       )}
-      {kind.create !== undefined && may && (
+      {kind.create !== undefined && canWrite && (
         <p class="above">
           <a class="button quiet" href={pathOf('create')}>
-            New {kind.one}
+            New {kind.singular}
           </a>
         </p>
       )}
-      {!may && (
+      {!canWrite && (
         <div class="above">
           <Denied what="change these" rule={kind.rule.write} />
         </div>
@@ -104,60 +115,68 @@ function List(props: {
   );
 }
 
-function One(props: {
+function SelectedRecord(props: {
   readonly path: string;
   readonly kind: RecordKind;
   readonly id: string;
   readonly entries: readonly Entry[];
-  readonly may: boolean;
+  readonly canWrite: boolean;
 }): JSX.Element {
   const { kind, id, entries } = props;
   const listed = entries.find((entry) => kind.keyOf(entry) === id);
-  if (kind.read !== undefined) return <Whole {...props} read={kind.read(id)} />;
-  if (listed === undefined) return <p>{`This ${kind.one} is not there, or no more.`}</p>;
+  if (kind.read !== undefined) return <FullRecord {...props} read={kind.read(id)} />;
+  if (listed === undefined) return <p>{`This ${kind.singular} is not there, or no more.`}</p>;
   return <Editor {...props} entry={listed} />;
 }
 
-function Whole(props: {
+function FullRecord(props: {
   readonly path: string;
   readonly kind: RecordKind;
   readonly id: string;
-  readonly may: boolean;
+  readonly canWrite: boolean;
   readonly read: string;
 }): JSX.Element {
   const whole = useLive<Entry>(inDatacenter(props.read));
   return (
-    <Loaded live={whole} what={`see this ${props.kind.one}`} rule={props.kind.rule.read}>
+    <Loaded live={whole} what={`see this ${props.kind.singular}`} rule={props.kind.rule.read}>
       {(entry) => <Editor {...props} entry={entry} />}
     </Loaded>
   );
 }
 
 /** The fields that the servers maintain, which are hidden in the editor. */
-const kept = new Set(['CreateIndex', 'ModifyIndex', 'CreateTime', 'Hash', 'CreatedAt', 'UpdatedAt', 'Precedence']);
+const serverManagedFields = new Set([
+  'CreateIndex',
+  'ModifyIndex',
+  'CreateTime',
+  'Hash',
+  'CreatedAt',
+  'UpdatedAt',
+  'Precedence',
+]);
 
 function Editor(props: {
   readonly path: string;
   readonly kind: RecordKind;
   readonly id: string;
   readonly entry: Entry;
-  readonly may: boolean;
+  readonly canWrite: boolean;
 }): JSX.Element {
-  const { path, kind, id, entry, may } = props;
-  const shown = Object.fromEntries(Object.entries(entry).filter(([name]) => !kept.has(name)));
+  const { path, kind, id, entry, canWrite } = props;
+  const shown = Object.fromEntries(Object.entries(entry).filter(([name]) => !serverManagedFields.has(name)));
   const [draft, setDraft] = useState(JSON.stringify(shown, null, 2));
   const [problem, setProblem] = useState('');
-  const [isSure, setSure] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const isNew = id === '';
   const write = isNew ? kind.create : kind.update?.(id);
   const run = async (method: 'PUT' | 'POST' | 'DELETE', target: string, body?: string): Promise<void> => {
     setProblem('');
     try {
       if (body !== undefined) JSON.parse(body);
-      await ask(inDatacenter(target), { method, ...(body === undefined ? {} : { body }) });
+      await apiRequest(inDatacenter(target), { method, ...(body === undefined ? {} : { body }) });
       refresh(inDatacenter(kind.list));
-      if (method === 'DELETE' || isNew || body === undefined) go(to(...path.split('/')));
-      say(body === undefined ? 'Deleted' : 'Saved');
+      if (method === 'DELETE' || isNew || body === undefined) navigate(pageUrl(...path.split('/')));
+      announce(body === undefined ? 'Deleted' : 'Saved');
     } catch (error) {
       setProblem((error as Error).message);
     }
@@ -167,19 +186,19 @@ function Editor(props: {
     <div class="stack">
       <div>
         <p class="back">
-          <a href={to(...path.split('/'))}>All {kind.title.toLowerCase()}</a>
+          <a href={pageUrl(...path.split('/'))}>All {kind.title.toLowerCase()}</a>
         </p>
-        <h2>{isNew ? `New ${kind.one}` : kind.columns[0]![1](entry) || id}</h2>
+        <h2>{isNew ? `New ${kind.singular}` : kind.columns[0]![1](entry) || id}</h2>
       </div>
       <textarea
-        aria-label={`The ${kind.one} as JSON`}
+        aria-label={`The ${kind.singular} as JSON`}
         spellcheck={false}
-        readOnly={!may || write === undefined}
+        readOnly={!canWrite || write === undefined}
         value={draft}
         onInput={(event) => setDraft(event.currentTarget.value)}
       />
-      <Problem text={problem} />
-      {may && (
+      <ActionError text={problem} />
+      {canWrite && (
         <div class="bar">
           {write !== undefined && (
             <button class="button" type="button" onClick={() => void run(write.method, write.path, draft)}>
@@ -190,9 +209,9 @@ function Editor(props: {
             <button
               class="button quiet"
               type="button"
-              onClick={() => (isSure ? void run(remove.method, remove.path) : setSure(true))}
+              onClick={() => (isConfirming ? void run(remove.method, remove.path) : setConfirming(true))}
             >
-              {isSure ? `Yes, delete this ${kind.one}` : 'Delete'}
+              {isConfirming ? `Yes, delete this ${kind.singular}` : 'Delete'}
             </button>
           )}
         </div>

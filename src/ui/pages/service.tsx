@@ -1,17 +1,27 @@
 /** The page for one service, with the health of its instances and example queries. */
 import type { JSX } from 'preact';
 import type { HealthCheck, Node, NodeService } from '../../model/index.ts';
-import { byTrouble, count, gist, hostPort, portText, some, type State, stateOf, worstOf } from '../../views/index.ts';
-import { Copy } from '../components/copy-button.tsx';
+import {
+  bySeverity,
+  count,
+  summarizeOutput,
+  hostPort,
+  portText,
+  formatList,
+  type State,
+  stateOf,
+  worstOf,
+} from '../../views/index.ts';
+import { CopyButton } from '../components/copy-button.tsx';
 import { age } from '../components/live-time.ts';
 import { Loaded } from '../components/load-error.tsx';
-import { Coast, Row } from '../components/split-table.tsx';
-import { Harbour, Health } from '../components/status-icon.tsx';
+import { SplitTable, Row } from '../components/split-table.tsx';
+import { DividerIcon, Health } from '../components/status-icon.tsx';
 import { useLive } from '../data/live-query.ts';
-import { Turned } from '../data/state-since.ts';
-import { datacenter, to } from '../router.ts';
+import { StateChangeTracker } from '../data/state-since.ts';
+import { datacenter, pageUrl } from '../router.ts';
 import { settings } from '../settings.ts';
-import { Reach } from './query-examples.tsx';
+import { QueryExamples } from './query-examples.tsx';
 
 export interface Instance {
   readonly Node: Node;
@@ -20,11 +30,11 @@ export interface Instance {
 }
 
 /** The number of records in a DNS response over UDP. */
-const dnsAnswers = 3;
+const udpRecordsMax = 3;
 /** The maximum number of instances listed. Failing instances are sorted first. */
 const shownMax = 200;
 
-const turned = new Turned();
+const stateChanges = new StateChangeTracker();
 
 export const stateOfInstance = ({ Checks }: Pick<Instance, 'Checks'>): State =>
   worstOf(Checks.map(({ Status }) => stateOf(Status)));
@@ -40,13 +50,13 @@ export function ServicePage({ name, selected }: { readonly name: string; readonl
       rule={`service "${name}" { policy = "read" }\nnode_prefix "" { policy = "read" }`}
     >
       {(data) =>
-        data.length === 0 ? <Gone name={name} /> : <Instances name={name} selected={selected} instances={data} />
+        data.length === 0 ? <NoInstances name={name} /> : <Instances name={name} selected={selected} instances={data} />
       }
     </Loaded>
   );
 }
 
-function Gone({ name }: { readonly name: string }): JSX.Element {
+function NoInstances({ name }: { readonly name: string }): JSX.Element {
   return (
     <div class="title">
       <h1 class="sea-name">{name}</h1>
@@ -54,7 +64,7 @@ function Gone({ name }: { readonly name: string }): JSX.Element {
         <b>No instance is registered.</b> It appears here by itself when one comes.
       </p>
       <p>
-        <a href={to('services')}>All services</a>
+        <a href={pageUrl('services')}>All services</a>
       </p>
     </div>
   );
@@ -66,8 +76,8 @@ function Instances(props: {
   readonly instances: readonly Instance[];
 }): JSX.Element {
   const { name, selected, instances } = props;
-  const sorted = [...instances].sort((a, b) => byTrouble(stateOfInstance(a), stateOfInstance(b)));
-  const answering = sorted.filter((each) => stateOfInstance(each) !== 'critical');
+  const sorted = [...instances].sort((a, b) => bySeverity(stateOfInstance(a), stateOfInstance(b)));
+  const available = sorted.filter((each) => stateOfInstance(each) !== 'critical');
   const tags = [...new Set(instances.flatMap(({ Service }) => Service.Tags ?? []))].sort();
   const sources = [...new Set(instances.map(({ Service }) => Service.Meta?.['external-source'] ?? ''))];
   const ports = new Set(instances.map(({ Service }) => Service.Port));
@@ -85,11 +95,11 @@ function Instances(props: {
             <span>
               {sources.includes('portolan')
                 ? 'registered by Portolan, from containers'
-                : `registered ${sources.some(Boolean) ? `by ${some(sources.filter(Boolean))}` : 'over the API or from a file'}`}
+                : `registered ${sources.some(Boolean) ? `by ${formatList(sources.filter(Boolean))}` : 'over the API or from a file'}`}
             </span>
           </p>
         </div>
-        <Coast
+        <SplitTable
           kind="host"
           label="Instances, problems first"
           head={[
@@ -119,12 +129,12 @@ function Instances(props: {
               ]}
             />
           )}
-        </Coast>
+        </SplitTable>
       </div>
       <aside class="panel" aria-label={`How to reach ${name}`}>
         <section>
           <h2>How to reach it</h2>
-          <Reach
+          <QueryExamples
             name={name}
             more={ports.size === 1 && port !== 0 ? [`http://${name}.service.${settings.domain}:${port}/`] : []}
           />
@@ -133,14 +143,14 @@ function Instances(props: {
         <section>
           <h3>DNS answers now, in changing order</h3>
           <pre>
-            {answering
-              .slice(0, dnsAnswers)
+            {available
+              .slice(0, udpRecordsMax)
               .map((each) => `${addressOf(each).padEnd(15)} port ${each.Service.Port}`)
               .join('\n') || 'nobody'}
           </pre>
-          {answering.length > dnsAnswers && (
+          {available.length > udpRecordsMax && (
             <p class="muted">
-              and {answering.length - dnsAnswers} more; over UDP {dnsAnswers} at a time
+              and {available.length - udpRecordsMax} more; over UDP {udpRecordsMax} at a time
             </p>
           )}
         </section>
@@ -167,8 +177,8 @@ function Instances(props: {
 function InstanceRow({ instance, selected }: { readonly instance: Instance; readonly selected: string }): JSX.Element {
   const { Node, Service, Checks } = instance;
   const state = stateOfInstance(instance);
-  const since = turned.note(`${datacenter.value}/${Node.Node}/${Service.ID}`, state, Date.now());
-  const worst = [...Checks].sort((a, b) => byTrouble(stateOf(a.Status), stateOf(b.Status)))[0];
+  const since = stateChanges.record(`${datacenter.value}/${Node.Node}/${Service.ID}`, state, Date.now());
+  const worst = [...Checks].sort((a, b) => bySeverity(stateOf(a.Status), stateOf(b.Status)))[0];
   const containerPort = Service.Meta?.['portolan-port'];
   const isFromContainer = containerPort !== undefined;
   return (
@@ -180,7 +190,7 @@ function InstanceRow({ instance, selected }: { readonly instance: Instance; read
           children: (
             <>
               <b>
-                <a class="plainlink" href={to('nodes', Node.Node)}>
+                <a class="plainlink" href={pageUrl('nodes', Node.Node)}>
                   {Node.Node}
                 </a>
               </b>
@@ -196,8 +206,8 @@ function InstanceRow({ instance, selected }: { readonly instance: Instance; read
           place: 'name',
           children: (
             <>
-              <Harbour state={state} />
-              <Copy text={hostPort(addressOf(instance), Service.Port)} />
+              <DividerIcon state={state} />
+              <CopyButton text={hostPort(addressOf(instance), Service.Port)} />
             </>
           ),
         },
@@ -208,7 +218,7 @@ function InstanceRow({ instance, selected }: { readonly instance: Instance; read
             <Health
               state={state}
               since={since === undefined ? '' : age(since)}
-              line={worst === undefined || state === 'passing' ? '' : gist(worst)}
+              line={worst === undefined || state === 'passing' ? '' : summarizeOutput(worst)}
             />
           ),
         },
@@ -222,7 +232,7 @@ function Sentence({ instances }: { readonly instances: readonly Instance[] }): J
   const warning = instances.filter((each) => stateOfInstance(each) === 'warning').length;
   const all = instances.length;
   if (critical.length > 0) {
-    const nodes = some([...new Set(critical.map(({ Node }) => Node.Node))]);
+    const nodes = formatList([...new Set(critical.map(({ Node }) => Node.Node))]);
     return (
       <>
         <b>
@@ -237,11 +247,11 @@ function Sentence({ instances }: { readonly instances: readonly Instance[] }): J
       </>
     );
   }
-  const answer = all === 1 ? 'Its one instance answers' : `All ${all} instances answer`;
-  if (warning === 0) return <>{answer}.</>;
+  const summary = all === 1 ? 'Its one instance answers' : `All ${all} instances answer`;
+  if (warning === 0) return <>{summary}.</>;
   return (
     <>
-      {answer}, <b class="warn">{warning} in warning</b>.
+      {summary}, <b class="warn">{warning} in warning</b>.
     </>
   );
 }

@@ -3,23 +3,23 @@ import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { SummaryView } from '../../http/index.ts';
 import type { NodeService } from '../../model/index.ts';
-import { byTrouble, count, type State } from '../../views/index.ts';
-import { tell } from '../components/live-region.tsx';
+import { bySeverity, count, type State } from '../../views/index.ts';
+import { announceThrottled } from '../components/live-region.tsx';
 import { Loaded } from '../components/load-error.tsx';
-import { Coast, Row } from '../components/split-table.tsx';
-import { Harbour, Health, Word } from '../components/status-icon.tsx';
-import { useWindow } from '../components/virtual-list.ts';
+import { SplitTable, Row } from '../components/split-table.tsx';
+import { DividerIcon, Health, StatusText } from '../components/status-icon.tsx';
+import { useVirtualList } from '../components/virtual-list.ts';
 import { stateOfSummary, useSummary } from '../data/catalog-summary.ts';
-import { useTrouble } from '../data/failing-checks.ts';
+import { useFailingChecks } from '../data/failing-checks.ts';
 import { useLive } from '../data/live-query.ts';
-import type { ServiceLine } from '../data/service-row.ts';
-import { datacenter, go, query, to } from '../router.ts';
-import { Profile } from './cluster-chart.tsx';
+import type { ServiceRow } from '../data/service-row.ts';
+import { datacenter, navigate, query, pageUrl } from '../router.ts';
+import { ClusterChart } from './cluster-chart.tsx';
 
 /** The minimum number of services for the chart. With fewer, it adds nothing to the list. */
-const profileMin = 25;
+const chartServicesMin = 25;
 const rowPx = 37;
-const troubleRowPx = 57;
+const failingRowPx = 57;
 
 export function ServicesPage(): JSX.Element {
   return (
@@ -32,7 +32,7 @@ export function ServicesPage(): JSX.Element {
 function Services({ data }: { readonly data: SummaryView }): JSX.Element {
   const services = useMemo(
     () =>
-      data.Services.map((each): ServiceLine => ({
+      data.Services.map((each): ServiceRow => ({
         name: each.Name,
         tags: each.Tags,
         nodes: each.Nodes,
@@ -46,7 +46,7 @@ function Services({ data }: { readonly data: SummaryView }): JSX.Element {
   const onNode = useServicesOf(/(?:^|\s)node:(\S+)/i.exec(filter)?.[1]);
   const found = useMemo(() => filtered(services, filter, onNode), [services, filter, onNode]);
   const rows = useMemo(
-    () => found.filter((each) => state === '' || each.state === state).sort((a, b) => byTrouble(a.state, b.state)),
+    () => found.filter((each) => state === '' || each.state === state).sort((a, b) => bySeverity(a.state, b.state)),
     [found, state],
   );
   const of = (wanted: State): number => services.filter((each) => each.state === wanted).length;
@@ -54,7 +54,7 @@ function Services({ data }: { readonly data: SummaryView }): JSX.Element {
   const nodes = data.Nodes.filter(({ Instances }) => Instances > 0).length;
   const instances = services.reduce((sum, each) => sum + each.instances, 0);
   useEffect(
-    () => tell(`${critical} critical, ${warning} in warning, ${passing} passing`),
+    () => announceThrottled(`${critical} critical, ${warning} in warning, ${passing} passing`),
     [critical, warning, passing],
   );
   return (
@@ -83,12 +83,12 @@ function Services({ data }: { readonly data: SummaryView }): JSX.Element {
         <p class="facts">
           <span>
             {count(instances, 'instance')} on {count(nodes, 'node')}
-            {services.length >= profileMin &&
+            {services.length >= chartServicesMin &&
               '. Along the coast lies every service, a to z; the higher, the more instances'}
           </span>
         </p>
       </div>
-      {services.length >= profileMin && <Profile services={services} />}
+      {services.length >= chartServicesMin && <ClusterChart services={services} />}
       <form class="filter" role="search" onSubmit={(event) => event.preventDefault()}>
         <input
           id="filter"
@@ -101,7 +101,7 @@ function Services({ data }: { readonly data: SummaryView }): JSX.Element {
           {(['', 'critical', 'warning', 'passing'] as const).map((each) => (
             <a
               key={each}
-              href={`${to('services')}?${withState(each)}`}
+              href={`${pageUrl('services')}?${withState(each)}`}
               aria-current={each === state ? 'true' : undefined}
             >
               {each || 'all'}{' '}
@@ -115,12 +115,12 @@ function Services({ data }: { readonly data: SummaryView }): JSX.Element {
   );
 }
 
-function ServiceRows({ rows }: { readonly rows: readonly ServiceLine[] }): JSX.Element {
-  const heights = useMemo(() => rows.map(({ state }) => (state === 'passing' ? rowPx : troubleRowPx)), [rows]);
-  const { first, last, above, below, ref } = useWindow(heights);
-  const why = useTrouble('ServiceName');
+function ServiceRows({ rows }: { readonly rows: readonly ServiceRow[] }): JSX.Element {
+  const heights = useMemo(() => rows.map(({ state }) => (state === 'passing' ? rowPx : failingRowPx)), [rows]);
+  const { first, last, above, below, ref } = useVirtualList(heights);
+  const failures = useFailingChecks('ServiceName');
   return (
-    <Coast
+    <SplitTable
       kind="services"
       label="Services, problems first"
       count={rows.length + 1}
@@ -147,8 +147,8 @@ function ServiceRows({ rows }: { readonly rows: readonly ServiceLine[] }): JSX.E
               place: 'name',
               children: (
                 <>
-                  <Harbour state={each.state} />
-                  <a class="go" href={to('services', each.name)}>
+                  <DividerIcon state={each.state} />
+                  <a class="go" href={pageUrl('services', each.name)}>
                     {each.name}
                   </a>
                 </>
@@ -159,13 +159,13 @@ function ServiceRows({ rows }: { readonly rows: readonly ServiceLine[] }): JSX.E
               children:
                 each.state === 'passing' ? (
                   <span class="is">
-                    <Word state="passing" />
+                    <StatusText state="passing" />
                   </span>
                 ) : (
                   <Health
                     state={each.state}
-                    since={why.get(each.name)?.many ?? ''}
-                    line={why.get(each.name)?.line ?? ' '}
+                    since={failures.get(each.name)?.instanceCount ?? ''}
+                    line={failures.get(each.name)?.line ?? ' '}
                   />
                 ),
             },
@@ -183,14 +183,14 @@ function ServiceRows({ rows }: { readonly rows: readonly ServiceLine[] }): JSX.E
               place: 'name wide',
               children: (
                 <>
-                  No service fits. <a href={to('services')}>Show all</a>
+                  No service fits. <a href={pageUrl('services')}>Show all</a>
                 </>
               ),
             },
           ]}
         />
       )}
-    </Coast>
+    </SplitTable>
   );
 }
 
@@ -199,7 +199,7 @@ function setQuery(name: string, value: string): void {
   if (value === '') next.delete(name);
   else next.set(name, value);
   const text = next.toString();
-  go(`${to('services')}${text === '' ? '' : `?${text}`}`, { replace: true });
+  navigate(`${pageUrl('services')}${text === '' ? '' : `?${text}`}`, { replace: true });
 }
 
 function withState(state: string): string {
@@ -217,7 +217,7 @@ function useServicesOf(node: string | undefined): ReadonlySet<string> {
 }
 
 /** Filters by name substrings and by `tag:` and `node:` terms. All terms must match. */
-function filtered(services: readonly ServiceLine[], filter: string, onNode: ReadonlySet<string>): ServiceLine[] {
+function filtered(services: readonly ServiceRow[], filter: string, onNode: ReadonlySet<string>): ServiceRow[] {
   const terms = filter.toLowerCase().split(/\s+/).filter(Boolean);
   return services.filter(({ name, tags }) =>
     terms.every((term) => {

@@ -3,14 +3,14 @@ import type { JSX } from 'preact';
 import { useEffect, useMemo } from 'preact/hooks';
 import type { TimelineView } from '../../http/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
-import { count, happened, some, type State, stateOf } from '../../views/index.ts';
+import { count, describeEvent, formatList, type State, stateOf } from '../../views/index.ts';
 import { clock, now } from '../components/live-time.ts';
 import { Loaded } from '../components/load-error.tsx';
-import { Coast, Row } from '../components/split-table.tsx';
-import { Harbour, tones } from '../components/status-icon.tsx';
+import { SplitTable, Row } from '../components/split-table.tsx';
+import { DividerIcon, stateClasses } from '../components/status-icon.tsx';
 import { useLive } from '../data/live-query.ts';
 import { lanesOf } from '../data/timeline-lanes.ts';
-import { to } from '../router.ts';
+import { pageUrl } from '../router.ts';
 
 const hourMs = 3_600_000;
 /** The maximum number of events listed. The agent stores more. */
@@ -51,10 +51,10 @@ function Timeline(props: {
     <>
       <div class="title">
         <h1>What happened on {node}</h1>
-        <p class="say">{words.length === 0 ? 'Nothing in the last hour.' : `In the last hour ${some(words)}.`}</p>
+        <p class="say">{words.length === 0 ? 'Nothing in the last hour.' : `In the last hour ${formatList(words)}.`}</p>
       </div>
       <Lanes events={events} checks={checks} from={from} />
-      <Coast
+      <SplitTable
         kind="log"
         label="Events, newest first"
         head={[
@@ -78,7 +78,7 @@ function Timeline(props: {
             ]}
           />
         )}
-      </Coast>
+      </SplitTable>
     </>
   );
 }
@@ -99,7 +99,7 @@ function EventRow({ event, node }: { readonly event: TimelineEvent; readonly nod
             event.container === '' ? (
               ''
             ) : (
-              <a class="plainlink" href={to('nodes', node, 'containers', event.container)}>
+              <a class="plainlink" href={pageUrl('nodes', node, 'containers', event.container)}>
                 {event.container}
               </a>
             ),
@@ -109,9 +109,11 @@ function EventRow({ event, node }: { readonly event: TimelineEvent; readonly nod
           place: 'name wide last',
           children: (
             <>
-              <Harbour state={state} />
+              <DividerIcon state={state} />
               <b>{event.service || event.check || event.container}</b>{' '}
-              <span class={event.kind === 'turned' && state !== 'passing' ? tones[state] : ''}>{happened(event)}</span>
+              <span class={event.kind === 'turned' && state !== 'passing' ? stateClasses[state] : ''}>
+                {describeEvent(event)}
+              </span>
               {event.kind === 'turned' && event.to !== 'passing' && (
                 <pre class="muted">
                   {event.previousOutput ? `before  ${event.previousOutput.trim()}\n` : ''}

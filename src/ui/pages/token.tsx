@@ -25,7 +25,7 @@ export function SettingPage(): JSX.Element {
               You are <b>{self.data.Description || 'a token without a description'}</b>, with{' '}
               {rights.join(', ') || 'no policy'}.
             </>
-          ) : self.refused !== undefined && /disabled/i.test(self.refused.message) ? (
+          ) : self.error !== undefined && /disabled/i.test(self.error.message) ? (
             <b>Access control is off: everybody may do everything.</b>
           ) : token.value === '' ? (
             'You are nobody in particular.'

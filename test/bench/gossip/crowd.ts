@@ -34,7 +34,7 @@ export interface Endpoint {
   readonly port: number;
 }
 
-export class Crowd {
+export class FakePeers {
   /** The `host:port` of each peer. */
   readonly addresses: readonly string[];
   readonly #random = new SeededRandom(1);
@@ -47,13 +47,13 @@ export class Crowd {
   #pinging: NodeJS.Timeout | undefined;
   #sequence = 1;
 
-  static async start(count: number, subject: Endpoint): Promise<Crowd> {
-    const crowd = new Crowd(count, subject);
-    crowd.#socket.bind(port, '0.0.0.0');
-    await once(crowd.#socket, 'listening');
-    crowd.#server.listen(port, '0.0.0.0');
-    await once(crowd.#server, 'listening');
-    return crowd;
+  static async start(count: number, subject: Endpoint): Promise<FakePeers> {
+    const peers = new FakePeers(count, subject);
+    peers.#socket.bind(port, '0.0.0.0');
+    await once(peers.#socket, 'listening');
+    peers.#server.listen(port, '0.0.0.0');
+    await once(peers.#server, 'listening');
+    return peers;
   }
 
   private constructor(count: number, subject: Endpoint) {
@@ -139,15 +139,15 @@ export class Crowd {
       packet,
       security,
       (type, body) => {
-        if (type === messageType.ping) this.#answer(decodeBody(ping, body), from);
+        if (type === messageType.ping) this.#acknowledge(decodeBody(ping, body), from);
         // Every target of an indirect ping is alive.
-        if (type === messageType.indirectPing) this.#answer(decodeBody(indirectPing, body), from);
+        if (type === messageType.indirectPing) this.#acknowledge(decodeBody(indirectPing, body), from);
       },
       () => {},
     );
   }
 
-  #answer({ SeqNo }: Pick<Ping, 'SeqNo'>, to: Endpoint): void {
+  #acknowledge({ SeqNo }: Pick<Ping, 'SeqNo'>, to: Endpoint): void {
     this.#send(encodeMessage(messageType.ack, ack, { SeqNo, Payload: encodePing(coordinate) }), to);
   }
 

@@ -2,7 +2,7 @@
 import { suspicionMinMs } from '../../../src/gossip/index.ts';
 import { progress, type Row, type Section, show } from '../support/report.ts';
 import { type Chart, lineChart } from './chart.ts';
-import { type Happening, SimulatedPool, type SimulatedMember } from './simulated-pool.ts';
+import { type MemberEventKind, SimulatedPool, type SimulatedMember } from './simulated-pool.ts';
 
 const sizes = [100, 300, 1_000, 5_000];
 const sizesQuick = [100, 300];
@@ -52,7 +52,7 @@ async function measureSize(size: number): Promise<Result> {
   const joiners: SimulatedMember[] = [];
   /** For each event, the number of members that have seen it, and when the first and the last did. */
   const known = new Map<string, { count: number; firstMs: number; lastMs: number }>();
-  pool.onNote = ({ happening, about, by }) => {
+  pool.onEvent = ({ kind: happening, about, by }) => {
     if (happening === 'died' && !dying.has(about)) falsePositives++;
     if (about === by.name || joiners.includes(by)) return;
     const nowMs = pool.clock.monotonicMs();
@@ -66,7 +66,7 @@ async function measureSize(size: number): Promise<Result> {
    * Waits until `count` members have seen each event.
    * @returns the sorted times from now until the last member saw each event, in ms.
    */
-  const untilKnown = async (happening: Happening, names: readonly string[], count: number) => {
+  const untilKnown = async (happening: MemberEventKind, names: readonly string[], count: number) => {
     const startMs = pool.clock.monotonicMs();
     const isKnown = (): boolean => names.every((name) => (known.get(`${happening} ${name}`)?.count ?? 0) >= count);
     for (let passedMs = 0; !isKnown(); passedMs += 100) {

@@ -34,7 +34,7 @@ const paper = { suspicionMultiplier: 5, suspicionMaxMultiplier: 6 };
 /** Plain SWIM: no local health awareness and a fixed suspicion timeout. Pings still carry the suspect message. */
 const withoutLifeguard = { ...paper, awarenessMax: 1, suspicionMaxMultiplier: 1 };
 /** The unmodified LAN profile. */
-const today = {};
+const lanDefaults = {};
 
 type Model = 'messages wait' | 'event loop pauses';
 
@@ -64,8 +64,8 @@ export async function measureLifeguard(quick: boolean): Promise<{ section: Secti
       slow,
       swim: await falsePositives('messages wait', slow, withoutLifeguard),
       lifeguard: await falsePositives('messages wait', slow, paper),
-      waiting: await falsePositives('messages wait', slow, today),
-      paused: await falsePositives('event loop pauses', slow, today),
+      waiting: await falsePositives('messages wait', slow, lanDefaults),
+      paused: await falsePositives('event loop pauses', slow, lanDefaults),
     });
   }
   return { section: sectionOf(results), charts: [chartOf(results)] };
@@ -75,7 +75,7 @@ async function falsePositives(model: Model, slowCount: number, profile: Partial<
   let all = 0;
   let byHealthy = 0;
   const runs = Array.from({ length: repetitions }, () => anomaliesMs).flat();
-  for (const [i, [deafMs, wellMs]] of runs.entries()) {
+  for (const [i, [stalledMs, healthyMs]] of runs.entries()) {
     const gates = new Map<SimHost, Gate>();
     const pool = new SimulatedPool({
       seed: 1_000 * slowCount + i,
@@ -89,7 +89,7 @@ async function falsePositives(model: Model, slowCount: number, profile: Partial<
     await pool.start(size);
     const slow = pool.members.slice(0, slowCount);
     const slowNames = new Set(slow.map(({ name }) => name));
-    pool.onNote = ({ happening, about, by }) => {
+    pool.onEvent = ({ kind: happening, about, by }) => {
       if (happening !== 'died' || slowNames.has(about)) return;
       all++;
       if (!slowNames.has(by.name)) byHealthy++;
@@ -98,11 +98,11 @@ async function falsePositives(model: Model, slowCount: number, profile: Partial<
       model === 'messages wait' ? gates.get(host)!.close() : host.stall();
     const go = ({ host }: { readonly host: SimHost }): void =>
       model === 'messages wait' ? gates.get(host)!.open() : host.resume();
-    for (let passedMs = 0; passedMs < testMs; passedMs += deafMs + wellMs) {
+    for (let passedMs = 0; passedMs < testMs; passedMs += stalledMs + healthyMs) {
       slow.forEach(stop);
-      await pool.clock.advance(deafMs);
+      await pool.clock.advance(stalledMs);
       slow.forEach(go);
-      await pool.clock.advance(wellMs);
+      await pool.clock.advance(healthyMs);
     }
     await pool.clock.advance(restMs);
   }
@@ -183,7 +183,7 @@ function sectionOf(results: readonly Result[]): Section {
     ({ all, byHealthy }) => all * publishedReduction <= swim.all && byHealthy * publishedReduction <= swim.byHealthy,
   );
   rows.push({ cells: ['all', ...[swim, lifeguard, waiting, paused].map(shown)], kept: isBelow });
-  const anomalies = anomaliesMs.map(([deafMs, wellMs]) => `${deafMs}/${wellMs}`).join(', ');
+  const anomalies = anomaliesMs.map(([stalledMs, healthyMs]) => `${stalledMs}/${healthyMs}`).join(', ');
   return {
     title: `Healthy members held for failed, of ${size} with 1 to 32 slow ones`,
     method:

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { progress, type Section, show } from '../support/report.ts';
 import type { Chart } from './chart.ts';
-import { Crowd } from './crowd.ts';
+import { FakePeers } from './crowd.ts';
 
 const peers = 5_000;
 const peersQuick = 500;
@@ -82,8 +82,8 @@ interface Measured {
 }
 
 async function run(count: number, quick: boolean): Promise<Measured> {
-  const crowd = await Crowd.start(count, subject);
-  const joinAddress = count === 0 ? '' : crowd.addresses[0]!;
+  const fakePeers = await FakePeers.start(count, subject);
+  const joinAddress = count === 0 ? '' : fakePeers.addresses[0]!;
   const child = fork(
     join(process.cwd(), '.cache/bench/gossip-member.mjs'),
     [subject.address, String(subject.port), joinAddress],
@@ -97,18 +97,18 @@ async function run(count: number, quick: boolean): Promise<Measured> {
     await reports.next((usage) => usage.members === count + 1);
     progress(`member: joined ${count} peers`);
     const joinPauseMs = reports.longestPauseMs();
-    crowd.ping(warmUpPingsPerSecond);
+    fakePeers.ping(warmUpPingsPerSecond);
     await sleep(5_000);
-    crowd.ping(count === 0 ? 0 : 1);
+    fakePeers.ping(count === 0 ? 0 : 1);
     while (!(await isQuiet(reports))) {
-      crowd.ping(warmUpPingsPerSecond);
+      fakePeers.ping(warmUpPingsPerSecond);
       await sleep(5_000);
-      crowd.ping(1);
+      fakePeers.ping(1);
     }
     await sleep(quick ? 1_000 : settleMs);
     const before = await reports.next();
     const from = reports.all.length;
-    const exchange = setTimeout(() => void crowd.pushPull(), (quick ? windowQuickMs : windowMs) / 2);
+    const exchange = setTimeout(() => void fakePeers.pushPull(), (quick ? windowQuickMs : windowMs) / 2);
     await sleep(quick ? windowQuickMs : windowMs);
     clearTimeout(exchange);
     const after = await reports.next();
@@ -126,7 +126,7 @@ async function run(count: number, quick: boolean): Promise<Measured> {
     };
   } finally {
     child.kill('SIGKILL');
-    await crowd.close();
+    await fakePeers.close();
   }
 }
 

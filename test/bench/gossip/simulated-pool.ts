@@ -23,11 +23,11 @@ const versions = {
   delegate: { min: 2, max: 5, current: 4 },
 } as const;
 
-export type Happening = 'suspected' | 'joined' | 'left' | 'died';
+export type MemberEventKind = 'suspected' | 'joined' | 'left' | 'died';
 
 /** An event that one member observed about another member or about itself. */
-export interface Note {
-  readonly happening: Happening;
+export interface MemberEvent {
+  readonly kind: MemberEventKind;
   readonly about: string;
   readonly by: SimulatedMember;
 }
@@ -49,12 +49,12 @@ export class SimulatedPool {
   readonly clock = new VirtualClock();
   readonly random: SeededRandom;
   readonly members: SimulatedMember[] = [];
-  onNote: (note: Note) => void = () => {};
+  onEvent: (emit: MemberEvent) => void = () => {};
   readonly #network: SimNetwork;
   readonly #profile: MemberlistProfile;
   readonly #wrap: (host: SimHost) => MemberNetwork;
   readonly #meta: Uint8Array;
-  #made = 0;
+  #nextNumber = 0;
 
   /** @param options.wrap wraps the network that a member uses. */
   constructor(options: {
@@ -92,15 +92,16 @@ export class SimulatedPool {
 
   /** Adds one member. */
   async add(knownMembers: readonly MemberlistMember[] = []): Promise<SimulatedMember> {
-    const number = this.#made++;
+    const number = this.#nextNumber++;
     const address = addressOf(number);
     const host = this.#network.host(address);
-    const note = (happening: Happening, about: string): void => this.onNote({ happening, about, by: member });
+    const emit = (happening: MemberEventKind, about: string): void =>
+      this.onEvent({ kind: happening, about, by: member });
     const logger: Logger = {
       trace() {},
       debug() {},
       info(message, fields) {
-        if (message.startsWith('suspecting a member')) note('suspected', String(fields?.['node']));
+        if (message.startsWith('suspecting a member')) emit('suspected', String(fields?.['node']));
       },
       warn() {},
       error() {},
@@ -118,8 +119,8 @@ export class SimulatedPool {
         knownMembers,
         delegate: {
           nodeMeta: () => this.#meta,
-          notifyJoin: ({ name }) => note('joined', name),
-          notifyLeave: ({ name, state }) => note(state === 'left' ? 'left' : 'died', name),
+          notifyJoin: ({ name }) => emit('joined', name),
+          notifyLeave: ({ name, state }) => emit(state === 'left' ? 'left' : 'died', name),
         },
         clock: host.clock,
         random: this.random.fork(),

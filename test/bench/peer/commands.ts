@@ -2,9 +2,9 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { progress } from '../support/report.ts';
-import { type RunningSubject, type Subject, subjectEnv, takingTurns, timeStart } from '../support/subject.ts';
-import type { Extent } from './extent.ts';
-import type { Figure, Note } from './figures.ts';
+import { type RunningSubject, type Subject, subjectEnv, alternating, timeStart } from '../support/subject.ts';
+import type { Scale } from './extent.ts';
+import type { Figure, Recorder } from './figures.ts';
 
 const run = promisify(execFile);
 const commands: readonly { readonly ours: string; readonly theirs: string }[] = [
@@ -13,20 +13,20 @@ const commands: readonly { readonly ours: string; readonly theirs: string }[] = 
   { ours: 'version', theirs: 'version' },
   { ours: 'members', theirs: 'members' },
 ];
-const startFigure: Figure = { name: '`-dev`: start to leader', unit: 'ms', less: true, goal: 1.7 };
-const answerFigure: Figure = { name: '`-dev`: start to the first answer', unit: 'ms', less: true };
+const startFigure: Figure = { name: '`-dev`: start to leader', unit: 'ms', lowerIsBetter: true, goal: 1.7 };
+const firstResponseFigure: Figure = { name: '`-dev`: start to the first answer', unit: 'ms', lowerIsBetter: true };
 
 export async function measureStarts(
   subjects: readonly Subject[],
   port: number,
-  extent: Extent,
-  note: Note,
+  scale: Scale,
+  note: Recorder,
 ): Promise<void> {
   progress('starts');
-  for (const subject of takingTurns(subjects, extent.starts)) {
+  for (const subject of alternating(subjects, scale.starts)) {
     const { answerMs, leaderMs } = await timeStart(subject, port);
     note(startFigure, subject.name, leaderMs);
-    note(answerFigure, subject.name, answerMs);
+    note(firstResponseFigure, subject.name, answerMs);
   }
 }
 
@@ -34,23 +34,23 @@ export async function measureStarts(
 export async function measureCommands(
   subjects: readonly Subject[],
   agents: readonly RunningSubject[],
-  extent: Extent,
-  note: Note,
+  scale: Scale,
+  note: Recorder,
 ): Promise<void> {
   for (const { ours, theirs } of commands) {
     progress(`command ${ours}`);
-    const figure: Figure = { name: `processor time of \`${ours}\``, unit: 'ms', less: true, goal: 1.25 };
+    const figure: Figure = { name: `processor time of \`${ours}\``, unit: 'ms', lowerIsBetter: true, goal: 1.25 };
     // The programs alternate on every run, because the speed of a shared machine varies by a third within seconds.
-    for (const [at, { name, command, isPeer }] of takingTurns([...subjects.entries()], extent.commands)) {
+    for (const [at, { name, command, isConsul: isPeer }] of alternating([...subjects.entries()], scale.commands)) {
       const { address, target } = agents[at]!;
-      note(figure, name, await processorMsOf([...command, isPeer ? theirs : ours], `${address}:${target.port}`));
+      note(figure, name, await cpuMsOf([...command, isPeer ? theirs : ours], `${address}:${target.port}`));
     }
   }
 }
 
 /** Uses the shell's `time`, which has 1 ms resolution. /proc has only 10 ms. */
-async function processorMsOf(words: readonly string[], agent: string): Promise<number> {
+async function cpuMsOf(argv: readonly string[], agent: string): Promise<number> {
   const env = { ...subjectEnv, CONSUL_HTTP_ADDR: agent, TIMEFORMAT: '%3U %3S', LC_ALL: 'C' };
-  const { stderr } = await run('bash', ['-c', 'time "$@" 2>&1', 'bash', ...words], { env });
+  const { stderr } = await run('bash', ['-c', 'time "$@" 2>&1', 'bash', ...argv], { env });
   return stderr.split(' ').reduce((sum, seconds) => sum + Number(seconds) * 1000, 0);
 }

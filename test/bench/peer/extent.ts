@@ -1,5 +1,5 @@
 /** The sizes and durations of the comparison with Consul. */
-export interface Extent {
+export interface Scale {
   /** Each figure is the median of this many rounds, in which the programs alternate. */
   readonly rounds: number;
   /** The rounds for reads. They are many and short, because a shared machine can run at half speed for seconds. */
@@ -28,7 +28,7 @@ export interface Extent {
 }
 
 /** Takes ten minutes for Portolan and Consul, and about five more for each additional program. */
-export const complete: Extent = {
+export const complete: Scale = {
   rounds: 3,
   loadRounds: 5,
   loadS: 1,
@@ -46,7 +46,7 @@ export const complete: Extent = {
 };
 
 /** A two-minute smoke test. */
-export const quick: Extent = {
+export const quick: Scale = {
   rounds: 1,
   loadRounds: 1,
   loadS: 1,

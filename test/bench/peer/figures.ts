@@ -6,19 +6,19 @@ export interface Figure {
   readonly name: string;
   readonly unit: string;
   /** True if a lower value is better. */
-  readonly less?: boolean;
+  readonly lowerIsBetter?: boolean;
   /** The target ratio of Portolan to Consul. It is an upper bound if lower is better, and otherwise a lower bound. */
   readonly goal?: number;
 }
 
 /** Records one measurement of a figure. */
-export type Note = (figure: Figure, subject: string, value: number) => void;
+export type Recorder = (figure: Figure, subject: string, value: number) => void;
 
 /** All measurements, in the order in which the figures were first recorded. */
-export class Findings {
+export class Measurements {
   readonly #rows = new Map<string, { readonly figure: Figure; readonly values: Map<string, number[]> }>();
 
-  readonly note: Note = (figure, subject, value) => {
+  readonly note: Recorder = (figure, subject, value) => {
     const row = this.#rows.get(figure.name) ?? { figure, values: new Map<string, number[]>() };
     this.#rows.set(figure.name, row);
     row.values.set(subject, [...(row.values.get(subject) ?? []), value]);
@@ -33,11 +33,11 @@ export class Findings {
     const bars: Bar[] = [];
     const [first = ''] = ours;
     for (const { figure, values } of this.#rows.values()) {
-      const { name, unit, less = false, goal } = figure;
+      const { name, unit, lowerIsBetter: less = false, goal } = figure;
       const theirs = median(values.get(peer) ?? []);
       const ratio = (of: string): number => median(values.get(of) ?? []) / theirs;
       const cell = (value: number, text: string): string => (Number.isFinite(value) ? text : '');
-      const told = (of: string): string => {
+      const formatMedian = (of: string): string => {
         const value = median(values.get(of) ?? []);
         return cell(value, show(value));
       };
@@ -45,18 +45,18 @@ export class Findings {
       rows.push({
         cells: [
           unit === '' ? name : `${name}, ${unit}`,
-          told(first),
-          told(peer),
+          formatMedian(first),
+          formatMedian(peer),
           cell(own, own.toFixed(2)),
           goal === undefined ? '' : `${less ? '≤' : '≥'} ${goal}`,
-          ...ours.slice(1).flatMap((of) => [told(of), cell(ratio(of), ratio(of).toFixed(2))]),
+          ...ours.slice(1).flatMap((of) => [formatMedian(of), cell(ratio(of), ratio(of).toFixed(2))]),
         ],
         ...(goal === undefined ? {} : { kept: less ? own <= goal : own >= goal }),
       });
       bars.push({
         name,
         value: less ? 1 / own : own,
-        text: `${told(first)} : ${told(peer)} ${unit}`,
+        text: `${formatMedian(first)} : ${formatMedian(peer)} ${unit}`,
         ...(goal === undefined ? {} : { goal: less ? 1 / goal : goal }),
       });
     }

@@ -8,13 +8,13 @@ import { progress } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 import { RunningSubject, type Subject } from '../support/subject.ts';
 import { inParallel } from './contents.ts';
-import type { Extent } from './extent.ts';
-import type { Figure, Note } from './figures.ts';
+import type { Scale } from './extent.ts';
+import type { Figure, Recorder } from './figures.ts';
 
 /** The number of sequential registrations at each size. */
 const samples = 50;
 
-export async function measureGrowth(subject: Subject, port: number, extent: Extent, note: Note): Promise<void> {
+export async function measureGrowth(subject: Subject, port: number, scale: Scale, note: Recorder): Promise<void> {
   progress(`growth: ${subject.name}`);
   const agent = new RunningSubject(subject, { port });
   try {
@@ -34,19 +34,19 @@ export async function measureGrowth(subject: Subject, port: number, extent: Exte
       }
       note(figure(`one more service among ${size}`), subject.name, median(tookMs));
     };
-    for (const size of extent.growth) await measureAmong(size);
-    const size = extent.growth.at(-1)!;
+    for (const size of scale.growth) await measureAmong(size);
+    const size = scale.growth.at(-1)!;
     const { tookMs, othersMs } = await firstList(agent);
     note(figure(`first list of ${size} services`), subject.name, tookMs);
     note(figure(`others wait for that list at most`), subject.name, othersMs);
-    if (!subject.isPeer) await measureAmong(extent.growthOfOurs);
+    if (!subject.isConsul) await measureAmong(scale.growthOfOurs);
   } finally {
     await agent.stop();
   }
 }
 
 function figure(name: string): Figure {
-  return { name: `agent: ${name}`, unit: 'ms', less: true };
+  return { name: `agent: ${name}`, unit: 'ms', lowerIsBetter: true };
 }
 
 async function firstList(agent: RunningSubject): Promise<{ readonly tookMs: number; readonly othersMs: number }> {

@@ -1,9 +1,9 @@
 /** Runs each load against all programs back to back, so that they see the same machine conditions. */
 import { dnsLoad, httpLoad, type Throughput } from '../support/load.ts';
 import { progress } from '../support/report.ts';
-import { type RunningSubject, takingTurns } from '../support/subject.ts';
-import type { Extent } from './extent.ts';
-import type { Figure, Note } from './figures.ts';
+import { type RunningSubject, alternating } from '../support/subject.ts';
+import type { Scale } from './extent.ts';
+import type { Figure, Recorder } from './figures.ts';
 
 export interface LoadFigure extends Figure {
   readonly load: (subject: RunningSubject, seconds: number) => Promise<Throughput>;
@@ -28,7 +28,7 @@ export function readLoads(
     figure(name, goal, (subject, seconds) => httpLoad(subject, { path, connections: clients }, seconds));
   const dns = (type: 'A' | 'SRV', goal?: number): LoadFigure =>
     figure(`DNS ${type}, 5 instances`, goal, (subject, seconds) =>
-      dnsLoad(subject, { name: `${service}.service.consul`, type, edns: false, underWay: clients }, seconds),
+      dnsLoad(subject, { name: `${service}.service.consul`, type, edns: false, inFlight: clients }, seconds),
     );
   return {
     kv: get('KV reads', '/v1/kv/bench', goals.kv),
@@ -43,13 +43,13 @@ export function readLoads(
 export async function measureLoads(
   subjects: readonly RunningSubject[],
   figures: readonly LoadFigure[],
-  { loadRounds, warmUpS, loadS }: Extent,
-  note: Note,
+  { loadRounds, warmUpS, loadS }: Scale,
+  note: Recorder,
 ): Promise<void> {
   for (const figure of figures) {
     progress(figure.name);
     for (const subject of subjects) await figure.load(subject, warmUpS);
-    for (const subject of takingTurns(subjects, loadRounds)) {
+    for (const subject of alternating(subjects, loadRounds)) {
       note(figure, subject.name, (await figure.load(subject, loadS)).perSecond);
       if (figure.memory !== undefined) note(figure.memory, subject.name, subject.residentBytes() / 1e6);
     }

@@ -14,12 +14,12 @@ import {
   RunningSubject,
   type Subject,
   type SubjectOptions,
-  takingTurns,
+  alternating,
 } from '../support/subject.ts';
 import { measureCommands, measureStarts } from './commands.ts';
 import { fillFew, fillMany } from './contents.ts';
-import { complete, type Extent, quick } from './extent.ts';
-import { type Figure, Findings, type Note } from './figures.ts';
+import { complete, type Scale, quick } from './extent.ts';
+import { type Figure, Measurements, type Recorder } from './figures.ts';
 import { measureGrowth } from './growth.ts';
 import { measureLoads, readLoads } from './loads.ts';
 import { measureWrites } from './writes.ts';
@@ -42,33 +42,42 @@ const longListS = 3;
 const goals = { kv: 2.2, health: 7, a: 2.2, srv: 3.5 };
 /** The goals are lower for client agents, because both use the same Consul server. */
 const goalsOfClient = { kv: 1, health: 1, a: 1, srv: 1 };
-const idleFigure: Figure = { name: '`-dev`: processor time when idle', unit: '% of a core', less: true, goal: 0.4 };
+const idleFigure: Figure = {
+  name: '`-dev`: processor time when idle',
+  unit: '% of a core',
+  lowerIsBetter: true,
+  goal: 0.4,
+};
 const idleMemoryFigure: Figure = {
   name: '`-dev`: memory when idle, registrator included',
   unit: 'MB',
-  less: true,
+  lowerIsBetter: true,
   goal: 1.3,
 };
 const wakeFigure = (watchers: number): Figure => ({
   name: `\`-dev\`: waking ${watchers} blocking queries`,
   unit: 'ms',
-  less: true,
+  lowerIsBetter: true,
   goal: 0.3,
 });
 const memoryFigure = (where: string): Figure => ({
   name: `${where}: memory after these loads`,
   unit: 'MB',
-  less: true,
+  lowerIsBetter: true,
   goal: 1,
 });
 
-const ownMemoryFigure: Figure = { name: 'server: of that, without pages of the program', unit: 'MB', less: true };
+const ownMemoryFigure: Figure = {
+  name: 'server: of that, without pages of the program',
+  unit: 'MB',
+  lowerIsBetter: true,
+};
 
-export async function measurePeer(context: Context): Promise<Section> {
-  const peer = consulOrReason(context.root);
+export async function compareWithConsul(context: Context): Promise<Section> {
+  const consul = consulOrReason(context.root);
   const title = 'Portolan and Consul';
-  const reason = typeof peer === 'string' ? peer : missingTool();
-  if (typeof peer === 'string' || reason !== undefined) {
+  const reason = typeof consul === 'string' ? consul : missingTool();
+  if (typeof consul === 'string' || reason !== undefined) {
     return { title, method: `Skipped: ${reason}`, columns: ['skipped'], rows: [], data: null };
   }
   const onEachNode = (bundle: string, name: string): Subject[] =>
@@ -78,22 +87,22 @@ export async function measurePeer(context: Context): Promise<Section> {
     ...onEachNode(bundle, 'Portolan'),
     ...(former === undefined ? [] : onEachNode(former, revision(former))),
   ];
-  const subjects = [...ours, peer];
-  const extent = context.quick ? quick : complete;
-  const findings = new Findings();
-  const { note } = findings;
-  await measureStarts(subjects, port, extent, note);
-  await measureDev(subjects, extent, note);
-  await measureServers(subjects, extent, note);
-  await measureRights(subjects, extent, note);
-  await measureClients(subjects, peer, extent, note);
-  for (const subject of subjects) await measureGrowth(subject, port, extent, note);
-  for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, extent, note);
-  return findings.section(
+  const subjects = [...ours, consul];
+  const scale = context.quick ? quick : complete;
+  const measurements = new Measurements();
+  const { note } = measurements;
+  await measureStarts(subjects, port, scale, note);
+  await measureDev(subjects, scale, note);
+  await measureServers(subjects, scale, note);
+  await measureWithAcls(subjects, scale, note);
+  await measureClients(subjects, consul, scale, note);
+  for (const subject of subjects) await measureGrowth(subject, port, scale, note);
+  for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, scale, note);
+  return measurements.section(
     title,
-    `The same configuration for all, loopback, medians of ${extent.loadRounds} loads of ${extent.loadS} s (writes: ${extent.rounds} of ${extent.writesS} s; the list of the big catalog: as many of ${longListS} s), of ${extent.starts} starts and of ${extent.commands} commands, the programs taking turns, without \`NODE_EXTRA_CA_CERTS\`. \`-dev\` is asked by ${clientsOfDev} clients at a time, a server with its log on disk by ${clientsOfServer}; the generators (wrk, dnsperf) share the machine. Consul's idle memory has ${registratorMb} MB of a registrator added. Its counterpart of \`health\` is \`members\`.`,
+    `The same configuration for all, loopback, medians of ${scale.loadRounds} loads of ${scale.loadS} s (writes: ${scale.rounds} of ${scale.writesS} s; the list of the big catalog: as many of ${longListS} s), of ${scale.starts} starts and of ${scale.commands} commands, the programs taking turns, without \`NODE_EXTRA_CA_CERTS\`. \`-dev\` is asked by ${clientsOfDev} clients at a time, a server with its log on disk by ${clientsOfServer}; the generators (wrk, dnsperf) share the machine. Consul's idle memory has ${registratorMb} MB of a registrator added. Its counterpart of \`health\` is \`members\`.`,
     ours.map(({ name }) => name),
-    peer.name,
+    consul.name,
   );
 }
 
@@ -120,64 +129,69 @@ async function withAll(
   }
 }
 
-async function measureDev(subjects: readonly Subject[], extent: Extent, note: Note): Promise<void> {
+async function measureDev(subjects: readonly Subject[], scale: Scale, note: Recorder): Promise<void> {
   await withAll(subjects, {}, async (running) => {
     progress('idle');
-    await pause(extent.settleMs);
-    const before = running.map((subject) => subject.exactProcessorMs());
-    await pause(extent.idleMs);
+    await pause(scale.settleMs);
+    const before = running.map((subject) => subject.exactCpuMs());
+    await pause(scale.idleMs);
     for (const [at, subject] of running.entries()) {
-      note(idleFigure, subject.name, ((subject.exactProcessorMs() - before[at]!) / extent.idleMs) * 100);
-      const registrator = subjects[at]!.isPeer ? registratorMb : 0;
+      note(idleFigure, subject.name, ((subject.exactCpuMs() - before[at]!) / scale.idleMs) * 100);
+      const registrator = subjects[at]!.isConsul ? registratorMb : 0;
       note(idleMemoryFigure, subject.name, subject.residentBytes() / 1e6 + registrator);
     }
-    await measureCommands(subjects, running, extent, note);
+    await measureCommands(subjects, running, scale, note);
     for (const subject of running) await fillFew(subject);
     const { kv, health, a, srv } = readLoads('`-dev`', clientsOfDev, 'web', goals);
-    await measureLoads(running, [kv, health, a, srv], extent, note);
-    for (const subject of takingTurns(running, extent.rounds)) {
-      progress(`waking ${extent.watchers} blocking queries: ${subject.name}`);
-      const { lastWakeMs } = await measureFanOut(subject, extent.watchers, extent.wakes);
-      for (const wake of lastWakeMs) note(wakeFigure(extent.watchers), subject.name, wake);
+    await measureLoads(running, [kv, health, a, srv], scale, note);
+    for (const subject of alternating(running, scale.rounds)) {
+      progress(`waking ${scale.watchers} blocking queries: ${subject.name}`);
+      const { lastWakeMs } = await measureFanOut(subject, scale.watchers, scale.wakes);
+      for (const wake of lastWakeMs) note(wakeFigure(scale.watchers), subject.name, wake);
     }
   });
 }
 
-async function measureServers(subjects: readonly Subject[], extent: Extent, note: Note): Promise<void> {
+async function measureServers(subjects: readonly Subject[], scale: Scale, note: Recorder): Promise<void> {
   await withAll(subjects, { servers: 1 }, async (running) => {
     for (const subject of running) await fillFew(subject);
     const few = readLoads('server', clientsOfServer, 'web', goals);
-    await measureLoads(running, Object.values(few), extent, note);
+    await measureLoads(running, Object.values(few), scale, note);
     for (const subject of running) {
       note(memoryFigure('server'), subject.name, subject.residentBytes() / 1e6);
       note(ownMemoryFigure, subject.name, subject.residentBytes('RssAnon') / 1e6);
     }
-    const where = `server, ${extent.services} services of ${extent.services * 5}`;
+    const where = `server, ${scale.services} services of ${scale.services * 5}`;
     for (const subject of running) {
       progress(`${where}: filling ${subject.name}`);
-      await fillMany(subject, extent.services);
+      await fillMany(subject, scale.services);
     }
     const { kv, health, catalog, a, srv } = readLoads(where, clientsOfServer, 'many-7', goals);
-    await measureLoads(running, [kv, health, a, srv], extent, note);
+    await measureLoads(running, [kv, health, a, srv], scale, note);
     // This load runs last, because Consul keeps processing its requests after it ends.
-    await measureLoads(running, [catalog], { ...extent, loadRounds: extent.rounds, loadS: longListS }, note);
+    await measureLoads(running, [catalog], { ...scale, loadRounds: scale.rounds, loadS: longListS }, note);
     for (const subject of running) note(memoryFigure(where), subject.name, subject.residentBytes() / 1e6);
   });
 }
 
 /** Measures reads with ACLs enabled, where every response depends on the caller's token. */
-async function measureRights(subjects: readonly Subject[], extent: Extent, note: Note): Promise<void> {
+async function measureWithAcls(subjects: readonly Subject[], scale: Scale, note: Recorder): Promise<void> {
   const args = ['-hcl=acl = { enabled = true, default_policy = "allow" }'];
   await withAll(subjects, { servers: 1, args }, async (running) => {
     for (const subject of running) await fillFew(subject);
     const { kv, health } = readLoads('server with ACLs', clientsOfServer, 'web', goals);
-    await measureLoads(running, [kv, health], extent, note);
+    await measureLoads(running, [kv, health], scale, note);
   });
 }
 
 /** Measures client agents of a Consul server, the role that most hosts run. */
-async function measureClients(subjects: readonly Subject[], peer: Subject, extent: Extent, note: Note): Promise<void> {
-  const server = new RunningSubject(peer, {
+async function measureClients(
+  subjects: readonly Subject[],
+  consul: Subject,
+  scale: Scale,
+  note: Recorder,
+): Promise<void> {
+  const server = new RunningSubject(consul, {
     servers: 1,
     port: port + subjects.length * portsEach,
     args: [configuration],
@@ -188,7 +202,7 @@ async function measureClients(subjects: readonly Subject[], peer: Subject, exten
     await fillFew(server);
     await withAll(subjects, { joins: server.gossipPort }, async (running) => {
       const { kv, health, a, srv } = readLoads('client of a Consul server', clientsOfDev, 'web', goalsOfClient);
-      await measureLoads(running, [kv, health, a, srv], extent, note);
+      await measureLoads(running, [kv, health, a, srv], scale, note);
     });
   } finally {
     await server.stop();
@@ -196,8 +210,8 @@ async function measureClients(subjects: readonly Subject[], peer: Subject, exten
 }
 
 function revision(bundle: string): string {
-  const said = execFileSync(process.execPath, [bundle, 'version']).toString();
-  return /^Revision (\w{7})/m.exec(said)?.[1] ?? 'former';
+  const output = execFileSync(process.execPath, [bundle, 'version']).toString();
+  return /^Revision (\w{7})/m.exec(output)?.[1] ?? 'former';
 }
 
 function major(node: string): string {

@@ -4,8 +4,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { httpLoad } from '../support/load.ts';
 import { RunningSubject, type Subject } from '../support/subject.ts';
-import type { Extent } from './extent.ts';
-import type { Note } from './figures.ts';
+import type { Scale } from './extent.ts';
+import type { Recorder } from './figures.ts';
 import { type LoadFigure, measureLoads } from './loads.ts';
 
 const clients = 32;
@@ -20,8 +20,8 @@ export async function measureWrites(
   subjects: readonly Subject[],
   servers: 1 | 3,
   port: number,
-  extent: Extent,
-  note: Note,
+  scale: Scale,
+  note: Recorder,
 ): Promise<void> {
   const clusters = subjects.map((subject, at) => startCluster(subject, servers, port + at * servers * portsEach));
   const load = { path: '/v1/kv/load/', connections: clients, body: 'x'.repeat(valueBytes), keys };
@@ -31,12 +31,12 @@ export async function measureWrites(
     unit: 'writes/s',
     goal: goals[servers]!,
     load: (leader, seconds) => httpLoad(leader, load, seconds),
-    memory: { name: `${name}: memory of the leader after each load`, unit: 'MB', less: true, goal: 1 },
+    memory: { name: `${name}: memory of the leader after each load`, unit: 'MB', lowerIsBetter: true, goal: 1 },
   };
   try {
     await Promise.all(clusters.flat().map((server) => server.started()));
     const leaders = await Promise.all(clusters.map(leaderOf));
-    await measureLoads(leaders, [figure], { ...extent, loadRounds: extent.rounds, loadS: extent.writesS }, note);
+    await measureLoads(leaders, [figure], { ...scale, loadRounds: scale.rounds, loadS: scale.writesS }, note);
   } finally {
     await Promise.all(clusters.flat().map((server) => server.stop()));
   }
@@ -59,8 +59,8 @@ function startCluster(subject: Subject, servers: number, port: number): readonly
 /** Waits until all servers report the same leader, and returns it. */
 async function leaderOf(servers: readonly RunningSubject[]): Promise<RunningSubject> {
   for (;;) {
-    const said = await Promise.all(servers.map((server) => server.get<string>('/v1/status/leader')));
-    const found = servers.find(({ serverPort }) => said.every((leader) => leader.endsWith(`:${serverPort}`)));
+    const leaders = await Promise.all(servers.map((server) => server.get<string>('/v1/status/leader')));
+    const found = servers.find(({ serverPort }) => leaders.every((leader) => leader.endsWith(`:${serverPort}`)));
     if (found !== undefined) return found;
     await pause(100);
   }

@@ -17,7 +17,7 @@ import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { describeMachine, printSection, progress, type Section, show, writeReport } from '../support/report.ts';
-import { consulOrReason, takingTurns } from '../support/subject.ts';
+import { consulOrReason, alternating } from '../support/subject.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -83,10 +83,10 @@ async function archive(policies: number, tokens: number): Promise<Buffer> {
     await log.propose({ type: 'ACLTokenSet', request: { Tokens } });
   }
   const saved = await server.snapshots.save({ datacenter: 'main', token: master, stale: false });
-  const pieces: Uint8Array[] = [];
-  for await (const piece of saved.archive) pieces.push(piece);
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of saved.archive) chunks.push(chunk);
   server.stop();
-  return Buffer.concat(pieces);
+  return Buffer.concat(chunks);
 }
 
 /** The format that pauses.mjs writes. */
@@ -166,7 +166,7 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
 }
 
 /** Formats the longest pause, with its CPU wait time and garbage collection time in parentheses. */
-function told(pause: Pause): string {
+function formatPause(pause: Pause): string {
   return `${pause.clockMs.toFixed(0)} (${pause.waitedMs.toFixed(0)}, ${pause.collectedMs.toFixed(0)})`;
 }
 
@@ -176,9 +176,9 @@ const peer = consulOrReason(root);
 progress('making tokens and policies');
 const snapshot = await archive(Number(options.policies), Number(options.tokens));
 const runs: (Figures & { readonly kind: Kind })[] = [];
-for (const kind of takingTurns(options.peers.split(',') as Kind[], Number(options.rounds))) {
+for (const kind of alternating(options.peers.split(',') as Kind[], Number(options.rounds))) {
   const figures = await measure(kind, typeof peer === 'string' ? '' : peer.command[0]!, snapshot);
-  progress(`${kind}: ${[show(figures.seconds, 's'), ...figures.pauses.map(told)].join(', ')}`);
+  progress(`${kind}: ${[show(figures.seconds, 's'), ...figures.pauses.map(formatPause)].join(', ')}`);
   runs.push({ kind, ...figures });
 }
 const section: Section = {
@@ -190,7 +190,7 @@ const section: Section = {
     kind === 'consul'
       ? { cells: ['Consul', show(seconds), '', '', ''] }
       : {
-          cells: ['Portolan', show(seconds), ...pauses.map(told), String(pauseMsMax)],
+          cells: ['Portolan', show(seconds), ...pauses.map(formatPause), String(pauseMsMax)],
           kept: pauses.every(({ clockMs }) => clockMs <= pauseMsMax),
         },
   ),

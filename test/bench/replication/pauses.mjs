@@ -10,12 +10,12 @@ import { PerformanceObserver } from 'node:perf_hooks';
 const everyMs = 5;
 const nsPerMs = 1e6;
 /** Garbage collection entries are delivered late, so the report is written after this delay (ms). */
-const toldMs = 50;
+const gcReportDelayMs = 50;
 /** An upper bound for the number of collections during that delay. */
 const collectionsMax = 50;
 
 /** Returns this thread's total CPU time and run queue wait time (ms). GC helper threads are not included. */
-function soFar() {
+function schedulerTimes() {
   const [worked, waited] = readFileSync('/proc/self/schedstat', 'utf8').split(' ');
   return { workedMs: Number(worked) / nsPerMs, waitedMs: Number(waited) / nsPerMs };
 }
@@ -48,22 +48,22 @@ process.on('SIGUSR2', () => {
 
 begin();
 let last = performance.now();
-let before = soFar();
+let before = schedulerTimes();
 setInterval(() => {
   const from = last;
   const to = performance.now();
-  const { workedMs, waitedMs } = soFar();
+  const { workedMs, waitedMs } = schedulerTimes();
   const clockMs = Math.max(0, to - from - everyMs);
-  const turn = { clockMs, workedMs: workedMs - before.workedMs, waitedMs: waitedMs - before.waitedMs, collectedMs: 0 };
+  const stall = { clockMs, workedMs: workedMs - before.workedMs, waitedMs: waitedMs - before.waitedMs, collectedMs: 0 };
   if (clockMs > longest.clockMs) {
-    longest = turn;
+    longest = stall;
     setTimeout(() => {
-      turn.collectedMs = collections
+      stall.collectedMs = collections
         .filter(({ startTime, duration }) => startTime + duration > from && startTime < to)
         .reduce((sum, { duration }) => sum + duration, 0);
       write();
-    }, toldMs).unref();
+    }, gcReportDelayMs).unref();
   }
   last = performance.now();
-  before = soFar();
+  before = schedulerTimes();
 }, everyMs).unref();

@@ -92,8 +92,8 @@ request = function()
 end
 `,
     );
-    const words = ['-t1', `-c${clients}`, `-d${seconds}s`, '--timeout', '30s', '--latency', '-s', script];
-    const { stdout } = await run('wrk', [...words, `http://${target.address}:${ports.http}/`]);
+    const argv = ['-t1', `-c${clients}`, `-d${seconds}s`, '--timeout', '30s', '--latency', '-s', script];
+    const { stdout } = await run('wrk', [...argv, `http://${target.address}:${ports.http}/`]);
     if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`${target.name} failed under load:\n${stdout}`);
     const latency = (share: number): number => {
       const [, number = '', unit = ''] = new RegExp(`${share}%\\s+([\\d.]+)(us|ms|s)`).exec(stdout) ?? [];
@@ -181,11 +181,11 @@ async function measureBigState(kind: Kind, server: Member): Promise<void> {
   await waitUntil(
     () => `${server.name} to answer again\n${server.logTail}`,
     async () => {
-      if (server.gaveUp) throw new Error(server.logTail);
-      const answer = await server
+      if (server.hasExitedForGood) throw new Error(server.logTail);
+      const response = await server
         .request('GET', `/v1/kv/big/00000001?consistent`, { timeoutMs: restartLimitMs })
         .catch(() => undefined);
-      return answer?.status === 200;
+      return response?.status === 200;
     },
     restartLimitMs,
   );

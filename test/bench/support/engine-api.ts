@@ -8,14 +8,14 @@ import { http, type HttpTarget, json } from './http.ts';
 /** The oldest API version that all current engines support. */
 const apiVersion = 'v1.41';
 
-export interface LifeEvent {
+export interface LifecycleEvent {
   readonly id: string;
   readonly action: 'start' | 'die';
   /** The engine's timestamp of the event, in ms since the Unix epoch. */
   readonly atMs: number;
 }
 
-export interface ContainerPlan {
+export interface ContainerSpec {
   readonly image: string;
   readonly labels?: Readonly<Record<string, string>>;
   /** Publishes this TCP port on a port of the engine's choice. */
@@ -31,7 +31,7 @@ export class EngineApi {
     this.#target = { socketPath: host.slice('unix://'.length), agent: new Agent({ keepAlive: true }) };
   }
 
-  async create({ image, labels = {}, publish }: ContainerPlan): Promise<string> {
+  async create({ image, labels = {}, publish }: ContainerSpec): Promise<string> {
     const port = `${publish}/tcp`;
     const { Id } = await json<{ Id: string }>(this.#target, 'POST', `/${apiVersion}/containers/create`, {
       Image: image,
@@ -67,7 +67,7 @@ export class EngineApi {
    * Calls `onEvent` for each container start and exit.
    * @returns a function that closes the stream, once the stream is established.
    */
-  follow(onEvent: (event: LifeEvent) => void): Promise<() => void> {
+  follow(onEvent: (event: LifecycleEvent) => void): Promise<() => void> {
     const filters = encodeURIComponent(JSON.stringify({ type: ['container'], event: ['start', 'die'] }));
     return new Promise((resolve, reject) => {
       const stream = request(

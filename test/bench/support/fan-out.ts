@@ -18,17 +18,17 @@ export interface FanOut {
 /** The number of connections opened at a time, which must fit the listen backlog. */
 const openingMax = 256;
 /** A server is idle if it uses at most this much CPU time in one {@link pollMs} interval (ms). */
-const restMs = 20;
-const lookMs = 500;
-const looksMax = 60;
+const idleCpuMs = 20;
+const pollMs = 500;
+const pollsMax = 60;
 /** The timeout for a watcher's response (ms). */
 const limitMs = 60_000;
 
 const service = 'watched';
 
-const pieceBytesMax = 64 * 1024;
+const readBufferBytes = 64 * 1024;
 /** All connections share this buffer. Its content is consumed before the next read. */
-const piece = Buffer.allocUnsafe(pieceBytesMax);
+const readBuffer = Buffer.allocUnsafe(readBufferBytes);
 
 export async function measureFanOut(subject: RunningSubject, watchers: number, writes: number): Promise<FanOut> {
   let version = 0;
@@ -40,7 +40,7 @@ export async function measureFanOut(subject: RunningSubject, watchers: number, w
       Service: { ID: service, Service: service, Port: 80, Meta: { version: String(version++) } },
     });
   await write();
-  await rest(subject);
+  await waitUntilIdle(subject);
   const before = subject.residentBytes();
   const clients: Watcher[] = [];
   try {
@@ -49,17 +49,17 @@ export async function measureFanOut(subject: RunningSubject, watchers: number, w
       clients.push(...some);
       await Promise.all(some.map((client) => client.opened));
     }
-    await Promise.all(clients.map((client) => client.ask()));
-    let answers = clients.map((client) => client.ask());
-    await rest(subject);
+    await Promise.all(clients.map((client) => client.query()));
+    let responses = clients.map((client) => client.query());
+    await waitUntilIdle(subject);
     const bytesPerWatcher = (subject.residentBytes() - before) / watchers;
     const lastWakeMs: number[] = [];
     for (let done = 0; done < writes; done++) {
       const startMs = performance.now();
-      await Promise.all([write(), ...answers]);
+      await Promise.all([write(), ...responses]);
       lastWakeMs.push(performance.now() - startMs);
-      answers = clients.map((client) => client.ask());
-      await rest(subject);
+      responses = clients.map((client) => client.query());
+      await waitUntilIdle(subject);
     }
     return { lastWakeMs, bytesPerWatcher };
   } finally {
@@ -68,11 +68,11 @@ export async function measureFanOut(subject: RunningSubject, watchers: number, w
 }
 
 /** Waits until the server has received all requests and is idle. */
-async function rest(subject: RunningSubject): Promise<void> {
-  for (let looks = 0; looks < looksMax; looks++) {
-    const beforeMs = subject.processorMs();
-    await pause(lookMs);
-    if (subject.processorMs() - beforeMs <= restMs) return;
+async function waitUntilIdle(subject: RunningSubject): Promise<void> {
+  for (let polls = 0; polls < pollsMax; polls++) {
+    const beforeMs = subject.cpuMs();
+    await pause(pollMs);
+    if (subject.cpuMs() - beforeMs <= idleCpuMs) return;
   }
   throw new Error(`${subject.name} does not come to rest`);
 }
@@ -83,7 +83,7 @@ class Watcher {
   readonly #host: string;
   #index = '0';
   #text = '';
-  #answered: { readonly resolve: () => void; readonly reject: (error: Error) => void } | undefined;
+  #pending: { readonly resolve: () => void; readonly reject: (error: Error) => void } | undefined;
 
   constructor({ address, target }: RunningSubject) {
     this.#host = `${address}:${target.port}`;
@@ -92,28 +92,28 @@ class Watcher {
       port: target.port!,
       noDelay: true,
       onread: {
-        buffer: piece,
+        buffer: readBuffer,
         callback: (length) => {
-          this.#read(piece.toString('latin1', 0, length));
+          this.#read(readBuffer.toString('latin1', 0, length));
           return true;
         },
       },
     });
-    this.#socket.setTimeout(limitMs, () => this.#answered?.reject(new Error('a watcher was not woken')));
-    this.#socket.on('error', (error) => this.#answered?.reject(error));
-    this.#socket.on('close', () => this.#answered?.reject(new Error('the server closed the connection of a watcher')));
+    this.#socket.setTimeout(limitMs, () => this.#pending?.reject(new Error('a watcher was not woken')));
+    this.#socket.on('error', (error) => this.#pending?.reject(error));
+    this.#socket.on('close', () => this.#pending?.reject(new Error('the server closed the connection of a watcher')));
     this.opened = once(this.#socket, 'connect');
   }
 
   /** Sends a blocking query with the index of the last response. The first query does not block. */
-  ask(): Promise<void> {
-    const answer = new Promise<void>((resolve, reject) => (this.#answered = { resolve, reject }));
+  query(): Promise<void> {
+    const response = new Promise<void>((resolve, reject) => (this.#pending = { resolve, reject }));
     // Prevent an unhandled rejection. A caller that awaits the promise still receives the error.
-    answer.catch(() => undefined);
+    response.catch(() => undefined);
     this.#socket.write(
       `GET /v1/health/service/${service}?index=${this.#index}&wait=10m HTTP/1.1\r\nHost: ${this.#host}\r\n\r\n`,
     );
-    return answer;
+    return response;
   }
 
   close(): void {
@@ -128,6 +128,6 @@ class Watcher {
     if (this.#text.length < end + 4 + Number(/^Content-Length: (\d+)/im.exec(head)?.[1])) return;
     this.#index = /^X-Consul-Index: (\d+)/im.exec(head)?.[1] ?? '0';
     this.#text = '';
-    this.#answered?.resolve();
+    this.#pending?.resolve();
   }
 }

@@ -26,7 +26,7 @@ export interface HttpLoad {
 export async function httpLoad(subject: RunningSubject, load: HttpLoad, seconds: number): Promise<Throughput> {
   return await inFolder(async (folder) => {
     const { path, connections, body, keys = 0 } = load;
-    const words = ['-t1', `-c${connections}`, `-d${seconds}s`, '--timeout', '10s'];
+    const argv = ['-t1', `-c${connections}`, `-d${seconds}s`, '--timeout', '10s'];
     if (body !== undefined) {
       const script = join(folder, 'put.lua');
       const target = keys === 0 ? `'${path}'` : `'${path}' .. (made % ${keys})`;
@@ -40,9 +40,9 @@ request = function()
 end
 `,
       );
-      words.push('-s', script);
+      argv.push('-s', script);
     }
-    const { stdout } = await run('wrk', [...words, `http://${subject.address}:${subject.target.port}${path}`]);
+    const { stdout } = await run('wrk', [...argv, `http://${subject.address}:${subject.target.port}${path}`]);
     if (/Non-2xx|Socket errors/.test(stdout)) throw new Error(`${subject.name} failed under load:\n${stdout}`);
     return { perSecond: Number(/Requests\/sec:\s+([\d.]+)/.exec(stdout)![1]) };
   });
@@ -51,24 +51,24 @@ end
 /** @throws if any response code is not NOERROR. */
 export async function dnsLoad(
   subject: RunningSubject,
-  question: { readonly name: string; readonly type: 'A' | 'SRV'; readonly edns: boolean; readonly underWay: number },
+  question: { readonly name: string; readonly type: 'A' | 'SRV'; readonly edns: boolean; readonly inFlight: number },
   seconds: number,
 ): Promise<Throughput> {
   return await inFolder(async (folder) => {
     const questions = join(folder, 'questions');
     writeFileSync(questions, `${question.name} ${question.type}\n`);
-    const words = [
+    const argv = [
       '-s',
       subject.address,
       '-p',
       String(subject.dnsPort),
       '-q',
-      String(question.underWay),
+      String(question.inFlight),
       '-d',
       questions,
     ];
-    if (question.edns) words.push('-e');
-    const { stdout } = await run('dnsperf', [...words, '-l', String(seconds)]);
+    if (question.edns) argv.push('-e');
+    const { stdout } = await run('dnsperf', [...argv, '-l', String(seconds)]);
     if (!/Response codes:\s+NOERROR \d+ \(100\.00%\)/.test(stdout)) {
       throw new Error(`${subject.name} failed under load:\n${stdout}`);
     }

@@ -17,7 +17,7 @@ const pollMs = 1;
 export interface Subject {
   readonly name: string;
   readonly command: readonly string[];
-  readonly isPeer: boolean;
+  readonly isConsul: boolean;
 }
 
 export interface SubjectOptions {
@@ -45,13 +45,13 @@ export interface StartTimes {
 }
 
 export function portolan(bundle: string, node: string = process.execPath): Subject {
-  return { name: 'Portolan', command: [node, bundle], isPeer: false };
+  return { name: 'Portolan', command: [node, bundle], isConsul: false };
 }
 
 /**
  * Returns the run order for all rounds. It reverses every round, so that no program always runs on a warmer machine.
  */
-export function takingTurns<T>(subjects: readonly T[], rounds: number): readonly T[] {
+export function alternating<T>(subjects: readonly T[], rounds: number): readonly T[] {
   return Array.from({ length: rounds }, (_, round) => (round % 2 === 0 ? subjects : subjects.toReversed())).flat();
 }
 
@@ -62,7 +62,7 @@ export function consulOrReason(root: string): Subject | string {
     const path = execFileSync('sh', [script], { stdio: ['ignore', 'pipe', 'inherit'] })
       .toString()
       .trim();
-    return { name: 'Consul', command: [path], isPeer: true };
+    return { name: 'Consul', command: [path], isConsul: true };
   } catch {
     return `${script} could not fetch it`;
   }
@@ -110,7 +110,7 @@ export class RunningSubject {
         : servers !== undefined
           ? ['-server', `-bootstrap-expect=${servers}`, ...data]
           : ['-dev'];
-    const words = [
+    const argv = [
       ...(netns === '' ? [] : ['nsenter', `--net=${netns}`]),
       ...command,
       'agent',
@@ -128,7 +128,7 @@ export class RunningSubject {
       ...args,
     ];
     this.#startedMs = performance.now();
-    this.#child = spawn(words[0]!, words.slice(1), {
+    this.#child = spawn(argv[0]!, argv.slice(1), {
       cwd: this.#cwd,
       env: { ...subjectEnv, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -159,11 +159,11 @@ export class RunningSubject {
         throw new Error(`${this.name} did not start:\n${this.#log}`);
       }
       const { host, port } = this.target as { readonly host: string; readonly port: number };
-      const answer = await http({ host, port }, 'GET', '/v1/status/leader').catch(() => undefined);
+      const response = await http({ host, port }, 'GET', '/v1/status/leader').catch(() => undefined);
       const nowMs = performance.now() - this.#startedMs;
-      if (answer !== undefined) answerMs ??= nowMs;
+      if (response !== undefined) answerMs ??= nowMs;
       // The body is parsed because `-dev` appends a newline, even to the empty string that means no leader.
-      if (answer?.status === 200 && JSON.parse(answer.text) !== '') return { answerMs: answerMs!, leaderMs: nowMs };
+      if (response?.status === 200 && JSON.parse(response.text) !== '') return { answerMs: answerMs!, leaderMs: nowMs };
       await pause(pollMs);
     }
   }
@@ -190,7 +190,7 @@ export class RunningSubject {
   }
 
   /** Returns the CPU time of all threads so far, in ms. */
-  processorMs(): number {
+  cpuMs(): number {
     const fields = readFileSync(`/proc/${this.pid}/stat`, 'utf8').split(') ')[1]!.split(' ');
     // utime and stime, in ticks of 10 ms.
     return (Number(fields[11]) + Number(fields[12])) * 10;
@@ -199,7 +199,7 @@ export class RunningSubject {
   /**
    * Returns the CPU time with microsecond resolution, for short intervals. Threads that have exited are not counted.
    */
-  exactProcessorMs(): number {
+  exactCpuMs(): number {
     const tasks = `/proc/${this.pid}/task`;
     return readdirSync(tasks)
       .map((task) => Number(readFileSync(`${tasks}/${task}/schedstat`, 'utf8').split(' ')[0]) / 1e6)

@@ -8,21 +8,21 @@ import { PerformanceObserver } from 'node:perf_hooks';
 const everyMs = 1;
 const nsPerMs = 1e6;
 /** Several candidates are kept, because their garbage collection time is reported later and then subtracted. */
-const keptTurns = 20;
+const keptSamples = 20;
 
 /**
  * Returns the CPU time of the main thread. GC helper threads are excluded, because they do not block the event loop.
  */
-function workedMs() {
+function threadCpuMs() {
   // This call makes the kernel update the counter. Otherwise it is updated only on the 4 ms tick.
   process.cpuUsage();
   return Number(readFileSync('/proc/self/schedstat', 'utf8').split(' ')[0]) / nsPerMs;
 }
 
-let turns = [];
+let samples = [];
 let collections = [];
 let last = performance.now();
-let lastWorkedMs = workedMs();
+let lastWorkedMs = threadCpuMs();
 
 new PerformanceObserver((list) => {
   for (const { startTime, duration } of list.getEntries()) collections.push({ startTime, duration });
@@ -30,15 +30,15 @@ new PerformanceObserver((list) => {
 
 setInterval(() => {
   const now = performance.now();
-  const worked = workedMs();
-  turns.push({ from: last, to: now, workedMs: worked - lastWorkedMs });
-  if (turns.length > keptTurns * 2) turns = longest().slice(0, keptTurns);
+  const worked = threadCpuMs();
+  samples.push({ from: last, to: now, workedMs: worked - lastWorkedMs });
+  if (samples.length > keptSamples * 2) samples = longest().slice(0, keptSamples);
   last = performance.now();
-  lastWorkedMs = workedMs();
+  lastWorkedMs = threadCpuMs();
 }, everyMs).unref();
 
 function longest() {
-  return turns.toSorted((a, b) => b.workedMs - a.workedMs);
+  return samples.toSorted((a, b) => b.workedMs - a.workedMs);
 }
 
 function collectedIn({ from, to }) {
@@ -50,9 +50,9 @@ function collectedIn({ from, to }) {
 process.on('SIGUSR2', () => {
   // Garbage collection entries are delivered one iteration late.
   setTimeout(() => {
-    const turnMs = Math.max(0, ...turns.map((turn) => turn.workedMs - collectedIn(turn)));
+    const turnMs = Math.max(0, ...samples.map((sample) => sample.workedMs - collectedIn(sample)));
     const collectionMs = Math.max(0, ...collections.map(({ duration }) => duration));
-    turns = [];
+    samples = [];
     collections = [];
     const file = process.env.TURNS;
     writeFileSync(`${file}.new`, JSON.stringify({ turnMs, collectionMs }));

@@ -7,7 +7,7 @@ import { resolve } from 'node:path';
 import type { Kind } from '../../helpers/agents/cluster.ts';
 import { namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
 
-export interface ClusterNeeds {
+export interface ClusterPrerequisites {
   /** The path of the Consul binary. */
   readonly consul: string;
 }
@@ -25,7 +25,7 @@ export function wantedKinds(standard: readonly Kind[] = ['portolan']): readonly 
 /**
  * Checks the prerequisites of cluster tests. If one is missing, the suite is skipped with a message, or fails in CI.
  */
-export function clusterNeeds(suite: string): ClusterNeeds | undefined {
+export function clusterPrerequisites(suite: string): ClusterPrerequisites | undefined {
   const reason = namespacesSkipReason();
   let consul = '';
   if (reason === undefined) {

@@ -1,7 +1,7 @@
 /** Generates DNS packets for fuzzing by mutating the recorded queries. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { Draw } from './fuzz.ts';
+import type { FuzzRandom } from './fuzz.ts';
 
 const fixtures = resolve(import.meta.dirname, '../../fixtures/golden');
 
@@ -63,8 +63,8 @@ const labels = [
 ]);
 
 /** Returns a random packet. Some are valid, so that response generation is exercised too. */
-export function fuzzPacket(draw: Draw): Buffer {
-  const packet = draw.chance(0.3) ? asked(draw) : Buffer.from(draw.pick(recordedQueries));
+export function fuzzPacket(draw: FuzzRandom): Buffer {
+  const packet = draw.chance(0.3) ? randomQuery(draw) : Buffer.from(draw.pick(recordedQueries));
   if (draw.chance(0.15)) return packet;
   if (draw.chance(0.02)) return Buffer.from(draw.bytes(draw.integer(600)));
   if (draw.chance(0.1) && packet.length >= 12) {
@@ -84,7 +84,7 @@ export function fuzzPacket(draw: Draw): Buffer {
 }
 
 /** Builds a query from labels that are typical of Consul names. */
-function asked(draw: Draw): Buffer {
+function randomQuery(draw: FuzzRandom): Buffer {
   const parts = Array.from({ length: 1 + draw.integer(7) }, () => draw.pick(labels));
   if (draw.chance(0.8)) parts.push('consul');
   const name = parts

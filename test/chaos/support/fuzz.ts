@@ -22,10 +22,10 @@ export const fuzzSeed = seedOr(Date.now() % 1_000_000_000);
 export const fuzzLimitMs = 60_000 + fuzzRequests * 50;
 
 /** Matches text in a response or log that indicates an internal error. */
-export const trippedOver =
+export const internalErrorPattern =
   /Cannot (?:read|set|convert|mix|access|destructure)|is not (?:a function|iterable|a constructor|defined)|Maximum call stack|Invalid (?:array|string) length|invariant|Invalid time value|circular structure|an error that it does not know|UnhandledPromise|(?:Type|Range|Reference|Syntax)Error/;
 
-export class Draw extends SeededRandom {
+export class FuzzRandom extends SeededRandom {
   pick<T>(list: readonly T[]): T {
     return list[this.integer(list.length)]!;
   }
@@ -116,9 +116,9 @@ export function residentBytes(agent: AgentProcess): number {
 }
 
 /** Asserts that the agent is still running and has logged no internal error. */
-export function expectSound(agent: AgentProcess): void {
+export function expectHealthy(agent: AgentProcess): void {
   expect(agent.exited, agent.log.slice(-4_000)).toBe(false);
-  const line = agent.log.split('\n').find((text) => trippedOver.test(text));
+  const line = agent.log.split('\n').find((text) => internalErrorPattern.test(text));
   expect(line, `seed ${fuzzSeed}`).toBeUndefined();
 }
 
@@ -126,7 +126,7 @@ export function expectSound(agent: AgentProcess): void {
  * Asserts that the heap has stopped growing: its minimum in the second half is close to that in the first half.
  * @param heaps the measurements in order, each taken with the same records stored.
  */
-export function expectLevel(heaps: readonly number[]): void {
+export function expectStableHeap(heaps: readonly number[]): void {
   const half = Math.ceil(heaps.length / 2);
   const [first, second] = [heaps.slice(0, half), heaps.slice(half)].map((part) => Math.min(...part));
   const shown = heaps.map((bytes) => (bytes / 2 ** 20).toFixed(1)).join(' ');

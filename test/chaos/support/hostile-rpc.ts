@@ -2,7 +2,7 @@
 import { MsgpackWriter } from '../../../src/codec/msgpack/index.ts';
 import type { Endpoint, Stream } from '../../../src/interfaces/index.ts';
 import { MemoryStream } from '../../helpers/stream-pair.ts';
-import type { Draw } from './fuzz.ts';
+import type { FuzzRandom } from './fuzz.ts';
 import {
   type RecordedCall,
   recordedCalls,
@@ -33,16 +33,16 @@ export function frame(
 export const dataFrame = (id: number, payload: Buffer, flag = 0): Buffer =>
   frame(frameTypes.data, flag, id, payload.length, payload);
 
-const absurd = [0, 1, 2, 3, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe, 0xffff_ffff, 262_143, 262_144, 262_145];
+const extremeValues = [0, 1, 2, 3, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe, 0xffff_ffff, 262_143, 262_144, 262_145];
 
-function absurdFrame(draw: Draw): Buffer {
+function invalidFrame(draw: FuzzRandom): Buffer {
   const type = draw.chance(0.9) ? draw.integer(4) : draw.integer(256);
-  const id = draw.chance(0.8) ? draw.integer(8) : draw.pick(absurd);
-  return frame(type, draw.integer(16), id, draw.pick(absurd), Buffer.from(draw.bytes(draw.integer(40))));
+  const id = draw.chance(0.8) ? draw.integer(8) : draw.pick(extremeValues);
+  return frame(type, draw.integer(16), id, draw.pick(extremeValues), Buffer.from(draw.bytes(draw.integer(40))));
 }
 
 /** Returns a msgpack value that is truncated, oversized or deeply nested. */
-export function absurdValue(draw: Draw): Buffer {
+export function invalidValue(draw: FuzzRandom): Buffer {
   const count = draw.pick([0xff, 0xffff, 0xff_ffff, 0x7fff_ffff, 0xffff_ffff]);
   const wide = Buffer.alloc(5);
   wide.writeUInt32BE(count, 1);
@@ -69,42 +69,43 @@ export function absurdValue(draw: Draw): Buffer {
 }
 
 /** Mutates a body, inserts an invalid value or splices it with another body. */
-function bentBody(draw: Draw, body: Buffer): Buffer {
+function mutatedBody(draw: FuzzRandom, body: Buffer): Buffer {
   const dice = draw.integer(10);
   if (dice < 2) return body;
   if (dice < 6) return draw.mutated(body);
   const at = draw.integer(body.length + 1);
-  if (dice < 8) return Buffer.concat([body.subarray(0, at), absurdValue(draw), body.subarray(at)]);
+  if (dice < 8) return Buffer.concat([body.subarray(0, at), invalidValue(draw), body.subarray(at)]);
   const other = draw.pick(recordedCalls).request;
   return Buffer.concat([body.subarray(0, at), other.subarray(draw.integer(other.length + 1))]);
 }
 
 /** Returns the bytes of a recorded call, which may be mutated or spliced with another. */
-export function bentRequest(draw: Draw): Buffer {
+export function mutatedRequest(draw: FuzzRandom): Buffer {
   const call = draw.pick(recordedCalls);
   const head = draw.chance(0.9) ? call.requestHead : draw.mutated(draw.pick(recordedCalls).requestHead);
-  return Buffer.concat([head, bentBody(draw, call.request)]);
+  return Buffer.concat([head, mutatedBody(draw, call.request)]);
 }
 
 /** Returns the bytes of a possibly mutated response to this call or to another. */
-export function bentReply(draw: Draw, asked: RecordedCall | undefined): Buffer {
+export function mutatedReply(draw: FuzzRandom, asked: RecordedCall | undefined): Buffer {
   const call = asked === undefined || draw.chance(0.2) ? draw.pick(recordedCalls) : asked;
   const head = draw.chance(0.8) ? call.replyHead : draw.mutated(call.replyHead);
-  const body = draw.chance(0.1) ? absurdValue(draw) : draw.chance(0.3) ? call.reply : draw.mutated(call.reply);
+  const body = draw.chance(0.1) ? invalidValue(draw) : draw.chance(0.3) ? call.reply : draw.mutated(call.reply);
   return Buffer.concat([head, body]);
 }
 
 /** Returns the bytes of a hostile yamux session, without the protocol byte. */
-function bentSession(draw: Draw): Buffer {
+function mutatedSession(draw: FuzzRandom): Buffer {
   const parts: Buffer[] = [];
   let id = 1;
   for (let left = 1 + draw.integer(6); left > 0; left--) {
     const dice = draw.integer(12);
-    if (dice === 0) parts.push(absurdFrame(draw));
-    else if (dice === 1) parts.push(frame(frameTypes.ping, draw.pick([flags.syn, flags.ack, 3]), 0, draw.pick(absurd)));
-    else if (dice === 2) parts.push(frame(frameTypes.window, draw.integer(16), id, draw.pick(absurd)));
+    if (dice === 0) parts.push(invalidFrame(draw));
+    else if (dice === 1)
+      parts.push(frame(frameTypes.ping, draw.pick([flags.syn, flags.ack, 3]), 0, draw.pick(extremeValues)));
+    else if (dice === 2) parts.push(frame(frameTypes.window, draw.integer(16), id, draw.pick(extremeValues)));
     else {
-      const request = bentRequest(draw);
+      const request = mutatedRequest(draw);
       const cut = draw.chance(0.3) ? draw.integer(request.length + 1) : request.length;
       const first = draw.chance(0.5);
       if (first) parts.push(frame(frameTypes.window, flags.syn, id, 0));
@@ -119,36 +120,36 @@ function bentSession(draw: Draw): Buffer {
 }
 
 /** All that a hostile client sends on one connection. */
-export function bentConnection(draw: Draw): Buffer {
+export function mutatedConnection(draw: FuzzRandom): Buffer {
   const dice = draw.integer(20);
-  if (dice < 12) return Buffer.concat([Buffer.of(4), bentSession(draw)]);
+  if (dice < 12) return Buffer.concat([Buffer.of(4), mutatedSession(draw)]);
   if (dice < 13) return draw.mutated(draw.pick(recordedConnections));
-  if (dice < 15) return Buffer.concat([Buffer.of(draw.pick([0, 0, 7])), bentRequest(draw), bentRequest(draw)]);
-  if (dice < 17) return Buffer.concat([Buffer.of(1), bentRaft(draw)]);
-  if (dice < 19) return bentSnapshot(draw);
+  if (dice < 15) return Buffer.concat([Buffer.of(draw.pick([0, 0, 7])), mutatedRequest(draw), mutatedRequest(draw)]);
+  if (dice < 17) return Buffer.concat([Buffer.of(1), mutatedRaft(draw)]);
+  if (dice < 19) return mutatedSnapshot(draw);
   return Buffer.from(draw.bytes(1 + draw.integer(64)));
 }
 
 /** Returns a sequence of valid and invalid Raft requests. */
-export function bentRaft(draw: Draw): Buffer {
+export function mutatedRaft(draw: FuzzRandom): Buffer {
   const parts: Buffer[] = [];
   for (let left = 1 + draw.integer(4); left > 0; left--) {
     const { request } = draw.pick(recordedRaft);
     const dice = draw.integer(4);
     if (dice === 0) parts.push(request);
-    else if (dice === 1) parts.push(absurdRaft(draw));
+    else if (dice === 1) parts.push(invalidRaftRequest(draw));
     else parts.push(draw.mutated(request));
   }
   return Buffer.concat(parts);
 }
 
-const absurdCounts = [0, 1, 2, 3, 64, 2 ** 32, 2 ** 53 - 1, 2 ** 62];
+const extremeCounts = [0, 1, 2, 3, 64, 2 ** 32, 2 ** 53 - 1, 2 ** 62];
 
 /** Returns a Raft request that is valid msgpack but has nonsensical values. */
-function absurdRaft(draw: Draw): Buffer {
+function invalidRaftRequest(draw: FuzzRandom): Buffer {
   const writer = new MsgpackWriter();
   const count = (): number | bigint => {
-    const value = draw.pick(absurdCounts);
+    const value = draw.pick(extremeCounts);
     return Number.isSafeInteger(value) ? value : BigInt(value);
   };
   const text = (): string => draw.pick(['', '10.0.0.1:8300', 'x'.repeat(draw.integer(2_000))]);
@@ -199,13 +200,13 @@ function absurdRaft(draw: Draw): Buffer {
   return Buffer.from(writer.bytes());
 }
 
-function bentSnapshot(draw: Draw): Buffer {
+function mutatedSnapshot(draw: FuzzRandom): Buffer {
   const { request } = draw.pick(recordedSnapshots);
-  const bent = Buffer.from(request);
+  const mutated = Buffer.from(request);
   // Sometimes change the operation to a restore, so that the following bytes are read as the archive.
-  const op = bent.indexOf('a24f70', 'hex');
-  if (op > 0 && draw.chance(0.5)) bent[op + 3] = draw.integer(4);
-  return Buffer.concat([draw.chance(0.7) ? bent : draw.mutated(bent), draw.bytes(draw.integer(100))]);
+  const op = mutated.indexOf('a24f70', 'hex');
+  if (op > 0 && draw.chance(0.5)) mutated[op + 3] = draw.integer(4);
+  return Buffer.concat([draw.chance(0.7) ? mutated : draw.mutated(mutated), draw.bytes(draw.integer(100))]);
 }
 
 /** Creates an in-memory connection from the given address. */
@@ -222,11 +223,11 @@ export function connectionFrom(address: string): { readonly near: MemoryStream; 
 /** A server that reads yamux frames and responds to each request with a random misbehavior. */
 export class HostileServer {
   readonly #stream: Stream;
-  readonly #draw: Draw;
-  readonly #asked: (request: Buffer) => RecordedCall | undefined;
+  readonly #draw: FuzzRandom;
+  readonly #findCall: (request: Buffer) => RecordedCall | undefined;
   /** The streams whose response never ends. */
   readonly #endless = new Set<number>();
-  readonly #tireless: boolean;
+  readonly #allowsHugeResponses: boolean;
   #bytes = Buffer.alloc(0);
   #started = false;
 
@@ -236,13 +237,13 @@ export class HostileServer {
    */
   constructor(
     stream: Stream,
-    draw: Draw,
+    draw: FuzzRandom,
     { asked, tireless = false }: { asked: (request: Buffer) => RecordedCall | undefined; tireless?: boolean },
   ) {
     this.#stream = stream;
     this.#draw = draw;
-    this.#asked = asked;
-    this.#tireless = tireless;
+    this.#findCall = asked;
+    this.#allowsHugeResponses = tireless;
     stream.subscribe({
       onData: (bytes) => this.#onBytes(bytes),
       onEnd: () => stream.end(),
@@ -257,7 +258,7 @@ export class HostileServer {
       // Skip the protocol byte.
       this.#bytes = this.#bytes.subarray(1);
       this.#started = true;
-      if (this.#draw.chance(0.05)) this.#stream.write(absurdFrame(this.#draw));
+      if (this.#draw.chance(0.05)) this.#stream.write(invalidFrame(this.#draw));
     }
     while (this.#bytes.length >= 12) {
       const [type, id, length] = [this.#bytes[1]!, this.#bytes.readUInt32BE(4), this.#bytes.readUInt32BE(8)];
@@ -265,23 +266,23 @@ export class HostileServer {
       if (this.#bytes.length < size) return;
       const payload = this.#bytes.subarray(12, size);
       this.#bytes = this.#bytes.subarray(size);
-      if (type === frameTypes.data && length > 0) this.#answer(id, payload);
-      else if (type === frameTypes.window && length > 0 && this.#endless.has(id)) this.#goOn(id, length);
+      if (type === frameTypes.data && length > 0) this.#respond(id, payload);
+      else if (type === frameTypes.window && length > 0 && this.#endless.has(id)) this.#sendFiller(id, length);
     }
   }
 
-  #goOn(id: number, bytes: number): void {
+  #sendFiller(id: number, bytes: number): void {
     for (let left = bytes; left > 0; left -= 32_768) {
       this.#stream.write(dataFrame(id, Buffer.alloc(Math.min(left, 32_768), 0x41)));
     }
   }
 
-  #answer(id: number, request: Buffer): void {
+  #respond(id: number, request: Buffer): void {
     const draw = this.#draw;
-    const say = (...frames: readonly Buffer[]): void => void this.#stream.write(Buffer.concat(frames));
+    const send = (...frames: readonly Buffer[]): void => void this.#stream.write(Buffer.concat(frames));
     const ack = frame(frameTypes.window, flags.ack, id, 0);
-    const call = this.#asked(request);
-    const reply = bentReply(draw, call);
+    const call = this.#findCall(request);
+    const reply = mutatedReply(draw, call);
     switch (draw.integer(24)) {
       case 0:
         // Never respond.
@@ -290,58 +291,58 @@ export class HostileServer {
         this.#stream.destroy();
         return;
       case 2:
-        say(ack, frame(frameTypes.window, draw.pick([flags.fin, flags.rst]), id, 0));
+        send(ack, frame(frameTypes.window, draw.pick([flags.fin, flags.rst]), id, 0));
         return;
       case 3:
-        say(frame(frameTypes.goAway, 0, 0, draw.integer(4)));
+        send(frame(frameTypes.goAway, 0, 0, draw.integer(4)));
         return;
       case 4:
-        say(ack, dataFrame(id, reply.subarray(0, draw.integer(reply.length))));
+        send(ack, dataFrame(id, reply.subarray(0, draw.integer(reply.length))));
         return;
       case 5:
         // Two responses, and a third on a stream that was never opened.
-        say(ack, dataFrame(id, reply), dataFrame(id, reply), dataFrame(id + 2, reply));
+        send(ack, dataFrame(id, reply), dataFrame(id, reply), dataFrame(id + 2, reply));
         return;
       case 6:
-        say(absurdFrame(draw), absurdFrame(draw));
+        send(invalidFrame(draw), invalidFrame(draw));
         return;
       case 7:
-        say(...Array.from({ length: draw.integer(300) }, () => frame(frameTypes.ping, flags.syn, 0, 7)));
+        send(...Array.from({ length: draw.integer(300) }, () => frame(frameTypes.ping, flags.syn, 0, 7)));
         return;
       case 8:
-        say(...Array.from({ length: draw.integer(50) }, (_, at) => frame(frameTypes.window, flags.syn, 2 + at, 0)));
+        send(...Array.from({ length: draw.integer(50) }, (_, at) => frame(frameTypes.window, flags.syn, 2 + at, 0)));
         return;
       case 9:
         // Data that fills or exceeds the flow control window.
-        say(ack, dataFrame(id, Buffer.alloc(262_144 + draw.integer(3), 0xdb)));
+        send(ack, dataFrame(id, Buffer.alloc(262_144 + draw.integer(3), 0xdb)));
         return;
       case 10:
-        say(ack, ...Array.from(reply, (byte) => dataFrame(id, Buffer.of(byte))));
+        send(ack, ...Array.from(reply, (byte) => dataFrame(id, Buffer.of(byte))));
         return;
       case 11:
-        say(ack, frame(frameTypes.window, 0, id, 0xffff_ffff), dataFrame(id, reply), dataFrame(id, reply, flags.fin));
+        send(ack, frame(frameTypes.window, 0, id, 0xffff_ffff), dataFrame(id, reply), dataFrame(id, reply, flags.fin));
         return;
       case 12:
-        say(draw.mutated(Buffer.concat([ack, dataFrame(id, reply)])));
+        send(draw.mutated(Buffer.concat([ack, dataFrame(id, reply)])));
         return;
       case 13: {
         // An endless response: two strings of about 100 MB each, or a list of hundreds of millions of values.
-        const value = this.#tireless && draw.chance(0.5) ? 'dd00000002db07000000' : 'dd0fff000061';
+        const value = this.#allowsHugeResponses && draw.chance(0.5) ? 'dd00000002db07000000' : 'dd0fff000061';
         const head = Buffer.concat([call?.replyHead ?? Buffer.alloc(0), Buffer.from(value, 'hex')]);
-        say(ack, dataFrame(id, head));
+        send(ack, dataFrame(id, head));
         this.#endless.add(id);
-        if (draw.chance(0.5)) this.#goOn(id, 262_144 - head.length);
+        if (draw.chance(0.5)) this.#sendFiller(id, 262_144 - head.length);
         return;
       }
       case 14:
         // An error message of 100,000 bytes.
-        say(
+        send(
           ack,
           dataFrame(id, Buffer.concat([Buffer.from('83a54572726f72db000186a0', 'hex'), Buffer.alloc(100_000, 0x45)])),
         );
         return;
       default:
-        say(ack, dataFrame(id, reply, draw.chance(0.1) ? flags.fin : 0));
+        send(ack, dataFrame(id, reply, draw.chance(0.1) ? flags.fin : 0));
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { Draw } from './fuzz.ts';
+import type { FuzzRandom } from './fuzz.ts';
 
 const root = resolve(import.meta.dirname, '../../..');
 
@@ -31,11 +31,11 @@ export const routes: readonly string[] = [
 ].toSorted();
 
 /** Paths that stop the agent or make it open a connection. */
-const leftOut = /^\/v1\/agent\/(?:leave|join)/;
+const excludedPaths = /^\/v1\/agent\/(?:leave|join)/;
 /** Paths with endless responses. */
 const streams = /^\/v1\/agent\/(?:monitor|metrics\/stream)|\/pprof\//;
 /** Fields that name something to connect to or run. A sidecar implicitly gets a TCP check of its port. */
-const reachesOut =
+const outboundFields =
   /^(?:https?|tcp|grpc|script|args|docker_?container_?id|jwks_?url|oidc_?discovery_?url|bound_?issuer|host|sidecar_?service)$/i;
 
 interface Recorded {
@@ -45,13 +45,13 @@ interface Recorded {
   readonly text?: string;
 }
 
-function harmless(value: Json): Json {
-  if (Array.isArray(value)) return value.map((item) => harmless(item as Json));
+function withoutOutboundFields(value: Json): Json {
+  if (Array.isArray(value)) return value.map((item) => withoutOutboundFields(item as Json));
   if (value === null || typeof value !== 'object') return value;
   return Object.fromEntries(
     Object.entries(value)
-      .filter(([key]) => !reachesOut.test(key))
-      .map(([key, item]) => [key, harmless(item)]),
+      .filter(([key]) => !outboundFields.test(key))
+      .map(([key, item]) => [key, withoutOutboundFields(item)]),
   );
 }
 
@@ -60,9 +60,9 @@ const recorded: readonly Recorded[] = readdirSync(join(root, 'test/fixtures/gold
     readonly steps: readonly { readonly request?: Recorded }[];
   };
   return steps.flatMap(({ request }) =>
-    request === undefined || leftOut.test(request.path)
+    request === undefined || excludedPaths.test(request.path)
       ? []
-      : [{ ...request, ...(request.json !== undefined && { json: harmless(request.json) }) }],
+      : [{ ...request, ...(request.json !== undefined && { json: withoutOutboundFields(request.json) }) }],
   );
 });
 const bodies = recorded.flatMap(({ json }) => (json === undefined ? [] : [json]));
@@ -121,7 +121,7 @@ const headers = [
   'X-Consul-Token: nobody',
 ] as const;
 /** Unexpected field values as JSON text. */
-const odd = [
+const unexpectedValues = [
   'null',
   'true',
   '-1',
@@ -149,40 +149,40 @@ const odd = [
   `${'{"a":'.repeat(500)}1${'}'.repeat(500)}`,
 ];
 /** A placeholder for an unexpected value, because `JSON.stringify` cannot produce some of them. */
-const hole = '\u0001hole\u0001';
+const placeholder = '\u0001hole\u0001';
 
-function withHole(draw: Draw, value: Json): Json {
-  if (draw.chance(0.25)) return hole;
+function withPlaceholder(draw: FuzzRandom, value: Json): Json {
+  if (draw.chance(0.25)) return placeholder;
   if (Array.isArray(value)) {
     const at = draw.integer(value.length + 1);
-    if (at === value.length) return [...(value as readonly Json[]), hole];
-    return (value as readonly Json[]).map((item, i) => (i === at ? withHole(draw, item) : item));
+    if (at === value.length) return [...(value as readonly Json[]), placeholder];
+    return (value as readonly Json[]).map((item, i) => (i === at ? withPlaceholder(draw, item) : item));
   }
-  if (value === null || typeof value !== 'object') return hole;
+  if (value === null || typeof value !== 'object') return placeholder;
   const keys = Object.keys(value);
   const at = draw.integer(keys.length + 1);
-  if (at === keys.length) return { ...(value as JsonObject), Bogus: hole };
-  const entries = Object.entries(value).map(([key, item], i) => [key, i === at ? withHole(draw, item) : item]);
+  if (at === keys.length) return { ...(value as JsonObject), Bogus: placeholder };
+  const entries = Object.entries(value).map(([key, item], i) => [key, i === at ? withPlaceholder(draw, item) : item]);
   return Object.fromEntries(entries) as Json;
 }
 
-function bodyOf(draw: Draw, given: Json | undefined): Buffer {
+function bodyOf(draw: FuzzRandom, given: Json | undefined): Buffer {
   const text = JSON.stringify(
-    draw.chance(0.7) ? withHole(draw, given ?? draw.pick(bodies)) : (given ?? draw.pick(bodies)),
+    draw.chance(0.7) ? withPlaceholder(draw, given ?? draw.pick(bodies)) : (given ?? draw.pick(bodies)),
   );
-  const filled = Buffer.from(text.replaceAll(JSON.stringify(hole), () => draw.pick(odd)));
+  const filled = Buffer.from(text.replaceAll(JSON.stringify(placeholder), () => draw.pick(unexpectedValues)));
   // A flipped bit could produce an excluded field name or a different address.
   if (draw.chance(0.7) || /http|tcp|grpc|url|script|args|docker|host/i.test(text)) return filled;
   return draw.mutated(filled);
 }
 
-function filterOf(draw: Draw): string {
+function filterOf(draw: FuzzRandom): string {
   let filter = '';
   for (let left = draw.integer(12); left >= 0; left--) filter += `${draw.pick(filterWords)} `;
   return encodeURIComponent(filter);
 }
 
-function queryOf(draw: Draw): string {
+function queryOf(draw: FuzzRandom): string {
   const parts: string[] = [];
   for (let left = draw.integer(5); left > 0; left--) {
     const name = draw.pick(parameters);
@@ -199,7 +199,7 @@ function queryOf(draw: Draw): string {
   return parts.length === 0 ? '' : `?${parts.join(draw.chance(0.05) ? ';' : '&')}`;
 }
 
-function pathOf(draw: Draw): string {
+function pathOf(draw: FuzzRandom): string {
   const route = draw.pick(routes);
   if (!route.endsWith('/') && draw.chance(0.9)) return route;
   const name = draw.chance(0.8) ? draw.pick(names) : draw.pick(ids);
@@ -210,10 +210,10 @@ function pathOf(draw: Draw): string {
  * Returns a random request.
  * @param token a token with all permissions.
  */
-export function fuzzRequest(draw: Draw, token: string): FuzzRequest {
+export function fuzzRequest(draw: FuzzRandom, token: string): FuzzRequest {
   const base = draw.chance(0.5) ? draw.pick(recorded) : undefined;
   let path = base === undefined ? pathOf(draw) : encodeURI(base.path).replaceAll('%25', '%');
-  if (leftOut.test(path)) path = '/v1/agent/self';
+  if (excludedPaths.test(path)) path = '/v1/agent/self';
   if (!path.includes('?') || draw.chance(0.5)) path = `${path.split('?')[0]}${queryOf(draw)}`;
   let mayWait = streams.test(path) || path.includes('index=');
   if (draw.chance(0.05)) {

@@ -4,8 +4,8 @@
  */
 import { subscribe } from 'node:diagnostics_channel';
 import { Duplex } from 'node:stream';
-import type { Draw } from './fuzz.ts';
-import { ownKeys, presentIndex, tokens } from './http-world.ts';
+import type { FuzzRandom } from './fuzz.ts';
+import { ownKeys, indexPlaceholders, tokens } from './http-world.ts';
 
 /** The bytes that a client sends, in the chunks in which they arrive. */
 export interface ClientStream {
@@ -20,14 +20,14 @@ export interface ClientStream {
 }
 
 /** The most frequently requested paths, which are cacheable. */
-const favourites = [
+const popularPaths = [
   '/v1/kv/a',
   '/v1/health/service/web?passing',
   '/v1/agent/services',
   ...ownKeys.map((key) => `/v1/kv/${key}?raw`),
 ];
 const paths = [
-  ...favourites,
+  ...popularPaths,
   '/v1/kv/a?raw',
   '/v1/kv/none',
   '/v1/kv/a?index=1',
@@ -43,17 +43,18 @@ const paths = [
   ...tokens.map((token) => `/v1/kv/a?token=${token}`),
 ];
 
-const popular = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: h\r\n\r\n`;
+const plainGet = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: h\r\n\r\n`;
 const withToken = tokens.map(
   (token) =>
     (path: string): string =>
       `GET ${path} HTTP/1.1\r\nHost: h\r\nX-Consul-Token: ${token}\r\n\r\n`,
 );
-const favourite = (draw: Draw): string => (draw.chance(0.9) ? popular : draw.pick(withToken))(draw.pick(favourites));
+const popularRequest = (draw: FuzzRandom): string =>
+  (draw.chance(0.9) ? plainGet : draw.pick(withToken))(draw.pick(popularPaths));
 
 /** Other well-formed requests for the same path. */
-const orderly: readonly ((path: string) => string)[] = [
-  popular,
+const wellFormed: readonly ((path: string) => string)[] = [
+  plainGet,
   ...withToken,
   (path) => `GET ${path} HTTP/1.0\r\nHost: h\r\nConnection: keep-alive\r\n\r\n`,
   (path) => `GET ${path} HTTP/1.1\r\nHost: h\r\nConnection: Keep-Alive\r\n\r\n`,
@@ -63,10 +64,10 @@ const orderly: readonly ((path: string) => string)[] = [
   (path) => `HEAD ${path} HTTP/1.1\r\nHost: h\r\n\r\n`,
   (path) => `OPTIONS ${path} HTTP/1.1\r\nHost: h\r\n\r\n`,
   (path) =>
-    `PUT /v1/kv/a?cas=77 HTTP/1.1\r\nHost: h\r\nContent-Length: ${popular(path).length}\r\n\r\n${popular(path)}`,
+    `PUT /v1/kv/a?cas=77 HTTP/1.1\r\nHost: h\r\nContent-Length: ${plainGet(path).length}\r\n\r\n${plainGet(path)}`,
   (path) =>
     `PUT /v1/kv/a?cas=77 HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n` +
-    `${popular(path).length.toString(16)}\r\n${popular(path)}\r\n0\r\n\r\n`,
+    `${plainGet(path).length.toString(16)}\r\n${plainGet(path)}\r\n0\r\n\r\n`,
 ];
 const last: readonly ((path: string) => string)[] = [
   (path) => `GET ${path} HTTP/1.0\r\nHost: h\r\n\r\n`,
@@ -84,9 +85,9 @@ const unusual: readonly ((path: string) => string)[] = [
 ];
 
 /** Generators of valid and invalid requests. */
-const messages: readonly ((draw: Draw) => string)[] = [
-  (draw) => popular(draw.pick(paths)),
-  (draw) => draw.pick(orderly)(draw.pick(paths)),
+const messages: readonly ((draw: FuzzRandom) => string)[] = [
+  (draw) => plainGet(draw.pick(paths)),
+  (draw) => draw.pick(wellFormed)(draw.pick(paths)),
   (draw) => draw.pick(unusual)(draw.pick(paths)),
   // Bodies that contain requests.
   (draw) =>
@@ -94,21 +95,21 @@ const messages: readonly ((draw: Draw) => string)[] = [
       draw,
       'PUT',
       '/v1/kv/a?cas=77',
-      Array.from({ length: draw.integer(3) }, () => popular(draw.pick(paths))).join(''),
+      Array.from({ length: draw.integer(3) }, () => plainGet(draw.pick(paths))).join(''),
     ),
-  (draw) => withBody(draw, 'GET', draw.pick(paths), popular(draw.pick(paths))),
+  (draw) => withBody(draw, 'GET', draw.pick(paths), plainGet(draw.pick(paths))),
   // A header that contains a request, and a request whose body never arrives.
-  (draw) => `GET ${draw.pick(paths)} HTTP/1.1\r\nHost: h\r\nX: ${popular(draw.pick(paths))}`,
+  (draw) => `GET ${draw.pick(paths)} HTTP/1.1\r\nHost: h\r\nX: ${plainGet(draw.pick(paths))}`,
   (draw) => `PUT /v1/kv/a?cas=77 HTTP/1.1\r\nHost: h\r\nContent-Length: ${draw.integer(200)}\r\n\r\n`,
 ];
 
-function withBody(draw: Draw, method: string, path: string, body: string): string {
+function withBody(draw: FuzzRandom, method: string, path: string, body: string): string {
   const head = `${method} ${path} HTTP/1.1\r\nHost: h\r\n`;
   if (draw.chance(0.6)) {
     // Some requests declare the wrong length.
     const length = body.length + (draw.chance(0.1) ? draw.integer(40) - 20 : 0);
-    const asked = draw.chance(0.1) ? 'Expect: 100-continue\r\n' : '';
-    return `${head}${asked}Content-Length: ${Math.max(0, length)}\r\n\r\n${body}`;
+    const expectHeader = draw.chance(0.1) ? 'Expect: 100-continue\r\n' : '';
+    return `${head}${expectHeader}Content-Length: ${Math.max(0, length)}\r\n\r\n${body}`;
   }
   const cut = draw.integer(body.length + 1);
   const chunks = [body.slice(0, cut), body.slice(cut), ''];
@@ -120,39 +121,41 @@ function withBody(draw: Draw, method: string, path: string, body: string): strin
 }
 
 /** Returns a stream of well-formed, non-blocking requests. */
-export function orderlyStream(draw: Draw): ClientStream {
+export function wellFormedStream(draw: FuzzRandom): ClientStream {
   const requests = Array.from({ length: 3 + draw.integer(16) }, () =>
-    draw.chance(0.95) ? favourite(draw) : draw.pick(orderly)(draw.pick(paths)),
+    draw.chance(0.95) ? popularRequest(draw) : draw.pick(wellFormed)(draw.pick(paths)),
   );
   if (draw.chance(0.1)) requests.splice(draw.integer(requests.length), 1, draw.pick(last)(draw.pick(paths)));
-  return { ...inPieces(draw, requests, 0.04), requests };
+  return { ...splitIntoChunks(draw, requests, 0.04), requests };
 }
 
 /** Returns a blocking query. */
-const waiting = (draw: Draw): string =>
-  (draw.chance(0.9) ? popular : draw.pick(withToken))(
-    draw.pick([`/v1/kv/a?raw&index=${presentIndex.kv}`, `/v1/health/service/web?index=${presentIndex.service}`]) +
-      `&wait=${draw.pick([1, 3, 3, 3])}s`,
+const blockingQuery = (draw: FuzzRandom): string =>
+  (draw.chance(0.9) ? plainGet : draw.pick(withToken))(
+    draw.pick([
+      `/v1/kv/a?raw&index=${indexPlaceholders.kv}`,
+      `/v1/health/service/web?index=${indexPlaceholders.service}`,
+    ]) + `&wait=${draw.pick([1, 3, 3, 3])}s`,
   );
 
 /** Returns a stream with any kind of request. */
-export function anyStream(draw: Draw): ClientStream {
+export function anyStream(draw: FuzzRandom): ClientStream {
   const texts = Array.from({ length: 2 + draw.integer(12) }, () =>
-    draw.chance(0.1) ? waiting(draw) : (draw.chance(0.8) ? favourite : draw.pick(messages))(draw),
+    draw.chance(0.1) ? blockingQuery(draw) : (draw.chance(0.8) ? popularRequest : draw.pick(messages))(draw),
   );
-  return { ...inPieces(draw, texts, 0.15), requests: null };
+  return { ...splitIntoChunks(draw, texts, 0.15), requests: null };
 }
 
 /** Returns a stream of repeated blocking queries, which other clients usually send too. */
-export function watchingStream(draw: Draw): ClientStream {
-  const texts = [favourite(draw), favourite(draw)];
-  for (let left = 1 + draw.integer(5); left > 0; left--) texts.push(waiting(draw));
+export function blockingStream(draw: FuzzRandom): ClientStream {
+  const texts = [popularRequest(draw), popularRequest(draw)];
+  for (let left = 1 + draw.integer(5); left > 0; left--) texts.push(blockingQuery(draw));
   const chunks = texts.map((text) => Buffer.from(text, 'latin1'));
   return { chunks, pauses: chunks.map((_, at) => 1 + (at < 2 ? 0 : draw.integer(10))), requests: null };
 }
 
 /** @param together the probability that separate requests arrive in one chunk. */
-function inPieces(draw: Draw, texts: readonly string[], together: number): Omit<ClientStream, 'requests'> {
+function splitIntoChunks(draw: FuzzRandom, texts: readonly string[], together: number): Omit<ClientStream, 'requests'> {
   const whole = Buffer.from(texts.join(''), 'latin1');
   const cuts = new Set<number>([0]);
   if (draw.chance(1 - together)) {
@@ -188,7 +191,7 @@ export class MemorySocket extends Duplex {
   bytesRead = 0;
   #text = '';
   /** Whether the server has ended or destroyed the connection. */
-  isOver = false;
+  isClosed = false;
   readonly #isSlow: boolean;
   #isReading = true;
   #written: (() => void) | null = null;
@@ -237,13 +240,13 @@ export class MemorySocket extends Duplex {
 
   override _final(done: () => void): void {
     MemorySocket.activity++;
-    this.isOver = true;
+    this.isClosed = true;
     done();
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     MemorySocket.activity++;
-    this.isOver = true;
+    this.isClosed = true;
     done(error);
   }
 }

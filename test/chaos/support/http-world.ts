@@ -3,9 +3,9 @@
  * states, and a test can also change every other input that a response depends on.
  */
 import type { Duplex } from 'node:stream';
-import { type AgentDoor, createHttpServer, httpOptionDefaults, type HttpServer } from '../../../src/http/index.ts';
+import { type AgentApi, createHttpServer, httpOptionDefaults, type HttpServer } from '../../../src/http/index.ts';
 import type { Logger } from '../../../src/interfaces/index.ts';
-import { Validity } from '../../../src/lib/index.ts';
+import { CacheGeneration } from '../../../src/lib/index.ts';
 import {
   CallError,
   type CallName,
@@ -21,7 +21,7 @@ import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { uncached } from '../../helpers/uncached.ts';
-import { type Single, singleServer } from '../../unit/server/single.ts';
+import { type SingleServer, singleServer } from '../../unit/server/single.ts';
 
 /** The first token always has read permission. */
 export const tokens = ['good', 'other'] as const;
@@ -29,25 +29,25 @@ export const tokens = ['good', 'other'] as const;
 export const ownKeys = ['k0', 'k1', 'k2', 'k3'] as const;
 const statesMax = 6;
 /** Placeholders for the current indexes of the key "a" and the service "web". */
-export const presentIndex = { kv: '@kv@', service: '@sv@' } as const;
+export const indexPlaceholders = { kv: '@kv@', service: '@sv@' } as const;
 const fourDigits = (index: number): string => String(index).padStart(4, '0');
 
 /** One of the two HTTP servers. */
-export interface Twin {
+export interface TestServer {
   accept(connection: Duplex): void;
   /** The number of endpoint responses, cached or not. */
-  readonly answered: number;
+  readonly responseCount: number;
 }
 
 export class World {
   readonly clock = new VirtualClock();
-  readonly #singles: Single[] = [];
+  readonly #singles: SingleServer[] = [];
   /** The indexes of each state. */
   readonly #indexes: { readonly kv: string; readonly service: string }[] = [];
-  readonly #validity = new Validity({
-    isOn: () => true,
-    answersReads: () => this.leads,
-    rights: () => this.#rightsEdition,
+  readonly #cacheGeneration = new CacheGeneration({
+    isEnabled: () => true,
+    canServeReads: () => this.leads,
+    aclGeneration: () => this.#aclGeneration,
   });
   readonly #services = [new Map<string, NodeService>(), new Map([['web', serviceOf('web')]])];
   readonly #waiting = new Set<(isRestored: boolean) => void>();
@@ -58,7 +58,7 @@ export class World {
   leads = true;
   /** Whether reads require the first token. */
   isStrict = false;
-  #rightsEdition = 0;
+  #aclGeneration = 0;
 
   async start(): Promise<void> {
     for (let state = 0; state < statesMax; state++) {
@@ -85,11 +85,11 @@ export class World {
   }
 
   /** Replaces the placeholders with the current indexes. */
-  present(bytes: Buffer): Buffer {
+  fillIndexes(bytes: Buffer): Buffer {
     if (!bytes.includes('@')) return bytes;
     const { kv, service } = this.#indexes[this.#state]!;
     return Buffer.from(
-      bytes.toString('latin1').replaceAll(presentIndex.kv, kv).replaceAll(presentIndex.service, service),
+      bytes.toString('latin1').replaceAll(indexPlaceholders.kv, kv).replaceAll(indexPlaceholders.service, service),
       'latin1',
     );
   }
@@ -97,19 +97,19 @@ export class World {
   /** Restores the initial state. */
   reset(): void {
     this.leads = true;
-    if (this.isStrict) this.changeRights();
+    if (this.isStrict) this.toggleAcl();
     this.#registered = 0;
     if (this.#headers !== 0) this.reload();
     this.#state = statesMax - 1;
     this.write();
-    this.#validity.allChanged();
+    this.#cacheGeneration.allChanged();
   }
 
   /** Advances to the next state. After the last one, it restores the first. */
   write(): void {
     this.#state = (this.#state + 1) % statesMax;
     // A server that is not the leader is not notified of writes.
-    if (this.leads) this.#validity.clusterChanged();
+    if (this.leads) this.#cacheGeneration.clusterChanged();
     this.#wake(this.#state === 0);
   }
 
@@ -120,17 +120,17 @@ export class World {
   /** Toggles whether this server is the leader. */
   elect(): void {
     this.leads = !this.leads;
-    this.#validity.clusterChanged();
+    this.#cacheGeneration.clusterChanged();
   }
 
   register(): void {
     this.#registered = 1 - this.#registered;
-    this.#validity.agentChanged();
+    this.#cacheGeneration.agentChanged();
   }
 
-  changeRights(): void {
+  toggleAcl(): void {
     this.isStrict = !this.isStrict;
-    this.#rightsEdition++;
+    this.#aclGeneration++;
     this.#wake(false);
   }
 
@@ -145,7 +145,7 @@ export class World {
     return { ...httpOptionDefaults, datacenter: 'dc1', responseHeaders };
   }
 
-  async open(remembers: boolean): Promise<Twin> {
+  async open(isCaching: boolean): Promise<TestServer> {
     const caller = {
       call: (method: CallName, request: CallRequest<CallName>, signal?: AbortSignal) =>
         this.#call(method, request, signal),
@@ -156,26 +156,26 @@ export class World {
       services: () => this.#services[this.#registered],
       checks: () => new Map(),
       onLocalChange: () => () => undefined,
-    } as unknown as AgentDoor;
+    } as unknown as AgentApi;
     const logger: Logger = { ...silentLogger, wants: (level) => level !== 'debug' };
-    let answered = 0;
+    let responseCount = 0;
     const server = createHttpServer({
       caller,
       cache: uncached(caller),
       agent,
       options: this.#options(),
-      ...(remembers ? { validity: this.#validity } : {}),
+      ...(isCaching ? { validity: this.#cacheGeneration } : {}),
       clock: this.clock,
       random: new SeededRandom(1),
       logger,
-      metrics: { count() {}, gauge() {}, sample: () => void answered++ },
+      metrics: { count() {}, gauge() {}, sample: () => void responseCount++ },
     });
     await server.start([]);
     this.#servers.push(server);
     return {
       accept: (connection) => server.accept(connection),
-      get answered() {
-        return answered;
+      get responseCount() {
+        return responseCount;
       },
     };
   }
@@ -183,10 +183,10 @@ export class World {
   async #call(method: CallName, request: CallRequest<CallName>, signal?: AbortSignal): Promise<unknown> {
     // Client writes always fail, so that only the methods above change the state.
     if (method === 'KVS.Apply') return false;
-    const { MinQueryIndex = 0, MaxQueryTime = 0, ...question } = request as QueryOptions;
+    const { MinQueryIndex = 0, MaxQueryTime = 0, ...query } = request as QueryOptions;
     const read = (): Promise<CallReply<CallName>> => {
-      if (this.isStrict && question.Token !== tokens[0]) throw new CallError('Permission denied');
-      return this.#singles[this.#state]!.server.caller.call(method, question);
+      if (this.isStrict && query.Token !== tokens[0]) throw new CallError('Permission denied');
+      return this.#singles[this.#state]!.server.caller.call(method, query);
     };
     const reply = await read();
     if (MinQueryIndex === 0) return reply;
@@ -220,7 +220,7 @@ function serviceOf(name: string): NodeService {
   return { ...emptyService, ID: name, Service: name, CreateIndex: 0, ModifyIndex: 0 };
 }
 
-async function writeTo({ call }: Single, write: number): Promise<void> {
+async function writeTo({ call }: SingleServer, write: number): Promise<void> {
   const set = (Key: string, value: string): Promise<boolean> =>
     call('KVS.Apply', { Op: 'set', DirEnt: { Key, Value: Buffer.from(value), Flags: 0n } });
   const register = (port: number): Promise<unknown> =>

@@ -22,9 +22,9 @@ export interface KvClientOptions {
 }
 
 /** The request timeout (ms). It is longer than most elections, so that few writes have an unknown outcome. */
-const answerLimitMs = 2_500;
+const requestTimeoutMs = 2_500;
 /** The maximum pause between two operations of a client (ms). */
-const restMs = 60;
+const pauseMsMax = 60;
 /**
  * The probability that a read is repeated. The leader serves the repeat from its response cache if the fast path is
  * attached to the connection and nothing was written in between.
@@ -53,13 +53,13 @@ export async function createSession(server: Member): Promise<string> {
 }
 
 /** Runs the clients to their end; never rejects. */
-export async function playHistory(options: KvClientOptions): Promise<readonly KvOperation[]> {
+export async function recordHistory(options: KvClientOptions): Promise<readonly KvOperation[]> {
   const history: KvOperation[] = [];
-  await Promise.all(options.sessions.map((session, at) => playClient(options, `c${at}`, session, history)));
+  await Promise.all(options.sessions.map((session, at) => runClient(options, `c${at}`, session, history)));
   return history;
 }
 
-async function playClient(
+async function runClient(
   options: KvClientOptions,
   client: string,
   session: string,
@@ -85,7 +85,7 @@ async function playClient(
     if (output !== undefined && 'pair' in output) seen.set(key, output.pair?.index ?? 0);
     history.push({ key, client, input, output, startMs, endMs });
     if (output === undefined) await pause(afterErrorMs);
-    else if (!isRepeated) await pause(random.next() * restMs);
+    else if (!isRepeated) await pause(random.next() * pauseMsMax);
   }
 }
 
@@ -100,7 +100,7 @@ function choose(random: Random, value: string, session: string, index: number | 
 
 async function send(server: Member, key: string, input: KvInput): Promise<KvOutput | undefined> {
   const path = `/v1/kv/${key}`;
-  const timeout = { timeoutMs: answerLimitMs };
+  const timeout = { timeoutMs: requestTimeoutMs };
   try {
     if (input.kind === 'get') {
       // A deposed Consul leader can serve stale default reads. Portolan's leader prevents that with a time-based lease.
@@ -118,8 +118,8 @@ async function send(server: Member, key: string, input: KvInput): Promise<KvOutp
         ? await server.request('DELETE', path, timeout)
         : await server.request('PUT', `${path}${query(input)}`, { ...timeout, body: input.value });
     if (status !== 200) return undefined;
-    const answer: unknown = JSON.parse(text);
-    return typeof answer === 'boolean' ? { done: answer } : undefined;
+    const result: unknown = JSON.parse(text);
+    return typeof result === 'boolean' ? { done: result } : undefined;
   } catch {
     return undefined;
   }

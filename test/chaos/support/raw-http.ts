@@ -1,13 +1,13 @@
 /** An HTTP client that sends arbitrary bytes and reads complete responses, one request at a time on one connection. */
 import { connect, type Socket } from 'node:net';
 
-export interface RawAnswer {
+export interface RawResponse {
   readonly status: number;
   readonly body: Buffer;
 }
 
 /** A response, or the reason why there was none. */
-export type RawOutcome = RawAnswer | 'closed' | 'silent';
+export type RawOutcome = RawResponse | 'closed' | 'silent';
 
 export class RawHttp {
   readonly #port: number;
@@ -25,7 +25,7 @@ export class RawHttp {
    * @param hangUp whether to half-close the connection after the request.
    * @param limitMs the timeout for the whole response, after which the connection is closed.
    */
-  async ask(bytes: Uint8Array, limitMs: number, isHead = false, hangUp = false): Promise<RawOutcome> {
+  async request(bytes: Uint8Array, limitMs: number, isHead = false, hangUp = false): Promise<RawOutcome> {
     this.#socket ??= this.#connected();
     const socket = this.#socket;
     this.#received = Buffer.alloc(0);
@@ -39,10 +39,10 @@ export class RawHttp {
     try {
       for (;;) {
         const closed = this.#socket !== socket;
-        const answer = readAnswer(this.#received, isHead, closed);
-        if (answer !== undefined) {
-          if (answer.last || hangUp) this.close();
-          return answer;
+        const response = parseResponse(this.#received, isHead, closed);
+        if (response !== undefined) {
+          if (response.last || hangUp) this.close();
+          return response;
         }
         if (closed) return 'closed';
         if (silent) {
@@ -85,14 +85,14 @@ export class RawHttp {
  * Parses the response at the start of `bytes`. Returns undefined if it is incomplete. `last` means that the connection
  * cannot be reused.
  */
-function readAnswer(bytes: Buffer, isHead: boolean, closed: boolean): (RawAnswer & { last: boolean }) | undefined {
+function parseResponse(bytes: Buffer, isHead: boolean, closed: boolean): (RawResponse & { last: boolean }) | undefined {
   const headEnd = bytes.indexOf('\r\n\r\n');
   if (headEnd < 0) return undefined;
   const head = bytes.toString('latin1', 0, headEnd);
   const status = Number(/^HTTP\/1\.[01] (\d{3})/.exec(head)?.[1] ?? Number.NaN);
   if (Number.isNaN(status)) throw new Error(`not an HTTP response: ${head.slice(0, 200)}`);
   const rest = bytes.subarray(headEnd + 4);
-  if (status === 100) return readAnswer(rest, isHead, closed);
+  if (status === 100) return parseResponse(rest, isHead, closed);
   const last = /^connection: close\r?$/im.test(head);
   if (isHead || status === 204 || status === 304) return { status, body: Buffer.alloc(0), last };
   const length = /^content-length: (\d+)\r?$/im.exec(head)?.[1];

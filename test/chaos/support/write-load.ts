@@ -16,7 +16,7 @@ export interface WriteLoadOptions {
 const writersDefault = 4;
 const restMsDefault = 5;
 /** The request timeout (ms). It exceeds the 7 s for which a server holds a request while there is no leader. */
-const answerLimitMs = 10_000;
+const requestTimeoutMs = 10_000;
 /** The backoff after an error (ms). */
 const afterErrorMs = 50;
 
@@ -79,7 +79,7 @@ export class WriteLoad {
         if (target === undefined) throw new Error('no target is running');
         const { status, text } = await target.request('PUT', `/v1/kv/${key}`, {
           body: value,
-          timeoutMs: answerLimitMs,
+          timeoutMs: requestTimeoutMs,
         });
         if (status !== 200 || text.trim() !== 'true') throw new Error(`${target.name}: ${status} ${text.trim()}`);
         this.#acknowledged.set(key, value);

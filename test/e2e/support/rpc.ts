@@ -1,5 +1,5 @@
-import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 /** A client of a test agent's server port. */
+import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { createRpcClient, createRpcDialer, type MethodTable, RpcPool } from '../../../src/rpc/index.ts';
 import { serverMethods } from '../../../src/rpc/server-methods.ts';

@@ -1,6 +1,6 @@
+/** One round: a new server receives inputs, then replays its log and restores its snapshots. */
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { MockEngine } from '../../helpers/mock-engine.ts';
-/** One round: a new server receives inputs, then replays its log and restores its snapshots. */
 import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import type { Client } from './client.ts';

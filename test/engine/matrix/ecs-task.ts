@@ -26,7 +26,7 @@ export async function startEcsTask(
 ): Promise<ChildProcess> {
   await lan.attach(await engine.docker('inspect', '-f', '{{.State.Pid}}', task.pause), task.address);
   const networks = [{ NetworkMode: 'awsvpc', IPv4Addresses: [task.address] }];
-  const answer = JSON.stringify({ Containers: [{ DockerId: task.container, Name: 'web', Networks: networks }] });
-  const args = [`--net=${engine.netns}`, process.execPath, '-e', program, String(introspectionPort), answer];
+  const response = JSON.stringify({ Containers: [{ DockerId: task.container, Name: 'web', Networks: networks }] });
+  const args = [`--net=${engine.netns}`, process.execPath, '-e', program, String(introspectionPort), response];
   return spawn('nsenter', args, { stdio: 'inherit' });
 }

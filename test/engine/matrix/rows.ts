@@ -21,7 +21,7 @@ export const networks = {
 export const taskAddress = '10.213.250.10';
 
 /** The client's location: a host, or a container on a network (including the default bridge). */
-export type Where = 'host' | 'other host' | 'bridge' | keyof typeof networks;
+export type ClientNetwork = 'host' | 'other host' | 'bridge' | keyof typeof networks;
 
 export interface Row {
   readonly title: string;
@@ -34,16 +34,16 @@ export interface Row {
   /** The container is started with `docker compose run`. */
   readonly oneOff?: true;
   /** Additional services in the same file that are not registered. */
-  readonly beside?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+  readonly sidecars?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   /** The network of the clients that share a network with the container. The default is the project's network. */
-  readonly network?: Where;
+  readonly network?: ClientNetwork;
   /** The container ports that are expected in the catalog, one per instance. */
-  readonly answers?: Answers;
+  readonly reachable?: ExpectedEndpoints;
   /** The expected reason and hint if the container is skipped. */
-  readonly leftOut?: RegExp;
+  readonly skipReason?: RegExp;
 }
 
-interface Answers {
+interface ExpectedEndpoints {
   readonly ports: readonly (number | string)[];
   /**
    * Where the service is reachable: at a host port, or at the container's address on an engine network, on the LAN or
@@ -52,8 +52,8 @@ interface Answers {
   readonly at: 'host' | 'container' | 'LAN' | 'task';
 }
 
-const published = (...ports: (number | string)[]): Answers => ({ ports, at: 'host' });
-const own = (...ports: (number | string)[]): Answers => ({ ports, at: 'container' });
+const published = (...ports: (number | string)[]): ExpectedEndpoints => ({ ports, at: 'host' });
+const atContainer = (...ports: (number | string)[]): ExpectedEndpoints => ({ ports, at: 'container' });
 const internal = { SERVICE_INTERNAL: 'true' };
 
 export const rows: readonly Row[] = [
@@ -63,56 +63,56 @@ export const rows: readonly Row[] = [
     name: 'everywhere',
     listens: [80],
     compose: { ports: ['8101:80'] },
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: 'published on one address of the host',
     name: 'one-address',
     listens: [80],
     compose: { ports: ['$HOST:8102:80'] },
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: 'published on an IPv6 address',
     name: 'six',
     listens: [80],
     compose: { ports: [{ target: 80, published: 8103, host_ip: '$HOST6' }] },
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: 'published range',
     name: 'range',
     listens: [7000, 7001, 7002],
     compose: { ports: ['7000-7002:7000-7002'] },
-    answers: published(7000, 7001, 7002),
+    reachable: published(7000, 7001, 7002),
   },
   {
     title: 'published for TCP and UDP',
     name: 'both',
     listens: [53, '53/udp'],
     compose: { ports: ['8104:53', '8104:53/udp'] },
-    answers: published(53, '53/udp'),
+    reachable: published(53, '53/udp'),
   },
   {
     title: 'published on a port that the engine chooses',
     name: 'chosen',
     listens: [80],
     compose: { ports: ['80'] },
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: 'published twice',
     name: 'twice',
     listens: [80],
     compose: { ports: ['8105:80', '8106:80'] },
-    answers: published(80, 80),
+    reachable: published(80, 80),
   },
   {
     title: 'published on loopback',
     name: 'loopback',
     listens: [80],
     compose: { ports: ['127.0.0.1:8107:80'] },
-    leftOut: /bound to 127\.0\.0\.1, which only this host can reach.*; .*publish it on another address/,
+    skipReason: /bound to 127\.0\.0\.1, which only this host can reach.*; .*publish it on another address/,
   },
   // Host network.
   {
@@ -120,35 +120,35 @@ export const rows: readonly Row[] = [
     name: 'host-exposed',
     listens: [80],
     compose: { image: 'acme/one', network_mode: 'host' },
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: 'host network, neither EXPOSE nor SERVICE_PORT',
     name: 'host-plain',
     listens: [8111],
     compose: { network_mode: 'host' },
-    leftOut: /no exposed or published ports.*; .*SERVICE_PORT/,
+    skipReason: /no exposed or published ports.*; .*SERVICE_PORT/,
   },
   {
     title: 'host network with SERVICE_PORT',
     name: 'host-port',
     listens: [8112],
     compose: { network_mode: 'host', labels: { SERVICE_PORT: '8112' } },
-    answers: published(8112),
+    reachable: published(8112),
   },
   {
     title: 'host network with SERVICE_PORT, the image has EXPOSE for another port',
     name: 'host-moved',
     listens: [8113],
     compose: { image: 'acme/two', network_mode: 'host', environment: { SERVICE_PORT: '8113' } },
-    answers: published(8113),
+    reachable: published(8113),
   },
   {
     title: 'host network, the port under expose',
     name: 'host-expose',
     listens: [8114],
     compose: { network_mode: 'host', expose: ['8114'] },
-    answers: published(8114),
+    reachable: published(8114),
   },
   // The notations of `expose` in Compose.
   {
@@ -156,42 +156,42 @@ export const rows: readonly Row[] = [
     name: 'expose-text',
     listens: [5433],
     compose: { expose: ['5433'], labels: internal },
-    answers: own(5433),
+    reachable: atContainer(5433),
   },
   {
     title: 'expose: [5433]',
     name: 'expose-number',
     listens: [5433],
     compose: { expose: [5433], labels: internal },
-    answers: own(5433),
+    reachable: atContainer(5433),
   },
   {
     title: 'expose: ["5433/tcp", "53/udp"]',
     name: 'expose-protocol',
     listens: [5433, '53/udp'],
     compose: { expose: ['5433/tcp', '53/udp'], labels: internal },
-    answers: own(5433, '53/udp'),
+    reachable: atContainer(5433, '53/udp'),
   },
   {
     title: 'expose: ["7000-7002"]',
     name: 'expose-range',
     listens: [7000, 7001, 7002],
     compose: { expose: ['7000-7002'], labels: internal },
-    answers: own(7000, 7001, 7002),
+    reachable: atContainer(7000, 7001, 7002),
   },
   {
     title: 'expose of a port that is also in EXPOSE and ports',
     name: 'expose-thrice',
     listens: [80],
     compose: { image: 'acme/one', expose: ['80'], ports: ['8115:80'] },
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: 'expose without ports',
     name: 'expose-only',
     listens: [5433],
     compose: { expose: ['5433'] },
-    leftOut: /not published on the host.*; .*SERVICE_INTERNAL=true/,
+    skipReason: /not published on the host.*; .*SERVICE_INTERNAL=true/,
   },
   // Networks.
   {
@@ -199,7 +199,7 @@ export const rows: readonly Row[] = [
     name: 'hidden',
     listens: [80],
     compose: { image: 'acme/one', networks: ['sealed'] },
-    leftOut: /not published on the host.*; .*SERVICE_INTERNAL=true/,
+    skipReason: /not published on the host.*; .*SERVICE_INTERNAL=true/,
   },
   {
     title: 'on an internal network, with SERVICE_INTERNAL',
@@ -207,14 +207,14 @@ export const rows: readonly Row[] = [
     listens: [80],
     compose: { image: 'acme/one', networks: ['sealed'], labels: internal },
     network: 'sealed',
-    answers: own(80),
+    reachable: atContainer(80),
   },
   {
     title: 'published, on several networks',
     name: 'two-homes',
     listens: [80],
     compose: { networks: ['default', 'back'], ports: ['8116:80'] },
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: "on several networks, SERVICE_NETWORK with compose's short name",
@@ -222,7 +222,7 @@ export const rows: readonly Row[] = [
     listens: [80],
     compose: { image: 'acme/one', networks: ['default', 'back'], labels: { ...internal, SERVICE_NETWORK: 'back' } },
     network: 'back',
-    answers: own(80),
+    reachable: atContainer(80),
   },
   {
     title: "on several networks, SERVICE_NETWORK with the engine's name",
@@ -234,7 +234,7 @@ export const rows: readonly Row[] = [
       labels: { ...internal, SERVICE_NETWORK: 'harbour_back' },
     },
     network: 'back',
-    answers: own(80),
+    reachable: atContainer(80),
   },
   // Another container's network.
   {
@@ -242,31 +242,31 @@ export const rows: readonly Row[] = [
     name: 'guest',
     listens: [80],
     compose: { image: 'acme/one', network_mode: 'service:vpn1' },
-    beside: { vpn1: { ports: ['8117:80'] } },
-    answers: published(80),
+    sidecars: { vpn1: { ports: ['8117:80'] } },
+    reachable: published(80),
   },
   {
     title: 'network_mode: service:x with SERVICE_PORT, x publishes the port',
     name: 'guest-port',
     listens: [9100],
     compose: { network_mode: 'service:vpn2', labels: { SERVICE_PORT: '9100' } },
-    beside: { vpn2: { ports: ['8118:9100'] } },
-    answers: published(9100),
+    sidecars: { vpn2: { ports: ['8118:9100'] } },
+    reachable: published(9100),
   },
   {
     title: 'network_mode: container:x with SERVICE_INTERNAL and SERVICE_PORT',
     name: 'guest-internal',
     listens: [9100],
     compose: { network_mode: 'container:vpn3', depends_on: ['vpn3'], labels: { ...internal, SERVICE_PORT: '9100' } },
-    beside: { vpn3: { container_name: 'vpn3' } },
-    answers: own(9100),
+    sidecars: { vpn3: { container_name: 'vpn3' } },
+    reachable: atContainer(9100),
   },
   {
     title: 'network_mode: none',
     name: 'offline',
     listens: [80],
     compose: { image: 'acme/one', network_mode: 'none' },
-    leftOut: /network mode "none" has no address; attach the container to a network/,
+    skipReason: /network mode "none" has no address; attach the container to a network/,
   },
   // A one-off container runs a different command, so it is not an instance of its service.
   {
@@ -275,7 +275,7 @@ export const rows: readonly Row[] = [
     listens: [],
     compose: { image: 'acme/one', labels: internal },
     oneOff: true,
-    leftOut: /SERVICE_REGISTER=true/,
+    skipReason: /SERVICE_REGISTER=true/,
   },
   // Labels that select a port or an address.
   {
@@ -283,28 +283,28 @@ export const rows: readonly Row[] = [
     name: 'port-published',
     listens: [9100],
     compose: { ports: ['8119:9100'], environment: { SERVICE_PORT: '9100' } },
-    answers: published(9100),
+    reachable: published(9100),
   },
   {
     title: 'SERVICE_PORT of a port that is not published',
     name: 'port-hidden',
     listens: [9100],
     compose: { environment: { SERVICE_PORT: '9100' } },
-    leftOut: /not published on the host.*; .*SERVICE_INTERNAL=true/,
+    skipReason: /not published on the host.*; .*SERVICE_INTERNAL=true/,
   },
   {
     title: 'SERVICE_PORT with SERVICE_INTERNAL',
     name: 'port-internal',
     listens: [9100],
     compose: { environment: { SERVICE_PORT: '9100', SERVICE_INTERNAL: 'true' } },
-    answers: own(9100),
+    reachable: atContainer(9100),
   },
   {
     title: 'SERVICE_IP',
     name: 'chosen-address',
     listens: [80],
     compose: { ports: ['8120:80'], labels: { SERVICE_IP: '$HOST6' } },
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: 'on the default bridge, published',
@@ -312,14 +312,14 @@ export const rows: readonly Row[] = [
     listens: [80],
     compose: { network_mode: 'bridge', ports: ['8121:80'] },
     network: 'bridge',
-    answers: published(80),
+    reachable: published(80),
   },
   {
     title: 'published for UDP on one address of the host',
     name: 'udp-one-address',
     listens: ['53/udp'],
     compose: { ports: ['$HOST:8122:53/udp'] },
-    answers: published('53/udp'),
+    reachable: published('53/udp'),
   },
   {
     title: 'on macvlan',
@@ -327,7 +327,7 @@ export const rows: readonly Row[] = [
     listens: [80],
     compose: { image: 'acme/one', networks: ['lan'] },
     network: 'lan',
-    answers: { ports: [80], at: 'LAN' },
+    reachable: { ports: [80], at: 'LAN' },
   },
   // ECS starts a pause container that owns the network of the task's containers.
   {
@@ -335,16 +335,16 @@ export const rows: readonly Row[] = [
     name: 'awsvpc',
     listens: [80],
     compose: { image: 'acme/one', network_mode: 'service:pause-awsvpc', labels: ecs('web') },
-    beside: { 'pause-awsvpc': { network_mode: 'none', labels: ecs('~internal~ecs~pause') } },
-    answers: { ports: [80], at: 'task' },
+    sidecars: { 'pause-awsvpc': { network_mode: 'none', labels: ecs('~internal~ecs~pause') } },
+    reachable: { ports: [80], at: 'task' },
   },
   {
     title: 'an ECS task in bridge mode with Service Connect',
     name: 'connected',
     listens: [9100],
     compose: { network_mode: 'service:pause-connected', labels: ecs('app') },
-    beside: { 'pause-connected': { ports: ['8123:9100'], labels: ecs('~internal~ecs~pause-app') } },
-    answers: published(9100),
+    sidecars: { 'pause-connected': { ports: ['8123:9100'], labels: ecs('~internal~ecs~pause-app') } },
+    reachable: published(9100),
   },
 ];
 

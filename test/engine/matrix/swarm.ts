@@ -22,12 +22,12 @@ export async function startSwarmService(engine: TestEngine, name: string, port: 
     () => engine.docker('ps', '-q', '--no-trunc', '--filter', filter).then((found) => found !== '' && found),
     taskLimitMs,
   );
-  if (!existsSync('/proc/net/ip_vs')) await standInForMesh(engine, id, port);
+  if (!existsSync('/proc/net/ip_vs')) await emulateMesh(engine, id, port);
   return id;
 }
 
 /** Emulates the routing mesh on kernels without IPVS by forwarding the port from every host address to the task. */
-async function standInForMesh(engine: TestEngine, task: string, port: number): Promise<void> {
+async function emulateMesh(engine: TestEngine, task: string, port: number): Promise<void> {
   const format = `{{(index .Containers "${task}").IPv4Address}}`;
   const address = (await engine.docker('network', 'inspect', '-f', format, 'docker_gwbridge')).replace(/\/.*/, '');
   const iptables = (...args: readonly string[]): Promise<unknown> =>

@@ -7,14 +7,14 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Asker } from '../support/asker.ts';
+import { NamespaceClient } from '../support/asker.ts';
 import { BuildEngine } from '../support/base-images.ts';
 import { defaultPorts, HostAgent, portsFrom } from '../support/host-agent.ts';
 import { Lan } from '../support/lan.ts';
-import { Watcher } from '../support/watcher.ts';
+import { AgentObserver } from '../support/watcher.ts';
 import { type AgentTitle, type Placement, placements } from './agents.ts';
 import { startEcsTask } from './ecs-task.ts';
-import { networks, rows, taskAddress, type Where } from './rows.ts';
+import { networks, rows, taskAddress, type ClientNetwork } from './rows.ts';
 import { startSwarmService } from './swarm.ts';
 
 const project = 'harbour';
@@ -32,28 +32,32 @@ const serveBoth = `
     } else require('http').createServer((_, response) => response.end(name + ':' + port)).listen(+number);
   }`;
 
-export class World {
+export class MatrixEnvironment {
   readonly build: BuildEngine;
-  readonly watchers = new Map<AgentTitle, Watcher>();
+  readonly observers = new Map<AgentTitle, AgentObserver>();
   readonly #lan: Lan;
   readonly #dir: string;
   readonly #hostAgents: HostAgent[] = [];
-  readonly #askers = new Map<Where, Promise<Asker>>();
+  readonly #clients = new Map<ClientNetwork, Promise<NamespaceClient>>();
   readonly #ids = new Map<string, string>();
   #ecsAgent: ChildProcess | undefined;
 
-  static async start(): Promise<World> {
+  static async start(): Promise<MatrixEnvironment> {
     const build = await BuildEngine.start();
-    const world = new World(build, await Lan.connect(build.engine), await mkdtemp(join(tmpdir(), 'portolan-matrix-')));
+    const environment = new MatrixEnvironment(
+      build,
+      await Lan.connect(build.engine),
+      await mkdtemp(join(tmpdir(), 'portolan-matrix-')),
+    );
     try {
       await build.cli(['build', '-t', 'portolan', '.'], { env: { DOCKER_BUILDKIT: '0' } });
-      await world.#startContainers();
-      await world.#startAgents();
+      await environment.#startContainers();
+      await environment.#startAgents();
     } catch (error) {
-      await world.close();
+      await environment.close();
       throw error;
     }
-    return world;
+    return environment;
   }
 
   private constructor(build: BuildEngine, lan: Lan, dir: string) {
@@ -90,7 +94,7 @@ export class World {
 
   #composeServices(): Readonly<Record<string, unknown>> {
     const services: Record<string, unknown> = {};
-    for (const { name, listens, compose, beside = {} } of rows) {
+    for (const { name, listens, compose, sidecars: beside = {} } of rows) {
       const udp = listens.some((port) => String(port).endsWith('/udp'));
       services[name] = {
         image: udp ? 'node:24-bookworm-slim' : 'acme/plain',
@@ -127,19 +131,19 @@ export class World {
   }
 
   async #startAgents(): Promise<void> {
-    const asker = await this.asker('host');
+    const namespaceClient = await this.client('host');
     for (const [title, placement] of Object.entries(placements) as [AgentTitle, Placement][]) {
       if (placement.on === 'host') {
         const agent = await HostAgent.start(this.build, placement);
         this.#hostAgents.push(agent);
-        this.watchers.set(title, Watcher.onHost(asker, agent));
+        this.observers.set(title, AgentObserver.onHost(namespaceClient, agent));
       } else {
         const { ports } = portsOf(placement);
         const container = containerName(serviceName(title));
-        this.watchers.set(title, await Watcher.inContainer(asker, this.build, container, ports));
+        this.observers.set(title, await AgentObserver.inContainer(namespaceClient, this.build, container, ports));
       }
     }
-    await Promise.all([...this.watchers.values()].map((watcher) => watcher.answers(agentsLimitMs)));
+    await Promise.all([...this.observers.values()].map((observer) => observer.waitForLeader(agentsLimitMs)));
   }
 
   /** Starts a swarm service with the default publish mode, which uses the routing mesh on every node. */
@@ -147,18 +151,18 @@ export class World {
     this.#ids.set(containerName(name), await startSwarmService(this.build.engine, name, port));
   }
 
-  asker(where: Where): Promise<Asker> {
-    const known = this.#askers.get(where);
+  client(where: ClientNetwork): Promise<NamespaceClient> {
+    const known = this.#clients.get(where);
     if (known) return known;
     const { engine } = this.build;
-    const asker =
+    const namespaceClient =
       where === 'host'
-        ? Promise.resolve(new Asker(engine.netns))
+        ? Promise.resolve(new NamespaceClient(engine.netns))
         : where === 'other host'
-          ? Promise.resolve(new Asker(this.#lan.otherHost))
-          : Asker.in(engine, containerName(`ask-${where}`));
-    this.#askers.set(where, asker);
-    return asker;
+          ? Promise.resolve(new NamespaceClient(this.#lan.otherHost))
+          : NamespaceClient.in(engine, containerName(`ask-${where}`));
+    this.#clients.set(where, namespaceClient);
+    return namespaceClient;
   }
 
   /** Returns the container ID of a service in the Compose file. */
@@ -167,7 +171,7 @@ export class World {
   }
 
   async close(): Promise<void> {
-    for (const asker of this.#askers.values()) await (await asker.catch(() => undefined))?.close();
+    for (const namespaceClient of this.#clients.values()) await (await namespaceClient.catch(() => undefined))?.close();
     for (const agent of this.#hostAgents) await agent.close();
     this.#ecsAgent?.kill();
     await this.build.engine.close();

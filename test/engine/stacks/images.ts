@@ -70,7 +70,7 @@ END
 echo '#!/bin/sh' >/bin/pg_isready
 chmod +x /bin/curl /bin/pg_isready`;
 
-export async function importStandIns(engine: TestEngine): Promise<void> {
+export async function importSubstitutes(engine: TestEngine): Promise<void> {
   const container = 'stand-in';
   await engine.docker('run', '--name', container, 'acme/plain', 'sh', '-c', tools);
   for (const [name, { expose, listens = expose }] of Object.entries(images)) {

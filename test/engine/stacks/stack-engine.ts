@@ -1,12 +1,12 @@
 /** Runs an engine with a `portolan agent -dev` on its host, and starts Compose stacks on it one at a time. */
 import { isDeepStrictEqual } from 'node:util';
-import { Asker } from '../support/asker.ts';
+import { NamespaceClient } from '../support/asker.ts';
 import { BuildEngine } from '../support/base-images.ts';
 import { HostAgent } from '../support/host-agent.ts';
 import { Lan } from '../support/lan.ts';
 import type { Explained } from '../support/registered.ts';
-import { Watcher } from '../support/watcher.ts';
-import { importStandIns } from './images.ts';
+import { AgentObserver } from '../support/watcher.ts';
+import { importSubstitutes } from './images.ts';
 
 /** This is above the ports that the Compose files publish. */
 const agentPort = 21_500;
@@ -19,17 +19,17 @@ const firstChosenPort = 32_768;
 export class StackEngine {
   readonly build: BuildEngine;
   readonly #lan: Lan;
-  readonly #asker: Asker;
+  readonly #client: NamespaceClient;
   #agent: HostAgent | undefined;
-  #watcher: Watcher | undefined;
+  #observer: AgentObserver | undefined;
 
   static async start(): Promise<StackEngine> {
     const build = await BuildEngine.start();
     const lan = await Lan.connect(build.engine);
-    const engine = new StackEngine(build, lan, new Asker(build.engine.netns));
+    const engine = new StackEngine(build, lan, new NamespaceClient(build.engine.netns));
     try {
       await build.cli(['build', '-t', 'portolan', '.'], { env: { DOCKER_BUILDKIT: '0' } });
-      await importStandIns(build.engine);
+      await importSubstitutes(build.engine);
       await engine.#startAgent();
     } catch (error) {
       await engine.close();
@@ -38,23 +38,23 @@ export class StackEngine {
     return engine;
   }
 
-  private constructor(build: BuildEngine, lan: Lan, asker: Asker) {
+  private constructor(build: BuildEngine, lan: Lan, client: NamespaceClient) {
     this.build = build;
     this.#lan = lan;
-    this.#asker = asker;
+    this.#client = client;
   }
 
   async #startAgent(): Promise<void> {
     this.#agent = await HostAgent.start(this.build, { firstPort: agentPort });
-    this.#watcher = Watcher.onHost(this.#asker, this.#agent);
-    await this.#watcher.answers(agentLimitMs);
+    this.#observer = AgentObserver.onHost(this.#client, this.#agent);
+    await this.#observer.waitForLeader(agentLimitMs);
   }
 
   /** Starts the Compose file in a folder with a plain `docker compose up -d`. */
   async up(folder: string): Promise<Stack> {
-    const stack = new Stack(this.build, this.#asker, folder);
+    const stack = new Stack(this.build, this.#client, folder);
     try {
-      await stack.up(this.#watcher!);
+      await stack.up(this.#observer!);
     } catch (error) {
       // Release the ports for the next stack.
       await stack.down();
@@ -64,7 +64,7 @@ export class StackEngine {
   }
 
   async close(): Promise<void> {
-    await this.#asker.close();
+    await this.#client.close();
     await this.#agent?.close();
     await this.build.engine.close();
     await this.#lan.close();
@@ -72,28 +72,28 @@ export class StackEngine {
 }
 
 /** The observed lines for each Compose service and for each DNS name. */
-export interface Seen {
+export interface StackState {
   readonly explain: Readonly<Record<string, readonly string[]>>;
   readonly dns: Readonly<Record<string, readonly string[]>>;
 }
 
 class Stack {
   readonly #build: BuildEngine;
-  readonly #asker: Asker;
+  readonly #client: NamespaceClient;
   readonly #folder: string;
-  #watcher: Watcher | undefined;
+  #observer: AgentObserver | undefined;
   #gateways: ReadonlySet<string> = new Set();
 
-  constructor(build: BuildEngine, asker: Asker, folder: string) {
+  constructor(build: BuildEngine, client: NamespaceClient, folder: string) {
     this.#build = build;
-    this.#asker = asker;
+    this.#client = client;
     this.#folder = folder;
   }
 
-  /** @param watcher The agent to query, unless the stack has its own agent. */
-  async up(watcher: Watcher): Promise<void> {
+  /** @param observer The agent to query, unless the stack has its own agent. */
+  async up(observer: AgentObserver): Promise<void> {
     await this.#compose('up', '-d');
-    this.#watcher = (await this.#ownAgent()) ?? watcher;
+    this.#observer = (await this.#ownAgent()) ?? observer;
     const { engine } = this.#build;
     const networks = (await engine.docker('network', 'ls', '-q')).split('\n');
     const format = '{{range .IPAM.Config}}{{.Gateway}}{{end}}';
@@ -110,55 +110,55 @@ class Stack {
     return this.#build.cli(['compose', '--progress', 'quiet', ...args], { cwd: this.#folder, env });
   }
 
-  async #ownAgent(): Promise<Watcher | undefined> {
+  async #ownAgent(): Promise<AgentObserver | undefined> {
     const id = (await this.#build.engine.docker('ps', '-q', '--filter', 'ancestor=portolan')).trim();
     if (id === '') return undefined;
-    const watcher = await Watcher.inContainer(this.#asker, this.#build, id);
-    await watcher.answers(agentLimitMs);
-    return watcher;
+    const observer = await AgentObserver.inContainer(this.#client, this.#build, id);
+    await observer.waitForLeader(agentLimitMs);
+    return observer;
   }
 
   /**
    * Polls until the observed state equals `expected`. On timeout, returns the last state so that the assertion can show
    * it.
    */
-  async settled(expected: unknown, limitMs = settleLimitMs): Promise<Seen> {
+  async settled(expected: unknown, limitMs = settleLimitMs): Promise<StackState> {
     const end = performance.now() + limitMs;
     for (;;) {
-      const seen = await this.#look();
+      const seen = await this.#observe();
       if (isDeepStrictEqual(seen, expected) || performance.now() > end) return seen;
     }
   }
 
-  async #look(): Promise<Seen> {
+  async #observe(): Promise<StackState> {
     const explain: Record<string, string[]> = {};
-    for (const { compose, name, services, skipped, notes } of await this.#watcher!.explain()) {
+    for (const { compose, name, services, skipped, notes } of await this.#observer!.explain()) {
       const lines = (explain[compose?.service ?? name] ??= []);
-      const leftOut = new Map<string, string[]>();
+      const skippedByReason = new Map<string, string[]>();
       for (const { port, reason, hint } of skipped) {
         const why = `${reason}; ${hint}`;
-        leftOut.set(why, [...(leftOut.get(why) ?? []), port]);
+        skippedByReason.set(why, [...(skippedByReason.get(why) ?? []), port]);
       }
       lines.push(
-        ...services.map((service) => `${service.name} at ${this.#place(service)}${remarks(service)}`),
-        ...[...leftOut].map(([why, ports]) => `${ports.join(' ')} skipped: ${why}`.trimStart()),
+        ...services.map((service) => `${service.name} at ${this.#formatEndpoint(service)}${remarks(service)}`),
+        ...[...skippedByReason].map(([why, ports]) => `${ports.join(' ')} skipped: ${why}`.trimStart()),
         ...notes.map((note) => `note: ${note}`),
       );
       lines.sort();
     }
     const dns: Record<string, readonly string[]> = {};
-    for (const name of await this.#watcher!.names()) {
-      const endpoints = await this.#watcher!.srv(name);
-      const answers = endpoints.map(
-        async (each) => `${this.#place(each)}: ${await this.#asker.hears({ protocol: 'tcp', ...each })}`,
+    for (const name of await this.#observer!.names()) {
+      const endpoints = await this.#observer!.srv(name);
+      const responses = endpoints.map(
+        async (each) => `${this.#formatEndpoint(each)}: ${await this.#client.probe({ protocol: 'tcp', ...each })}`,
       );
-      dns[name] = (await Promise.all(answers)).sort();
+      dns[name] = (await Promise.all(responses)).sort();
     }
     return { explain, dns };
   }
 
   /** Replaces addresses and assigned ports, which differ between runs, with placeholders. */
-  #place({ address, port }: { readonly address: string; readonly port: number }): string {
+  #formatEndpoint({ address, port }: { readonly address: string; readonly port: number }): string {
     const isHost = address === this.#build.engine.hostAddress;
     const where = isHost ? 'host' : this.#gateways.has(address) ? 'gateway' : 'container';
     return `${where}:${port < firstChosenPort ? port : '*'}`;

@@ -10,7 +10,7 @@ import { type Answer, decode, encode, type RecordType } from 'dns-packet';
 import type { TestEngine } from './dockerd.ts';
 
 /** The request timeout, in ms. It is long enough for a busy machine. */
-const answerLimitMs = 15_000;
+const requestTimeoutMs = 15_000;
 /** This is large enough for several instances and their addresses to fit in one datagram. */
 const dnsPayloadMax = 4096;
 
@@ -20,10 +20,10 @@ export interface Endpoint {
   readonly port: number;
 }
 
-export class Asker {
+export class NamespaceClient {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, { done: (data: Buffer) => void; fail: (error: Error) => void }>();
-  #asked = 0;
+  #nextId = 0;
 
   /** @param netns The path of a network namespace file. */
   constructor(netns: string) {
@@ -46,14 +46,14 @@ export class Asker {
   }
 
   /** Creates a client in the network namespace of a running container. */
-  static async in(engine: TestEngine, container: string): Promise<Asker> {
-    return new Asker(`/proc/${await engine.docker('inspect', '-f', '{{.State.Pid}}', container)}/ns/net`);
+  static async in(engine: TestEngine, container: string): Promise<NamespaceClient> {
+    return new NamespaceClient(`/proc/${await engine.docker('inspect', '-f', '{{.State.Pid}}', container)}/ns/net`);
   }
 
   /** Sends data and returns the response: everything until the TCP connection closes, or one UDP datagram. */
   exchange(endpoint: Endpoint, data: string | Uint8Array): Promise<Buffer> {
-    const id = this.#asked++;
-    const line = { id, ...endpoint, data: Buffer.from(data).toString('base64'), limitMs: answerLimitMs };
+    const id = this.#nextId++;
+    const line = { id, ...endpoint, data: Buffer.from(data).toString('base64'), limitMs: requestTimeoutMs };
     return new Promise((done, fail) => {
       if (this.#child.exitCode !== null) throw new Error('this client has exited');
       this.#waiting.set(id, { done, fail });
@@ -62,10 +62,10 @@ export class Asker {
   }
 
   /** Returns the body of the HTTP or UDP response, or the error message if the request fails. */
-  async hears(endpoint: Endpoint): Promise<string> {
+  async probe(endpoint: Endpoint): Promise<string> {
     const { protocol, address, port } = endpoint;
-    const said = protocol === 'tcp' ? this.page(address, port) : this.exchange(endpoint, '?');
-    return (await said.catch((error: Error) => error.message)).toString().trim();
+    const response = protocol === 'tcp' ? this.page(address, port) : this.exchange(endpoint, '?');
+    return (await response.catch((error: Error) => error.message)).toString().trim();
   }
 
   /** Returns the body of an HTTP response. Rejects unless the status is 200. */

@@ -16,7 +16,7 @@ import { importImages } from './images.ts';
 const run = promisify(execFile);
 
 /** The user's original DOCKER_HOST, or "" if it was not set. vitest.config.ts hides the variable from the tests. */
-const givenEngine = process.env['PORTOLAN_TEST_ENGINE'] ?? '';
+const externalEngine = process.env['PORTOLAN_TEST_ENGINE'] ?? '';
 
 /** The startup timeout of a daemon on a busy machine, in ms. */
 const startMsMax = 60_000;
@@ -37,7 +37,7 @@ export function engineSkipReason(options: { readonly own?: boolean } = {}): stri
 
 function findSkipReason(own: boolean): string | undefined {
   const tools = ['docker', 'busybox'];
-  if (own || givenEngine === '') {
+  if (own || externalEngine === '') {
     if (process.getuid?.() !== 0) return 'starting a dockerd needs root; or set DOCKER_HOST';
     tools.push('dockerd', 'ip', 'iptables', 'nsenter');
   }
@@ -88,7 +88,9 @@ export async function startEngine(
   options: { readonly own?: boolean; readonly liveRestore?: boolean; readonly args?: readonly string[] } = {},
 ): Promise<TestEngine> {
   const engine =
-    options.own !== true && givenEngine !== '' ? new GivenEngine(givenEngine) : await OwnEngine.create(options);
+    options.own !== true && externalEngine !== ''
+      ? new ExternalEngine(externalEngine)
+      : await DedicatedEngine.create(options);
   try {
     await importImages((...args) => engine.docker(...args));
   } catch (error) {
@@ -98,7 +100,7 @@ export async function startEngine(
   return engine;
 }
 
-class GivenEngine implements TestEngine {
+class ExternalEngine implements TestEngine {
   readonly host: string;
   readonly own: boolean = false;
   readonly #containers: string[] = [];
@@ -166,7 +168,7 @@ class GivenEngine implements TestEngine {
   }
 }
 
-class OwnEngine extends GivenEngine {
+class DedicatedEngine extends ExternalEngine {
   override readonly own = true;
   readonly #dir: string;
   readonly #slot: number;
@@ -177,10 +179,10 @@ class OwnEngine extends GivenEngine {
   static async create(options: {
     readonly liveRestore?: boolean;
     readonly args?: readonly string[];
-  }): Promise<OwnEngine> {
+  }): Promise<DedicatedEngine> {
     const slot = await takeSlot();
     const dir = await mkdtemp(join(tmpdir(), 'portolan-engine-'));
-    const engine = new OwnEngine(dir, slot, [
+    const engine = new DedicatedEngine(dir, slot, [
       ...(options.liveRestore ? ['--live-restore'] : []),
       ...(options.args ?? []),
     ]);

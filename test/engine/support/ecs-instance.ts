@@ -26,7 +26,7 @@ const hostImage = 'stand-in/container-instance';
 const stopMsMax = 10_000;
 
 /** A request that the simulated AWS received. */
-export interface SeenRequest {
+export interface RecordedRequest {
   readonly name: 'metadata' | 'ec2' | 'task' | 'introspection';
   readonly method: string;
   readonly path: string;
@@ -72,11 +72,11 @@ export class EcsInstance {
   }
 
   /** The requests received so far. */
-  get requests(): readonly SeenRequest[] {
+  get requests(): readonly RecordedRequest[] {
     return this.#output
       .split('\n')
       .filter((line) => line.startsWith('{'))
-      .map((line) => JSON.parse(line) as SeenRequest);
+      .map((line) => JSON.parse(line) as RecordedRequest);
   }
 
   /** Disconnects the engine's namespace from the machine and connects it to the region's namespace. */

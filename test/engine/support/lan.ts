@@ -29,15 +29,15 @@ export class Lan {
     const lan = new Lan(engine);
     const ip = (...args: readonly string[]): Promise<unknown> => run('ip', args);
     // This is the outer end of the veth pair. It loses its addresses when it moves to the new namespace.
-    const plug = engine.hostInterface.replace(/b$/, 'a');
+    const vethPeer = engine.hostInterface.replace(/b$/, 'a');
     await ip('netns', 'add', lan.#name);
     try {
-      await ip('link', 'set', plug, 'netns', lan.#name);
+      await ip('link', 'set', vethPeer, 'netns', lan.#name);
       const other = (...args: readonly string[]): Promise<unknown> => ip('-n', lan.#name, ...args);
       await other('link', 'set', 'lo', 'up');
-      await other('address', 'add', `${lan.#gateway}/24`, 'dev', plug);
-      await other('address', 'add', `${engine.hostAddressV6.replace(/::.*$/, '::1')}/64`, 'dev', plug, 'nodad');
-      await other('link', 'set', plug, 'up');
+      await other('address', 'add', `${lan.#gateway}/24`, 'dev', vethPeer);
+      await other('address', 'add', `${engine.hostAddressV6.replace(/::.*$/, '::1')}/64`, 'dev', vethPeer, 'nodad');
+      await other('link', 'set', vethPeer, 'up');
       // The default route is kept because agents use it. These more specific routes make external connections fail
       // immediately.
       for (const half of ['0.0.0.0/1', '128.0.0.0/1']) {

@@ -24,22 +24,22 @@ const exchange = {
 };
 
 createInterface({ input: process.stdin }).on('line', (line) => {
-  const asked = JSON.parse(line);
-  let answered = false;
+  const request = JSON.parse(line);
+  let finished = false;
   let end;
-  const answer = (error, data) => {
-    if (answered) return;
-    answered = true;
+  const finish = (error, data) => {
+    if (finished) return;
+    finished = true;
     clearTimeout(timer);
     end?.();
     const result = error ? { error: error.message } : { data: data.toString('base64') };
-    process.stdout.write(`${JSON.stringify({ id: asked.id, ...result })}\n`);
+    process.stdout.write(`${JSON.stringify({ id: request.id, ...result })}\n`);
   };
-  const timer = setTimeout(() => answer(new Error(`no answer within ${asked.limitMs} ms`)), asked.limitMs);
+  const timer = setTimeout(() => finish(new Error(`no answer within ${request.limitMs} ms`)), request.limitMs);
   try {
-    end = exchange[asked.protocol]({ ...asked, data: Buffer.from(asked.data, 'base64') }, answer);
+    end = exchange[request.protocol]({ ...request, data: Buffer.from(request.data, 'base64') }, finish);
   } catch (error) {
     // For example, port 0 throws synchronously.
-    answer(error);
+    finish(error);
   }
 });

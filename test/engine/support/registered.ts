@@ -17,9 +17,9 @@ export const hostName = 'reghost';
 /** The time for the agent to reach the expected state on a busy machine, in ms. */
 const settleLimitMs = 20_000;
 const dnsLimitMs = 5_000;
-const markKeys = /^(external-source|portolan-.*)$/;
+const ownershipKeys = /^(external-source|portolan-.*)$/;
 
-export interface SeenService {
+export interface ObservedService {
   /** The ID without the prefix `reghost:<container>:`. */
   readonly id: string;
   readonly name: string;
@@ -30,7 +30,7 @@ export interface SeenService {
   readonly lanV6: { readonly Address: string; readonly Port: number } | undefined;
 }
 
-export interface SeenCheck {
+export interface ObservedCheck {
   readonly type: string;
   readonly status: string;
   readonly output: string;
@@ -71,7 +71,7 @@ export interface Explained {
   readonly notes: readonly string[];
 }
 
-export class Registered {
+export class RegistratorFixture {
   readonly engine: TestEngine;
   readonly agent: AgentProcess;
   readonly #dnsPort: number;
@@ -81,7 +81,7 @@ export class Registered {
     ports: { readonly http: number; readonly dns: number },
     block = '',
     args: readonly string[] = [],
-  ): Promise<Registered> {
+  ): Promise<RegistratorFixture> {
     const engine = await startEngine({ own: true });
     const agent = new AgentProcess({
       ports,
@@ -95,14 +95,14 @@ export class Registered {
         ...args,
       ],
     });
-    const both = new Registered(engine, agent, ports.dns);
+    const fixture = new RegistratorFixture(engine, agent, ports.dns);
     try {
       await agent.start();
     } catch (error) {
-      await both.close();
+      await fixture.close();
       throw error;
     }
-    return both;
+    return fixture;
   }
 
   private constructor(engine: TestEngine, agent: AgentProcess, dnsPort: number) {
@@ -117,19 +117,19 @@ export class Registered {
   }
 
   /** Returns the agent's services that one container owns, sorted by ID. */
-  async services(container: { readonly id: string; readonly name: string }): Promise<readonly SeenService[]> {
-    return seen((await this.agent.get('/v1/agent/services')).json, container);
+  async services(container: { readonly id: string; readonly name: string }): Promise<readonly ObservedService[]> {
+    return servicesOwnedBy((await this.agent.get('/v1/agent/services')).json, container);
   }
 
   /** Returns the catalog's services that one container owns, sorted by ID. */
-  async inCatalog(container: { readonly id: string; readonly name: string }): Promise<readonly SeenService[]> {
+  async inCatalog(container: { readonly id: string; readonly name: string }): Promise<readonly ObservedService[]> {
     const { json } = await this.agent.get('/v1/agent/self');
     const node = (json as { Config: { NodeName: string } }).Config.NodeName;
     const { json: found } = await this.agent.get(`/v1/catalog/node/${node}`);
-    return seen((found as { Services: unknown }).Services, container);
+    return servicesOwnedBy((found as { Services: unknown }).Services, container);
   }
 
-  async checks(serviceId: string): Promise<readonly SeenCheck[]> {
+  async checks(serviceId: string): Promise<readonly ObservedCheck[]> {
     const { json } = await this.agent.get('/v1/agent/checks');
     return Object.values(json as Record<string, AgentCheck>)
       .filter(({ ServiceID }) => ServiceID === serviceId)
@@ -143,8 +143,8 @@ export class Registered {
       id: 7,
       questions: [{ type: 'SRV', name: `${service}.service.consul` }],
     });
-    const answer = await askTcp(this.agent.address, this.#dnsPort, query);
-    const { answers = [], additionals = [] } = decode(answer);
+    const response = await queryTcp(this.agent.address, this.#dnsPort, query);
+    const { answers = [], additionals = [] } = decode(response);
     const endpoints = answers.flatMap((each) => {
       if (each.type !== 'SRV') return [];
       const { target, port } = each.data;
@@ -156,18 +156,21 @@ export class Registered {
   }
 
   /** Polls until the value satisfies `good`. On timeout, returns the last value so that the assertion can show it. */
-  async settled<T>(look: () => Promise<T>, good: (value: T) => boolean, limitMs = settleLimitMs): Promise<T> {
-    let last = await look();
+  async settled<T>(read: () => Promise<T>, good: (value: T) => boolean, limitMs = settleLimitMs): Promise<T> {
+    let last = await read();
     const end = performance.now() + limitMs;
     while (!good(last) && performance.now() < end) {
       await new Promise((done) => setTimeout(done, 50));
-      last = await look();
+      last = await read();
     }
     return last;
   }
 
   /** Waits until the container has exactly `count` services. */
-  instances(container: { readonly id: string; readonly name: string }, count: number): Promise<readonly SeenService[]> {
+  instances(
+    container: { readonly id: string; readonly name: string },
+    count: number,
+  ): Promise<readonly ObservedService[]> {
     return waitUntil(
       () => `${count} services of ${container.name}\n${this.agent.log.slice(-3000)}`,
       async () => {
@@ -207,7 +210,10 @@ export class Registered {
 }
 
 /** Selects the services whose ownership metadata names the container. */
-export function seen(services: unknown, container: { readonly id: string; readonly name: string }): SeenService[] {
+export function servicesOwnedBy(
+  services: unknown,
+  container: { readonly id: string; readonly name: string },
+): ObservedService[] {
   return Object.values(services as Record<string, AgentService>)
     .filter(({ Meta }) => Meta?.['portolan-container'] === container.id)
     .map(({ ID, Service, Address, Port, Tags, Meta, TaggedAddresses }) => ({
@@ -216,18 +222,18 @@ export function seen(services: unknown, container: { readonly id: string; readon
       address: Address,
       port: Port,
       tags: Tags,
-      meta: Object.fromEntries(Object.entries(Meta).filter(([key]) => !markKeys.test(key))),
+      meta: Object.fromEntries(Object.entries(Meta).filter(([key]) => !ownershipKeys.test(key))),
       lanV6: Address.includes(':') ? undefined : TaggedAddresses?.['lan_ipv6'],
     }))
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
 export function shortServiceId(id: string, container: string): string {
-  const own = `${hostName}:${container}:`;
-  return id.startsWith(own) ? id.slice(own.length) : id;
+  const prefix = `${hostName}:${container}:`;
+  return id.startsWith(prefix) ? id.slice(prefix.length) : id;
 }
 
-function askTcp(host: string, port: number, query: Uint8Array): Promise<Buffer> {
+function queryTcp(host: string, port: number, query: Uint8Array): Promise<Buffer> {
   return new Promise((done, fail) => {
     const socket = connect({ host, port }, () => socket.write(query));
     let got = Buffer.alloc(0);

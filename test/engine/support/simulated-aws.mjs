@@ -148,9 +148,9 @@ for (const [name, host, port] of listeners) {
     request.on('end', () => {
       const { method, headers, url: path } = request;
       const from = request.socket.remoteAddress;
-      const [status, answer, more] = services[name]({ method, path, headers, body }) ?? [404, ''];
+      const [status, responseBody, more] = services[name]({ method, path, headers, body }) ?? [404, ''];
       console.log(JSON.stringify({ name, method, path, status, from }));
-      response.writeHead(status, more).end(answer);
+      response.writeHead(status, more).end(responseBody);
     });
   });
   server.listen(port, host, () => {

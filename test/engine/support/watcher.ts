@@ -1,13 +1,13 @@
 /** Queries the catalog, DNS and container explanations of an agent, from the agent's host. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordType, StringAnswer } from 'dns-packet';
-import type { Asker, Endpoint } from './asker.ts';
+import type { NamespaceClient, Endpoint } from './asker.ts';
 import type { BuildEngine } from './base-images.ts';
 import { type AgentPorts, defaultPorts, type HostAgent } from './host-agent.ts';
 import type { Explained } from './registered.ts';
 
 /** A service instance in the catalog. */
-export interface Catalogued {
+export interface CatalogInstance {
   readonly name: string;
   readonly protocol: Endpoint['protocol'];
   /** The instance's address and its tagged addresses. */
@@ -30,44 +30,44 @@ interface Server {
 
 const explainCommand = ['registrator', 'explain', '-format=json'] as const;
 
-export class Watcher {
-  readonly #asker: Asker;
+export class AgentObserver {
+  readonly #client: NamespaceClient;
   readonly #address: string;
   readonly #ports: AgentPorts;
   readonly #explain: () => Promise<string>;
   readonly #log: () => Promise<string>;
 
-  /** @param asker A client on the agent's host. */
-  static onHost(asker: Asker, agent: HostAgent): Watcher {
-    return new Watcher(asker, '127.0.0.1', agent.ports, {
+  /** @param client A client on the agent's host. */
+  static onHost(client: NamespaceClient, agent: HostAgent): AgentObserver {
+    return new AgentObserver(client, '127.0.0.1', agent.ports, {
       explain: () => agent.cli(...explainCommand),
       log: () => Promise.resolve(agent.log),
     });
   }
 
-  /** @param asker A client on the host of the agent's container. */
+  /** @param client A client on the host of the agent's container. */
   static async inContainer(
-    asker: Asker,
+    client: NamespaceClient,
     build: BuildEngine,
     container: string,
     ports = defaultPorts,
-  ): Promise<Watcher> {
+  ): Promise<AgentObserver> {
     const format = '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}';
     const address = await build.engine.docker('inspect', '-f', format, container);
     const exec = ['exec', '-e', `CONSUL_HTTP_ADDR=127.0.0.1:${ports.http}`, container, 'portolan'];
-    return new Watcher(asker, address === '' ? '127.0.0.1' : address, ports, {
+    return new AgentObserver(client, address === '' ? '127.0.0.1' : address, ports, {
       explain: () => build.engine.docker(...exec, ...explainCommand),
       log: () => build.cli(['logs', container]),
     });
   }
 
   private constructor(
-    asker: Asker,
+    client: NamespaceClient,
     address: string,
     ports: AgentPorts,
     user: { readonly explain: () => Promise<string>; readonly log: () => Promise<string> },
   ) {
-    this.#asker = asker;
+    this.#client = client;
     this.#address = address;
     this.#ports = ports;
     this.#explain = user.explain;
@@ -75,7 +75,7 @@ export class Watcher {
   }
 
   /** Waits until the agent has elected itself leader. */
-  async answers(limitMs: number): Promise<void> {
+  async waitForLeader(limitMs: number): Promise<void> {
     const end = performance.now() + limitMs;
     for (;;) {
       const leader = await this.#get<string>('/v1/status/leader').catch(() => '');
@@ -86,16 +86,16 @@ export class Watcher {
   }
 
   #get<T>(path: string): Promise<T> {
-    return this.#asker.json<T>(this.#address, this.#ports.http, path);
+    return this.#client.json<T>(this.#address, this.#ports.http, path);
   }
 
-  #dns(service: string, type: RecordType): ReturnType<Asker['dns']> {
+  #dns(service: string, type: RecordType): ReturnType<NamespaceClient['dns']> {
     const server = { address: this.#address, port: this.#ports.dns };
-    return this.#asker.dns(server, `${service}.service.consul`, type);
+    return this.#client.dns(server, `${service}.service.consul`, type);
   }
 
   /** Returns a container's services from the catalog. */
-  async services(container: string): Promise<readonly Catalogued[]> {
+  async services(container: string): Promise<readonly CatalogInstance[]> {
     const { Config } = await this.#get<{ Config: { NodeName: string } }>('/v1/agent/self');
     const node = await this.#get<{ Services: Readonly<Record<string, CatalogService>> }>(
       `/v1/catalog/node/${Config.NodeName}`,
@@ -124,19 +124,19 @@ export class Watcher {
   /** Returns the unique targets of the service's SRV records. */
   async srv(name: string): Promise<readonly Server[]> {
     const { answers, additionals } = await this.#dns(name, 'SRV');
-    const places = new Map<string, Server>();
+    const targets = new Map<string, Server>();
     for (const each of answers) {
       if (each.type !== 'SRV') continue;
       const { target, port } = each.data;
       for (const { type, name: of, data: address } of additionals as readonly StringAnswer[]) {
-        if ((type === 'A' || type === 'AAAA') && of === target) places.set(`${address} ${port}`, { address, port });
+        if ((type === 'A' || type === 'AAAA') && of === target) targets.set(`${address} ${port}`, { address, port });
       }
     }
-    return [...places.values()];
+    return [...targets.values()];
   }
 
   /** Returns the service's endpoints from its SRV, A and AAAA records. */
-  async inDns({ name, protocol, endpoints }: Catalogued): Promise<readonly Endpoint[]> {
+  async inDns({ name, protocol, endpoints }: CatalogInstance): Promise<readonly Endpoint[]> {
     // Several ports or protocols can share a name, so only this instance's ports are kept.
     const ports = new Set(endpoints.map(({ port }) => port));
     const found = (await this.srv(name)).filter(({ port }) => ports.has(port)).map((each) => ({ protocol, ...each }));

@@ -37,7 +37,7 @@ export class AgentProcess {
   #child: ChildProcess | undefined;
   #log = '';
   /** The gossip and server RPC ports. They stay the same across restarts. */
-  #innerPorts: readonly number[] | undefined;
+  #clusterPorts: readonly number[] | undefined;
 
   constructor(options: AgentProcessOptions) {
     this.#options = options;
@@ -67,7 +67,7 @@ export class AgentProcess {
 
   /** The port that other agents join. It is available after the first start. */
   get gossipPort(): number {
-    return this.#innerPorts![0]!;
+    return this.#clusterPorts![0]!;
   }
 
   /** Starts the agent and waits until it reports a leader. */
@@ -78,8 +78,8 @@ export class AgentProcess {
       async () => {
         if (this.#child?.exitCode != null)
           throw new Error(`the agent ended with ${this.#child.exitCode}\n${this.#log}`);
-        const answer = await this.get('/v1/status/leader').catch(() => undefined);
-        return answer?.status === 200 && answer.json !== '';
+        const response = await this.get('/v1/status/leader').catch(() => undefined);
+        return response?.status === 200 && response.json !== '';
       },
       startLimitMs,
     );
@@ -88,8 +88,8 @@ export class AgentProcess {
   /** Starts the agent without waiting for it to be ready. */
   async launch(): Promise<void> {
     const { ports, netns = '', env = {}, args = [], program } = this.#options;
-    this.#innerPorts ??= await freePorts(2);
-    const [serfLan, server] = this.#innerPorts;
+    this.#clusterPorts ??= await freePorts(2);
+    const [serfLan, server] = this.#clusterPorts;
     const command = [
       ...(program === undefined ? [process.execPath, bundle] : [program]),
       'agent',
@@ -177,7 +177,7 @@ export class AgentProcess {
   async dns(name: string, type: RecordType): Promise<readonly Answer[]> {
     const socket = createSocket('udp4');
     try {
-      const answered = new Promise<Buffer>((resolve, reject) => {
+      const received = new Promise<Buffer>((resolve, reject) => {
         socket.once('message', resolve);
         socket.once('error', reject);
         setTimeout(() => reject(new Error(`no DNS answer for ${name}`)), dnsLimitMs).unref();
@@ -187,7 +187,7 @@ export class AgentProcess {
         this.#options.ports.dns,
         this.address,
       );
-      return decode(await answered).answers ?? [];
+      return decode(await received).answers ?? [];
     } finally {
       socket.close();
     }

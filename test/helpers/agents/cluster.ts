@@ -27,7 +27,7 @@ const stopLimitMs = 30_000;
 /** The timeout for a new cluster to elect a leader, or for a client to join (ms). */
 const formLimitMs = 60_000;
 /** The default timeout of an HTTP request (ms). */
-const answerLimitMs = 15_000;
+const responseLimitMs = 15_000;
 const dnsLimitMs = 2_000;
 const commandLimitMs = 60_000;
 
@@ -57,7 +57,7 @@ export interface ClusterOptions {
   readonly serverConfig?: Readonly<Record<string, unknown>>;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly text: string;
@@ -132,7 +132,7 @@ export class Member {
   }
 
   /** True if the process has exited on its own and will not be restarted. */
-  get gaveUp(): boolean {
+  get hasExitedForGood(): boolean {
     return this.#child !== undefined && !this.running && this.#restartMs === undefined;
   }
 
@@ -152,7 +152,7 @@ export class Member {
   }
 
   /** The total time that the process has waited for a CPU (ms), or 0 if the kernel does not report it. */
-  get starvedMs(): number {
+  get cpuWaitMs(): number {
     const file = `/proc/${this.pid}/schedstat`;
     return existsSync(file) ? Number(readFileSync(file, 'utf8').split(' ')[1]) / 1e6 : 0;
   }
@@ -224,8 +224,8 @@ export class Member {
    * Sends one HTTP request, and resolves for any status.
    * @throws if the connection fails or times out.
    */
-  request(method: string, path: string, options: RequestOptions = {}): Promise<HttpAnswer> {
-    const { body, timeoutMs = answerLimitMs, headers = {} } = options;
+  request(method: string, path: string, options: RequestOptions = {}): Promise<HttpResponse> {
+    const { body, timeoutMs = responseLimitMs, headers = {} } = options;
     return new Promise((resolve, reject) => {
       const sent = request(
         { host: this.address, port: ports.http, method, path, agent: this.#http, headers },
@@ -274,13 +274,13 @@ export class Member {
   async dns(name: string, type: RecordType): Promise<readonly Answer[]> {
     const socket = createSocket('udp4');
     try {
-      const answered = new Promise<Buffer>((resolve, reject) => {
+      const received = new Promise<Buffer>((resolve, reject) => {
         socket.once('message', resolve);
         socket.once('error', reject);
         setTimeout(() => reject(new Error(`no DNS answer for ${name}`)), dnsLimitMs).unref();
       });
       socket.send(encode({ type: 'query', id: 1, flags: 0, questions: [{ type, name }] }), ports.dns, this.address);
-      return decode(await answered).answers ?? [];
+      return decode(await received).answers ?? [];
     } finally {
       socket.close();
     }
@@ -360,17 +360,17 @@ export class Cluster {
   /** Starts the members and waits until each one reports a leader and lists the others as alive. */
   async startAll(all: readonly Member[] = this.members): Promise<void> {
     for (const member of all) if (!member.running) member.start();
-    await this.formed(all);
+    await this.waitUntilFormed(all);
   }
 
   /** Waits until each member of `all` reports a leader and lists all of them as alive. */
-  async formed(all: readonly Member[] = this.members, limitMs = formLimitMs): Promise<void> {
+  async waitUntilFormed(all: readonly Member[] = this.members, limitMs = formLimitMs): Promise<void> {
     let missing = '';
     await waitUntil(
       () => `the cluster to form: ${missing}\n${all.map(({ logTail }) => logTail).join('\n')}`,
       async () => {
         for (const member of all) {
-          if (member.gaveUp) throw new Error(`${member.name} exited unexpectedly\n${member.logTail}`);
+          if (member.hasExitedForGood) throw new Error(`${member.name} exited unexpectedly\n${member.logTail}`);
           missing = `${member.name} reports no leader`;
           if ((await leaderOf(member)) === undefined) return false;
           const records = await member.get<MemberRecord[]>('/v1/agent/members').catch(() => []);
@@ -405,11 +405,11 @@ export class Cluster {
 
   /** Runs a CLI command of the given program against `member`, on that member's host. */
   cli(member: Member, kind: Kind, args: readonly string[], input = ''): Promise<CommandResult> {
-    const words = [`--net=${member.host.netnsPath}`, ...this.command(kind), ...args];
+    const argv = [`--net=${member.host.netnsPath}`, ...this.command(kind), ...args];
     return new Promise((resolve) => {
       const child = execFile(
         'nsenter',
-        words,
+        argv,
         {
           cwd: member.host.directory,
           timeout: commandLimitMs,
@@ -448,6 +448,6 @@ export class Cluster {
 
 /** Returns the address of the leader that a member reports, without the port. */
 export async function leaderOf(member: Member): Promise<string | undefined> {
-  const answer = await member.get<string>('/v1/status/leader', { timeoutMs: 1_000 }).catch(() => '');
-  return answer === '' ? undefined : answer.slice(0, answer.lastIndexOf(':'));
+  const leader = await member.get<string>('/v1/status/leader', { timeoutMs: 1_000 }).catch(() => '');
+  return leader === '' ? undefined : leader.slice(0, leader.lastIndexOf(':'));
 }

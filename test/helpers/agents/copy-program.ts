@@ -4,8 +4,8 @@ import { dirname, join } from 'node:path';
 /** Copies the built program and its lazily loaded chunks, so that a concurrent build does not affect it. */
 export function copyProgram(from: string, to: string): void {
   copyFileSync(from, to);
-  const parts = join(dirname(from), 'parts');
+  const chunks = join(dirname(from), 'parts');
   // Older builds have no chunks.
-  if (!existsSync(parts)) return;
-  cpSync(parts, join(dirname(to), 'parts'), { recursive: true, filter: (path) => !path.endsWith('.map') });
+  if (!existsSync(chunks)) return;
+  cpSync(chunks, join(dirname(to), 'parts'), { recursive: true, filter: (path) => !path.endsWith('.map') });
 }

@@ -21,7 +21,7 @@ const ownHost = 254;
 const filterTable = 'portolan';
 
 /** The number of networks that this process has created. It makes their names unique. */
-let made = 0;
+let networkCount = 0;
 
 /** Returns a one-line reason why networks cannot be created here, or undefined if they can. */
 export function namespacesSkipReason(): string | undefined {
@@ -52,14 +52,14 @@ export class Host {
   /** Name of its network namespace. */
   readonly netns: string;
   /** The name of the host's interface on the bridge. */
-  readonly plug: string;
+  readonly switchPort: string;
 
-  constructor(name: string, address: string, directory: string, netns: string, plug: string) {
+  constructor(name: string, address: string, directory: string, netns: string, switchPort: string) {
     this.name = name;
     this.address = address;
     this.directory = directory;
     this.netns = netns;
-    this.plug = plug;
+    this.switchPort = switchPort;
   }
 
   /** Path of its network namespace. */
@@ -112,8 +112,8 @@ export class Network {
   #closed = false;
 
   constructor() {
-    sweep();
-    this.#id = `${namePrefix}-${process.pid}-${made++}`;
+    removeOrphans();
+    this.#id = `${namePrefix}-${process.pid}-${networkCount++}`;
     this.#subnet = freeSubnet();
     this.#switch = `${this.#id}-switch`;
     this.ownAddress = `${this.#subnet}.${ownHost}`;
@@ -124,11 +124,11 @@ export class Network {
     run('ip', '-n', this.#switch, 'link', 'add', 'switch', 'type', 'bridge', 'forward_delay', '0');
     run('ip', '-n', this.#switch, 'link', 'set', 'switch', 'up');
     // Interface names are limited to 15 characters.
-    const leg = `${namePrefix}${process.pid.toString(36)}x${made}`;
-    run('ip', 'link', 'add', leg, 'type', 'veth', 'peer', 'name', 'test', 'netns', this.#switch);
+    const testInterface = `${namePrefix}${process.pid.toString(36)}x${networkCount}`;
+    run('ip', 'link', 'add', testInterface, 'type', 'veth', 'peer', 'name', 'test', 'netns', this.#switch);
     run('ip', '-n', this.#switch, 'link', 'set', 'test', 'master', 'switch', 'up');
-    run('ip', 'addr', 'add', `${this.ownAddress}/24`, 'dev', leg);
-    run('ip', 'link', 'set', leg, 'up');
+    run('ip', 'addr', 'add', `${this.ownAddress}/24`, 'dev', testInterface);
+    run('ip', 'link', 'set', testInterface, 'up');
   }
 
   get hosts(): readonly Host[] {
@@ -141,15 +141,35 @@ export class Network {
    */
   addHost(name: string, number = this.#hosts.size + 1): Host {
     if (number < 1 || number >= ownHost) throw new Error(`a network has addresses 1..${ownHost - 1}, not ${number}`);
-    const plug = `h${number}`;
-    const host = new Host(name, `${this.#subnet}.${number}`, join(this.directory, name), `${this.#id}-${name}`, plug);
+    const switchPort = `h${number}`;
+    const host = new Host(
+      name,
+      `${this.#subnet}.${number}`,
+      join(this.directory, name),
+      `${this.#id}-${name}`,
+      switchPort,
+    );
     mkdirSync(host.directory, { recursive: true });
     run('ip', 'netns', 'add', host.netns);
     this.#hosts.set(name, host);
     // Disable duplicate address detection, which would delay the IPv6 link-local address by two seconds.
     host.run('sh', '-c', 'echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad');
-    run('ip', '-n', host.netns, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', plug, 'netns', this.#switch);
-    run('ip', '-n', this.#switch, 'link', 'set', plug, 'master', 'switch', 'up');
+    run(
+      'ip',
+      '-n',
+      host.netns,
+      'link',
+      'add',
+      'eth0',
+      'type',
+      'veth',
+      'peer',
+      'name',
+      switchPort,
+      'netns',
+      this.#switch,
+    );
+    run('ip', '-n', this.#switch, 'link', 'set', switchPort, 'master', 'switch', 'up');
     run('ip', '-n', host.netns, 'addr', 'add', `${host.address}/24`, 'dev', 'eth0');
     run('ip', '-n', host.netns, 'link', 'set', 'lo', 'up');
     run('ip', '-n', host.netns, 'link', 'set', 'eth0', 'up');
@@ -159,7 +179,9 @@ export class Network {
   /** Blocks traffic between hosts on different sides. It replaces any earlier partition. */
   partition(...sides: readonly (readonly Host[])[]): void {
     const rules = sides.flatMap((side, at) =>
-      sides.filter((_, other) => other !== at).map((other) => `iifname ${plugs(side)} oifname ${plugs(other)} drop`),
+      sides
+        .filter((_, other) => other !== at)
+        .map((other) => `iifname ${switchPorts(side)} oifname ${switchPorts(other)} drop`),
     );
     this.heal();
     filter(
@@ -228,8 +250,8 @@ export class Disk {
   }
 }
 
-function plugs(hosts: readonly Host[]): string {
-  return `{ ${hosts.map(({ plug }) => `"${plug}"`).join(', ')} }`;
+function switchPorts(hosts: readonly Host[]): string {
+  return `{ ${hosts.map(({ switchPort }) => `"${switchPort}"`).join(', ')} }`;
 }
 
 function run(program: string, ...args: readonly string[]): string {
@@ -257,7 +279,7 @@ function freeSubnet(): string {
 }
 
 /** Removes the networks of test processes that no longer exist. */
-function sweep(): void {
+function removeOrphans(): void {
   const ids = new Set<string>();
   const names = [...listNetns(), ...readdirSync(tmpdir())];
   for (const name of names) {

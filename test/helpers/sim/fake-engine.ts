@@ -1,3 +1,9 @@
+/**
+ * An in-memory Docker engine for simulations. It models containers, networks, health checks and the event stream with
+ * its 256-event `since` replay. It can inject faults: daemon downtime, broken streams, slow or failing requests, and
+ * events lost in a live-restore restart. The events and their order were recorded from real engines. Tests change its
+ * state with the methods under `// Host actions`.
+ */
 import { EngineError, sleep } from '../../../src/interfaces/index.ts';
 import type {
   Clock,
@@ -17,12 +23,6 @@ import type {
   Random,
   ServiceInspect,
 } from '../../../src/interfaces/index.ts';
-/**
- * An in-memory Docker engine for simulations. It models containers, networks, health checks and the event stream with
- * its 256-event `since` replay. It can inject faults: daemon downtime, broken streams, slow or failing requests, and
- * events lost in a live-restore restart. The events and their order were recorded from real engines. Tests change its
- * state with the methods under `// Host actions`.
- */
 import { invariant } from '../../../src/lib/index.ts';
 
 /** The size of the replay buffer for `since`, which all event types share. */
@@ -480,22 +480,22 @@ export class FakeEngine implements DockerEngine {
     return this.#inspect(this.#find(id));
   }
 
-  async #request<T>(kind: FakeRequest, signal: AbortSignal | undefined, answer: () => T): Promise<T> {
+  async #request<T>(kind: FakeRequest, signal: AbortSignal | undefined, respond: () => T): Promise<T> {
     this.#requests.set(kind, this.requestCount(kind) + 1);
     signal?.throwIfAborted();
     const latencyMs = this.latencyMs * (this.#random === undefined ? 1 : 0.5 + this.#random.next());
     // The response is computed halfway through the latency, so it may be stale when it arrives.
     if (latencyMs > 0) await sleep(this.#clock, latencyMs / 2, signal);
-    this.#refuseWhenDown();
+    this.#throwIfDown();
     const failure = this.#failures.get(kind)?.shift();
     if (failure !== undefined) throw failure;
-    const value = answer();
+    const value = respond();
     if (latencyMs > 0) await sleep(this.#clock, latencyMs / 2, signal);
-    this.#refuseWhenDown();
+    this.#throwIfDown();
     return value;
   }
 
-  #refuseWhenDown(): void {
+  #throwIfDown(): void {
     if (!this.#up) throw new EngineError(`connect ECONNREFUSED ${this.endpoint}`, undefined);
   }
 

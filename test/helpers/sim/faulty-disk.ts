@@ -64,13 +64,13 @@ export class FaultyDisk {
   /** Returns the disk for one process. After a crash its operations never settle, because that process is dead. */
   mount(): Disk {
     const mount = ++this.#mounts;
-    const turn = async (slow: boolean): Promise<void> => {
+    const step = async (slow: boolean): Promise<void> => {
       if (slow && this.#latencyMs > 0) await sleep(this.#clock, this.#random.next() * this.#latencyMs);
       if (mount !== this.#mounts) await new Promise<never>(() => {});
     };
     return {
       open: async (path, { create, durable = false }) => {
-        await turn(false);
+        await step(false);
         let content = this.#names.get(path);
         if (content === undefined) {
           if (!create) throw Object.assign(new Error(`ENOENT: no such file, open '${path}'`), { code: 'ENOENT' });
@@ -78,28 +78,28 @@ export class FaultyDisk {
           this.#change({ kind: 'set', path, entry: content });
         }
         if (content === 'directory') throw new Error(`EISDIR: '${path}' is a directory`);
-        return this.#file(content, durable, turn);
+        return this.#file(content, durable, step);
       },
       list: async (directory) => {
-        await turn(false);
+        await step(false);
         const prefix = `${directory}/`;
         const inside = [...this.#names.keys()].filter((path) => path.startsWith(prefix));
         return [...new Set(inside.map((path) => path.slice(prefix.length).split('/')[0]!))].sort();
       },
       makeDirectory: async (path) => {
-        await turn(false);
+        await step(false);
         if (!this.#names.has(path)) this.#change({ kind: 'set', path, entry: 'directory' });
       },
       rename: async (from, to) => {
-        await turn(false);
+        await step(false);
         this.#change({ kind: 'rename', from, to });
       },
       remove: async (path) => {
-        await turn(false);
+        await step(false);
         this.#change({ kind: 'remove', path });
       },
       syncDirectory: async () => {
-        await turn(true);
+        await step(true);
         // All directories share one journal, as in real file systems.
         for (const change of this.#pendingNames) applyName(this.#durableNames, change);
         this.#pendingNames = [];
@@ -163,28 +163,28 @@ export class FaultyDisk {
     content.current = Buffer.from(content.durable);
   }
 
-  #file(content: Content, durable: boolean, turn: (slow: boolean) => Promise<void>): DiskFile {
+  #file(content: Content, durable: boolean, step: (slow: boolean) => Promise<void>): DiskFile {
     return {
       size: async () => content.current.length,
       read: async (position, length) => {
-        await turn(false);
+        await step(false);
         return Buffer.from(content.current.subarray(position, position + length));
       },
       write: async (bytes, position) => {
-        await turn(false);
+        await step(false);
         content.apply({ position, bytes: Buffer.from(bytes) });
-        await turn(durable);
+        await step(durable);
         if (durable) content.sync();
       },
       truncate: async (length) => {
-        await turn(false);
+        await step(false);
         content.apply({ position: length, bytes: undefined });
       },
       sync: async () => {
-        await turn(true);
+        await step(true);
         content.sync();
       },
-      close: () => turn(false),
+      close: () => step(false),
     };
   }
 }

@@ -1,3 +1,8 @@
+/**
+ * An in-memory network on virtual time that carries packets and streams between hosts. It simulates loss, delay,
+ * duplication, reordering, partitions, stalled and crashed hosts, and clock drift. All randomness comes from one seed,
+ * so runs are reproducible.
+ */
 import type {
   Clock,
   DatagramNetwork,
@@ -10,11 +15,6 @@ import type {
   StreamNetwork,
   Timer,
 } from '../../../src/interfaces/index.ts';
-/**
- * An in-memory network on virtual time that carries packets and streams between hosts. It simulates loss, delay,
- * duplication, reordering, partitions, stalled and crashed hosts, and clock drift. All randomness comes from one seed,
- * so runs are reproducible.
- */
 import { invariant } from '../../../src/lib/index.ts';
 
 /** The quality of the link between two hosts. */
@@ -31,7 +31,7 @@ export interface LinkConditions {
 }
 
 /** A local network without faults. */
-export const calmLink: LinkConditions = { loss: 0, duplicates: 0, reordered: 0, delayMinMs: 0.1, delayMaxMs: 1 };
+export const reliableLink: LinkConditions = { loss: 0, duplicates: 0, reordered: 0, delayMinMs: 0.1, delayMaxMs: 1 };
 
 /** Traffic counters of a link or a sending host. */
 export interface Traffic {
@@ -77,7 +77,7 @@ export class SimNetwork {
   }) {
     this.clock = options.clock;
     this.random = options.random;
-    this.conditions = options.conditions ?? calmLink;
+    this.conditions = options.conditions ?? reliableLink;
     this.#linkTraffic = options.countLinks === true ? new Map() : undefined;
   }
 
@@ -164,7 +164,7 @@ export class SimHost {
   /** The callbacks that are deferred during a stall. Timers run first and I/O second, as in an event loop. */
   #stalled: { readonly timers: (() => void)[]; readonly packets: (() => void)[] } | undefined;
   /** Increases on every crash. Timers and sockets from an earlier generation are ignored. */
-  #life = 0;
+  #generation = 0;
   #nextPort = firstFreePort;
 
   constructor(network: SimNetwork, address: string, clockRate: number) {
@@ -195,7 +195,7 @@ export class SimHost {
 
   /** Kills the process: its sockets close and its timers never fire. The address can be reused. */
   crash(): void {
-    this.#life++;
+    this.#generation++;
     this.#stalled = undefined;
     this.#packetSockets.clear();
     this.#listeners.clear();
@@ -207,7 +207,7 @@ export class SimHost {
 
   #bind(at: Endpoint, onPacket: (packet: Uint8Array, from: Endpoint) => void): DatagramSocket {
     const port = this.#claim(at, this.#packetSockets);
-    const life = this.#life;
+    const generation = this.#generation;
     this.#packetSockets.set(port, onPacket);
     const local = { address: at.address, port };
     const from = { address: this.address, port };
@@ -215,10 +215,11 @@ export class SimHost {
     return {
       local,
       send: (packet, to) => {
-        if (isOpen && life === this.#life && packet.length <= packetBytesMax) this.#sendPacket(packet, from, to);
+        if (isOpen && generation === this.#generation && packet.length <= packetBytesMax)
+          this.#sendPacket(packet, from, to);
       },
       close: () => {
-        if (isOpen && life === this.#life) this.#packetSockets.delete(port);
+        if (isOpen && generation === this.#generation) this.#packetSockets.delete(port);
         isOpen = false;
       },
     };
@@ -233,8 +234,8 @@ export class SimHost {
       network.count(this, to.address, { lostPackets: 1 });
       return;
     }
-    const isDouble = conditions.duplicates > 0 && network.random.next() < conditions.duplicates;
-    for (let copy = 0; copy < (isDouble ? 2 : 1); copy++) {
+    const isDuplicate = conditions.duplicates > 0 && network.random.next() < conditions.duplicates;
+    for (let copy = 0; copy < (isDuplicate ? 2 : 1); copy++) {
       const isLate = conditions.reordered > 0 && network.random.next() < conditions.reordered;
       const delayMs = network.delayMs(conditions) + (isLate ? reorderedDelay * conditions.delayMaxMs : 0);
       const bytes = packet.slice();
@@ -256,24 +257,24 @@ export class SimHost {
 
   #listen(at: Endpoint, onStream: (stream: Stream) => void): StreamListener {
     const port = this.#claim(at, this.#listeners);
-    const life = this.#life;
+    const generation = this.#generation;
     this.#listeners.set(port, onStream);
     return {
       local: { address: at.address, port },
       close: async () => {
-        if (life === this.#life && this.#listeners.get(port) === onStream) this.#listeners.delete(port);
+        if (generation === this.#generation && this.#listeners.get(port) === onStream) this.#listeners.delete(port);
       },
     };
   }
 
   #connect(to: Endpoint, options: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<Stream> {
     const network = this.#network;
-    const life = this.#life;
+    const generation = this.#generation;
     const { signal } = options;
     return new Promise((resolve, reject) => {
       let isSettled = false;
       const settle = (run: () => void): void => {
-        if (isSettled || life !== this.#life) return;
+        if (isSettled || generation !== this.#generation) return;
         isSettled = true;
         timer.cancel();
         signal?.removeEventListener('abort', onAbort);
@@ -297,7 +298,7 @@ export class SimHost {
         const peer = network.existing(to.address);
         peer?.whenAwake(() => {
           const onStream = peer.#listeners.get(to.port);
-          if (isSettled || life !== this.#life) return;
+          if (isSettled || generation !== this.#generation) return;
           if (onStream === undefined) {
             settle(() => reject(new Error(`dial tcp ${to.address}:${to.port}: connect: connection refused`)));
             return;
@@ -320,9 +321,9 @@ export class SimHost {
 
   /** Runs the callback now, or when a stalled host resumes. A crash cancels it. */
   whenAwake(run: () => void): void {
-    const life = this.#life;
+    const generation = this.#generation;
     const guarded = (): void => {
-      if (life === this.#life) run();
+      if (generation === this.#generation) run();
     };
     if (this.#stalled === undefined) guarded();
     else this.#stalled.packets.push(guarded);
@@ -335,10 +336,10 @@ export class SimHost {
   // Time
 
   #after(delayMs: number, callback: () => void): Timer {
-    const life = this.#life;
+    const generation = this.#generation;
     let isPending = true;
     const run = (): void => {
-      if (!isPending || life !== this.#life) return;
+      if (!isPending || generation !== this.#generation) return;
       isPending = false;
       callback();
     };
@@ -457,12 +458,12 @@ class SimStream implements Stream {
   #pump(): void {
     while (this.#queue.length > 0 && this.#inFlightBytes < windowBytes && this.#closed === undefined) {
       const chunk = this.#queue.shift()!;
-      const piece = chunk.subarray(0, windowBytes - this.#inFlightBytes);
-      if (piece.length < chunk.length) this.#queue.unshift(chunk.subarray(piece.length));
-      this.#queuedBytes -= piece.length;
-      this.#inFlightBytes += piece.length;
-      this.#network.count(this.#host, this.remote.address, { streamBytes: piece.length });
-      this.#send(() => this.peer.#arrive(piece));
+      const segment = chunk.subarray(0, windowBytes - this.#inFlightBytes);
+      if (segment.length < chunk.length) this.#queue.unshift(chunk.subarray(segment.length));
+      this.#queuedBytes -= segment.length;
+      this.#inFlightBytes += segment.length;
+      this.#network.count(this.#host, this.remote.address, { streamBytes: segment.length });
+      this.#send(() => this.peer.#arrive(segment));
     }
     if (this.#isEnding && !this.#isEndSent && this.#queue.length === 0 && this.#closed === undefined) {
       this.#isEndSent = true;
@@ -487,27 +488,27 @@ class SimStream implements Stream {
     clock.after(atMs - clock.monotonicMs(), attempt);
   }
 
-  #arrive(piece: Uint8Array | 'end'): void {
+  #arrive(segment: Uint8Array | 'end'): void {
     if (this.#closed !== undefined) {
       // This end is closed. As in TCP, the writer receives a reset in response to its data.
-      if (piece !== 'end') this.#send(() => this.peer.#close(resetError()));
+      if (segment !== 'end') this.#send(() => this.peer.#close(resetError()));
       return;
     }
-    this.#inbox.push(piece);
+    this.#inbox.push(segment);
     this.#deliver();
   }
 
   #deliver(): void {
     if (this.#events === undefined || this.#isCloseDelivered) return;
     while (this.#inbox.length > 0 && !this.#isPaused && this.#closed === undefined) {
-      const piece = this.#inbox.shift()!;
-      if (piece === 'end') {
+      const segment = this.#inbox.shift()!;
+      if (segment === 'end') {
         this.#hasDeliveredEnd = true;
         this.#events.onEnd();
         this.#closeWhenBothEnded();
       } else {
-        this.peer.#consumed(piece.length);
-        this.#events.onData(piece);
+        this.peer.#consumed(segment.length);
+        this.#events.onData(segment);
       }
     }
     if (this.#closed !== undefined && !this.#isCloseDelivered) {

@@ -11,7 +11,7 @@
  */
 import { type Clock, type Logger, sleep, type Timer } from '../../../src/interfaces/index.ts';
 import {
-  brokenRules,
+  protocolViolationMessage,
   type Configuration,
   DirectorySnapshotStore,
   FileStableStore,
@@ -57,14 +57,14 @@ const driftMax = 0.1;
 
 const clients = 3;
 const clientPauseMs = 40;
-const clientPatienceMs = 400;
+const clientTimeoutMs = 400;
 const faultPauseMs = 350;
 /** The timeout for a healed cluster to converge. */
 const settleMs = 15_000;
 
 /** The fraction of new leaders that crash within `earlyCrashMs`. */
-const earlyDeathRate = 0.2;
-const earlyDeathMs = 80;
+const earlyCrashRate = 0.2;
+const earlyCrashMs = 80;
 
 /**
  * The fraction of new leaders whose messages are dropped for up to `silenceMs`, so their entries are not replicated.
@@ -73,10 +73,10 @@ const earlySilenceRate = 0.3;
 const silenceMs = 700;
 
 /** The probability that a leader crashes right after it applies an entry from an earlier term. */
-const inheritedDeathRate = 0.5;
+const inheritedEntryCrashRate = 0.5;
 
 /** The fraction of requests that are delivered again much later, during the fault phase. */
-const doubleRate = 0.08;
+const duplicateRate = 0.08;
 
 /** A Raft invariant was violated. */
 export class RaftViolation extends Error {
@@ -198,7 +198,7 @@ export class RaftCluster {
     const configuration: Configuration = {
       Servers: founders.map(({ id, address }) => ({ Suffrage: suffrage.voter, ID: id, Address: address })),
     };
-    this.#network.doubleRate = doubleRate;
+    this.#network.duplicateRate = duplicateRate;
     const begun = this.#begin(configuration, founders);
     await this.#advance(this.#options.chaosMs ?? 6000);
     this.#chaos = false;
@@ -251,10 +251,10 @@ export class RaftCluster {
         logger: {
           ...silent,
           error: (message, fields) => {
-            if (message === brokenRules) this.#violated(`${server.id}: ${String(fields?.['error'])}`);
+            if (message === protocolViolationMessage) this.#violated(`${server.id}: ${String(fields?.['error'])}`);
           },
         },
-        log: this.#options.skipSync ? impatient(log) : log,
+        log: this.#options.skipSync ? withoutSync(log) : log,
         stable,
         snapshots,
         stateMachine: machine,
@@ -275,7 +275,7 @@ export class RaftCluster {
           this.#violated(`term ${term} has two leaders, ${other} and ${server.id}`);
         }
         this.#leaders.set(term, server.id);
-        if (this.#chaos) this.#troubleNewLeader(server, clock);
+        if (this.#chaos) this.#disruptNewLeader(server, clock);
       });
     } catch (error) {
       if (!clock.dead) this.#violated(`${server.id} does not start: ${(error as Error).stack}`);
@@ -283,18 +283,18 @@ export class RaftCluster {
   }
 
   /** Injects faults right after an election, where bugs are most likely. */
-  #troubleNewLeader(server: Server, clock: ServerClock): void {
-    const dice = this.#random.next();
-    if (dice < earlyDeathRate) {
-      this.#clock.after(this.#random.next() * earlyDeathMs, () => this.#crashIf(server, clock));
-    } else if (dice < earlyDeathRate + earlySilenceRate) {
-      this.#silence(server);
+  #disruptNewLeader(server: Server, clock: ServerClock): void {
+    const roll = this.#random.next();
+    if (roll < earlyCrashRate) {
+      this.#clock.after(this.#random.next() * earlyCrashMs, () => this.#crashIf(server, clock));
+    } else if (roll < earlyCrashRate + earlySilenceRate) {
+      this.#dropOutbound(server);
       this.#clock.after(this.#random.next() * silenceMs, () => this.#network.heal());
     }
   }
 
   /** Drops all messages that the server sends. */
-  #silence(server: Server): void {
+  #dropOutbound(server: Server): void {
     for (const to of this.#servers) if (to !== server) this.#network.cut(server.address, to.address);
   }
 
@@ -316,7 +316,7 @@ export class RaftCluster {
 
   #applied(server: Server, entry: LogEntry, text: string): void {
     const { node, clock } = server;
-    if (node?.isLeader && entry.Term < node.term && this.#random.next() < inheritedDeathRate) {
+    if (node?.isLeader && entry.Term < node.term && this.#random.next() < inheritedEntryCrashRate) {
       this.#clock.after(0, () => this.#crashIf(server, clock!));
     }
     const known = this.#committed.get(entry.Index);
@@ -348,10 +348,10 @@ export class RaftCluster {
   // --- clients ------------------------------------------------------------------------------------------------------
 
   /** Resolves with undefined on a timeout or an error, where the outcome is unknown to the client. */
-  async #patiently<T>(promise: Promise<T>): Promise<T | undefined> {
+  async #withTimeout<T>(promise: Promise<T>): Promise<T | undefined> {
     return await Promise.race([
       promise.catch(() => undefined),
-      sleep(this.#clock, clientPatienceMs).then(() => undefined),
+      sleep(this.#clock, clientTimeoutMs).then(() => undefined),
     ]);
   }
 
@@ -361,7 +361,7 @@ export class RaftCluster {
       const server = this.#random.next() < 0.8 ? this.#leader() : this.#pick(this.#alive());
       if (server === undefined) continue;
       const text = `c${number}-${++this.#commands}`;
-      const applied = await this.#patiently(server.node!.propose(Buffer.from(text)));
+      const applied = await this.#withTimeout(server.node!.propose(Buffer.from(text)));
       if (applied === undefined) continue;
       this.report.acknowledged++;
       this.#acknowledged.set(applied.index, text);
@@ -378,7 +378,7 @@ export class RaftCluster {
       const node = this.#pick(this.#alive())?.node;
       if (!node?.isLeader) continue;
       const before = this.#acknowledgedMax;
-      const verified = await this.#patiently(node.verifyLeader().then(() => node.appliedIndex));
+      const verified = await this.#withTimeout(node.verifyLeader().then(() => node.appliedIndex));
       if (verified === undefined) continue;
       this.report.reads++;
       if (verified < before) this.#violated(`a verified read saw ${verified}, although ${before} was acknowledged`);
@@ -396,27 +396,27 @@ export class RaftCluster {
 
   #fault(): void {
     const random = this.#random;
-    const dice = random.next();
-    if (dice < 0.3) {
+    const roll = random.next();
+    if (roll < 0.3) {
       const victim = this.#random.next() < 0.5 ? this.#leader() : this.#pick(this.#alive());
       if (victim !== undefined) this.#crashFor(victim, random.next() * 800);
-    } else if (dice < 0.35) {
+    } else if (roll < 0.35) {
       // Simulate a power failure of all servers.
       for (const server of this.#alive()) this.#crashFor(server, random.next() * 300);
-    } else if (dice < 0.5) {
+    } else if (roll < 0.5) {
       this.#network.partition(new Map(this.#servers.map(({ address }) => [address, random.integer(2)])));
-    } else if (dice < 0.56) {
-      this.#silence(this.#pick(this.#servers)!);
-    } else if (dice < 0.72) {
+    } else if (roll < 0.56) {
+      this.#dropOutbound(this.#pick(this.#servers)!);
+    } else if (roll < 0.72) {
       this.#network.heal();
       this.#network.lossRate = random.next() < 0.5 ? random.next() * 0.3 : 0;
-    } else if (dice < 0.82) {
+    } else if (roll < 0.82) {
       const node = this.#pick(this.#alive())?.node;
       node?.snapshot().then(
         () => this.report.snapshots++,
         () => {},
       );
-    } else if (dice < 0.88) {
+    } else if (roll < 0.88) {
       const node = this.#leader()?.node;
       node?.transferLeadership().then(
         () => this.report.transfers++,
@@ -438,17 +438,17 @@ export class RaftCluster {
     const node = this.#leader()?.node;
     const server = this.#pick(this.#servers)!;
     if (node === undefined) return;
-    const dice = this.#random.next();
+    const roll = this.#random.next();
     const { id, address } = server;
     const voters = node.configuration.configuration.Servers.filter(({ Suffrage }) => Suffrage === suffrage.voter);
     const change =
-      dice < 0.45
+      roll < 0.45
         ? node.addVoter(id, address)
-        : dice < 0.6
+        : roll < 0.6
           ? node.addNonvoter(id, address)
           : voters.length <= 2
             ? undefined
-            : dice < 0.85
+            : roll < 0.85
               ? node.removeServer(id)
               : node.demoteVoter(id);
     change?.then(
@@ -461,7 +461,7 @@ export class RaftCluster {
 
   async #settle(): Promise<void> {
     this.#network.heal();
-    this.#network.doubleRate = 0;
+    this.#network.duplicateRate = 0;
     for (const server of this.#servers) if (server.clock === undefined) void this.#start(server);
     const deadlineMs = this.#clock.monotonicMs() + settleMs;
     while (!(await this.#agree())) {
@@ -554,7 +554,7 @@ function textOf(entry: LogEntry): string {
 }
 
 /** Wraps a log so that appends resolve before they are durable, which simulates a missing fsync. */
-function impatient(log: LogStore): LogStore {
+function withoutSync(log: LogStore): LogStore {
   return {
     get firstIndex() {
       return log.firstIndex;
@@ -616,14 +616,14 @@ class HistoryMachine implements StateMachine {
 
   snapshot(): AsyncIterable<Uint8Array> {
     const text = JSON.stringify(this.history);
-    return (async function* pieces(): AsyncGenerator<Uint8Array> {
+    return (async function* chunks(): AsyncGenerator<Uint8Array> {
       yield Buffer.from(text);
     })();
   }
 
-  async restore(pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const all: Uint8Array[] = [];
-    for await (const piece of pieces) all.push(piece);
+    for await (const chunk of chunks) all.push(chunk);
     this.history = JSON.parse(Buffer.concat(all).toString()) as string[];
     this.onRestore();
   }

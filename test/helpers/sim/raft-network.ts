@@ -3,13 +3,13 @@
  * Messages are passed as objects, because their encoding is tested elsewhere.
  */
 import type { Clock } from '../../../src/interfaces/index.ts';
-import type { RaftAnswer, RaftRequest, RaftResponse, RaftTransport, SnapshotBody } from '../../../src/raft/index.ts';
+import type { RaftReply, RaftRequest, RaftResponse, RaftTransport, SnapshotBody } from '../../../src/raft/index.ts';
 import type { SeededRandom } from './seeded-random.ts';
 
-type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>;
+type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>;
 
 /** A duplicate is delayed by up to this factor, which is long enough to outlast the leader that sent it. */
-const straySlowness = 100;
+const duplicateDelayFactor = 100;
 
 export interface RaftNetworkOptions {
   readonly clock: Clock;
@@ -24,7 +24,7 @@ export class RaftNetwork {
   /** The fraction of messages that are lost, from 0 to 1. */
   lossRate = 0;
   /** The fraction of requests that are delivered again much later. */
-  doubleRate = 0;
+  duplicateRate = 0;
   readonly #options: RaftNetworkOptions;
   readonly #handlers = new Map<string, Handler>();
   /** Servers in different groups cannot reach each other. The default group is 0. */
@@ -72,35 +72,35 @@ export class RaftNetwork {
 
   async #call(from: string, to: string, request: RaftRequest, body?: SnapshotBody): Promise<RaftResponse> {
     const { random } = this.#options;
-    const pieces: Uint8Array[] = [];
-    if (body !== undefined) for await (const piece of body.pieces) pieces.push(piece);
+    const chunks: Uint8Array[] = [];
+    if (body !== undefined) for await (const chunk of body.pieces) chunks.push(chunk);
     return await new Promise<RaftResponse>((resolve, reject) => {
       const timer = this.#options.clock.after(this.#options.timeoutMs, () => reject(new Error('no answer in time')));
-      const deliver = (slowness: number): void =>
-        this.#travel(from, to, slowness, () => {
+      const deliver = (delayFactor: number): void =>
+        this.#travel(from, to, delayFactor, () => {
           const handler = this.#handlers.get(to);
           if (handler === undefined) return;
-          const copy = body && { size: body.size, pieces: all(pieces) };
+          const copy = body && { size: body.size, pieces: all(chunks) };
           handler(request, copy).then(
-            (answer) =>
+            (response) =>
               this.#travel(to, from, 1, () => {
                 timer.cancel();
-                if (answer.error !== '') reject(new Error(answer.error));
-                else resolve(answer.message);
+                if (response.error !== '') reject(new Error(response.error));
+                else resolve(response.message);
               }),
             () => {},
           );
         });
       deliver(1);
-      if (random.next() < this.doubleRate) deliver(straySlowness);
+      if (random.next() < this.duplicateRate) deliver(duplicateDelayFactor);
     });
   }
 
   /** Delivers one message after a random delay, unless it is lost. */
-  #travel(from: string, to: string, slowness: number, arrive: () => void): void {
+  #travel(from: string, to: string, delayFactor: number, arrive: () => void): void {
     const { clock, random, delayMs } = this.#options;
     const lost = random.next() < this.lossRate;
-    clock.after(random.next() * delayMs * slowness, () => {
+    clock.after(random.next() * delayMs * delayFactor, () => {
       if (!lost && this.#reaches(from, to)) arrive();
     });
   }
@@ -111,6 +111,6 @@ export class RaftNetwork {
   }
 }
 
-async function* all(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* pieces;
+async function* all(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* chunks;
 }

@@ -1,13 +1,13 @@
-import type { Clock, Timer } from '../../../src/interfaces/index.ts';
 /**
  * A clock that advances only when a test advances it. Timers fire in order of due time, and ties in order of creation,
  * so runs are deterministic. `advance` drains promises between timers, as a real event loop does. `advanceSync` does
  * not, and is for code that uses only callbacks.
  */
+import type { Clock, Timer } from '../../../src/interfaces/index.ts';
 import { Heap, invariant } from '../../../src/lib/index.ts';
 
 /** The microtask rounds after each timer. This is cheap and exceeds the longest chain of awaits in the code. */
-const microtaskTurns = 64;
+const microtaskRounds = 64;
 
 /** 2020-09-13T12:26:40Z: easy to recognise in output. */
 const wallStartMsDefault = 1_600_000_000_000;
@@ -122,5 +122,5 @@ export class VirtualClock implements Clock {
 }
 
 async function drainMicrotasks(): Promise<void> {
-  for (let turn = 0; turn < microtaskTurns; turn++) await Promise.resolve();
+  for (let round = 0; round < microtaskRounds; round++) await Promise.resolve();
 }

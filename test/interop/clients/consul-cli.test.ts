@@ -22,7 +22,7 @@ interface Step {
   readonly words: readonly string[];
   readonly stdin?: string;
   /** Stores the first group of a pattern's match in the output under a name. */
-  readonly remember?: readonly [name: string, pattern: RegExp];
+  readonly capture?: readonly [name: string, pattern: RegExp];
   /** Ignores the order of lines and blocks, which depends on random IDs. */
   readonly anyOrder?: boolean;
   /** A pattern whose matches differ between two agents of the same kind. */
@@ -49,16 +49,16 @@ interface Outcome {
 }
 
 /** An agent and the CLI that is run against it. */
-class Side {
+class Target {
   readonly agent: AgentProcess;
   readonly port: number;
   readonly cwd: string;
   readonly #cli: string;
-  readonly #known = new Map<string, string>();
+  readonly #variables = new Map<string, string>();
 
   constructor(cli: string, kind: 'portolan' | 'consul', port: number, args: readonly string[]) {
     this.#cli = cli;
-    this.#known.set('lanPort', String(port + 3));
+    this.#variables.set('lanPort', String(port + 3));
     this.port = port;
     this.cwd = mkdtempSync(join(tmpdir(), `portolan-cli-${kind}-`));
     this.agent = new AgentProcess({
@@ -79,14 +79,16 @@ class Side {
     });
   }
 
-  run({ words: given, stdin = '', remember, anyOrder = false, varies }: Step): Promise<Outcome> {
-    const argv = given.map((word) => word.replaceAll(/\$(\w+)/g, (all, name: string) => this.#known.get(name) ?? all));
+  run({ words: given, stdin = '', capture, anyOrder = false, varies }: Step): Promise<Outcome> {
+    const argv = given.map((word) =>
+      word.replaceAll(/\$(\w+)/g, (all, name: string) => this.#variables.get(name) ?? all),
+    );
     const env = {
       PATH: process.env['PATH'],
       HOME: this.cwd,
       SHELL: '/bin/sh',
       CONSUL_HTTP_ADDR: `127.0.0.1:${this.port}`,
-      ...(this.#known.has('management') && { CONSUL_HTTP_TOKEN: this.#known.get('management') }),
+      ...(this.#variables.has('management') && { CONSUL_HTTP_TOKEN: this.#variables.get('management') }),
     };
     return new Promise((done) => {
       const child = execFile(
@@ -94,9 +96,9 @@ class Side {
         argv,
         { cwd: this.cwd, env, timeout: commandLimitMs },
         (error, stdout, stderr) => {
-          if (remember !== undefined) {
-            const found = remember[1].exec(stdout)?.[1];
-            if (found !== undefined) this.#known.set(remember[0], found);
+          if (capture !== undefined) {
+            const found = capture[1].exec(stdout)?.[1];
+            if (found !== undefined) this.#variables.set(capture[0], found);
           }
           const shown = (text: string): string => this.#withoutVariance(text, anyOrder, varies);
           const code = error === null ? 0 : Number(error.code ?? -1);
@@ -143,7 +145,7 @@ class Side {
 }
 
 /** The scenarios run in order on the same agents, so each one sees the state that the earlier ones left. */
-const stories: Readonly<Record<string, readonly Step[]>> = {
+const scenarios: Readonly<Record<string, readonly Step[]>> = {
   version: steps('version'),
   kv: [
     ...steps(`
@@ -382,7 +384,7 @@ const stories: Readonly<Record<string, readonly Step[]>> = {
 };
 
 /** Scenarios with ACLs enabled and a default policy of deny. */
-const aclStories: Readonly<Record<string, readonly Step[]>> = {
+const aclScenarios: Readonly<Record<string, readonly Step[]>> = {
   'before the bootstrap': steps(`
     acl policy list
     kv get a
@@ -402,10 +404,10 @@ const aclStories: Readonly<Record<string, readonly Step[]>> = {
     leave
     maint -enable
     reload`),
-  bootstrap: [step('acl bootstrap', { remember: ['management', /SecretID: +(\S+)/] }), step('acl bootstrap')],
+  bootstrap: [step('acl bootstrap', { capture: ['management', /SecretID: +(\S+)/] }), step('acl bootstrap')],
   policies: [
     step("acl policy create -name=reader -description='reads all' -rules=@reader.hcl", {
-      remember: ['policy', /^ID: +(\S+)/m],
+      capture: ['policy', /^ID: +(\S+)/m],
     }),
     step('acl policy create -name=reader -rules=@reader.hcl'),
     step('acl policy create -name=bad -rules=nonsense'),
@@ -430,7 +432,7 @@ const aclStories: Readonly<Record<string, readonly Step[]>> = {
   ],
   roles: [
     step('acl role create -name=ops -policy-name=reader2 -service-identity=web:dc1 -node-identity=n1:dc1', {
-      remember: ['role', /^ID: +(\S+)/m],
+      capture: ['role', /^ID: +(\S+)/m],
     }),
     step('acl role create -name=ops -policy-name=reader2'),
     step('acl role create -name=none'),
@@ -448,7 +450,7 @@ const aclStories: Readonly<Record<string, readonly Step[]>> = {
   ],
   tokens: [
     step('acl token create -description=mine -policy-name=reader2 -role-name=ops2 -service-identity=web', {
-      remember: ['token', /AccessorID: +(\S+)/],
+      capture: ['token', /AccessorID: +(\S+)/],
     }),
     step(
       'acl token create -policy-name=reader2 -accessor=aaaaaaaa-0000-0000-0000-000000000001 -secret=aaaaaaaa-0000-0000-0000-000000000002 -local',
@@ -486,7 +488,7 @@ const aclStories: Readonly<Record<string, readonly Step[]>> = {
     step('acl auth-method list'),
     step('acl auth-method list -format=json'),
     step("acl binding-rule create -method=jwt -bind-type=service -bind-name=web -selector='value.name==x'", {
-      remember: ['rule', /^ID: +(\S+)/m],
+      capture: ['rule', /^ID: +(\S+)/m],
     }),
     step('acl binding-rule create -method=nowhere -bind-name=web'),
     step("acl binding-rule create -method=jwt -bind-name=web -selector='nonsense==x'"),
@@ -515,7 +517,7 @@ const aclStories: Readonly<Record<string, readonly Step[]>> = {
 };
 
 const keys = ['pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=', 'cg8StVXbQJ0gPvMd9o7yrg=='];
-const keyringStories: Readonly<Record<string, readonly Step[]>> = {
+const keyringScenarios: Readonly<Record<string, readonly Step[]>> = {
   keyring: steps(`
     keyring -list
     keyring -install=${keys[1]}
@@ -547,57 +549,57 @@ const files: Readonly<Record<string, string>> = {
 
 describeWith('the Consul CLI', { 'consul 1.8.7': realConsul() }, ({ 'consul 1.8.7': cli }) => {
   describe.each([
-    ['an agent', 23_200, [], stories],
-    ['an agent with access control', 23_220, ['-hcl=acl { enabled = true, default_policy = "deny" }'], aclStories],
-    ['an agent with encrypted gossip', 23_240, [`-encrypt=${keys[0]}`], keyringStories],
-  ] as const)('%s', (_, port, args, told) => {
-    const sides = [new Side(cli, 'consul', port, args), new Side(cli, 'portolan', port + 10, args)] as const;
+    ['an agent', 23_200, [], scenarios],
+    ['an agent with access control', 23_220, ['-hcl=acl { enabled = true, default_policy = "deny" }'], aclScenarios],
+    ['an agent with encrypted gossip', 23_240, [`-encrypt=${keys[0]}`], keyringScenarios],
+  ] as const)('%s', (_, port, args, scenarioSet) => {
+    const targets = [new Target(cli, 'consul', port, args), new Target(cli, 'portolan', port + 10, args)] as const;
 
     beforeAll(async () => {
-      for (const side of sides) {
-        for (const [name, text] of Object.entries(files)) writeFileSync(join(side.cwd, name), text);
+      for (const target of targets) {
+        for (const [name, text] of Object.entries(files)) writeFileSync(join(target.cwd, name), text);
       }
-      await Promise.all(sides.map((side) => side.start()));
+      await Promise.all(targets.map((target) => target.start()));
     });
-    afterAll(() => Promise.all(sides.map((side) => side.close())));
+    afterAll(() => Promise.all(targets.map((target) => target.close())));
 
-    test.each(Object.entries(told))('%s', async (__, list) => {
+    test.each(Object.entries(scenarioSet))('%s', async (__, list) => {
       for (const each of list) {
         const { whenListed } = each;
         if (whenListed !== undefined) {
           await waitUntil(
             `something in ${whenListed}`,
             async () => {
-              const answers = await Promise.all(sides.map(({ agent }) => agent.get(whenListed)));
-              return answers.every(({ json }) => Array.isArray(json) && json.length > 0);
+              const responses = await Promise.all(targets.map(({ agent }) => agent.get(whenListed)));
+              return responses.every(({ json }) => Array.isArray(json) && json.length > 0);
             },
             listedLimitMs,
           );
         }
         if (each.put !== undefined) {
           const [path, body] = each.put;
-          await Promise.all(sides.map(({ agent }) => agent.request('PUT', path, body)));
+          await Promise.all(targets.map(({ agent }) => agent.request('PUT', path, body)));
         }
-        const [expected, ours] = await Promise.all(sides.map((side) => side.run(each)));
+        const [expected, ours] = await Promise.all(targets.map((target) => target.run(each)));
         expect.soft(ours, `consul ${each.words.join(' ')}`).toEqual(expected);
       }
     });
   });
 
   describe('commands that cannot be compared with the agent of this Consul build', () => {
-    const side = new Side(cli, 'portolan', 23_260, []);
-    beforeAll(() => side.start());
-    afterAll(() => side.close());
+    const target = new Target(cli, 'portolan', 23_260, []);
+    beforeAll(() => target.start());
+    afterAll(() => target.close());
 
     // This Consul build's agent labels plain text as gzip on this endpoint, and its own CLI rejects that.
     test('monitor prints what the agent logs', async () => {
-      const env = { ...process.env, CONSUL_HTTP_ADDR: `127.0.0.1:${side.port}` };
-      const monitor = new Program({ path: cli, env }, ['monitor', '-log-level=debug'], side.cwd);
+      const env = { ...process.env, CONSUL_HTTP_ADDR: `127.0.0.1:${target.port}` };
+      const monitor = new Program({ path: cli, env }, ['monitor', '-log-level=debug'], target.cwd);
       try {
         await waitUntil(
           () => `a line of the log\n${monitor.log}`,
           async () => {
-            await side.agent.get('/v1/agent/self');
+            await target.agent.get('/v1/agent/self');
             return monitor.log.includes('[DEBUG]');
           },
         );
@@ -607,12 +609,12 @@ describeWith('the Consul CLI', { 'consul 1.8.7': realConsul() }, ({ 'consul 1.8.
     });
 
     test('leave ends the agent', async () => {
-      expect(await side.run({ words: ['leave'] })).toEqual({
+      expect(await target.run({ words: ['leave'] })).toEqual({
         exit: 0,
         stdout: 'Graceful leave complete\n',
         stderr: '',
       });
-      expect(await side.agent.end('SIGCONT')).toBe(0);
+      expect(await target.agent.end('SIGCONT')).toBe(0);
     });
   });
 });

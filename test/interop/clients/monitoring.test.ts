@@ -34,13 +34,15 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
   let agent: AgentProcess;
   let program: Program;
   let base: string;
-  const ask = async <T>(path: string): Promise<T> => {
-    const answer = (await (await fetch(base + path)).json()) as { status: string; data: T; error?: string };
-    if (answer.status !== 'success') throw new Error(`${path}: ${answer.error}`);
-    return answer.data;
+  const getData = async <T>(path: string): Promise<T> => {
+    const response = (await (await fetch(base + path)).json()) as { status: string; data: T; error?: string };
+    if (response.status !== 'success') throw new Error(`${path}: ${response.error}`);
+    return response.data;
   };
   const query = async (text: string): Promise<readonly number[]> =>
-    (await ask<Found>(`/api/v1/query?query=${encodeURIComponent(text)}`)).result.map(({ value }) => Number(value[1]));
+    (await getData<Found>(`/api/v1/query?query=${encodeURIComponent(text)}`)).result.map(({ value }) =>
+      Number(value[1]),
+    );
 
   beforeAll(async () => {
     const ports = { http: await freePort(), dns: await freePort() };
@@ -86,12 +88,12 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
   test('evaluates every alert rule, and the alert for an unreachable engine becomes pending', async () => {
     let rules: Rules['groups'][number]['rules'] = [];
     await waitUntil('all rules to be evaluated', async () => {
-      rules = (await ask<Rules>('/api/v1/rules')).groups.flatMap((group) => group.rules);
+      rules = (await getData<Rules>('/api/v1/rules')).groups.flatMap((group) => group.rules);
       return rules.length > 0 && rules.every(({ health }) => health !== 'unknown');
     });
     expect(rules.filter(({ health }) => health !== 'ok')).toEqual([]);
     await waitUntil('the alert', async () =>
-      (await ask<Rules>('/api/v1/rules')).groups
+      (await getData<Rules>('/api/v1/rules')).groups
         .flatMap((group) => group.rules)
         .some(({ name, state }) => name === 'PortolanEngineLost' && state === 'pending'),
     );

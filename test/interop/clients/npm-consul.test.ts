@@ -349,19 +349,19 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
 
     describe('with access control', () => {
       const guarded = agentOf(port + 20, ['-hcl=acl { enabled = true, default_policy = "deny" }']);
-      let nobody: NpmConsul;
+      let anonymous: NpmConsul;
       let manager: NpmConsul;
       const withToken = (token: string): NpmConsul =>
-        new (nobody.constructor as NpmConsulClass)({ host: '127.0.0.1', port: port + 20, defaults: { token } });
+        new (anonymous.constructor as NpmConsulClass)({ host: '127.0.0.1', port: port + 20, defaults: { token } });
       afterAll(() => guarded.close());
 
       test('acl', async () => {
-        nobody = await connected(guarded, port + 20);
+        anonymous = await connected(guarded, port + 20);
         const token = (await waitUntil('access control to be ready', () =>
-          nobody.acl.bootstrap().catch(() => undefined),
+          anonymous.acl.bootstrap().catch(() => undefined),
         )) as { readonly SecretID: string };
         expect(token).toMatchObject({ ID: token.SecretID, AccessorID: anyUuid, SecretID: anyUuid });
-        await expect(nobody.acl.bootstrap()).rejects.toThrow('ACL bootstrap no longer allowed');
+        await expect(anonymous.acl.bootstrap()).rejects.toThrow('ACL bootstrap no longer allowed');
         manager = withToken(token.SecretID);
         expect(await manager.acl.replication()).toMatchObject({ Enabled: false, Running: false });
       });
@@ -373,7 +373,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
         await legacy.update({ id: ID, name: 'Writer', rules: 'key "" { policy = "write" }' });
         const reader = withToken(ID);
         expect(await reader.kv.set('k', 'v')).toBe(true);
-        await expect(nobody.kv.set('k', 'v')).rejects.toThrow('Permission denied');
+        await expect(anonymous.kv.set('k', 'v')).rejects.toThrow('Permission denied');
         expect(await legacy.clone(ID)).toEqual({ ID: anyUuid });
         expect(await legacy.list()).toEqual(
           expect.arrayContaining([

@@ -16,7 +16,7 @@ const ports = { http: 23_400, dns: 23_401 } as const;
 const resolverPort = 23_402;
 const host = '127.0.0.1';
 /** The timeout for a resolver that is still starting or that resolves label by label (ms). */
-const answerLimitMs = 2_000;
+const responseLimitMs = 2_000;
 
 const directory = mkdtempSync(join(tmpdir(), 'portolan-resolvers-'));
 /** The upstream DNS server. It has a database behind two CNAMEs, as cloud providers do. */
@@ -69,15 +69,15 @@ interface Reply {
 }
 
 /** Queries the resolver without EDNS, as a typical application does. */
-async function ask(name: string, type: RecordType): Promise<Reply | undefined> {
+async function sendQuery(name: string, type: RecordType): Promise<Reply | undefined> {
   const socket = createSocket('udp4');
   try {
-    const answered = new Promise<Buffer | undefined>((done) => {
+    const received = new Promise<Buffer | undefined>((done) => {
       socket.once('message', done);
-      setTimeout(done, answerLimitMs, undefined).unref();
+      setTimeout(done, responseLimitMs, undefined).unref();
     });
     socket.send(encode({ type: 'query', id: 7, flags: 0x0100, questions: [{ type, name }] }), resolverPort, host);
-    const message = await answered;
+    const message = await received;
     if (message === undefined) return undefined;
     const { flags = 0, answers = [] } = decode(message);
     return { code: flags & 0xf, answer: answers.map(textOf) };
@@ -101,10 +101,10 @@ function textOf(answer: Answer): string {
 }
 
 /** Repeats the query until the resolver has started and responds. */
-async function settled(program: Program, name: string, type: RecordType): Promise<Reply> {
+async function queryWhenReady(program: Program, name: string, type: RecordType): Promise<Reply> {
   return await waitUntil(
     () => `a response for ${name}\n${program.log}`,
-    () => ask(name, type),
+    () => sendQuery(name, type),
   );
 }
 
@@ -138,17 +138,17 @@ const checked: typeof services = [...everything, ['0a000001.addr.dc1.consul', 'A
 const reverse: typeof services = [['1.0.0.10.in-addr.arpa', 'PTR', { code: 0, answer: ['PTR n1.node.dc1.consul'] }]];
 
 /** Starts a resolver and defines one test for each question. */
-function answersAll(questions: typeof services, start: () => Program): void {
+function testResolver(questions: typeof services, start: () => Program): void {
   let program: Program;
   beforeAll(async () => {
     program = start();
-    await settled(program, 'web.service.consul', 'A');
+    await queryWhenReady(program, 'web.service.consul', 'A');
   });
   afterAll(async () => {
     await program?.close();
   });
   test.each(questions)('%s %s', async (name, type, expected) => {
-    expect(await settled(program, name, type), program.log).toEqual(expected);
+    expect(await queryWhenReady(program, name, type), program.log).toEqual(expected);
   });
 }
 
@@ -159,7 +159,7 @@ function fileOf(name: string, text: string): string {
 }
 
 /** Returns the manual's configuration for this resolver, with the test's DNS port. */
-function manualOf(resolver: string): string {
+function documentedConfig(resolver: string): string {
   const page = readFileSync(join(import.meta.dirname, '../../../docs/http-and-dns.md'), 'utf8');
   const block = new RegExp(`^${resolver}, [^]*?^\`\`\`\\w+\n([^]*?)^\`\`\``, 'm').exec(page)?.[1];
   return block!.replaceAll('8600', String(ports.dns));
@@ -190,15 +190,17 @@ ${zones}
   };
   const zone = (name: string): string =>
     `zone "${name}" { type forward; forward only; forwarders { ${host} port ${ports.dns}; }; };`;
-  describe('forwards consul', () => answersAll(checked, () => forwarding(zone('consul'))));
-  describe('forwards only service.consul', () => answersAll(services, () => forwarding(zone('service.consul'))));
+  describe('forwards consul', () => testResolver(checked, () => forwarding(zone('consul'))));
+  describe('forwards only service.consul', () => testResolver(services, () => forwarding(zone('service.consul'))));
   describe('configured as in the manual, with DNSSEC validation', () =>
-    answersAll(own, () => forwarding(manualOf('BIND'), 'dnssec-validation auto; validate-except { "consul"; };')));
+    testResolver(own, () =>
+      forwarding(documentedConfig('BIND'), 'dnssec-validation auto; validate-except { "consul"; };'),
+    ));
 });
 
 describeWith('unbound', { unbound: debianClient('unbound') }, ({ unbound }) => {
   describe.each(['no', 'yes'])('strict QNAME minimisation: %s', (strict) =>
-    answersAll([...checked, ...reverse], () => {
+    testResolver([...checked, ...reverse], () => {
       const file = fileOf(
         'unbound.conf',
         `
@@ -234,7 +236,7 @@ forward-zone:
 });
 
 describeWith('unbound configured as in the manual', { unbound: debianClient('unbound') }, ({ unbound }) => {
-  answersAll(own, () => {
+  testResolver(own, () => {
     const base = `
 server:
   directory: "${directory}"
@@ -245,7 +247,7 @@ server:
   interface: ${host}
   port: ${resolverPort}
 `;
-    const file = fileOf('manual.conf', `${base}${manualOf('unbound')}`);
+    const file = fileOf('manual.conf', `${base}${documentedConfig('unbound')}`);
     return new Program(unbound, ['-d', '-c', file], directory);
   });
 });
@@ -254,7 +256,7 @@ describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
   const flags = `--keep-in-foreground --log-facility=- --conf-file=/dev/null --no-resolv --no-hosts --pid-file= --user=
     --bind-interfaces --listen-address=${host} --port=${resolverPort} --server=/consul/${host}#${ports.dns}
     --rev-server=10.0.0.0/8,${host}#${ports.dns}`;
-  answersAll([...everything, ...reverse], () => new Program(dnsmasq, flags.split(/\s+/), directory));
+  testResolver([...everything, ...reverse], () => new Program(dnsmasq, flags.split(/\s+/), directory));
 });
 
 const isRoot = process.getuid?.() === 0;
@@ -262,7 +264,7 @@ if (!isRoot) console.log('systemd-resolved: skipped, a mount namespace of its ow
 
 describe.skipIf(!isRoot)('in a private mount namespace', () => {
   describeWith('systemd-resolved', { resolved: debianClient('systemd-resolved') }, ({ resolved }) => {
-    answersAll([...checked, ...reverse], () => {
+    testResolver([...checked, ...reverse], () => {
       const settings = fileOf(
         'resolved.conf',
         `

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Draw, fuzzSeed } from '../../chaos/support/fuzz.ts';
+import { FuzzRandom, fuzzSeed } from '../../chaos/support/fuzz.ts';
 import { RawHttp } from '../../chaos/support/raw-http.ts';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { freePorts } from '../../helpers/free-ports.mjs';
@@ -19,7 +19,7 @@ const clients = 100;
 const shared = 20;
 /** The number of requests per client in one phase. The write rate depends on the phase. */
 const phaseRequests = 10;
-const answerLimitMs = 20_000;
+const responseLimitMs = 20_000;
 const testLimitMs = 60_000 + requests * 20;
 
 describeWith('HAProxy', { haproxy: debianClient('haproxy') }, ({ haproxy }) => {
@@ -28,7 +28,7 @@ describeWith('HAProxy', { haproxy: debianClient('haproxy') }, ({ haproxy }) => {
   let proxy: Program;
   let proxyPort: number;
   let writers = 0;
-  const everybodyHasWritten = async (): Promise<void> => {
+  const waitForAllWriters = async (): Promise<void> => {
     writers++;
     await waitUntil('all clients to write their keys', () => writers === clients);
   };
@@ -67,7 +67,7 @@ backend agent
     proxy = new Program(haproxy, ['-db', '-f', file], directory);
     await waitUntil('the proxy to respond', async () => {
       const client = new RawHttp(proxyPort);
-      const outcome = await client.ask(get('/v1/status/leader'), answerLimitMs);
+      const outcome = await client.request(get('/v1/status/leader'), responseLimitMs);
       client.close();
       return typeof outcome === 'object' && outcome.status === 200;
     });
@@ -82,18 +82,20 @@ backend agent
   test(
     `${requests} requests of ${clients} clients`,
     async () => {
-      await Promise.all(Array.from({ length: clients }, (_, number) => play(number, Math.ceil(requests / clients))));
+      await Promise.all(
+        Array.from({ length: clients }, (_, number) => runClient(number, Math.ceil(requests / clients))),
+      );
     },
     testLimitMs,
   );
 
   /** Runs one client, which writes its own key and reads both that key and those of other clients. */
-  async function play(number: number, count: number): Promise<void> {
-    const draw = new Draw(fuzzSeed + number);
+  async function runClient(number: number, count: number): Promise<void> {
+    const draw = new FuzzRandom(fuzzSeed + number);
     const client = new RawHttp(proxyPort);
     const about = (): string => `PORTOLAN_SEED=${fuzzSeed}, client ${number}`;
-    const ask = async (bytes: Buffer): Promise<string> => {
-      const outcome = await client.ask(bytes, answerLimitMs);
+    const send = async (bytes: Buffer): Promise<string> => {
+      const outcome = await client.request(bytes, responseLimitMs);
       if (typeof outcome === 'string') throw new Error(`${outcome} instead of a response; ${about()}`);
       expect(outcome.status, `${about()}: ${outcome.body.toString()}`).toBe(200);
       return outcome.body.toString('latin1');
@@ -103,21 +105,21 @@ backend agent
     let value = '';
     const write = async (version: number): Promise<void> => {
       // The value contains another client's HTTP request, to detect framing errors.
-      value = `${number}: ${version}\r\n\r\n${questionOf(draw.integer(clients)).toString('latin1')}`;
-      expect((await ask(put(draw, pathOf(number), value))).trim(), about()).toBe('true');
+      value = `${number}: ${version}\r\n\r\n${readRequestOf(draw.integer(clients)).toString('latin1')}`;
+      expect((await send(put(draw, pathOf(number), value))).trim(), about()).toBe('true');
     };
     try {
       await write(0);
       // Wait until every key exists.
-      await everybodyHasWritten();
+      await waitForAllWriters();
       for (let done = 1; done <= count; done++) {
         // Write-heavy phases alternate with quiet ones, in which responses stay cached for a long time.
         const isQuiet = Math.floor(done / phaseRequests) % 4 !== 0;
         if (draw.chance(isQuiet ? 0.0005 : 0.1)) await write(done);
-        else if (draw.chance(0.5)) expect(await ask(questionOf(number)), about()).toBe(value);
+        else if (draw.chance(0.5)) expect(await send(readRequestOf(number)), about()).toBe(value);
         else {
           const other = draw.integer(clients);
-          const [, owner, version] = /^(\d+): (\d+)\r\n/.exec(await ask(questionOf(other))) ?? [];
+          const [, owner, version] = /^(\d+): (\d+)\r\n/.exec(await send(readRequestOf(other))) ?? [];
           expect(Number(owner), about()).toBe(other);
           expect(Number(version), `${about()}: an older value of ${other}`).toBeGreaterThanOrEqual(
             seen.get(other) ?? 0,
@@ -132,13 +134,13 @@ backend agent
 });
 
 const pathOf = (number: number): string => `/v1/kv/own/${number}`;
-const questionOf = (number: number): Buffer => get(`${pathOf(number)}?raw`);
+const readRequestOf = (number: number): Buffer => get(`${pathOf(number)}?raw`);
 
 function get(path: string): Buffer {
   return Buffer.from(`GET ${path} HTTP/1.1\r\nHost: h\r\n\r\n`);
 }
 
-function put(draw: Draw, path: string, value: string): Buffer {
+function put(draw: FuzzRandom, path: string, value: string): Buffer {
   const head = `PUT ${path} HTTP/1.1\r\nHost: h\r\n`;
   if (draw.chance(0.5)) return Buffer.from(`${head}Content-Length: ${value.length}\r\n\r\n${value}`);
   const cut = draw.integer(value.length - 1) + 1;

@@ -42,7 +42,7 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     return (server.address() as AddressInfo).port;
   };
-  const ask = (host: string): Promise<string> =>
+  const fetchHost = (host: string): Promise<string> =>
     new Promise((resolve) => {
       const sent = request({ host: '127.0.0.1', port: web, headers: { host }, agent: false }, (response) => {
         let text = '';
@@ -54,13 +54,13 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
     });
   /** Waits until requests to this host reach these backends, and no other. */
   const reaches = async (host: string, ...wanted: string[]): Promise<void> => {
-    let answers: string[] = [];
+    let responses: string[] = [];
     await waitUntil(
-      () => `${host} to be routed to ${wanted.join()}, not ${answers.join()}\n${program.log}`,
+      () => `${host} to be routed to ${wanted.join()}, not ${responses.join()}\n${program.log}`,
       async () => {
         // Traefik balances round-robin.
-        answers = [...new Set([await ask(host), await ask(host), await ask(host)])].sort();
-        return answers.join() === wanted.join();
+        responses = [...new Set([await fetchHost(host), await fetchHost(host), await fetchHost(host)])].sort();
+        return responses.join() === wanted.join();
       },
     );
   };
@@ -122,7 +122,7 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
 });
 
 describeWith('Vault', { vault: otherClient('vault') }, ({ vault }) => {
-  interface Answer {
+  interface VaultResponse {
     readonly status: number;
     readonly keys?: readonly string[];
     readonly root_token?: string;
@@ -136,7 +136,7 @@ describeWith('Vault', { vault: otherClient('vault') }, ({ vault }) => {
   const programs: Program[] = [];
   let ports: readonly [number, number];
   let root: string;
-  const call = async (port: number, method: string, path: string, body?: object): Promise<Answer> => {
+  const call = async (port: number, method: string, path: string, body?: object): Promise<VaultResponse> => {
     const response = await fetch(`http://127.0.0.1:${port}/v1/${path}`, {
       method,
       headers: root === undefined ? {} : { 'X-Vault-Token': root },
@@ -156,7 +156,7 @@ describeWith('Vault', { vault: otherClient('vault') }, ({ vault }) => {
       async () => (await health(port)) === wanted,
     );
   /** Waits until the SRV records of a name have exactly these ports. */
-  const leadsTo = async (name: string, ...wanted: number[]): Promise<void> => {
+  const resolvesTo = async (name: string, ...wanted: number[]): Promise<void> => {
     await waitUntil(`${name} to resolve to ${wanted.join()}`, async () => {
       const found = (await agent.dns(name, 'SRV')).map((answer) => (answer.type === 'SRV' ? answer.data.port : 0));
       return found.length === wanted.length && wanted.every((port) => found.includes(port));
@@ -194,14 +194,14 @@ describeWith('Vault', { vault: otherClient('vault') }, ({ vault }) => {
     await call(second, 'PUT', 'sys/unseal', { key: keys![0] });
     await becomes(second, standby);
     root = root_token!;
-    await leadsTo('vault.service.consul', first, second);
-    await leadsTo('active.vault.service.consul', first);
+    await resolvesTo('vault.service.consul', first, second);
+    await resolvesTo('active.vault.service.consul', first);
 
     expect((await call(first, 'POST', 'sys/mounts/kv', { type: 'kv' })).status).toBe(204);
     expect((await call(first, 'POST', 'kv/secret', { colour: 'red' })).status).toBe(204);
     await call(first, 'PUT', 'sys/step-down');
     await becomes(second, active);
-    await leadsTo('active.vault.service.consul', second);
+    await resolvesTo('active.vault.service.consul', second);
     expect((await call(second, 'GET', 'kv/secret')).data).toEqual({ colour: 'red' });
   });
 });

@@ -1,12 +1,12 @@
 // Tests calls between datacenters, with Consul 1.8.7 at either end. Each datacenter has one server, so that the
 // implementation that handles each call is known.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
-const needs = clusterNeeds('interop: calls between datacenters');
+const needs = clusterPrerequisites('interop: calls between datacenters');
 const keys = ['pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=', 'xO1d9dHBzeMVcPGgZVQvsd4a9HpnbFYdiVuR1Sn5Zx0='] as const;
 const unknown = '10000000-0000-0000-0000-000000000002';
 
@@ -109,7 +109,7 @@ describe.runIf(needs)('calls between datacenters', () => {
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.keepLogs()));
 
   test('return the same responses as between two Consul datacenters', async () => {
-    const between = (from: string, to: string) => conversation(cluster.member(from), cluster.member(to));
+    const between = (from: string, to: string) => runSteps(cluster.member(from), cluster.member(to));
     const real = await between('real1', 'real2');
     const refused = real.filter((line) => !line.includes(': 200 ')).map((line) => line.split(':')[0]);
     expect(refused).toEqual(['GET coordinate/node/till', `DELETE operator/raft/peer?id=${unknown}`]);
@@ -127,8 +127,8 @@ describe.runIf(needs)('calls between datacenters', () => {
       const body = JSON.stringify({ Key });
       // Node.js does not set Content-Length for DELETE requests.
       const headers = { 'Content-Length': String(body.length) };
-      const answer = await member.request(verb, '/v1/operator/keyring', { body, headers });
-      expect(answer).toMatchObject({ status: 200, text: '' });
+      const response = await member.request(verb, '/v1/operator/keyring', { body, headers });
+      expect(response).toMatchObject({ status: 200, text: '' });
     }
     const pools = await member.get<{ WAN: boolean; Datacenter: string; Keys: object }[]>('/v1/operator/keyring');
     expect(Object.fromEntries(pools.map(({ WAN, Datacenter, Keys }) => [WAN ? 'WAN' : Datacenter, Keys]))).toEqual({
@@ -139,23 +139,23 @@ describe.runIf(needs)('calls between datacenters', () => {
 });
 
 /** Runs all steps and returns each status and body, without datacenter-specific values. */
-async function conversation(from: Member, to: Member): Promise<readonly string[]> {
-  const said: string[] = [];
-  let made = '';
+async function runSteps(from: Member, to: Member): Promise<readonly string[]> {
+  const transcript: string[] = [];
+  let lastId = '';
   for (const [call, body] of steps) {
-    const [verb = '', path = ''] = call.replace('MADE', made).split(' ');
+    const [verb = '', path = ''] = call.replace('MADE', lastId).split(' ');
     const url = `/v1/${path}${path.includes('?') ? '&' : '?'}dc=${to.name}`;
     // These two take the datacenter from the body only.
     const sent = call.startsWith('PUT catalog/') ? { ...(body as object), Datacenter: to.name } : body;
     const { status, text } = await from.request(verb, url, sent === undefined ? {} : { body: sent });
-    made = /^\{"ID":"([^"]+)"\}/.exec(text)?.[1] ?? made;
+    lastId = /^\{"ID":"([^"]+)"\}/.exec(text)?.[1] ?? lastId;
     const plain = text
       .replaceAll(to.name, 'THERE')
       .replaceAll(from.name, 'HERE')
       .replaceAll(to.address, 'ADDRESS')
       .replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
       .replaceAll(/"(\w*Index)":\d+/g, '"$1":…');
-    said.push(`${call}: ${status} ${plain.trim()}`);
+    transcript.push(`${call}: ${status} ${plain.trim()}`);
   }
-  return said;
+  return transcript;
 }

@@ -2,7 +2,7 @@
 // absent. The secondaries must converge on the primary's data, even after a partition with writes on all sides.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { decodeMsgpack, MsgpackStream } from '../../../src/codec/index.ts';
-import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { recordsOfServer } from '../../helpers/snapshot-records.ts';
@@ -18,7 +18,7 @@ const convergeLimitMs = 40_000;
  */
 const sharedRecords = /^(12|17|19|22|23|30) /;
 
-const needs = clusterNeeds('interop: datacenters');
+const needs = clusterPrerequisites('interop: datacenters');
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
 
 interface Token {
@@ -75,15 +75,15 @@ describe.runIf(needs)('a primary datacenter with two secondaries', () => {
       federate('c', 'portolan', ['portolan', 'portolan']),
     ];
     await Promise.all(cluster.members.map((member) => cluster.startAll([member])));
-    await Promise.all(federations.flatMap(({ branches }) => branches.map(copying)));
+    await Promise.all(federations.flatMap(({ branches }) => branches.map(waitForReplication)));
   });
   afterAll(() => cluster?.close());
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.keepLogs()));
 
   const shared = async (member: Member): Promise<readonly string[]> => {
     const records = await recordsOfServer(member);
-    const told = records.filter((record) => sharedRecords.test(record)).map(withoutIndexes);
-    return told.filter((record) => !record.includes('"Local":true')).toSorted();
+    const normalized = records.filter((record) => sharedRecords.test(record)).map(withoutIndexes);
+    return normalized.filter((record) => !record.includes('"Local":true')).toSorted();
   };
   const converged = async (main: Member, branch: Member): Promise<void> => {
     let differences: readonly string[] = [];
@@ -100,8 +100,8 @@ describe.runIf(needs)('a primary datacenter with two secondaries', () => {
       convergeLimitMs,
     );
   };
-  const inAll = async (scene: (main: Member, branch: Member) => Promise<unknown>): Promise<void> => {
-    await Promise.all(federations.flatMap(({ main, branches }) => branches.map((branch) => scene(main, branch))));
+  const inAll = async (action: (main: Member, branch: Member) => Promise<unknown>): Promise<void> => {
+    await Promise.all(federations.flatMap(({ main, branches }) => branches.map((branch) => action(main, branch))));
   };
 
   /** Writes a policy, a role and a token that use the policy, a config entry and an intention. */
@@ -121,11 +121,11 @@ describe.runIf(needs)('a primary datacenter with two secondaries', () => {
 
   test('all datacenters keep working during a partition and converge afterwards', async () => {
     const mayWrite = async (member: Member, { SecretID }: Token, key: string): Promise<boolean> => {
-      const answer = await member.request('PUT', `/v1/kv/${key}`, {
+      const response = await member.request('PUT', `/v1/kv/${key}`, {
         body: 'x',
         headers: { 'X-Consul-Token': SecretID },
       });
-      return answer.status === 200;
+      return response.status === 200;
     };
     const tokens = new Map<Member, Token>();
     for (const { main } of federations) tokens.set(main, await write(main, 'before'));
@@ -159,7 +159,7 @@ describe.runIf(needs)('a primary datacenter with two secondaries', () => {
 });
 
 /** Waits for the first token replication. Consul servers do not support policies before that. */
-async function copying(branch: Member): Promise<void> {
+async function waitForReplication(branch: Member): Promise<void> {
   await waitUntil(
     () => `${branch.name} to replicate tokens\n${branch.logTail}`,
     async () => {
@@ -178,11 +178,11 @@ function withoutIndexes(record: string): string {
     stream.push(Buffer.from(value, 'latin1'));
     value = [stream.next()!, stream.next()!].map((bytes) => decodeMsgpack(bytes));
   }
-  const tell = (key: string, inner: unknown): unknown => {
+  const replacer = (key: string, inner: unknown): unknown => {
     if (key === 'CreateIndex' || key === 'ModifyIndex') return undefined;
     if (key === 'Policies' || key === 'Roles') return (inner as { ID: string }[] | null)?.map(({ ID }) => ID);
     if (typeof inner === 'bigint') return String(inner);
     return inner;
   };
-  return `${record.split(' ', 1)[0]} ${JSON.stringify(value, tell)}`;
+  return `${record.split(' ', 1)[0]} ${JSON.stringify(value, replacer)}`;
 }

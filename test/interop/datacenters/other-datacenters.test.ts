@@ -4,17 +4,17 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { connect, createServer, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
-const needs = clusterNeeds('interop: other datacenters');
+const needs = clusterPrerequisites('interop: other datacenters');
 const names = ['dc1', 'dc2', 'dc3'];
 /** The duration of the partition, which is too short for gossip to mark a server failed (ms). */
-const cutMs = 2_500;
+const partitionMs = 2_500;
 /** The interval between queries during the partition (ms). */
-const askMs = 250;
+const queryIntervalMs = 250;
 
 interface Leaf {
   readonly CertPEM: string;
@@ -49,7 +49,7 @@ class Federation {
   }
 
   /** Waits until all datacenters share one CA root, and registers the service `web` everywhere except at the caller. */
-  async start(asker: Member): Promise<void> {
+  async start(caller: Member): Promise<void> {
     for (const member of this.members) member.start();
     let missing = '';
     await waitUntil(
@@ -65,7 +65,7 @@ class Federation {
         return new Set(ids).size === 1;
       },
     );
-    const elsewhere = this.members.filter((member) => member !== asker);
+    const elsewhere = this.members.filter((member) => member !== caller);
     for (const member of elsewhere) await member.put('/v1/agent/service/register', { Name: 'web', Port: 80 });
     for (const member of elsewhere) {
       await waitUntil(`web in ${member.name}`, async () => {
@@ -92,7 +92,7 @@ const rootsOf = async (member: Member): Promise<Roots> => await member.get<Roots
 const leafOf = async (member: Member): Promise<Leaf> => await member.get<Leaf>('/v1/agent/connect/ca/leaf/web');
 
 /** Performs a mutual TLS handshake in which each side trusts the roots of its own datacenter. */
-async function talk(server: readonly [Leaf, Roots], client: readonly [Leaf, Roots]): Promise<string> {
+async function handshake(server: readonly [Leaf, Roots], client: readonly [Leaf, Roots]): Promise<string> {
   const identity = ([leaf, { Roots }]: readonly [Leaf, Roots]) => ({
     cert: leaf.CertPEM,
     key: leaf.PrivateKeyPEM,
@@ -125,13 +125,13 @@ const settings: readonly (readonly [string, readonly Kind[]])[] = [
 
 describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
   let federation: Federation;
-  let asker: Member;
+  let caller: Member;
   let elsewhere: readonly Member[];
   beforeAll(async () => {
     federation = new Federation(needs!.consul, kinds);
-    asker = federation.members[kinds.indexOf('portolan')]!;
-    elsewhere = federation.members.filter((member) => member !== asker);
-    await federation.start(asker);
+    caller = federation.members[kinds.indexOf('portolan')]!;
+    elsewhere = federation.members.filter((member) => member !== caller);
+    await federation.start(caller);
   });
   afterAll(async () => await federation?.close());
 
@@ -140,50 +140,50 @@ describe.runIf(needs).each(settings)('three datacenters, %s', (_, kinds) => {
       await Promise.all(
         federation.members.map(async (member) => [await leafOf(member), await rootsOf(member)] as const),
       );
-    const everybodyTalks = async (all: Awaited<ReturnType<typeof identities>>): Promise<void> => {
+    const expectMutualTrust = async (all: Awaited<ReturnType<typeof identities>>): Promise<void> => {
       for (const server of all) {
         for (const [at, client] of all.entries()) {
-          expect(await talk(server, client)).toMatch(new RegExp(`^URI:spiffe://.*/dc/dc${(at % 3) + 1}/svc/web$`));
+          expect(await handshake(server, client)).toMatch(new RegExp(`^URI:spiffe://.*/dc/dc${(at % 3) + 1}/svc/web$`));
         }
       }
     };
     const before = await identities();
-    await everybodyTalks(before);
+    await expectMutualTrust(before);
     const { PrivateKeyPEM: PrivateKey } = before[0]![0];
     const [primary] = federation.members;
     await primary!.put('/v1/connect/ca/configuration', { Provider: 'consul', Config: { PrivateKey } });
     const { ActiveRootID } = await rootsOf(primary!);
     expect(ActiveRootID).not.toBe(before[0]![1].ActiveRootID);
     // At this point only some datacenters have the new root.
-    await everybodyTalks([...before, ...(await identities())]);
+    await expectMutualTrust([...before, ...(await identities())]);
     for (const member of federation.members) {
       await waitUntil(
         `the new root in ${member.name}`,
         async () => (await rootsOf(member)).ActiveRootID === ActiveRootID,
       );
     }
-    await everybodyTalks([...before, ...(await identities())]);
+    await expectMutualTrust([...before, ...(await identities())]);
   });
 
   test('a prepared query fails over to the next datacenter during a partition', async () => {
     const [first, second] = elsewhere as [Member, Member];
     const Datacenters = elsewhere.map(({ name }) => name.slice(0, 3));
     const query = { Name: 'web', Service: { Service: 'web', Failover: { Datacenters } } };
-    const made = await asker.request('POST', '/v1/query', { body: query });
+    const made = await caller.request('POST', '/v1/query', { body: query });
     expect(made.status).toBe(200);
     const addressOf = async (name: string): Promise<string> =>
-      (await asker.dns(name, 'A')).map((answer) => (answer.type === 'A' ? answer.data : answer.type)).join();
+      (await caller.dns(name, 'A')).map((answer) => (answer.type === 'A' ? answer.data : answer.type)).join();
     expect(await addressOf('web.query.consul')).toBe(first.address);
     for (const [at, member] of elsewhere.entries()) {
       expect(await addressOf(`web.service.${Datacenters[at]}.consul`)).toBe(member.address);
-      expect(await asker.get(`/v1/health/service/web?dc=${Datacenters[at]}`)).toMatchObject([
+      expect(await caller.get(`/v1/health/service/web?dc=${Datacenters[at]}`)).toMatchObject([
         { Node: { Address: member.address } },
       ]);
     }
     federation.cut(first);
-    for (const endMs = Date.now() + cutMs; Date.now() < endMs;) {
+    for (const endMs = Date.now() + partitionMs; Date.now() < endMs;) {
       expect(await addressOf('web.query.consul')).toBe(second.address);
-      await new Promise((resolve) => setTimeout(resolve, askMs));
+      await new Promise((resolve) => setTimeout(resolve, queryIntervalMs));
     }
     federation.heal();
     await waitUntil(

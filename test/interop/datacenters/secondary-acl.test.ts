@@ -2,12 +2,12 @@
 // replication.
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
-const needs = clusterNeeds('interop: ACLs of a secondary datacenter');
+const needs = clusterPrerequisites('interop: ACLs of a secondary datacenter');
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
 const anonymous = '00000000-0000-0000-0000-000000000002';
 const unknown = '10000000-0000-0000-0000-000000000002';
@@ -86,15 +86,15 @@ describe.runIf(needs)('the ACL endpoints of a secondary datacenter', () => {
   afterAll(() => cluster?.close());
 
   test.each(['tokens', 'policies'])('respond as in Consul when %s are replicated', async (copies) => {
-    const said = await Promise.all(
+    const transcripts = await Promise.all(
       ['consul', 'portolan'].map(async (kind) => {
         const branch = cluster.member(`${kind}-${copies}`);
-        const answers: string[] = [];
-        for (const step of steps) answers.push(`${step.call}: ${await ask(branch, step)}`);
-        return answers;
+        const responses: string[] = [];
+        for (const step of steps) responses.push(`${step.call}: ${await runStep(branch, step)}`);
+        return responses;
       }),
     );
-    expect(said[1]).toEqual(said[0]);
+    expect(transcripts[1]).toEqual(transcripts[0]);
   });
 });
 
@@ -116,7 +116,7 @@ async function ready(branch: Member): Promise<void> {
 }
 
 /** Returns the status and body of a response, without values that differ between runs. */
-async function ask(branch: Member, { call, body, token }: Step): Promise<string> {
+async function runStep(branch: Member, { call, body, token }: Step): Promise<string> {
   const [verb = '', path = ''] = call.split(' ');
   const { status, text } = await branch.request(verb, path, {
     ...(body === undefined ? {} : { body: JSON.stringify(body).replaceAll('NAME', branch.name) }),

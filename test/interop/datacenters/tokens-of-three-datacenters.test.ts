@@ -2,18 +2,18 @@
 // Portolan secondary that resolves them remotely. A token must be valid everywhere, and each secondary must follow its
 // settings while the primary is unreachable.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { clusterNeeds } from '../../chaos/support/cluster-kind.ts';
+import { clusterPrerequisites } from '../../chaos/support/cluster-kind.ts';
 import { Cluster, type Kind, type Member } from '../../helpers/agents/cluster.ts';
 import { Network } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
-const needs = clusterNeeds('interop: tokens of three datacenters');
+const needs = clusterPrerequisites('interop: tokens of three datacenters');
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
 /** Longer than the token cache TTL in this test (ms). */
-const forgottenMs = 1_500;
+const cacheExpiryMs = 1_500;
 
 /** The timeout for a call on a blocked connection to fail, on a busy machine (ms). */
-const refusalMs = 90_000;
+const failureLimitMs = 90_000;
 
 interface Token {
   readonly SecretID: string;
@@ -22,8 +22,8 @@ interface Token {
 describe.runIf(needs)('a token', () => {
   let cluster: Cluster;
   let main: Member;
-  let copying: Member;
-  let asking: Member;
+  let replicating: Member;
+  let resolving: Member;
 
   const add = (datacenter: string, kind: Kind, acl: object, wan: readonly string[]): Member =>
     cluster.add({
@@ -45,10 +45,10 @@ describe.runIf(needs)('a token', () => {
     cluster = new Cluster({ network: new Network(), consul: needs!.consul });
     main = add('main', 'portolan', { tokens: { master, default: master } }, []);
     const tokens = { replication: master, default: master };
-    copying = add('copying', 'consul', { enable_token_replication: true, tokens }, [main.address]);
-    asking = add('asking', 'portolan', { token_ttl: '1s', down_policy: 'extend-cache', tokens }, [main.address]);
+    replicating = add('copying', 'consul', { enable_token_replication: true, tokens }, [main.address]);
+    resolving = add('asking', 'portolan', { token_ttl: '1s', down_policy: 'extend-cache', tokens }, [main.address]);
     await Promise.all(cluster.members.map((member) => cluster.startAll([member])));
-    for (const member of [copying, asking]) {
+    for (const member of [replicating, resolving]) {
       await waitUntil(
         () => `${member.name} to replicate ACLs\n${member.logTail}`,
         async () => {
@@ -67,7 +67,7 @@ describe.runIf(needs)('a token', () => {
     await member.put('/v1/acl/policy', { Name: key, Rules: `key "${key}" { policy = "write" }` });
     return (await member.put<Token>('/v1/acl/token', { Policies: [{ Name: key }] })).SecretID;
   };
-  const may = async (member: Member, token: string, key: string): Promise<boolean> => {
+  const canWrite = async (member: Member, token: string, key: string): Promise<boolean> => {
     const headers = { 'X-Consul-Token': token };
     const { status, text } = await member.request('PUT', `/v1/kv/${key}`, { body: 'x', headers });
     if (status === 200) return true;
@@ -80,27 +80,32 @@ describe.runIf(needs)('a token', () => {
     const made = await Promise.all(members.map(async (at) => ({ key: at.name, token: await make(at, at.name) })));
     for (const { key, token } of made) {
       for (const member of members) {
-        await waitUntil(`the token created in ${key} to be valid in ${member.name}`, () => may(member, token, key));
-        expect(await may(member, token, 'another')).toBe(false);
+        await waitUntil(`the token created in ${key} to be valid in ${member.name}`, () =>
+          canWrite(member, token, key),
+        );
+        expect(await canWrite(member, token, 'another')).toBe(false);
       }
     }
     const unseen = await make(main, 'unseen');
-    await waitUntil('the last token to be replicated', () => may(copying, unseen, 'unseen'));
+    await waitUntil('the last token to be replicated', () => canWrite(replicating, unseen, 'unseen'));
 
     cluster.network.isolate(main.host);
     // The partition drops packets silently, so this request takes a while to fail.
-    const refused = asking.request('PUT', '/v1/acl/policy', { body: { Name: 'meanwhile' }, timeoutMs: refusalMs });
-    await new Promise((resolve) => setTimeout(resolve, forgottenMs));
+    const refused = resolving.request('PUT', '/v1/acl/policy', {
+      body: { Name: 'meanwhile' },
+      timeoutMs: failureLimitMs,
+    });
+    await new Promise((resolve) => setTimeout(resolve, cacheExpiryMs));
     for (const { key, token } of made) {
-      expect(await may(copying, token, key)).toBe(true);
-      expect(await may(asking, token, key)).toBe(true);
-      expect(await may(asking, token, 'another')).toBe(false);
+      expect(await canWrite(replicating, token, key)).toBe(true);
+      expect(await canWrite(resolving, token, key)).toBe(true);
+      expect(await canWrite(resolving, token, 'another')).toBe(false);
     }
-    expect(await may(copying, unseen, 'unseen')).toBe(true);
-    expect(await may(asking, unseen, 'unseen')).toBe(false);
+    expect(await canWrite(replicating, unseen, 'unseen')).toBe(true);
+    expect(await canWrite(resolving, unseen, 'unseen')).toBe(false);
     expect(await refused).toMatchObject({ status: 500, text: expect.stringContaining('the primary datacenter main') });
 
     cluster.network.heal();
-    await waitUntil('the token to be valid once the primary is reachable', () => may(asking, unseen, 'unseen'));
+    await waitUntil('the token to be valid once the primary is reachable', () => canWrite(resolving, unseen, 'unseen'));
   });
 });

@@ -6,12 +6,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from '../../helpers/free-ports.mjs';
 
-const words = process.argv.slice(2);
-const start = words.indexOf('agent');
-const [program, ...first] = words.slice(0, start);
-const config = JSON.parse(readFileSync(words[words.indexOf('-config-file') + 1], 'utf8'));
+const argv = process.argv.slice(2);
+const start = argv.indexOf('agent');
+const [program, ...first] = argv.slice(0, start);
+const config = JSON.parse(readFileSync(argv[argv.indexOf('-config-file') + 1], 'utf8'));
 /** All arguments except -dev, -config-file and -data-dir. */
-const others = words
+const others = argv
   .slice(start + 1)
   .filter(
     (word, at, all) => word !== '-dev' && ![word, all[at - 1]].some((one) => /^-(config-file|data-dir)$/.test(one)),

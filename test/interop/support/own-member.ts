@@ -31,7 +31,7 @@ export type MemberCommand =
   | { readonly op: 'event' | 'query'; readonly name: string; readonly payload: string }
   | { readonly op: 'key'; readonly action: 'install' | 'use' | 'remove'; readonly key: string };
 
-interface Answer {
+interface MemberResponse {
   readonly id: number;
   readonly result?: unknown;
   readonly error?: string;
@@ -43,15 +43,15 @@ const statusNames: readonly string[] = Object.entries(memberStatus)
 
 let built: Promise<unknown> | undefined;
 
-export class OwnMember {
+export class PortolanMemberProcess {
   readonly name: string;
   readonly #child: ChildProcess;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (response: MemberResponse) => void>();
   #lastId = 0;
   #log = '';
 
   /** @param enter a command prefix that enters the member's network namespace. */
-  static async start(config: MemberConfig, enter: readonly string[] = []): Promise<OwnMember> {
+  static async start(config: MemberConfig, enter: readonly string[] = []): Promise<PortolanMemberProcess> {
     built ??= build({
       absWorkingDir: root,
       entryPoints: ['test/interop/support/serf-member.ts'],
@@ -64,9 +64,9 @@ export class OwnMember {
       logLevel: 'warning',
     });
     await built;
-    const member = new OwnMember(config, enter);
-    const answer = await member.#answer(0);
-    if (answer.error !== undefined) throw new Error(`${config.name}: ${answer.error}\n${member.log}`);
+    const member = new PortolanMemberProcess(config, enter);
+    const response = await member.#awaitResponse(0);
+    if (response.error !== undefined) throw new Error(`${config.name}: ${response.error}\n${member.log}`);
     return member;
   }
 
@@ -80,8 +80,8 @@ export class OwnMember {
       for (const [id, settle] of this.#waiting) settle({ id, error: `the process ended with ${code}` });
     });
     createInterface({ input: this.#child.stdout! }).on('line', (line) => {
-      const answer = JSON.parse(line) as Answer;
-      this.#waiting.get(answer.id)?.(answer);
+      const response = JSON.parse(line) as MemberResponse;
+      this.#waiting.get(response.id)?.(response);
     });
   }
 
@@ -94,18 +94,18 @@ export class OwnMember {
   }
 
   /** @throws Error with the member's error text if the command fails. */
-  async ask<T>(command: MemberCommand): Promise<T> {
+  async send<T>(command: MemberCommand): Promise<T> {
     if (this.#hasExited) throw new Error(`${this.name} has ended`);
     const id = ++this.#lastId;
-    const answered = this.#answer(id);
+    const pending = this.#awaitResponse(id);
     this.#child.stdin!.write(`${JSON.stringify({ id, command })}\n`);
-    const { error, result } = await answered;
+    const { error, result } = await pending;
     if (error !== undefined) throw new Error(`${this.name}: ${command.op}: ${error}`);
     return result as T;
   }
 
   async members(): Promise<readonly PeerMember[]> {
-    const members = await this.ask<
+    const members = await this.send<
       { readonly name: string; readonly status: number; readonly tags: PeerMember['tags'] }[]
     >({ op: 'members' });
     return members.map(({ name, status, tags }) => ({ name, status: statusNames[status]!, tags }));
@@ -127,11 +127,11 @@ export class OwnMember {
     return this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  #answer(id: number): Promise<Answer> {
+  #awaitResponse(id: number): Promise<MemberResponse> {
     return new Promise((resolve) => {
-      this.#waiting.set(id, (answer) => {
+      this.#waiting.set(id, (response) => {
         this.#waiting.delete(id);
-        resolve(answer);
+        resolve(response);
       });
     });
   }

@@ -125,25 +125,29 @@ export class Watch {
   readonly #headers: Readonly<Record<string, string>>;
   #open = true;
 
-  constructor(asked: Member, path: string, token = '') {
+  constructor(target: Member, path: string, token = '') {
     this.path = path;
     this.#headers = withToken(token).headers;
-    void this.#loop(asked);
+    void this.#loop(target);
   }
 
   close(): void {
     this.#open = false;
   }
 
-  async #loop(asked: Member): Promise<void> {
-    const glue = this.path.includes('?') ? '&' : '?';
+  async #loop(target: Member): Promise<void> {
+    const separator = this.path.includes('?') ? '&' : '?';
     let index = '0';
     while (this.#open) {
       try {
-        const { status, text, headers } = await asked.request('GET', `${this.path}${glue}index=${index}&wait=60s`, {
-          timeoutMs: 90_000,
-          headers: this.#headers,
-        });
+        const { status, text, headers } = await target.request(
+          'GET',
+          `${this.path}${separator}index=${index}&wait=60s`,
+          {
+            timeoutMs: 90_000,
+            headers: this.#headers,
+          },
+        );
         if (status !== 200 && status !== 404) throw new Error(text);
         this.last = text;
         index = String(headers['x-consul-index'] ?? '0');

@@ -28,21 +28,21 @@ import type { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 const commitMsMax = 20;
 const lagMsMax = 300;
 /** The maximum one-way latency between datacenters, in ms. */
-const crossingMsMax = 200;
+const wanLatencyMsMax = 200;
 /** The maximum time until a lost call is detected. It is similar to Consul's timeout. */
-const silenceMs = 10_000;
+const lossTimeoutMs = 10_000;
 
 const metrics = { count() {}, gauge() {}, sample() {} };
 
 /** The faults of the link between datacenters. */
-export interface Weather {
+export interface LinkFaults {
   /** The fraction of requests and responses that are lost. */
   loss: number;
-  isCut: boolean;
+  isPartitioned: boolean;
 }
 
 /** One server's view of the log. */
-class Seat implements Consensus {
+class FakeConsensus implements Consensus {
   readonly store = new StateStore();
   readonly address: string;
   readonly #datacenter: SimulatedDatacenter;
@@ -67,7 +67,7 @@ class Seat implements Consensus {
     return this.#datacenter.leader?.address ?? '';
   }
   get peers(): readonly string[] {
-    return this.#datacenter.seats.map(({ address }) => address);
+    return this.#datacenter.replicas.map(({ address }) => address);
   }
   get lastIndex(): number {
     return this.#datacenter.entries.length + 1;
@@ -169,63 +169,66 @@ export class SimulatedDatacenter {
   readonly name: string;
   readonly clock: VirtualClock;
   readonly random: Random;
-  readonly seats: readonly Seat[];
+  readonly replicas: readonly FakeConsensus[];
   readonly servers: readonly Server[];
   readonly entries: Command[] = [];
   term = 1;
-  leader: Seat | undefined;
+  leader: FakeConsensus | undefined;
 
   /** @param parts.all All datacenters by name. The constructor adds this one. */
-  constructor(parts: {
+  constructor(config: {
     readonly name: string;
     readonly size: number;
     readonly clock: VirtualClock;
     readonly random: SeededRandom;
-    readonly weather: Weather;
+    readonly link: LinkFaults;
     readonly all: Map<string, SimulatedDatacenter>;
     readonly options: Partial<ServerOptions>;
   }) {
-    const { name, clock, random, all } = parts;
+    const { name, clock, random, all } = config;
     this.name = name;
     this.clock = clock;
     this.random = random.fork();
     const net = all.size + 1;
-    this.seats = Array.from({ length: parts.size }, (_, at) => new Seat(this, `10.0.${net}.${at + 1}:8300`, clock));
+    this.replicas = Array.from(
+      { length: config.size },
+      (_, at) => new FakeConsensus(this, `10.0.${net}.${at + 1}:8300`, clock),
+    );
     all.set(name, this);
-    const addressOf = (datacenter: string, seat: Seat): RpcServerAddress => {
-      const [address = '', port] = seat.address.split(':');
-      return { name: seat.address, datacenter, address, port: Number(port) };
+    const addressOf = (datacenter: string, replica: FakeConsensus): RpcServerAddress => {
+      const [address = '', port] = replica.address.split(':');
+      return { name: replica.address, datacenter, address, port: Number(port) };
     };
-    this.servers = this.seats.map((seat, at) =>
+    this.servers = this.replicas.map((replica, at) =>
       createServer({
         datacenter: name,
         nodeName: `${name}-${at}`,
         nodeId: random.uuid(),
-        address: seat.address.split(':')[0]!,
+        address: replica.address.split(':')[0]!,
         serverPort: 8300,
         version: '1.8.7',
         clock,
         random: random.fork(),
         logger: silentLogger,
         metrics,
-        store: seat.store,
-        log: seat,
+        store: replica.store,
+        log: replica,
         cluster: {
           members: () => [],
-          callServer: this.#callerTo(all, parts.weather),
+          callServer: this.#callerTo(all, config.link),
           dialSnapshot: () => Promise.reject(new Error('no snapshots here')),
           forceLeave: () => Promise.resolve(),
           wan: {
             datacenters: () => [...all.keys()],
             serversOf: (other) => {
-              const seats = all.get(other)?.seats ?? [];
-              const first = Math.floor(this.random.next() * seats.length);
-              return [...seats.slice(first), ...seats.slice(0, first)].map((found) => addressOf(other, found));
+              const replicas = all.get(other)?.replicas ?? [];
+              const first = Math.floor(this.random.next() * replicas.length);
+              return [...replicas.slice(first), ...replicas.slice(0, first)].map((found) => addressOf(other, found));
             },
             coordinates: () => [],
           },
         },
-        ...parts.options,
+        ...config.options,
       }),
     );
   }
@@ -237,23 +240,23 @@ export class SimulatedDatacenter {
   }
 
   /** Starts a new term with the given server as leader. */
-  elect(at = Math.floor(this.random.next() * this.seats.length)): void {
+  elect(at = Math.floor(this.random.next() * this.replicas.length)): void {
     this.term++;
-    this.leader = this.seats[at];
-    for (const seat of this.seats) seat.leaderChanged();
+    this.leader = this.replicas[at];
+    for (const replica of this.replicas) replica.leaderChanged();
   }
 
   /** Appends a command to the log. @returns Its index. */
   append(command: Command): number {
     this.entries.push(command);
     const index = this.entries.length + 1;
-    for (const seat of this.seats) {
-      if (seat !== this.leader) this.clock.after(this.random.next() * lagMsMax, () => seat.catchUp());
+    for (const replica of this.replicas) {
+      if (replica !== this.leader) this.clock.after(this.random.next() * lagMsMax, () => replica.catchUp());
     }
     return index;
   }
 
-  #callerTo(all: ReadonlyMap<string, SimulatedDatacenter>, weather: Weather): CallServer {
+  #callerTo(all: ReadonlyMap<string, SimulatedDatacenter>, link: LinkFaults): CallServer {
     const call = async (
       to: RpcServerAddress,
       method: string,
@@ -261,14 +264,15 @@ export class SimulatedDatacenter {
       { signal = never }: { readonly signal?: AbortSignal } = {},
     ): Promise<unknown> => {
       const target = all.get(to.datacenter)!;
-      const server = target.servers[target.seats.findIndex(({ address }) => address === `${to.address}:${to.port}`)]!;
+      const server =
+        target.servers[target.replicas.findIndex(({ address }) => address === `${to.address}:${to.port}`)]!;
       const cross = async (): Promise<void> => {
         if (target === this) return;
-        if (weather.isCut || this.random.next() < weather.loss) {
-          await sleep(this.clock, this.random.next() * silenceMs, signal);
+        if (link.isPartitioned || this.random.next() < link.loss) {
+          await sleep(this.clock, this.random.next() * lossTimeoutMs, signal);
           throw new RpcError('lost', 'EOF');
         }
-        await sleep(this.clock, this.random.next() * crossingMsMax, signal);
+        await sleep(this.clock, this.random.next() * wanLatencyMsMax, signal);
       };
       if (method.startsWith('ConnectCA.')) throw new RpcError('server', 'no keys are made here');
       await cross();

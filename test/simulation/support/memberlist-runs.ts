@@ -11,7 +11,7 @@ export const seeds: readonly number[] = seedsOf({ quick: 40, soak: soakSeeds });
 /** The timeout of one test, in ms. */
 export const limitMs = Math.max(120_000, seeds.length * 5_000);
 /** The interval between invariant checks, in virtual ms. */
-const watchMs = 500;
+const checkIntervalMs = 500;
 
 /** Runs a simulation for each seed. */
 export async function forEachSeed(run: (seed: number) => Promise<void>): Promise<void> {
@@ -27,7 +27,7 @@ export async function forEachSeed(run: (seed: number) => Promise<void>): Promise
 }
 
 /** Checks the pool's invariants every half second. */
-export class Watch {
+export class InvariantChecker {
   readonly #pool: Pool;
   /** The last record that each member had of each other member. A restarted member is a new observer. */
   readonly #seen = new Map<PoolMember, Map<string, MemberlistMember>>();
@@ -37,8 +37,8 @@ export class Watch {
   }
 
   async advance(ms: number, running: () => readonly PoolMember[]): Promise<void> {
-    for (let passed = 0; passed < ms; passed += watchMs) {
-      await this.#pool.clock.advance(Math.min(watchMs, ms - passed));
+    for (let passed = 0; passed < ms; passed += checkIntervalMs) {
+      await this.#pool.clock.advance(Math.min(checkIntervalMs, ms - passed));
       for (const member of running()) this.#check(member);
     }
   }

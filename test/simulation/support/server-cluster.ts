@@ -118,7 +118,7 @@ export class ServerCluster {
       await cluster.join(cluster.machine());
       await cluster.clock.advance(cluster.random.next() * 500);
     }
-    await cluster.untilLed();
+    await cluster.waitForLeader();
     return cluster;
   }
 
@@ -144,7 +144,7 @@ export class ServerCluster {
     void starting.then((booted) => (process = booted));
     await this.clock.advanceUntil(() => process !== undefined, 10_000);
     machine.process = process!;
-    this.#tell(machine, memberStatus.alive);
+    this.#announce(machine, memberStatus.alive);
     await process!.server.start();
   }
 
@@ -157,10 +157,10 @@ export class ServerCluster {
     const snapshots = await DirectorySnapshotStore.open({ disk, directory: 'raft/snapshots', clock });
     const store = new StateStore();
     const random = this.random.fork();
-    const own = `${address}:8300`;
+    const raftAddress = `${address}:8300`;
     const node = await RaftNode.start({
       id,
-      address: own,
+      address: raftAddress,
       timing,
       clock,
       random,
@@ -169,7 +169,7 @@ export class ServerCluster {
       stable,
       snapshots,
       stateMachine: new ReplicatedState(store),
-      transport: this.network.transport(own),
+      transport: this.network.transport(raftAddress),
       speaksPreVote: () => true,
       onFailure: (error) => (this.failure ??= error),
     });
@@ -194,9 +194,9 @@ export class ServerCluster {
         callServer: this.#callerFrom(machine, clock),
         dialSnapshot: (to) => this.#dialSnapshot(to, clock),
         // oxlint-disable-next-line require-await -- the gossip pool interface is async
-        forceLeave: async (gone) => {
-          const victim = this.machines.findLast((other) => other.name === gone);
-          if (victim !== undefined) this.#tell(victim, memberStatus.left);
+        forceLeave: async (nodeName) => {
+          const victim = this.machines.findLast((other) => other.name === nodeName);
+          if (victim !== undefined) this.#announce(victim, memberStatus.left);
         },
       },
       ...this.#options,
@@ -214,7 +214,7 @@ export class ServerCluster {
     machine.disk.crash();
     this.clock.after(suspicionMs, () => {
       const isBack = this.machines.some(({ name, process: other }) => name === machine.name && other !== undefined);
-      if (!isBack) this.#tell(machine, memberStatus.failed);
+      if (!isBack) this.#announce(machine, memberStatus.failed);
     });
   }
 
@@ -247,7 +247,7 @@ export class ServerCluster {
   }
 
   /** Waits until a leader has initialized and all other servers follow it. */
-  async untilLed(): Promise<Machine> {
+  async waitForLeader(): Promise<Machine> {
     await this.clock.advanceUntil(() => this.#isSettled(), 60_000);
     return this.leader!;
   }
@@ -289,14 +289,14 @@ export class ServerCluster {
     );
     for (let passedMs = 0; passedMs < limitMs; passedMs += virtualStepMs) {
       await this.clock.advance(virtualStepMs);
-      const threadsTurn = new Promise<false>((resolve) => setTimeout(() => resolve(false), realStepMs));
-      if (await Promise.race([settled, threadsTurn])) return await work;
+      const realTimeStep = new Promise<false>((resolve) => setTimeout(() => resolve(false), realStepMs));
+      if (await Promise.race([settled, realTimeStep])) return await work;
     }
     throw new Error(`not done within ${limitMs} ms of virtual time`);
   }
 
   /** Waits until all live servers have applied the same entries. */
-  async untilEqual(): Promise<void> {
+  async waitForConvergence(): Promise<void> {
     await this.clock.advanceUntil(() => {
       const index = this.leader?.process!.node.lastIndex;
       return index !== undefined && this.alive.every(({ process }) => process!.node.appliedIndex >= index - 1);
@@ -309,7 +309,7 @@ export class ServerCluster {
     return Buffer.concat([...writeSnapshot(machine.process!.store.snapshot(), new Map())]).toString('base64');
   }
 
-  #tell(machine: Machine, Status: MemberStatus): void {
+  #announce(machine: Machine, Status: MemberStatus): void {
     const Tags = consulServerTags(
       {
         datacenter: 'dc1',
@@ -343,14 +343,14 @@ export class ServerCluster {
   async #dialSnapshot(to: RpcServerAddress, clock: ProcessClock): Promise<Stream> {
     const target = this.machines.findLast(({ address, process }) => address === to.address && process !== undefined);
     if (target === undefined) throw new Error(`dial tcp ${to.address}: connect: connection refused`);
-    const { server, clock: theirs } = target.process!;
+    const { server, clock: serverClock } = target.process!;
     const { a, b, settle } = streamPair();
-    const carry = (): void => {
+    const pump = (): void => {
       settle();
-      if (!a.closed || !b.closed) clock.after(1, carry);
+      if (!a.closed || !b.closed) clock.after(1, pump);
     };
-    carry();
-    void serveSnapshot(b, server.rpc.snapshotHandler, { clock: theirs, logger: silentLogger });
+    pump();
+    void serveSnapshot(b, server.rpc.snapshotHandler, { clock: serverClock, logger: silentLogger });
     return a;
   }
 
@@ -371,7 +371,7 @@ export class ServerCluster {
       const target = this.machines.findLast(({ address, process }) => address === to.address && process !== undefined);
       if (target === undefined) throw new RpcError('connect', `dial tcp ${to.address}: connect: connection refused`);
       const process = target.process!;
-      const answer = async (): Promise<Uint8Array> => {
+      const respond = async (): Promise<Uint8Array> => {
         while (this.#frozen.has(target.address)) await sleep(this.clock, delayMs);
         const context = { remote: { address: from.address, port: 1 }, signal: options.signal ?? never };
         try {
@@ -392,7 +392,7 @@ export class ServerCluster {
         clock.after(timeoutMs, () => reject(new RpcError('timeout', 'i/o deadline reached')));
         signal?.addEventListener('abort', () => reject(new RpcError('aborted', 'aborted')), { once: true });
       });
-      const reply = await Promise.race([answer(), lost, limits]);
+      const reply = await Promise.race([respond(), lost, limits]);
       await sleep(clock, this.random.next() * delayMs);
       return decodeShape(shape.reply, reply);
     };
@@ -403,6 +403,6 @@ export class ServerCluster {
 const never = new AbortController().signal;
 
 /** Returns whether the error leaves the outcome of a write unknown. */
-export function isUnclear(error: unknown): boolean {
+export function isOutcomeUnknown(error: unknown): boolean {
   return error instanceof CallError && /leadership lost|EOF|deadline/.test(error.message);
 }

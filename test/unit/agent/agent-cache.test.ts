@@ -20,7 +20,7 @@ let calls: Call[];
 let rights: Authorizer | null;
 let limits = { entryFetchRate: Infinity, entryFetchMaxBurst: 2 };
 /** Returns the reply to non-blocking calls. */
-let now: (method: CallName) => unknown;
+let immediateReply: (method: CallName) => unknown;
 
 beforeEach(() => {
   clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
@@ -28,7 +28,7 @@ beforeEach(() => {
   rights = null;
   limits = { entryFetchRate: Infinity, entryFetchMaxBurst: 2 };
   let index = 5;
-  now = (method) =>
+  immediateReply = (method) =>
     method === 'Catalog.ListDatacenters' ? [`dc${index++}`] : { Index: index, Nodes: [`at ${index}`] };
   const caller = {
     call: (method: CallName, request: CallRequest<CallName>, signal: AbortSignal) =>
@@ -38,7 +38,7 @@ beforeEach(() => {
         signal?.addEventListener('abort', () => reject(signal.reason as Error));
         if ((request as { MinQueryIndex?: number }).MinQueryIndex !== undefined) return;
         try {
-          answer(now(method));
+          answer(immediateReply(method));
         } catch (error) {
           reject(error);
         }
@@ -59,7 +59,7 @@ afterEach(() => cache.stop());
 
 const health = (more: object = {}) =>
   cache.read('Health.ServiceNodes', { Datacenter: 'dc1', ServiceName: 'web', ...more });
-const turn = () => new Promise((resolve) => setImmediate(resolve));
+const tick = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('an entry that refreshes in the background', () => {
   test('is fetched once, is then read without an RPC, and reflects every change', async () => {
@@ -67,7 +67,7 @@ describe('an entry that refreshes in the background', () => {
     expect(await health()).toEqual({ reply: { Index: 5, Nodes: ['at 5'] }, hit: true, ageMs: 0 });
     expect(calls.map(({ request }) => request['MinQueryIndex'])).toEqual([undefined, 5]);
     calls[1]!.answer({ Index: 9, Nodes: ['new'] });
-    await turn();
+    await tick();
     expect(await health()).toEqual({ reply: { Index: 9, Nodes: ['new'] }, hit: true, ageMs: 0 });
     expect(calls[2]!.request).toMatchObject({ MinQueryIndex: 9, MaxQueryTime: 600e9, AllowStale: true });
   });
@@ -99,7 +99,7 @@ describe('an entry that refreshes in the background', () => {
   test('blocks a reader with the current index until the next change or the timeout', async () => {
     await health();
     const woken = health({ MinQueryIndex: 5 });
-    await turn();
+    await tick();
     calls[1]!.answer({ Index: 9, Nodes: ['new'] });
     expect(await woken).toMatchObject({ reply: { Index: 9 }, hit: false });
     const late = health({ MinQueryIndex: 9, MaxQueryTime: 2e9 });
@@ -109,28 +109,28 @@ describe('an entry that refreshes in the background', () => {
 
   test('rejects a waiting reader whose signal aborts', async () => {
     await health();
-    const gone = new AbortController();
-    const reading = cache.read(
+    const abort = new AbortController();
+    const reader = cache.read(
       'Health.ServiceNodes',
       { Datacenter: 'dc1', ServiceName: 'web', MinQueryIndex: 5 },
       {},
-      gone.signal,
+      abort.signal,
     );
-    gone.abort(new Error('gone'));
-    await expect(reading).rejects.toThrow('gone');
+    abort.abort(new Error('gone'));
+    await expect(reader).rejects.toThrow('gone');
   });
 
   test('keeps its value during an outage, reports its age and retries with backoff', async () => {
     await health();
     for (let failure = 0; failure < 4; failure++) {
       calls.at(-1)!.fail('No cluster leader');
-      await turn();
+      await tick();
       await clock.advance(1_000 * 2 ** failure);
     }
     expect(calls).toHaveLength(6);
     expect(await health()).toMatchObject({ hit: true, ageMs: 15_000 });
     calls.at(-1)!.answer({ Index: 6, Nodes: [] });
-    await turn();
+    await tick();
     expect(await health()).toMatchObject({ reply: { Index: 6 }, hit: true, ageMs: 0 });
   });
 
@@ -138,7 +138,7 @@ describe('an entry that refreshes in the background', () => {
     await health();
     for (let answer = 0; answer < 3; answer++) {
       calls.at(-1)!.answer({ Index: 5, Nodes: [] });
-      await turn();
+      await tick();
     }
     expect(calls).toHaveLength(2);
     await clock.advance(1_000);
@@ -148,8 +148,8 @@ describe('an entry that refreshes in the background', () => {
   test('is evicted when its token is deleted', async () => {
     await health();
     calls[1]!.fail('ACL not found');
-    await turn();
-    now = () => {
+    await tick();
+    immediateReply = () => {
       throw new CallError('ACL not found');
     };
     await expect(health()).rejects.toThrow('ACL not found');
@@ -157,7 +157,7 @@ describe('an entry that refreshes in the background', () => {
   });
 
   test('is not created by a failed read', async () => {
-    now = () => {
+    immediateReply = () => {
       throw new CallError('No cluster leader');
     };
     await expect(health()).rejects.toThrow('No cluster leader');
@@ -169,7 +169,7 @@ describe('an entry that refreshes in the background', () => {
     await health();
     for (let index = 6; index < 9; index++) {
       calls.at(-1)!.answer({ Index: index, Nodes: [] });
-      await turn();
+      await tick();
     }
     expect(calls).toHaveLength(2);
     await clock.advance(2_000);
@@ -193,7 +193,7 @@ describe('an entry without background refresh', () => {
   test('is served after a failed fetch only within the stale-if-error age', async () => {
     await datacenters();
     await clock.advance(90_000);
-    now = () => {
+    immediateReply = () => {
       throw new CallError('No cluster leader');
     };
     await expect(datacenters({ maxAgeMs: 60_000 })).rejects.toThrow('No cluster leader');
@@ -264,42 +264,42 @@ test('stop aborts the open queries and rejects further reads', async () => {
 });
 
 describe('an entry with an ACL token', () => {
-  const reading = (name: string): Authorizer =>
+  const reader = (name: string): Authorizer =>
     new Authorizer([{ names: [{ resource: 'service', match: 'exact', name, access: 'read' }], singles: {} }], 'deny');
 
   test('is fetched again when the permissions change, and its blocking query ends', async () => {
-    rights = reading('web');
+    rights = reader('web');
     await health();
     expect((await health()).hit).toBe(true);
-    rights = reading('db');
+    rights = reader('db');
     expect((await health()).hit).toBe(false);
     expect(calls[1]!.signal.aborted).toBe(true);
   });
 
   test('discards a result that was fetched while the token temporarily had other permissions', async () => {
-    const usual = reading('db');
+    const usual = reader('db');
     rights = usual;
     await health();
-    rights = reading('web');
+    rights = reader('web');
     calls[1]!.answer({ Index: 9, Nodes: ['protected'] });
-    await turn();
+    await tick();
     rights = usual;
     expect((await health()).reply).toEqual({ Index: 5, Nodes: ['at 5'] });
   });
 
   test('gives a waiting reader a new response when the permissions change', async () => {
-    rights = reading('web');
+    rights = reader('web');
     await health();
     const waiting = health({ MinQueryIndex: 5 });
-    await turn();
-    rights = reading('db');
-    now = () => ({ Index: 5, Nodes: [] });
+    await tick();
+    rights = reader('db');
+    immediateReply = () => ({ Index: 5, Nodes: [] });
     await health();
     expect((await waiting).reply).toEqual({ Index: 5, Nodes: [] });
   });
 
   test('stays while the down policy allows everything', async () => {
-    rights = reading('web');
+    rights = reader('web');
     await health();
     rights = new Authorizer([], 'allow');
     expect((await health()).hit).toBe(true);
@@ -308,7 +308,7 @@ describe('an entry with an ACL token', () => {
   test('is not served by stale-if-error when the servers reject the token', async () => {
     const request = { Datacenter: 'dc1', QueryIDOrName: 'q' } as CallRequest<'PreparedQuery.Execute'>;
     await cache.read('PreparedQuery.Execute', request);
-    now = () => {
+    immediateReply = () => {
       throw new CallError('ACL not found');
     };
     const control = { mustRevalidate: true, staleIfErrorMs: 60_000 };

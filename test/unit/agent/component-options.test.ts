@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { copiesPrimary, inForce, registratorOptionsOf } from '../../../src/agent/component-options.ts';
-import { type Config, debuggingConfig, loadConfig } from '../../../src/config/index.ts';
-import { atOnce } from '../../../src/interfaces/index.ts';
+import { isSecondaryServer, effectiveConfig, registratorOptionsOf } from '../../../src/agent/component-options.ts';
+import { type Config, debugConfigSliced, loadConfig } from '../../../src/config/index.ts';
+import { runSync } from '../../../src/interfaces/index.ts';
 
 const known = { nodeId: 'i', advertise: '10.0.0.5', advertiseWan: '10.0.0.5', tagged: {} };
 
@@ -14,7 +14,7 @@ test('container tokens reach the registrator and are hidden from the reported co
   const config = load('registrator { tokens { shop = "sesame" } }');
   const host = { hostname: 'box', hostAddress: () => expect.fail(), ownContainerIds: [] };
   expect(registratorOptionsOf(config, host).tokens).toEqual({ shop: 'sesame' });
-  expect(JSON.stringify([config.registrator, atOnce(debuggingConfig(config, known))])).not.toContain('sesame');
+  expect(JSON.stringify([config.registrator, runSync(debugConfigSliced(config, known))])).not.toContain('sesame');
 });
 
 test('after a reload, DebugConfig shows the reloaded settings but not those that need a restart', () => {
@@ -25,7 +25,7 @@ test('after a reload, DebugConfig shows the reloaded settings but not those that
     log_level = "${at === 1 ? 'info' : 'warn'}"
     ports { http = ${9500 + at} }
     limits { http_max_conns_per_client = ${100 + at} rpc_max_conns_per_client = ${100 + at} }`;
-  expect(atOnce(debuggingConfig(inForce(load(text(1)), load(text(2))), known))).toMatchObject({
+  expect(runSync(debugConfigSliced(effectiveConfig(load(text(1)), load(text(2))), known))).toMatchObject({
     Services: [{ Name: 's2' }],
     NodeMeta: { at: '2' },
     DNSNodeTTL: '2s',
@@ -37,7 +37,7 @@ test('after a reload, DebugConfig shows the reloaded settings but not those that
 });
 
 test('only servers of a secondary datacenter count as replicating the primary', () => {
-  expect(copiesPrimary(load('primary_datacenter = "other"'))).toBe(true);
-  expect(copiesPrimary(load('primary_datacenter = "other" server = false'))).toBe(false);
-  expect(copiesPrimary(load(''))).toBe(false);
+  expect(isSecondaryServer(load('primary_datacenter = "other"'))).toBe(true);
+  expect(isSecondaryServer(load('primary_datacenter = "other" server = false'))).toBe(false);
+  expect(isSecondaryServer(load(''))).toBe(false);
 });

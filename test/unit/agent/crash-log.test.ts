@@ -7,10 +7,10 @@ describe('the crash log', () => {
   test('records the error and its origin until the listener is removed', () => {
     const { logger, lines } = recordingLogger();
     const source = new EventEmitter();
-    const letGo = logCrashes(source, logger);
+    const removeListener = logCrashes(source, logger);
     const error = new Error('out of order');
     source.emit('uncaughtExceptionMonitor', error, 'unhandledRejection');
-    letGo();
+    removeListener();
     source.emit('uncaughtExceptionMonitor', error, 'uncaughtException');
     expect(lines).toHaveLength(1);
     expect(lines[0]).toMatchObject({ level: 'error', fields: { error, origin: 'unhandledRejection' } });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Settings } from '../../../src/agent/current-config.ts';
+import { CurrentConfig } from '../../../src/agent/current-config.ts';
 import { type LoadedConfig, loadConfig } from '../../../src/config/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
 
@@ -16,7 +16,7 @@ test('reloads are read in time slices and finish in the order of their requests'
     return load(`after ${count}`);
   };
   const clock = new BusyClock();
-  const settings = new Settings(load('first').config, read);
+  const settings = new CurrentConfig(load('first').config, read);
   const ended: string[] = [];
   const next = async (): Promise<void> => {
     await settings.readNext(clock).then(
@@ -26,5 +26,5 @@ test('reloads are read in time slices and finish in the order of their requests'
   };
   await Promise.all([next(), next(), next()]);
   expect(ended).toEqual(['after 3000', 'half a file', 'after 10']);
-  expect(clock.turns).toBeGreaterThan(3);
+  expect(clock.yields).toBeGreaterThan(3);
 });

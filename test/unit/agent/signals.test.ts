@@ -8,23 +8,23 @@ const server: SignalPolicy = { skipLeaveOnInterrupt: true, leaveOnTerminate: fal
 
 function setUp(policy: SignalPolicy, leaveMs = 0) {
   const clock = new VirtualClock();
-  const did: string[] = [];
+  const actionsTaken: string[] = [];
   const handler = new SignalHandler({
     logger: silentLogger,
     clock,
     policy,
     actions: {
-      reload: async () => void did.push('reload'),
+      reload: async () => void actionsTaken.push('reload'),
       leave: () =>
         new Promise((resolve) => {
-          did.push('leave');
+          actionsTaken.push('leave');
           clock.after(leaveMs, resolve);
         }),
-      exit: (code) => void did.push(`exit ${code}`),
-      abort: (code) => void did.push(`abort ${code}`),
+      exit: (code) => void actionsTaken.push(`exit ${code}`),
+      abort: (code) => void actionsTaken.push(`abort ${code}`),
     },
   });
-  return { clock, did, handler };
+  return { clock, did: actionsTaken, handler };
 }
 
 describe('signals', () => {
@@ -33,48 +33,48 @@ describe('signals', () => {
     ['client', 'SIGTERM', client, ['leave', 'exit 0']],
     ['server', 'SIGINT', server, ['exit 1']],
     ['server', 'SIGTERM', server, ['exit 1']],
-  ] as const)('a %s applies its leave policy on %s', async (_who, signal, policy, expected) => {
-    const { clock, did, handler } = setUp(policy);
+  ] as const)('a %s applies its leave policy on %s', async (_role, signal, policy, expected) => {
+    const { clock, did: actionsTaken, handler } = setUp(policy);
     handler.end(signal);
     await clock.advance(1);
-    expect(did).toEqual(expected);
+    expect(actionsTaken).toEqual(expected);
   });
 
   test('a second signal during the leave exits at once', () => {
-    const { did, handler } = setUp(client, 5_000);
+    const { did: actionsTaken, handler } = setUp(client, 5_000);
     handler.end('SIGTERM');
     handler.end('SIGTERM');
-    expect(did).toEqual(['leave', 'exit 1']);
+    expect(actionsTaken).toEqual(['leave', 'exit 1']);
   });
 
   test.each([
     ['a server', server, ['exit 1', 'abort 1']],
     ['a leaving client', client, ['leave', 'exit 1', 'abort 1']],
   ])('%s exits immediately on a signal during shutdown', (_, policy, expected) => {
-    const { did, handler } = setUp(policy, 5_000);
+    const { did: actionsTaken, handler } = setUp(policy, 5_000);
     for (let signals = 0; signals < expected.length; signals++) handler.end('SIGTERM');
-    expect(did).toEqual(expected);
+    expect(actionsTaken).toEqual(expected);
   });
 
   test('a hung leave times out after 15 s', async () => {
-    const { clock, did, handler } = setUp(client, 60_000);
+    const { clock, did: actionsTaken, handler } = setUp(client, 60_000);
     handler.end('SIGTERM');
     await clock.advance(14_999);
-    expect(did).toEqual(['leave']);
+    expect(actionsTaken).toEqual(['leave']);
     await clock.advance(1);
-    expect(did).toEqual(['leave', 'exit 1']);
+    expect(actionsTaken).toEqual(['leave', 'exit 1']);
   });
 
   test('a leave requested through the API has no timeout', async () => {
-    const { clock, did, handler } = setUp(server, 60_000);
+    const { clock, did: actionsTaken, handler } = setUp(server, 60_000);
     handler.leave();
     await clock.advance(60_000);
-    expect(did).toEqual(['leave', 'exit 0']);
+    expect(actionsTaken).toEqual(['leave', 'exit 0']);
   });
 
   test('SIGHUP reloads', () => {
-    const { did, handler } = setUp(server);
+    const { did: actionsTaken, handler } = setUp(server);
     handler.hangup();
-    expect(did).toEqual(['reload']);
+    expect(actionsTaken).toEqual(['reload']);
   });
 });

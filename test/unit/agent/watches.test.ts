@@ -28,24 +28,24 @@ interface Run {
 
 let server: Server;
 let address: string;
-let asked: { url: string; token: string | undefined }[];
+let requests: { url: string; token: string | undefined }[];
 /** The responses to send, in order. Requests after the last one block. */
-let answers: { status: number; index: number; body: unknown }[];
+let responses: { status: number; index: number; body: unknown }[];
 let runs: Run[];
 let outcome: Partial<ProcessResult>;
 let watches: Watches;
 let lines: string[];
 
 beforeEach(async () => {
-  asked = [];
+  requests = [];
   runs = [];
   outcome = { exitCode: 0 };
   server = createServer((request, response) => {
-    asked.push({ url: request.url!, token: request.headers['x-consul-token'] as string | undefined });
-    const answer = answers.shift();
-    if (answer === undefined) return;
-    response.writeHead(answer.status, { 'X-Consul-Index': String(answer.index) });
-    response.end(JSON.stringify(answer.body));
+    requests.push({ url: request.url!, token: request.headers['x-consul-token'] as string | undefined });
+    const scripted = responses.shift();
+    if (scripted === undefined) return;
+    response.writeHead(scripted.status, { 'X-Consul-Index': String(scripted.index) });
+    response.end(JSON.stringify(scripted.body));
   });
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve));
   address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -76,20 +76,20 @@ const entry = { Key: 'k', Value: 'eA==', Flags: 0, LockIndex: 0, CreateIndex: 3,
 const script: WatchHandler = { kind: 'script', args: ['handle', 'it'] };
 
 test('a script gets null while the key is missing and then the entry, without duplicates', async () => {
-  answers = [
+  responses = [
     { status: 404, index: 2, body: null },
     { status: 200, index: 3, body: [entry] },
     { status: 200, index: 4, body: [entry] },
   ];
   watches.replace([keyWatch(script, { token: 'secret', datacenter: 'dc2' })]);
-  await waitUntil('the watch requests', () => asked.length === 4);
-  expect(asked.map(({ url }) => url)).toEqual([
+  await waitUntil('the watch requests', () => requests.length === 4);
+  expect(requests.map(({ url }) => url)).toEqual([
     '/v1/kv/k?dc=dc2',
     '/v1/kv/k?dc=dc2&index=2',
     '/v1/kv/k?dc=dc2&index=3',
     '/v1/kv/k?dc=dc2&index=4',
   ]);
-  expect(asked[0]!.token).toBe('secret');
+  expect(requests[0]!.token).toBe('secret');
   expect(runs).toEqual([
     { argv: ['handle', 'it'], input: 'null\n', index: '2' },
     {
@@ -103,12 +103,12 @@ test('a script gets null while the key is missing and then the entry, without du
 
 test('a failing handler is logged, and the watch continues', async () => {
   outcome = { exitCode: 3 };
-  answers = [
+  responses = [
     { status: 404, index: 2, body: null },
     { status: 200, index: 3, body: [entry] },
   ];
   watches.replace([keyWatch({ kind: 'shell', command: 'exit 3' })]);
-  await waitUntil('the watch requests', () => asked.length === 3);
+  await waitUntil('the watch requests', () => requests.length === 3);
   expect(runs.map(({ argv }) => argv)).toEqual(Array.from({ length: 2 }, () => ['/bin/sh', '-c', 'exit 3']));
   expect(lines.filter((line) => line.startsWith('ERROR'))).toEqual(
     Array.from({ length: 2 }, () => 'ERROR Failed to run watch handler type=key error=Error: exit status 3'),
@@ -128,13 +128,13 @@ test('an HTTP handler gets the JSON, the index and its headers', async () => {
   });
   await new Promise<void>((resolve) => void receiver.listen(0, '127.0.0.1', resolve));
   const url = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/hook?a=b`;
-  answers = [
+  responses = [
     { status: 404, index: 2, body: null },
     { status: 200, index: 3, body: [entry] },
   ];
   const header = { 'X-A': ['1', '2'] };
   watches.replace([keyWatch({ kind: 'http', url, method: 'POST', timeoutMs: 5000, header, tlsSkipVerify: false })]);
-  await waitUntil('the watch requests', () => asked.length === 3);
+  await waitUntil('the watch requests', () => requests.length === 3);
   expect(got).toEqual([
     ['POST', '/hook?a=b', '2', '1, 2', 'null'],
     ['POST', '/hook?a=b', '3', '1, 2', expect.stringContaining('"Key":"k"')],
@@ -145,18 +145,18 @@ test('an HTTP handler gets the JSON, the index and its headers', async () => {
 });
 
 test('new watches replace the previous ones', async () => {
-  answers = [];
+  responses = [];
   watches.replace([keyWatch(script)]);
-  await waitUntil('the watch requests', () => asked.length === 1);
+  await waitUntil('the watch requests', () => requests.length === 1);
   watches.replace([keyWatch(script, { key: 'other' })]);
-  await waitUntil('the watch requests', () => asked.length === 2);
-  answers = [{ status: 404, index: 2, body: null }];
-  expect(asked.map(({ url }) => url)).toEqual(['/v1/kv/k', '/v1/kv/other']);
+  await waitUntil('the watch requests', () => requests.length === 2);
+  responses = [{ status: 404, index: 2, body: null }];
+  expect(requests.map(({ url }) => url)).toEqual(['/v1/kv/k', '/v1/kv/other']);
   expect(runs).toEqual([]);
 });
 
 test('a watch without its required parameter is logged and skipped', async () => {
-  answers = [{ status: 404, index: 2, body: null }];
+  responses = [{ status: 404, index: 2, body: null }];
   watches.replace([keyWatch(script, { key: '' }), keyWatch(script)]);
   await waitUntil('a run', () => runs.length === 1);
   expect(lines[0]).toBe('ERROR Failed to parse watch type=key error=Error: Must specify a single key to watch');

@@ -13,8 +13,8 @@ import { authority, certificate, key } from './certificates.ts';
 const server = createServer(
   { cert: certificate, key, ca: authority, requestCert: true, rejectUnauthorized: false },
   (request, response) => {
-    const shown = (request.socket as TLSSocket).getPeerCertificate().subject?.CN ?? 'nobody';
-    response.end(JSON.stringify(shown));
+    const peerName = (request.socket as TLSSocket).getPeerCertificate().subject?.CN ?? 'nobody';
+    response.end(JSON.stringify(peerName));
   },
 );
 let dir: string;
@@ -33,7 +33,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-async function ask(flags: ClientFlags, env: NodeJS.ProcessEnv = {}): Promise<string> {
+async function fetchPeerName(flags: ClientFlags, env: NodeJS.ProcessEnv = {}): Promise<string> {
   const options = resolveClientOptions(env, { httpAddr: `https://${address}`, ...flags });
   const client = new AgentClient(options, new SystemClock());
   try {
@@ -45,18 +45,20 @@ async function ask(flags: ClientFlags, env: NodeJS.ProcessEnv = {}): Promise<str
 
 describe('over TLS', () => {
   test('a certificate from a known CA with the expected name is trusted', async () => {
-    expect(await ask({ caFile: file('authority'), tlsServerName: 'agent.test' })).toBe('nobody');
-    expect(await ask({ httpAddr: address }, { CONSUL_HTTP_SSL: 'true', CONSUL_HTTP_SSL_VERIFY: 'false' })).toBe(
-      'nobody',
-    );
+    expect(await fetchPeerName({ caFile: file('authority'), tlsServerName: 'agent.test' })).toBe('nobody');
+    expect(
+      await fetchPeerName({ httpAddr: address }, { CONSUL_HTTP_SSL: 'true', CONSUL_HTTP_SSL_VERIFY: 'false' }),
+    ).toBe('nobody');
   });
 
   test('a certificate from an unknown CA is rejected', async () => {
-    await expect(ask({})).rejects.toThrow(`Get "https://${address}/": x509: certificate signed by unknown authority`);
+    await expect(fetchPeerName({})).rejects.toThrow(
+      `Get "https://${address}/": x509: certificate signed by unknown authority`,
+    );
   });
 
   test('a certificate for another name is rejected', async () => {
-    await expect(ask({ caFile: file('authority') })).rejects.toThrow(/^Get "https:.*": x509: .*127\.0\.0\.1/);
+    await expect(fetchPeerName({ caFile: file('authority') })).rejects.toThrow(/^Get "https:.*": x509: .*127\.0\.0\.1/);
   });
 
   test.each([
@@ -69,6 +71,6 @@ describe('over TLS', () => {
 
   test('the client certificate is presented', async () => {
     const env = { CONSUL_CACERT: file('authority'), CONSUL_CLIENT_CERT: file('certificate') };
-    expect(await ask({ tlsServerName: 'agent.test', clientKey: file('key') }, env)).toBe('agent.test');
+    expect(await fetchPeerName({ tlsServerName: 'agent.test', clientKey: file('key') }, env)).toBe('agent.test');
   });
 });

@@ -195,11 +195,11 @@ describe('a connection failure', () => {
 
   test('reports a timeout, which does not apply to blocking queries', async () => {
     const clock = new VirtualClock();
-    let asked = (): void => undefined;
-    const { address } = await fakeAgent(() => asked());
+    let onRequest = (): void => undefined;
+    const { address } = await fakeAgent(() => onRequest());
     const client = new AgentClient(resolveClientOptions({}, { httpAddr: address }), clock);
     closers.push(() => client.close());
-    const arrived = new Promise<void>((resolve) => (asked = resolve));
+    const arrived = new Promise<void>((resolve) => (onRequest = resolve));
     const failure = expect(client.request('GET', '/v1/kv/a', { timeoutMs: 500 })).rejects.toThrow(
       'context deadline exceeded (Client.Timeout exceeded while awaiting headers)',
     );
@@ -208,7 +208,7 @@ describe('a connection failure', () => {
     await failure;
 
     const abort = new AbortController();
-    const arrivedAgain = new Promise<void>((resolve) => (asked = resolve));
+    const arrivedAgain = new Promise<void>((resolve) => (onRequest = resolve));
     const blocked = expect(
       client.request('GET', '/v1/kv/a', { query: { index: 7 }, signal: abort.signal }),
     ).rejects.toThrow('context canceled');

@@ -11,18 +11,18 @@ let server: Server;
 let client: AgentClient;
 let backend: RegistrationBackend;
 let seen: { method: string; url: string; body: string }[];
-let answer: (url: string) => { status?: number; body?: string; hangUp?: boolean };
+let respond: (url: string) => { status?: number; body?: string; hangUp?: boolean };
 
 beforeEach(async () => {
   seen = [];
-  answer = () => ({});
+  respond = () => ({});
   server = createServer((request, response) => {
     let body = '';
     request.on('data', (chunk: Buffer) => (body += chunk.toString()));
     request.on('end', () => {
       const url = request.url ?? '';
       seen.push({ method: request.method ?? '', url, body });
-      const { status = 200, body: text = '', hangUp = false } = answer(url);
+      const { status = 200, body: text = '', hangUp = false } = respond(url);
       if (hangUp) {
         request.socket.destroy();
         return;
@@ -61,9 +61,9 @@ describe('the registrator backend over HTTP', () => {
       b: check('_service_maintenance:h:w:80', 'h:w:80', 'critical'),
       c: check('node', '', 'passing'),
     };
-    answer = (url) => ({ body: JSON.stringify(url === '/v1/agent/services' ? services : checks) });
-    const held = await backend.list();
-    expect(held.get('h:w:80')).toEqual({
+    respond = (url) => ({ body: JSON.stringify(url === '/v1/agent/services' ? services : checks) });
+    const registered = await backend.list();
+    expect(registered.get('h:w:80')).toEqual({
       id: 'h:w:80',
       name: 'web',
       address: '10.0.0.1',
@@ -72,7 +72,7 @@ describe('the registrator backend over HTTP', () => {
       meta: { k: 'v' },
       checks: new Map([['service:h:w:80', { status: 'passing', output: 'o', type: 'ttl' }]]),
     });
-    expect(held.get('bare')).toMatchObject({ tags: [], meta: {} });
+    expect(registered.get('bare')).toMatchObject({ tags: [], meta: {} });
   });
 
   test('register replaces existing checks and sends Go duration strings', async () => {
@@ -102,7 +102,7 @@ describe('the registrator backend over HTTP', () => {
   });
 
   test("a rejection carries the status and the agent's message", async () => {
-    answer = () => ({ status: 500, body: 'Scripts are disabled on this agent from remote calls' });
+    respond = () => ({ status: 500, body: 'Scripts are disabled on this agent from remote calls' });
     await expect(backend.register({ name: 'x' })).rejects.toMatchObject({
       statusCode: 500,
       message: 'Scripts are disabled on this agent from remote calls',
@@ -111,23 +111,23 @@ describe('the registrator backend over HTTP', () => {
   });
 
   test('a 502 from a proxy is treated as an unreachable agent, not as a rejection', async () => {
-    answer = () => ({ status: 502, body: 'bad gateway' });
+    respond = () => ({ status: 502, body: 'bad gateway' });
     await expect(backend.deregister('x')).rejects.not.toHaveProperty('statusCode');
   });
 
   test('a request is retried once after a connection reset', async () => {
     let calls = 0;
-    answer = () => ({ hangUp: ++calls === 1 });
+    respond = () => ({ hangUp: ++calls === 1 });
     await backend.deregister('x');
     expect(seen).toHaveLength(2);
-    answer = () => ({ hangUp: true });
+    respond = () => ({ hangUp: true });
     await expect(backend.deregister('x')).rejects.toThrow('EOF');
     expect(seen).toHaveLength(4);
   });
 
   test('an aborted request is not retried', async () => {
     const controller = new AbortController();
-    answer = () => {
+    respond = () => {
       controller.abort();
       return { hangUp: true };
     };

@@ -17,8 +17,11 @@ afterEach(() => {
  * Starts a server that replies to each request with the given text and closes the connection. With null it never
  * replies.
  */
-async function server(answer: string | null, where: string | number = 0): Promise<{ server: Server; asked: string[] }> {
-  const asked: string[] = [];
+async function server(
+  response: string | null,
+  where: string | number = 0,
+): Promise<{ server: Server; asked: string[] }> {
+  const requests: string[] = [];
   const made = createServer((socket) => {
     closers.push(() => socket.destroy());
     let text = '';
@@ -26,8 +29,8 @@ async function server(answer: string | null, where: string | number = 0): Promis
     socket.on('data', (chunk) => {
       text += chunk.toString('latin1');
       if (!text.endsWith('\r\n\r\n')) return;
-      asked.push(text);
-      if (answer !== null) socket.end(answer, 'latin1');
+      requests.push(text);
+      if (response !== null) socket.end(response, 'latin1');
     });
   });
   closers.push(() => made.close());
@@ -35,7 +38,7 @@ async function server(answer: string | null, where: string | number = 0): Promis
     if (typeof where === 'number') made.listen(where, '127.0.0.1', resolve);
     else made.listen(where, resolve);
   });
-  return { server: made, asked };
+  return { server: made, asked: requests };
 }
 
 function clientOf(httpAddr: string, token = ''): AgentClient {
@@ -51,11 +54,11 @@ const addressOf = ({ server }: { server: Server }): string => {
 
 test('sends one HTTP/1.0 request with the token and the query', async () => {
   const agent = await server('HTTP/1.1 404 Not Found\r\nX-Consul-Index: 7\r\nContent-Length: 2\r\n\r\n[]');
-  const answer = await clientOf(addressOf(agent), 't-1').request('GET', '/v1/kv/a b', {
+  const response = await clientOf(addressOf(agent), 't-1').request('GET', '/v1/kv/a b', {
     query: { recurse: true },
     isLone: true,
   });
-  expect(answer).toMatchObject({ status: 404, headers: { 'x-consul-index': '7' }, body: Buffer.from('[]') });
+  expect(response).toMatchObject({ status: 404, headers: { 'x-consul-index': '7' }, body: Buffer.from('[]') });
   expect(agent.asked).toEqual([
     `GET /v1/kv/a%20b?recurse= HTTP/1.0\r\nConnection: close\r\nHost: ${addressOf(agent)}\r\nUser-Agent: portolan\r\nX-Consul-Token: t-1\r\n\r\n`,
   ]);
@@ -78,12 +81,12 @@ test('accepts a response that is delimited by the end of the connection', async 
 test.each([
   { bytes: 300_000, asked: 1, how: 'across several chunks' },
   { bytes: 2_000_000, asked: 2, how: 'with the HTTP client because the response is too large' },
-])('reads $bytes bytes $how', async ({ bytes, asked }) => {
+])('reads $bytes bytes $how', async ({ bytes, asked: requests }) => {
   const body = Array.from({ length: bytes / 10 }, (_, at) => String(at).padStart(10)).join('');
   const agent = await server(`HTTP/1.0 200 OK\r\n\r\n${body}`);
-  const answer = await clientOf(addressOf(agent)).request('GET', '/', { isLone: true });
-  expect(answer.body.toString()).toBe(body);
-  expect(agent.asked).toHaveLength(asked);
+  const response = await clientOf(addressOf(agent)).request('GET', '/', { isLone: true });
+  expect(response.body.toString()).toBe(body);
+  expect(agent.asked).toHaveLength(requests);
 });
 
 test('reports a refused connection with the usual message', async () => {
@@ -102,8 +105,8 @@ test('falls back to the HTTP client for a chunked response', async () => {
 test.each([
   ['is truncated', 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[1]', /: EOF$/],
   ['is not HTTP', 'SSH-2.0-OpenSSH_9.2\r\n', /malformed HTTP response$/],
-])('reports the usual error when the response %s', async (_, answer, text) => {
-  const agent = await server(answer);
+])('reports the usual error when the response %s', async (_, response, text) => {
+  const agent = await server(response);
   await expect(clientOf(addressOf(agent)).request('GET', '/', { isLone: true })).rejects.toThrow(text);
 });
 

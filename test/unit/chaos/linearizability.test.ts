@@ -151,7 +151,7 @@ describe('the linearizability checker', () => {
   );
 
   /** Generates linearizable histories from a sequential execution, with overlapping client intervals. */
-  const played = commands.map((list) => {
+  const linearizableHistories = commands.map((list) => {
     let state: KvState & { readonly at: number } = { ...kvModel.initial, at: 0 };
     let seenIndex = 0;
     const history: Operation<KvInput, KvOutput>[] = [];
@@ -167,13 +167,13 @@ describe('the linearizability checker', () => {
               ? { kind, index: seenIndex, value }
               : { kind, session, value };
       // Unlike the checker, the simulated object always has its current index.
-      const knows = { ...state, index: state.value === null ? undefined : state.at };
+      const withIndex = { ...state, index: state.value === null ? undefined : state.at };
       let output: KvOutput;
       if (kind === 'get') {
         const { value, session, lockIndex } = state;
         output = { pair: value === null ? null : { value, session, lockIndex, index: state.at } };
       } else {
-        const next = kvModel.step(knows, input, { done: true });
+        const next = kvModel.step(withIndex, input, { done: true });
         output = { done: next !== undefined };
         if (next !== undefined) state = { ...next, at: at + 1 };
       }
@@ -188,7 +188,7 @@ describe('the linearizability checker', () => {
 
   test('accepts every generated linearizable history', () => {
     assert(
-      property(played, (history) => {
+      property(linearizableHistories, (history) => {
         expect(checkHistory(kvModel, history)).toEqual({ kind: 'linearizable' });
       }),
     );
@@ -196,10 +196,10 @@ describe('the linearizability checker', () => {
 
   test('rejects a linearizable history followed by a read of a value that was never written', () => {
     assert(
-      property(played, (history) => {
+      property(linearizableHistories, (history) => {
         const after = history.length * 10 + 1_000;
-        const spoilt = [...history, op(after, after + 1, get, pair('nobody', 1_000_000))];
-        expect(checkHistory(kvModel, spoilt)).toMatchObject({ kind: 'violation' });
+        const corrupted = [...history, op(after, after + 1, get, pair('nobody', 1_000_000))];
+        expect(checkHistory(kvModel, corrupted)).toMatchObject({ kind: 'violation' });
       }),
       { numRuns: 30 },
     );

@@ -4,7 +4,7 @@ import {
   type AliasTarget,
   type AliasView,
   AliasCheck,
-  judgeAlias,
+  evaluateAlias,
 } from '../../../src/checks/alias.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
@@ -91,7 +91,7 @@ describe('the alias status', () => {
       'All checks passing.',
     ],
   ])('with %s', (_name, aliasTarget, aliasView, status, output) => {
-    expect(judgeAlias(aliasTarget, aliasView)).toEqual({ status, output });
+    expect(evaluateAlias(aliasTarget, aliasView)).toEqual({ status, output });
   });
 });
 
@@ -102,7 +102,7 @@ describe('an alias check', () => {
   ): {
     clock: VirtualClock;
     change: () => void;
-    answer: (aliasView: AliasView | null) => void;
+    sendView: (aliasView: AliasView | null) => void;
     statuses: string[];
     alias: AliasCheck;
     listeners: () => number;
@@ -133,7 +133,7 @@ describe('an alias check', () => {
       statuses,
       alias,
       change: () => listeners.forEach((callback) => callback()),
-      answer: (aliasView) => watchers.forEach((callback) => callback(aliasView)),
+      sendView: (aliasView) => watchers.forEach((callback) => callback(aliasView)),
       listeners: () => listeners.size + watchers.size,
     };
   }
@@ -169,12 +169,12 @@ describe('an alias check', () => {
   });
 
   test('watches another node until it is stopped', () => {
-    const { clock, answer, statuses, alias, listeners } = start([], { ...target, node: 'far' });
+    const { clock, sendView, statuses, alias, listeners } = start([], { ...target, node: 'far' });
     clock.advanceSync(0);
     expect(statuses).toEqual([]);
-    answer(view(check('a', 'web', 'passing')));
+    sendView(view(check('a', 'web', 'passing')));
     clock.advanceSync(0);
-    answer(null);
+    sendView(null);
     clock.advanceSync(0);
     expect(statuses).toEqual(['passing: All checks passing.', 'critical: Node far could not be found in the catalog']);
     alias.stop();

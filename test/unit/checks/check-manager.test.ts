@@ -9,7 +9,7 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { recordingLogger, recordingMetrics, type LogLine } from './support.ts';
 
 /** A fake process runner on the virtual clock. `plan` decides the result of each run. */
-class PlannedPrograms implements ProcessRunner {
+class FakeProcessRunner implements ProcessRunner {
   readonly starts: { readonly argv: readonly string[]; readonly atMs: number }[] = [];
   readonly #clock: VirtualClock;
   plan: (run: number) => Partial<ProcessResult> & { durationMs?: number } = () => ({});
@@ -34,7 +34,7 @@ class PlannedPrograms implements ProcessRunner {
 }
 
 let clock: VirtualClock;
-let programs: PlannedPrograms;
+let programs: FakeProcessRunner;
 let engine: FakeEngine;
 let checks: Checks;
 let statuses: string[];
@@ -62,7 +62,7 @@ function create(more: Partial<ChecksDeps> = {}): Checks {
 
 beforeEach(() => {
   clock = new VirtualClock();
-  programs = new PlannedPrograms(clock);
+  programs = new FakeProcessRunner(clock);
   engine = new FakeEngine({ clock });
   statuses = [];
   checks = create();
@@ -114,7 +114,7 @@ describe('the schedule', () => {
 
   test('an eager check runs at once, retries quickly until it passes, and then follows its interval', async () => {
     programs.plan = (run) => ({ exitCode: run < 3 ? 2 : 0 });
-    checks.add('c', { scriptArgs: ['x'], intervalMs: 10_000 }, { ...critical, isAwaited: true });
+    checks.add('c', { scriptArgs: ['x'], intervalMs: 10_000 }, { ...critical, runsEagerly: true });
     await clock.advance(60_000);
     const [fourth = 0, fifth = 0, ...rest] = atMs().slice(3);
     expect(atMs().slice(0, 3)).toEqual([0, 250, 1250]);
@@ -128,7 +128,7 @@ describe('the schedule', () => {
 
   test('an eager check that never passes falls back to its interval and is logged once', async () => {
     programs.plan = () => ({ exitCode: 2 });
-    checks.add('c', { scriptArgs: ['x'], intervalMs: 2_000 }, { ...critical, isAwaited: true });
+    checks.add('c', { scriptArgs: ['x'], intervalMs: 2_000 }, { ...critical, runsEagerly: true });
     await clock.advance(20_000);
     expect(atMs().slice(0, 3)).toEqual([0, 250, 1250]);
     expect(atMs().length).toBeLessThan(14);
@@ -149,7 +149,7 @@ describe('the schedule', () => {
       },
     });
     for (let at = 0; at < 1000; at++) {
-      checks.add(`c${at}`, { scriptArgs: ['x'], intervalMs: 10_000 }, { ...critical, isAwaited: true });
+      checks.add(`c${at}`, { scriptArgs: ['x'], intervalMs: 10_000 }, { ...critical, runsEagerly: true });
     }
     await clock.advance(1_000);
     expect([new Set(statuses).size, runningMax]).toEqual([1000, runsMaxPerType]);
@@ -166,7 +166,7 @@ describe('the schedule', () => {
   });
 
   test('a container that starts, becomes healthy and then fails causes two log lines', () => {
-    checks.add('c', { ttlMs: 60_000 }, { ...critical, isAwaited: true });
+    checks.add('c', { ttlMs: 60_000 }, { ...critical, runsEagerly: true });
     for (const status of ['critical', 'passing', 'passing', 'critical', 'critical'] as const) {
       checks.updateTtl('c', status, '');
     }
@@ -376,14 +376,14 @@ describe('a docker check', () => {
   });
 
   test('has a default timeout of 30 s', async () => {
-    let asked = 0;
+    let usedTimeoutMs = 0;
     engine.onExec = (_id, { timeoutMs }) => {
-      asked = timeoutMs;
+      usedTimeoutMs = timeoutMs;
       return {};
     };
     add(engine.run({ name: 'web' }));
     await clock.advance(1000);
-    expect(asked).toBe(30_000);
+    expect(usedTimeoutMs).toBe(30_000);
   });
 
   test('is critical with a reason if the engine is down or not configured, or the container is paused or removed', async () => {
@@ -476,8 +476,8 @@ test.each([
   ['activating\n', 3, 'warning: Service "nginx" is activating'],
   ['failed\n', 3, 'critical: Service "nginx" is failed'],
   ['No bus.\nHost is down\n', 1, 'critical: Service "nginx" cannot be looked at by systemctl: No bus.'],
-])('an OS service check maps the systemctl output %j to a status', async (answer, exitCode, expected) => {
-  programs.plan = () => ({ output: Buffer.from(answer), exitCode });
+])('an OS service check maps the systemctl output %j to a status', async (stdout, exitCode, expected) => {
+  programs.plan = () => ({ output: Buffer.from(stdout), exitCode });
   checks.add('os', { osService: 'nginx', intervalMs: 1000 }, critical);
   await clock.advance(1500);
   expect(programs.starts[0]?.argv).toEqual(['systemctl', 'is-active', '--', 'nginx']);

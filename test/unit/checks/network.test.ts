@@ -293,12 +293,12 @@ describe('a TCP check', () => {
 describe('a UDP check', () => {
   const udp = (target: string, timeoutMs = 10_000): CheckRunner => udpRunner({ target, timeoutMs, clock });
   /** @param echoes whether the socket echoes each datagram. */
-  async function bind(answers: boolean): Promise<{ readonly port: number; readonly seen: number[] }> {
+  async function bind(echoes: boolean): Promise<{ readonly port: number; readonly seen: number[] }> {
     const socket = createSocket('udp4');
     const seen: number[] = [];
     socket.on('message', (message, from) => {
       seen.push(message.length);
-      if (answers) socket.send(message, from.port, from.address);
+      if (echoes) socket.send(message, from.port, from.address);
     });
     await new Promise<void>((resolve) => void socket.bind(0, '127.0.0.1', resolve));
     cleanups.push(() => socket.close());

@@ -8,7 +8,7 @@ const letters: Record<string, CheckStatus> = { p: 'passing', w: 'warning', c: 'c
 /** `y` for each result that counts. */
 function counted(successBeforePassing: number, failuresBeforeCritical: number, results: string): string {
   const thresholds = new Thresholds({ successBeforePassing, failuresBeforeCritical });
-  return Array.from(results, (letter) => (thresholds.judge(letters[letter]!).counts ? 'y' : '-')).join('');
+  return Array.from(results, (letter) => (thresholds.evaluate(letters[letter]!).counts ? 'y' : '-')).join('');
 }
 
 test.each([
@@ -44,7 +44,7 @@ test('failures below the critical threshold can reach the warning threshold', ()
   const statuses = (failuresBeforeWarning: number): string[] => {
     const thresholds = new Thresholds({ successBeforePassing: 0, failuresBeforeCritical: 4, failuresBeforeWarning });
     return Array.from('pccccpc', (letter) => {
-      const { counts, isWarning } = thresholds.judge(letters[letter]!);
+      const { counts, isWarning } = thresholds.evaluate(letters[letter]!);
       return counts ? (isWarning ? 'warning' : letter) : '-';
     });
   };

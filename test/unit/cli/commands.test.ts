@@ -5,22 +5,22 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { readCapture } from '../../golden/cli-capture.ts';
-import { type Answer, type FakeAgent, fakeAgent, type Outcome, run } from './in-process.ts';
+import { type FakeResponse, type FakeAgent, fakeAgent, type Outcome, run } from './in-process.ts';
 
 const agents: FakeAgent[] = [];
 afterEach(async () => {
   for (const agent of agents.splice(0)) await agent.close();
 });
 
-async function agentWith(answers: Readonly<Record<string, Answer>>): Promise<FakeAgent> {
-  const agent = await fakeAgent(answers);
+async function agentWith(routes: Readonly<Record<string, FakeResponse>>): Promise<FakeAgent> {
+  const agent = await fakeAgent(routes);
   agents.push(agent);
   return agent;
 }
 
 /** Runs a recorded command and compares its stdout, stderr and exit code. */
-async function expectAsRecorded(name: string, answers: Readonly<Record<string, Answer>>): Promise<FakeAgent> {
-  const agent = await agentWith(answers);
+async function expectAsRecorded(name: string, routes: Readonly<Record<string, FakeResponse>>): Promise<FakeAgent> {
+  const agent = await agentWith(routes);
   const { argv, stdin, stdout, stderr, exit } = readCapture(name);
   const expected: Outcome = { exit, stdout: stdout.text, stderr: stderr.text };
   expect(
@@ -33,12 +33,12 @@ async function expectAsRecorded(name: string, answers: Readonly<Record<string, A
 }
 
 /** Like `expectAsRecorded`, for tests that do not inspect the requests. */
-const recordedAs = async (name: string, answers: Readonly<Record<string, Answer>>): Promise<void> => {
-  await expectAsRecorded(name, answers);
+const recordedAs = async (name: string, routes: Readonly<Record<string, FakeResponse>>): Promise<void> => {
+  await expectAsRecorded(name, routes);
 };
 
-const denied: Answer = { status: 403, text: 'Permission denied' };
-const ok: Answer = { status: 200, text: '' };
+const denied: FakeResponse = { status: 403, text: 'Permission denied' };
+const ok: FakeResponse = { status: 200, text: '' };
 
 function member(name: string, addr: string, role: 'consul' | 'node', status = 1, port = 8301): object {
   const server = { bootstrap: '1', ft_fs: '1', port: '8300', raft_vsn: '3', wan_join_port: '8302' };
@@ -63,7 +63,7 @@ function member(name: string, addr: string, role: 'consul' | 'node', status = 1,
 }
 
 describe('members', () => {
-  const pool = (status2 = 1): Answer => ({
+  const pool = (status2 = 1): FakeResponse => ({
     json: [
       member('cli-2', '127.0.0.3', 'node', status2),
       member('cli-1', '127.0.0.2', 'node'),
@@ -79,14 +79,14 @@ describe('members', () => {
     ['members-status-none', 1],
   ])('%s', async (name, status2) => {
     const agent = await expectAsRecorded(name, { 'GET /v1/agent/members': pool(status2) });
-    expect(agent.asked[0]!.url).toBe('/v1/agent/members?segment=_all');
+    expect(agent.requests[0]!.url).toBe('/v1/agent/members?segment=_all');
   });
 
   test('members-wan', async () => {
     const agent = await expectAsRecorded('members-wan', {
       'GET /v1/agent/members': { json: [member('srv-1.dc1', '127.0.0.1', 'consul', 1, 8302)] },
     });
-    expect(agent.asked[0]!.url).toBe('/v1/agent/members?segment=_all&wan=1');
+    expect(agent.requests[0]!.url).toBe('/v1/agent/members?segment=_all&wan=1');
   });
 
   test('-wan -detailed adds the status of each datacenter', async () => {
@@ -100,8 +100,8 @@ describe('members', () => {
       ...member(`s.${dc}`, '10.0.0.1', 'consul', 1, 8302),
       Tags: { role: 'consul', dc },
     }));
-    const answers = { 'GET /v1/agent/members': { json: pool } };
-    const agent = await agentWith({ ...answers, 'GET /v1/internal/ui/datacenters': { json: views } });
+    const routes = { 'GET /v1/agent/members': { json: pool } };
+    const agent = await agentWith({ ...routes, 'GET /v1/internal/ui/datacenters': { json: views } });
     const { stdout } = await agent.run(['members', '-wan', '-detailed']);
     expect(stdout.trimEnd().split('\n')).toEqual([
       'Node      Address        Status  Tags                                 Shared settings',
@@ -113,8 +113,8 @@ describe('members', () => {
     expect(json).toMatchObject([{ Datacenter: views[1] }, { Datacenter: views[0] }, { Name: 's.new' }]);
     // Without -detailed the output matches Consul's, and a Consul agent cannot report the status.
     expect((await agent.run(['members', '-wan'])).stdout).not.toContain('main does');
-    const real = await agentWith({ ...answers, 'GET /v1/internal/ui/datacenters': { status: 404, text: '' } });
-    expect((await real.run(['members', '-wan', '-detailed'])).stdout).toMatch(/^Node +Address +Status +Tags\n/);
+    const consulAgent = await agentWith({ ...routes, 'GET /v1/internal/ui/datacenters': { status: 404, text: '' } });
+    expect((await consulAgent.run(['members', '-wan', '-detailed'])).stdout).toMatch(/^Node +Address +Status +Tags\n/);
   });
 
   test('members-wan-on-client: an empty list exits with code 2', () =>
@@ -179,7 +179,7 @@ describe('kv get', () => {
     ModifyIndex: 22,
     ...more,
   });
-  const one: Answer = { json: [entry('app/one', '1')] };
+  const one: FakeResponse = { json: [entry('app/one', '1')] };
 
   test.each([
     ['kv-get', 'app/one', one, '?'],
@@ -233,9 +233,9 @@ describe('kv get', () => {
       { json: ['b64', 'empty', 'file', 'flags', 'lock', 'one', 'stdin'].map((name) => `app/${name}`) },
       '?keys=',
     ],
-  ] satisfies [string, string, Answer, string][])('%s', async (name, key, answer, query) => {
-    const agent = await expectAsRecorded(name, { [`GET /v1/kv/${key}`]: answer });
-    expect(agent.asked[0]!.url).toBe(`/v1/kv/${key}${query === '?' ? '' : query}`);
+  ] satisfies [string, string, FakeResponse, string][])('%s', async (name, key, response, query) => {
+    const agent = await expectAsRecorded(name, { [`GET /v1/kv/${key}`]: response });
+    expect(agent.requests[0]!.url).toBe(`/v1/kv/${key}${query === '?' ? '' : query}`);
   });
 
   test('preserves binary values and prints 64-bit flags in full precision', async () => {
@@ -252,8 +252,8 @@ describe('kv get', () => {
 });
 
 describe('kv put and delete', () => {
-  const written: Answer = { status: 200, text: 'true' };
-  const refused: Answer = { status: 200, text: 'false' };
+  const written: FakeResponse = { status: 200, text: 'true' };
+  const notWritten: FakeResponse = { status: 200, text: 'false' };
   const session = '50b38626-41ac-4b93-dab9-58455f03bcbd';
   const noSession = '99999999-9999-9999-9999-999999999999';
 
@@ -263,10 +263,10 @@ describe('kv put and delete', () => {
     ['kv-put-stdin', 'PUT /v1/kv/app/stdin', written, '', 'from stdin\n'],
     ['kv-put-base64', 'PUT /v1/kv/app/b64', written, '', 'hello'],
     ['kv-put-flags', 'PUT /v1/kv/app/flags', written, '?flags=42', 'x'],
-    ['kv-put-cas-fail', 'PUT /v1/kv/app/one', refused, '?cas=1', '2'],
+    ['kv-put-cas-fail', 'PUT /v1/kv/app/one', notWritten, '?cas=1', '2'],
     ['kv-put-acquire', 'PUT /v1/kv/app/lock', written, `?acquire=${session}`, '2'],
     ['kv-put-release', 'PUT /v1/kv/app/lock', written, `?release=${session}`, '3'],
-    ['kv-put-release-again', 'PUT /v1/kv/app/lock', refused, `?release=${session}`, '3'],
+    ['kv-put-release-again', 'PUT /v1/kv/app/lock', notWritten, `?release=${session}`, '3'],
     [
       'kv-put-acquire-badsession',
       'PUT /v1/kv/app/lock',
@@ -279,17 +279,17 @@ describe('kv put and delete', () => {
     ['kv-delete', 'DELETE /v1/kv/app/one', written, '', ''],
     ['kv-delete-missing', 'DELETE /v1/kv/nope', written, '', ''],
     ['kv-delete-recurse', 'DELETE /v1/kv/imp/', written, '?recurse=', ''],
-    ['kv-delete-cas-fail', 'DELETE /v1/kv/app/flags', refused, '?cas=1', ''],
-  ] satisfies [string, string, Answer, string, string][])('%s', async (name, route, answer, query, body) => {
-    const agent = await expectAsRecorded(name, { [route]: answer });
-    expect(agent.asked).toHaveLength(1);
-    expect(agent.asked[0]).toMatchObject({ url: route.split(' ')[1]! + query, body });
+    ['kv-delete-cas-fail', 'DELETE /v1/kv/app/flags', notWritten, '?cas=1', ''],
+  ] satisfies [string, string, FakeResponse, string, string][])('%s', async (name, route, response, query, body) => {
+    const agent = await expectAsRecorded(name, { [route]: response });
+    expect(agent.requests).toHaveLength(1);
+    expect(agent.requests[0]).toMatchObject({ url: route.split(' ')[1]! + query, body });
   });
 
   test("flags use all 64 bits, and out-of-range values are rejected with Go's message", async () => {
     const agent = await agentWith({ 'PUT /v1/kv/k': written });
     await agent.run(['kv', 'put', '-flags=18446744073709551615', 'k', 'v']);
-    expect(agent.asked[0]!.url).toBe('/v1/kv/k?flags=18446744073709551615');
+    expect(agent.requests[0]!.url).toBe('/v1/kv/k?flags=18446744073709551615');
     for (const [text, reason] of [
       ['18446744073709551616', 'value out of range'],
       ['-1', 'parse error'],
@@ -306,7 +306,7 @@ describe('kv put and delete', () => {
     const agent = await agentWith({ 'PUT /v1/kv/k': written });
     await agent.run(['kv', 'put', 'k', `@${join(dir, 'v')}`]);
     rmSync(dir, { recursive: true });
-    expect(agent.asked[0]!.body).toBe('from a file\n');
+    expect(agent.requests[0]!.body).toBe('from a file\n');
   });
 
   test.each([
@@ -331,7 +331,7 @@ describe('kv export and import', () => {
     expect(exported.stdout).toContain(String.raw`"key": "a\u003cb"`);
     const imported = await agent.run(['kv', 'import', '-'], { stdin: exported.stdout });
     expect(imported).toEqual({ exit: 0, stdout: 'Imported: a<b\nImported: e\n', stderr: '' });
-    expect(agent.asked.slice(1).map(({ url, body }) => [url, body])).toEqual([
+    expect(agent.requests.slice(1).map(({ url, body }) => [url, body])).toEqual([
       ['/v1/kv/a%3Cb?flags=18446744073709551615', '1'],
       ['/v1/kv/e', ''],
     ]);
@@ -399,7 +399,7 @@ describe('catalog', () => {
     ['catalog-nodes-meta', [all[2]], '?node-meta=rack%3Aa'],
   ])('%s', async (name, json, query) => {
     const agent = await expectAsRecorded(name, { 'GET /v1/catalog/nodes': { json } });
-    expect(agent.asked[0]!.url).toBe(`/v1/catalog/nodes${query}`);
+    expect(agent.requests[0]!.url).toBe(`/v1/catalog/nodes${query}`);
   });
 
   test('catalog-nodes-service', () =>
@@ -438,8 +438,8 @@ describe('catalog', () => {
     recordedAs('catalog-services-node-none', { 'GET /v1/catalog/node/nope': { json: null } }));
 
   test('catalog-datacenters, and as JSON', async () => {
-    const answers = { 'GET /v1/catalog/datacenters': { json: ['dc1'] } };
-    const agent = await expectAsRecorded('catalog-datacenters', answers);
+    const routes = { 'GET /v1/catalog/datacenters': { json: ['dc1'] } };
+    const agent = await expectAsRecorded('catalog-datacenters', routes);
     expect(JSON.parse((await agent.run(['catalog', 'datacenters', '-format=json'])).stdout)).toEqual(['dc1']);
   });
 
@@ -471,7 +471,7 @@ describe('membership commands', () => {
       'PUT /v1/agent/join/127.0.0.3': ok,
     });
     const agent = await expectAsRecorded('join-wan', { 'PUT /v1/agent/join/127.0.0.1': ok });
-    expect(agent.asked[0]!.url).toBe('/v1/agent/join/127.0.0.1?wan=1');
+    expect(agent.requests[0]!.url).toBe('/v1/agent/join/127.0.0.1?wan=1');
   });
 
   test.each(['join-bad', 'join-mixed'])('%s', (name) =>
@@ -487,7 +487,7 @@ describe('membership commands', () => {
   test('force-leave works with and without -prune and fails for an unknown node', async () => {
     await expectAsRecorded('force-leave', { 'PUT /v1/agent/force-leave/cli-2': ok });
     const agent = await expectAsRecorded('force-leave-prune', { 'PUT /v1/agent/force-leave/cli-2': ok });
-    expect(agent.asked[0]!.url).toBe('/v1/agent/force-leave/cli-2?prune=1');
+    expect(agent.requests[0]!.url).toBe('/v1/agent/force-leave/cli-2?prune=1');
     await expectAsRecorded('force-leave-unknown', {
       'PUT /v1/agent/force-leave/nope': { status: 500, text: "agent: No node found with name 'nope'" },
     });
@@ -496,7 +496,7 @@ describe('membership commands', () => {
   test('leave and reload', async () => {
     await expectAsRecorded('leave', { 'PUT /v1/agent/leave': ok });
     const agent = await expectAsRecorded('reload', { 'PUT /v1/agent/reload': ok });
-    expect(agent.asked).toHaveLength(1);
+    expect(agent.requests).toHaveLength(1);
   });
 
   test('a failed reload prints the reason', async () => {
@@ -510,7 +510,7 @@ describe('membership commands', () => {
 });
 
 describe('maint', () => {
-  const self: Answer = { json: { Config: { NodeName: 'srv-1' } } };
+  const self: FakeResponse = { json: { Config: { NodeName: 'srv-1' } } };
   const check = (CheckID: string, Notes: string, ServiceID = ''): object => ({ CheckID, Notes, ServiceID });
   const byDefault =
     'Maintenance mode is enabled for this service, but no reason was provided. This is a default message.';
@@ -537,12 +537,12 @@ describe('maint', () => {
       '/v1/agent/service/maintenance/nope?enable=true&reason=',
       { status: 404, text: 'No service registered with ID "nope"' },
     ],
-  ] satisfies [string, string, Answer][])('%s', async (name, url, answer) => {
+  ] satisfies [string, string, FakeResponse][])('%s', async (name, url, response) => {
     const agent = await expectAsRecorded(name, {
       'GET /v1/agent/self': self,
-      [`PUT ${url.split('?')[0]}`]: answer,
+      [`PUT ${url.split('?')[0]}`]: response,
     });
-    expect(agent.asked.at(-1)!.url).toBe(url);
+    expect(agent.requests.at(-1)!.url).toBe(url);
   });
 });
 
@@ -559,7 +559,7 @@ describe('monitor', () => {
       onOutput: () => interrupt(),
     });
     expect(outcome).toEqual({ exit: 0, stdout: 'one\ntwo\n', stderr: '' });
-    expect(agent.asked[0]!.url).toBe('/v1/agent/monitor?loglevel=debug');
+    expect(agent.requests[0]!.url).toBe('/v1/agent/monitor?loglevel=debug');
   });
 
   test('exits with code 1 when the agent ends the stream', async () => {
@@ -592,10 +592,10 @@ describe('health', () => {
       '',
       'Error querying agent: Unexpected response code: 500 (No known Consul servers)\n',
     ],
-  ] satisfies [Answer, number, string, string][])(
+  ] satisfies [FakeResponse, number, string, string][])(
     'with -leader, the response %j gives exit code %i',
-    async (answer, exit, stdout, stderr) => {
-      const agent = await agentWith({ 'GET /v1/status/leader': answer });
+    async (response, exit, stdout, stderr) => {
+      const agent = await agentWith({ 'GET /v1/status/leader': response });
       expect(await agent.run(['health', '-leader'])).toEqual({ exit, stdout, stderr });
     },
   );
@@ -605,12 +605,12 @@ describe('health', () => {
     [{ status: 301, text: '' }, 0],
     [{ status: 404, text: '' }, 0],
     [{ status: 500, text: 'internal error' }, 1],
-  ] satisfies [Answer, number][])(
+  ] satisfies [FakeResponse, number][])(
     'without -leader, only the agent is queried and the response %j gives exit code %i',
-    async (answer, exit) => {
-      const agent = await agentWith({ 'GET /': answer });
+    async (response, exit) => {
+      const agent = await agentWith({ 'GET /': response });
       expect(await agent.run(['health'])).toMatchObject({ exit, stdout: exit === 0 ? 'The agent answers\n' : '' });
-      expect(agent.asked.map(({ url }) => url)).toEqual(['/']);
+      expect(agent.requests.map(({ url }) => url)).toEqual(['/']);
     },
   );
 });
@@ -630,7 +630,7 @@ describe('services', () => {
 
   test('register sends the service that the flags describe', async () => {
     const agent = await expectAsRecorded('services-register-flags', ok);
-    expect(JSON.parse(agent.asked[0]!.body)).toEqual({
+    expect(JSON.parse(agent.requests[0]!.body)).toEqual({
       Name: 'cache',
       Port: 6379,
       Tags: ['a', 'b'],
@@ -647,7 +647,7 @@ describe('services', () => {
   ])('a tagged address may be %s', async (text, expected) => {
     const agent = await agentWith(ok);
     await agent.run(['services', 'register', '-name=x', `-tagged-address=wan=${text}`]);
-    expect(JSON.parse(agent.asked[0]!.body)).toMatchObject({ TaggedAddresses: { wan: expected } });
+    expect(JSON.parse(agent.requests[0]!.body)).toMatchObject({ TaggedAddresses: { wan: expected } });
   });
 
   test('an invalid tagged address is rejected', async () => {
@@ -666,7 +666,7 @@ describe('services', () => {
     expect((await agent.run(['services', 'register', file])).stdout).toBe('Registered service: web\n');
     expect((await agent.run(['services', 'deregister', file])).stdout).toBe('Deregistered service: web-1\n');
     rmSync(dir, { recursive: true });
-    expect(JSON.parse(agent.asked[0]!.body)).toEqual({
+    expect(JSON.parse(agent.requests[0]!.body)).toEqual({
       ID: 'web-1',
       Name: 'web',
       Checks: [{ HTTP: 'http://x/', Interval: '10s' }],

@@ -38,7 +38,7 @@ test('without differences, it exits with code 0, lists unrelated services and wr
     `No difference at http://${agent.address}: Portolan would register the same 1 service.\n` +
       '\nStays as it is, because no registrator made it:\n  db (postgres)\n',
   );
-  expect(new Set(agent.asked.map(({ method }) => method))).toEqual(new Set(['GET']));
+  expect(new Set(agent.requests.map(({ method }) => method))).toEqual(new Set(['GET']));
 });
 
 test('a difference exits with code 1 and shows its cause and a flag that removes it', async () => {
@@ -80,12 +80,20 @@ test('it supports JSON output and uses colour only when enabled', async () => {
 });
 
 test('an unreachable agent or engine, or an invalid command line, exits with code 2', async () => {
-  const nobody = { CONSUL_HTTP_ADDR: 'unix:///nonexistent/agent.sock' };
-  const silent = await run(['compare', ...flags], { env: { ...nobody, ...(await engine()) } });
-  expect([silent.exit, silent.stderr]).toEqual([2, expect.stringContaining('No answer from the agent at unix://')]);
+  const missingAgentEnv = { CONSUL_HTTP_ADDR: 'unix:///nonexistent/agent.sock' };
+  const withoutAgent = await run(['compare', ...flags], { env: { ...missingAgentEnv, ...(await engine()) } });
+  expect([withoutAgent.exit, withoutAgent.stderr]).toEqual([
+    2,
+    expect.stringContaining('No answer from the agent at unix://'),
+  ]);
   const agent = await agentWith([]);
-  const deaf = await agent.run(['compare', ...flags], { env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' } });
-  expect([deaf.exit, deaf.stderr]).toEqual([2, expect.stringContaining('No answer from the engine at unix://')]);
+  const withoutEngine = await agent.run(['compare', ...flags], {
+    env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' },
+  });
+  expect([withoutEngine.exit, withoutEngine.stderr]).toEqual([
+    2,
+    expect.stringContaining('No answer from the engine at unix://'),
+  ]);
   for (const wrong of ['-frob', '-format=xml', '-naming=x', 'word']) {
     expect((await agent.run(['compare', ...flags, wrong], { env: await engine() })).exit, wrong).toBe(2);
   }
@@ -95,19 +103,19 @@ test('-watch reports each difference once, including later ones, until it is int
   const services = [{ ...shop, Service: 'store' }];
   const agent = await agentWith(services);
   let interrupt = (): void => undefined;
-  let askedAtFirst = 0;
+  let initialRequestCount = 0;
   const { exit, stdout } = await agent.run(['compare', ...flags, '-resync=1', '-watch', '-format=json'], {
     env: await engine(),
     onReady: (callback) => (interrupt = callback),
     onOutput: (text) => {
       if (text.includes('"store"')) {
-        askedAtFirst = agent.asked.length;
+        initialRequestCount = agent.requests.length;
         services.push({ ...shop, ID: 'h:gone:80' });
       } else interrupt();
     },
   });
   expect(exit).toBe(1);
-  expect(agent.asked.length).toBeGreaterThan(askedAtFirst);
+  expect(agent.requests.length).toBeGreaterThan(initialRequestCount);
   const lines = stdout.trim().split('\n');
   expect(lines.map((line) => (JSON.parse(line) as { what: string }).what)).toEqual(['name', 'service']);
 });

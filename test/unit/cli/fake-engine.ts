@@ -33,7 +33,7 @@ export interface FakeEngine {
 export async function startFakeEngine(): Promise<FakeEngine> {
   const server: Server = createServer((request, response) => {
     const path = (request.url ?? '').replace(/^\/v\d+\.\d+/, '').split('?')[0];
-    const answers: Readonly<Record<string, unknown>> = {
+    const routes: Readonly<Record<string, unknown>> = {
       '/version': { Version: '20.10.24', ApiVersion: '1.41', MinAPIVersion: '1.12' },
       '/info': { ID: 'ENGINE', Name: 'host', ServerVersion: '20.10.24' },
       '/containers/json': [{ Id: containerId, Names: ['/web1'], Image: 'acme/web:1', State: 'running', Labels: {} }],
@@ -44,10 +44,10 @@ export async function startFakeEngine(): Promise<FakeEngine> {
       response.writeHead(200).flushHeaders();
       return;
     }
-    const answer = answers[path ?? ''];
+    const body = routes[path ?? ''];
     response.setHeader('Content-Type', 'application/json');
-    if (answer === undefined) response.writeHead(404).end('{"message":"No such container: x"}');
-    else response.end(JSON.stringify(answer));
+    if (body === undefined) response.writeHead(404).end('{"message":"No such container: x"}');
+    else response.end(JSON.stringify(body));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   return {

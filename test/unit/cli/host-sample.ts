@@ -1,8 +1,8 @@
 /** Sample agent responses for a host that has every kind of row. */
-import type { HostAnswers } from '../../../src/cli/host-view/index.ts';
+import type { HostResponses } from '../../../src/cli/host-view/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../src/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Setting } from '../../../src/registrator/index.ts';
-import type { Answer } from './in-process.ts';
+import type { FakeResponse } from './in-process.ts';
 
 /** This is 14:45:40 local time in every time zone. */
 export const now = new Date(2026, 2, 9, 14, 45, 40).getTime();
@@ -34,30 +34,33 @@ const address: ServiceExplanation['decisions'][number] = {
   set: [{ what: 'label', name: 'SERVICE_IP' }],
 };
 
-interface More {
+interface SampleOptions {
   readonly events?: readonly TimelineEvent[];
   readonly own?: readonly Partial<NodeService>[];
 }
 
 /** Returns a fake agent's routes for these containers. */
-export function answersOf(containers: readonly SampleContainer[], more: More = {}): Readonly<Record<string, Answer>> {
+export function sampleRoutes(
+  containers: readonly SampleContainer[],
+  options: SampleOptions = {},
+): Readonly<Record<string, FakeResponse>> {
   return Object.fromEntries(
-    Object.entries(sampleAnswers(containers, more)).map(([name, json]) => [`GET /v1/agent/${name}`, { json }]),
+    Object.entries(sampleResponses(containers, options)).map(([name, json]) => [`GET /v1/agent/${name}`, { json }]),
   );
 }
 
-export function sampleAnswers(containers: readonly SampleContainer[], more: More = {}): HostAnswers {
+export function sampleResponses(containers: readonly SampleContainer[], options: SampleOptions = {}): HostResponses {
   const checks: Record<string, unknown> = {};
   const explained = containers.map(
-    ({ name: called, image = 'acme:1', ageMs = day, compose, services = [], skipped }) => ({
-      id: `${called}0123456789ab`.slice(0, 12),
-      name: called,
+    ({ name: containerName, image = 'acme:1', ageMs = day, compose, services = [], skipped }) => ({
+      id: `${containerName}0123456789ab`.slice(0, 12),
+      name: containerName,
       image,
       state: 'running',
       startedAt: ageMs === Infinity ? '' : new Date(now - ageMs).toISOString(),
-      ...(compose === true && { compose: { project: 'acme', service: called } }),
+      ...(compose === true && { compose: { project: 'acme', service: containerName } }),
       services: services.map(({ check, ...service }) => {
-        const id = `host-1:${called}:${service.containerPort ?? '80'}`;
+        const id = `host-1:${containerName}:${service.containerPort ?? '80'}`;
         if (check !== undefined)
           checks[`service:${id}`] = { CheckID: `service:${id}`, ServiceID: id, Type: 'http', ...check };
         const own = { id, address: '192.0.2.10', port: 8080, tags: [], containerPort: '80/tcp' };
@@ -68,19 +71,19 @@ export function sampleAnswers(containers: readonly SampleContainer[], more: More
     }),
   );
   const engine = { name: 'unix:///run/docker.sock', state: 'up' };
-  const answers = {
+  const responses = {
     self: {
       Config: { NodeName: 'host-1', Datacenter: 'dc1' },
       DebugConfig: { 'ports.dns': 8600, 'dns.domain': 'consul.' },
       Member: { Addr: '192.0.2.10' },
     },
-    services: Object.fromEntries((more.own ?? []).map((own) => [own.ID, own])),
+    services: Object.fromEntries((options.own ?? []).map((own) => [own.ID, own])),
     checks,
     registrator: { engines: [{ status: { engine }, containers: explained }] },
-    timeline: { events: more.events ?? [] },
+    timeline: { events: options.events ?? [] },
   };
   // The sample contains only the fields that the code reads.
-  return answers as unknown as HostAnswers;
+  return responses as unknown as HostResponses;
 }
 
 const set: readonly Setting[] = [

@@ -58,7 +58,7 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
   };
 }
 
-export interface Asked {
+export interface RecordedRequest {
   readonly method: string;
   /** The raw URL, including the query. */
   readonly url: string;
@@ -67,13 +67,13 @@ export interface Asked {
 }
 
 /** A response of the fake agent: JSON, a status with text, or a custom handler. */
-export type Answer =
+export type FakeResponse =
   | { readonly json: unknown }
   | { readonly status: number; readonly text: string }
-  | ((request: Asked, response: ServerResponse) => void);
+  | ((request: RecordedRequest, response: ServerResponse) => void);
 
 export interface FakeAgent {
-  readonly asked: readonly Asked[];
+  readonly requests: readonly RecordedRequest[];
   readonly address: string;
   /** Runs a command line against this agent. */
   run(argv: readonly string[], options?: RunOptions): Promise<Outcome>;
@@ -81,26 +81,26 @@ export interface FakeAgent {
 }
 
 /** Starts a fake agent with responses keyed by `METHOD /path` (without the query). Other requests get a 404. */
-export async function fakeAgent(answers: Readonly<Record<string, Answer>>): Promise<FakeAgent> {
-  const asked: Asked[] = [];
+export async function fakeAgent(routes: Readonly<Record<string, FakeResponse>>): Promise<FakeAgent> {
+  const requests: RecordedRequest[] = [];
   const server = createServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', () => {
       const { method = '', url = '', headers } = request;
       const entry = { method, url, body: Buffer.concat(chunks).toString('utf8'), headers };
-      asked.push(entry);
-      const answer = answers[`${method} ${url.split('?')[0]}`];
-      if (answer === undefined) response.writeHead(404).end();
-      else if (typeof answer === 'function') answer(entry, response);
-      else if ('json' in answer) response.end(JSON.stringify(answer.json));
-      else response.writeHead(answer.status).end(answer.text);
+      requests.push(entry);
+      const route = routes[`${method} ${url.split('?')[0]}`];
+      if (route === undefined) response.writeHead(404).end();
+      else if (typeof route === 'function') route(entry, response);
+      else if ('json' in route) response.end(JSON.stringify(route.json));
+      else response.writeHead(route.status).end(route.text);
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {
-    asked,
+    requests,
     address,
     run: (argv, options = {}) => run(argv, { ...options, env: { CONSUL_HTTP_ADDR: address, ...options.env } }),
     async close() {

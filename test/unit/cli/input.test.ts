@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { type Answer, type FakeAgent, fakeAgent, type Outcome, run } from './in-process.ts';
+import { type FakeResponse, type FakeAgent, fakeAgent, type Outcome, run } from './in-process.ts';
 
 let dir: string;
 let agent: FakeAgent | undefined;
@@ -18,18 +18,18 @@ function file(name: string, content: string | Buffer): string {
   return join(dir, name);
 }
 
-interface Asking {
-  readonly ask: (argv: readonly string[]) => Promise<Outcome>;
-  readonly asked: FakeAgent['asked'];
+interface AgentFixture {
+  readonly runCommand: (argv: readonly string[]) => Promise<Outcome>;
+  readonly asked: FakeAgent['requests'];
 }
 
-async function withAgent(answers: Readonly<Record<string, Answer>>): Promise<Asking> {
-  const started = await fakeAgent(answers);
+async function withAgent(routes: Readonly<Record<string, FakeResponse>>): Promise<AgentFixture> {
+  const started = await fakeAgent(routes);
   agent = started;
-  return { ask: (argv) => started.run(argv), asked: started.asked };
+  return { runCommand: (argv) => started.run(argv), asked: started.requests };
 }
 
-const written: Answer = { status: 200, text: 'true' };
+const written: FakeResponse = { status: 200, text: 'true' };
 
 describe('encodings', () => {
   const encodings: readonly (readonly [string, (text: string) => Buffer])[] = [
@@ -40,29 +40,34 @@ describe('encodings', () => {
 
   test.each(encodings)('kv import accepts %s', async (_, encode) => {
     const path = file('kv.json', encode('[\n{"key": "ä", "flags": 0, "value": "YQ=="}\n]\n'));
-    const { ask, asked } = await withAgent({ 'PUT /v1/kv/%C3%A4': written });
-    expect(await ask(['kv', 'import', `@${path}`])).toMatchObject({ exit: 0, stdout: 'Imported: ä\n' });
-    expect(asked[0]?.body).toBe('a');
+    const { runCommand, asked: requests } = await withAgent({ 'PUT /v1/kv/%C3%A4': written });
+    expect(await runCommand(['kv', 'import', `@${path}`])).toMatchObject({ exit: 0, stdout: 'Imported: ä\n' });
+    expect(requests[0]?.body).toBe('a');
   });
 
   test.each(encodings)('config write accepts %s', async (_, encode) => {
     const path = file('entry.json', encode('{\n"Kind": "service-defaults", "Name": "web"}\n'));
-    const { ask } = await withAgent({ 'PUT /v1/config': written });
-    expect(await ask(['config', 'write', path])).toMatchObject({ exit: 0 });
+    const { runCommand } = await withAgent({ 'PUT /v1/config': written });
+    expect(await runCommand(['config', 'write', path])).toMatchObject({ exit: 0 });
   });
 
   test.each(encodings)('a rules file may use %s', async (_, encode) => {
     const path = file('rules.hcl', encode('key "a" {\n  policy = "read"\n}\n'));
-    const { ask, asked } = await withAgent({ 'PUT /v1/acl/policy': { json: { ID: '1', Name: 'a', Rules: '' } } });
-    expect(await ask(['acl', 'policy', 'create', '-name=a', `-rules=@${path}`])).toMatchObject({ exit: 0, stderr: '' });
-    expect((JSON.parse(asked[0]!.body) as { Rules: string }).Rules).toMatch(/^key "a"/);
+    const { runCommand, asked: requests } = await withAgent({
+      'PUT /v1/acl/policy': { json: { ID: '1', Name: 'a', Rules: '' } },
+    });
+    expect(await runCommand(['acl', 'policy', 'create', '-name=a', `-rules=@${path}`])).toMatchObject({
+      exit: 0,
+      stderr: '',
+    });
+    expect((JSON.parse(requests[0]!.body) as { Rules: string }).Rules).toMatch(/^key "a"/);
   });
 
   test.each(encodings)('a token file may use %s', async (_, encode) => {
     const path = file('token', encode('secret\n'));
-    const { ask, asked } = await withAgent({ 'GET /v1/status/leader': { json: '' } });
-    await ask(['kv', 'get', `-token-file=${path}`, 'x']);
-    expect(asked[0]?.headers['x-consul-token']).toBe('secret');
+    const { runCommand, asked: requests } = await withAgent({ 'GET /v1/status/leader': { json: '' } });
+    await runCommand(['kv', 'get', `-token-file=${path}`, 'x']);
+    expect(requests[0]?.headers['x-consul-token']).toBe('secret');
   });
 
   test('invalid UTF-8 is rejected with the file name and position', async () => {
@@ -82,20 +87,22 @@ describe('data after the first JSON value is rejected and nothing is written', (
     [['connect', 'ca', 'set-config', '-config-file'], '{"Provider": "consul"}, "Config": {}}'],
     [['intention', 'create', '-file'], '{"SourceName": "a", "DestinationName": "b"}}'],
   ])('%s', async (argv, text) => {
-    const { ask, asked } = await withAgent({});
-    expect(await ask([...argv, file('two.json', text)])).toMatchObject({
+    const { runCommand, asked: requests } = await withAgent({});
+    expect(await runCommand([...argv, file('two.json', text)])).toMatchObject({
       exit: 1,
       stderr: expect.stringMatching(/after top-level value \(line \d, column \d+\)/) as string,
     });
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
   });
 });
 
 test('the field names of an intention are case-insensitive', async () => {
   const path = file('lower.json', '{"sourcename": "web", "destinationname": "db", "action": "allow"}');
-  const { ask, asked } = await withAgent({ 'POST /v1/connect/intentions': { json: { ID: '1' } } });
-  expect(await ask(['intention', 'create', '-file', path])).toMatchObject({ stdout: 'Created: web => db (allow)\n' });
-  expect(JSON.parse(asked[0]!.body)).toMatchObject({ SourceName: 'web', DestinationName: 'db', Action: 'allow' });
+  const { runCommand, asked: requests } = await withAgent({ 'POST /v1/connect/intentions': { json: { ID: '1' } } });
+  expect(await runCommand(['intention', 'create', '-file', path])).toMatchObject({
+    stdout: 'Created: web => db (allow)\n',
+  });
+  expect(JSON.parse(requests[0]!.body)).toMatchObject({ SourceName: 'web', DestinationName: 'db', Action: 'allow' });
 });
 
 test.each([
@@ -106,9 +113,9 @@ test.each([
 });
 
 test('an unknown resource in ACL rules causes a warning', async () => {
-  const { ask } = await withAgent({ 'PUT /v1/acl/policy': { json: { ID: '1', Name: 'a', Rules: '' } } });
+  const { runCommand } = await withAgent({ 'PUT /v1/acl/policy': { json: { ID: '1', Name: 'a', Rules: '' } } });
   const rules = 'services "web" { policy = "write" }\nKey_Prefix "" { policy = "read" }';
-  expect(await ask(['acl', 'policy', 'create', '-name=a', `-rules=${rules}`])).toMatchObject({
+  expect(await runCommand(['acl', 'policy', 'create', '-name=a', `-rules=${rules}`])).toMatchObject({
     exit: 0,
     stderr: 'Warning: "services" is no resource, so that rule gives and denies nothing. Did you mean "service"?\n',
   });

@@ -7,7 +7,7 @@ import { fakeAgent } from './in-process.ts';
 
 const root = join(import.meta.dirname, '../../..');
 /** The only modules that may be imported statically. All others must be loaded lazily. */
-const cheap = ['node:buffer', 'node:fs', 'node:path'];
+const allowedModules = ['node:buffer', 'node:fs', 'node:path'];
 
 test.each([
   { entry: 'src/main.ts', why: 'it is compiled at every start', bytesMax: 10_000 },
@@ -30,15 +30,17 @@ test.each([
     plugins: [
       {
         name: 'other-parts',
-        setup: (parts) =>
-          parts.onResolve({ filter: /./ }, ({ kind }) => (kind === 'dynamic-import' ? { external: true } : undefined)),
+        setup: (pluginBuild) =>
+          pluginBuild.onResolve({ filter: /./ }, ({ kind }) =>
+            kind === 'dynamic-import' ? { external: true } : undefined,
+          ),
       },
     ],
   });
-  const [part] = Object.values(metafile.outputs);
-  expect(part!.bytes).toBeLessThan(bytesMax);
-  const loaded = part!.imports.filter(({ kind }) => kind !== 'dynamic-import').map(({ path }) => path);
-  expect(loaded.filter((path) => !cheap.includes(path))).toEqual([]);
+  const [chunk] = Object.values(metafile.outputs);
+  expect(chunk!.bytes).toBeLessThan(bytesMax);
+  const loaded = chunk!.imports.filter(({ kind }) => kind !== 'dynamic-import').map(({ path }) => path);
+  expect(loaded.filter((path) => !allowedModules.includes(path))).toEqual([]);
 });
 
 test.each(['catalog nodes', 'catalog services', 'health', 'info', 'kv get a', 'members'])(
@@ -47,7 +49,7 @@ test.each(['catalog nodes', 'catalog services', 'health', 'info', 'kv get a', 'm
     const agent = await fakeAgent({});
     try {
       await agent.run(line.split(' '));
-      expect(agent.asked.map(({ headers }) => headers.connection)).toEqual(['close']);
+      expect(agent.requests.map(({ headers }) => headers.connection)).toEqual(['close']);
     } finally {
       await agent.close();
     }

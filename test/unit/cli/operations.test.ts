@@ -86,7 +86,7 @@ describe('a snapshot file', () => {
       exit: 0,
       stdout: 'Saved and verified snapshot to index 7\n',
     });
-    expect(agent.asked[0]!.url).toBe('/v1/snapshot?stale=');
+    expect(agent.requests[0]!.url).toBe('/v1/snapshot?stale=');
     expect(statSync('x.tgz').mode & 0o777).toBe(0o600);
     body = good.subarray(0, 100);
     expect(await agent.run(['snapshot', 'save', 'y.tgz'])).toMatchObject({ exit: 1, stdout: '' });
@@ -188,7 +188,7 @@ describe('a config entry', () => {
       stdout: '',
       stderr: 'Config entry not updated: service-defaults/web\n',
     });
-    expect(agent.asked[0]!.url).toBe('/v1/config?cas=7');
+    expect(agent.requests[0]!.url).toBe('/v1/config?cas=7');
     await agent.close();
   });
 });
@@ -257,12 +257,13 @@ describe('exec', () => {
       'Completed in T seconds',
       '',
     ]);
-    const asked = (start: string) => agent.asked.find(({ method, url }) => `${method} ${url}`.startsWith(start))!;
-    expect(JSON.parse(asked(`PUT ${folder}/job?acquire=`).body)).toEqual({ Command: 'uptime -p', Wait: 1e8 });
-    expect(asked('PUT /v1/event/fire').url).toBe('/v1/event/fire/_rexec?service=web&tag=v');
-    expect(JSON.parse(asked('PUT /v1/event/fire').body)).toEqual({ Prefix: '_rexec', Session: session });
-    expect(JSON.parse(asked('PUT /v1/session/create').body)).toMatchObject({ Behavior: 'delete', TTL: '15s' });
-    expect(agent.asked.slice(-2).map(({ method }) => method)).toEqual(['PUT', 'DELETE']);
+    const findRequest = (start: string) =>
+      agent.requests.find(({ method, url }) => `${method} ${url}`.startsWith(start))!;
+    expect(JSON.parse(findRequest(`PUT ${folder}/job?acquire=`).body)).toEqual({ Command: 'uptime -p', Wait: 1e8 });
+    expect(findRequest('PUT /v1/event/fire').url).toBe('/v1/event/fire/_rexec?service=web&tag=v');
+    expect(JSON.parse(findRequest('PUT /v1/event/fire').body)).toEqual({ Prefix: '_rexec', Session: session });
+    expect(JSON.parse(findRequest('PUT /v1/session/create').body)).toMatchObject({ Behavior: 'delete', TTL: '15s' });
+    expect(agent.requests.slice(-2).map(({ method }) => method)).toEqual(['PUT', 'DELETE']);
   });
 
   test('binds the session to a server of the target datacenter if that is remote', async () => {
@@ -273,7 +274,7 @@ describe('exec', () => {
     });
     const { exit, stderr } = await agent.run(['exec', '-datacenter=dc2', 'true']);
     expect([exit, stderr]).toEqual([1, 'Failed to create session: Unexpected response code: 500 (no)\n']);
-    expect(JSON.parse(agent.asked.at(-1)!.body)).toMatchObject({ Name: 'Remote Exec via n@dc1', Node: 'far' });
+    expect(JSON.parse(agent.requests.at(-1)!.body)).toMatchObject({ Name: 'Remote Exec via n@dc1', Node: 'far' });
   });
 });
 
@@ -311,13 +312,16 @@ describe('operator', () => {
   test('raft transfer-leader succeeds only if another server takes over', async () => {
     const path = 'POST /v1/operator/raft/transfer-leader';
     const words = ['operator', 'raft', 'transfer-leader'];
-    const willing = await fakeAgent({ [path]: { json: { Success: true } } });
-    expect(await willing.run([...words, '-id=s2'])).toMatchObject({ exit: 0, stdout: 'Success\n' });
-    expect(willing.asked[0]!.url).toBe('/v1/operator/raft/transfer-leader?id=s2');
-    await willing.close();
-    const alone = await fakeAgent({ [path]: { json: { Success: false } } });
-    expect(await alone.run(words)).toMatchObject({ exit: 1, stderr: expect.stringContaining('no other server') });
-    await alone.close();
+    const withSuccessor = await fakeAgent({ [path]: { json: { Success: true } } });
+    expect(await withSuccessor.run([...words, '-id=s2'])).toMatchObject({ exit: 0, stdout: 'Success\n' });
+    expect(withSuccessor.requests[0]!.url).toBe('/v1/operator/raft/transfer-leader?id=s2');
+    await withSuccessor.close();
+    const withoutSuccessor = await fakeAgent({ [path]: { json: { Success: false } } });
+    expect(await withoutSuccessor.run(words)).toMatchObject({
+      exit: 1,
+      stderr: expect.stringContaining('no other server'),
+    });
+    await withoutSuccessor.close();
   });
 
   test('usage instances prints the counts of all datacenters', async () => {
@@ -326,17 +330,25 @@ describe('operator', () => {
     expect((await agent.run(['operator', 'usage', 'instances', '-all-datacenters'])).stdout).toBe(
       'Datacenter  Services  Instances  Own  Nodes\ndc1         3         7          5    2\n',
     );
-    expect(agent.asked[0]!.url).toBe('/v1/operator/usage?global=');
+    expect(agent.requests[0]!.url).toBe('/v1/operator/usage?global=');
     await agent.close();
   });
 });
 
 test('catalog datacenters prints only names, and with -detailed the status of each', async () => {
   const view = { Primary: true, Leader: 'a', Servers: 3, Healthy: 2, Error: '', Copies: [] };
-  const silent = { Name: 'far', Primary: false, Leader: '', Servers: 0, Healthy: 0, Error: 'no route', Copies: null };
+  const unreachable = {
+    Name: 'far',
+    Primary: false,
+    Leader: '',
+    Servers: 0,
+    Healthy: 0,
+    Error: 'no route',
+    Copies: null,
+  };
   const agent = await fakeAgent({
     'GET /v1/catalog/datacenters': { json: ['main', 'far'] },
-    'GET /v1/internal/ui/datacenters': { json: [{ Name: 'main', ...view }, silent] },
+    'GET /v1/internal/ui/datacenters': { json: [{ Name: 'main', ...view }, unreachable] },
   });
   try {
     expect((await agent.run(['catalog', 'datacenters'])).stdout).toBe('main\nfar\n');
@@ -347,9 +359,9 @@ test('catalog datacenters prints only names, and with -detailed the status of ea
         'far         -        -       no route\n',
       ].join('\n'),
     );
-    const real = await fakeAgent({ 'GET /v1/internal/ui/datacenters': { status: 404, text: '' } });
-    const { stderr } = await real.run(['catalog', 'datacenters', '-detailed']);
-    await real.close();
+    const consulAgent = await fakeAgent({ 'GET /v1/internal/ui/datacenters': { status: 404, text: '' } });
+    const { stderr } = await consulAgent.run(['catalog', 'datacenters', '-detailed']);
+    await consulAgent.close();
     expect(stderr).toContain('Error asking datacenters: this agent is one of Consul');
   } finally {
     await agent.close();

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { answersOf, now, type SampleContainer, sampleContainers, sampleEvents } from './host-sample.ts';
-import { type Answer, fakeAgent, type FakeAgent, type Outcome, type RunOptions } from './in-process.ts';
+import { sampleRoutes, now, type SampleContainer, sampleContainers, sampleEvents } from './host-sample.ts';
+import { type FakeResponse, fakeAgent, type FakeAgent, type Outcome, type RunOptions } from './in-process.ts';
 
 let agent: FakeAgent | undefined;
 beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'], now }));
@@ -9,20 +9,20 @@ afterEach(async () => {
   await agent?.close();
 });
 
-const drawn = { LANG: 'C.UTF-8' };
+const utf8Locale = { LANG: 'C.UTF-8' };
 
 async function ps(
-  answers: Readonly<Record<string, Answer>>,
+  routes: Readonly<Record<string, FakeResponse>>,
   args: readonly string[] = [],
   options: RunOptions = {},
 ): Promise<Outcome> {
-  agent = await fakeAgent(answers);
-  const result = await agent.run(['ps', ...args], { ...options, env: { ...drawn, ...options.env } });
+  agent = await fakeAgent(routes);
+  const result = await agent.run(['ps', ...args], { ...options, env: { ...utf8Locale, ...options.env } });
   // The port differs in each test.
   return { ...result, stdout: result.stdout.replaceAll(agent.address, '127.0.0.1:8500') };
 }
-const sample = answersOf(sampleContainers, { events: sampleEvents });
-const of = (...containers: readonly SampleContainer[]) => answersOf(containers);
+const sample = sampleRoutes(sampleContainers, { events: sampleEvents });
+const of = (...containers: readonly SampleContainer[]) => sampleRoutes(containers);
 
 describe('the host view', () => {
   test('shows a summary and a table with problems first and then the newest rows', async () => {
@@ -95,7 +95,7 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
 
   test('exits with code 0 when all pass, and lists a service that has no container', async () => {
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '', Tags: [] };
-    const { exit, stdout } = await ps(answersOf([], { own: [own] }));
+    const { exit, stdout } = await ps(sampleRoutes([], { own: [own] }));
     expect(exit).toBe(0);
     expect(stdout).toContain('               22 (● git      192.0.2.10:22  passing\n');
   });
@@ -110,8 +110,8 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
 
   test('reports an unreachable Docker engine', async () => {
     const engine = { name: 'unix:///run/docker.sock', state: 'down', lastError: 'connect ENOENT' };
-    const silent = { json: { engines: [{ status: { engine }, containers: [], error: 'connect ENOENT' }] } };
-    const { stdout } = await ps({ ...sample, 'GET /v1/agent/registrator': silent });
+    const engineDown = { json: { engines: [{ status: { engine }, containers: [], error: 'connect ENOENT' }] } };
+    const { stdout } = await ps({ ...sample, 'GET /v1/agent/registrator': engineDown });
     expect(stdout).toContain('\nDocker does not answer at unix:///run/docker.sock: connect ENOENT\n');
   });
 });
@@ -248,11 +248,11 @@ test('JSON output has the same rows', async () => {
 });
 
 test('an unreachable agent or denied access exits with code 2, and a denial names the required rule', async () => {
-  const refused = await ps({ ...sample, 'GET /v1/agent/self': { status: 403, text: 'Permission denied' } });
-  expect(refused.exit).toBe(2);
-  expect(refused.stderr).toContain('403 (Permission denied)\nA token may see this with the rule: agent_prefix ""');
-  const nobody = await ps(sample, ['-http-addr=127.0.0.1:1']);
-  expect(nobody).toMatchObject({ exit: 2, stdout: '' });
-  expect(nobody.stderr).toContain('connection refused');
+  const denied = await ps({ ...sample, 'GET /v1/agent/self': { status: 403, text: 'Permission denied' } });
+  expect(denied.exit).toBe(2);
+  expect(denied.stderr).toContain('403 (Permission denied)\nA token may see this with the rule: agent_prefix ""');
+  const unreachable = await ps(sample, ['-http-addr=127.0.0.1:1']);
+  expect(unreachable).toMatchObject({ exit: 2, stdout: '' });
+  expect(unreachable.stderr).toContain('connection refused');
   expect((await ps(sample, ['-frob'])).exit).toBe(2);
 });

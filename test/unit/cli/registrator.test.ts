@@ -11,7 +11,7 @@ afterEach(async () => {
 });
 
 /** An address at which no agent listens. */
-const nobody = 'unix:///nonexistent/agent.sock';
+const missingAgentAddress = 'unix:///nonexistent/agent.sock';
 
 async function fakeEngine(): Promise<string> {
   const engine = await startFakeEngine();
@@ -42,11 +42,11 @@ describe('registrator', () => {
       { env: { DOCKER_HOST: await fakeEngine() }, onReady: (callback) => (interrupt = callback) },
     );
     expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' });
-    const [registration] = agent.asked.filter(({ url }) => url.startsWith('/v1/agent/service/register'));
+    const [registration] = agent.requests.filter(({ url }) => url.startsWith('/v1/agent/service/register'));
     const body = JSON.parse(registration!.body) as Record<string, unknown>;
     expect(body).toMatchObject({ ID: 'h:web1:80', Name: 'shop', Address: '10.0.0.1', Port: 8080 });
     expect(body['Tags']).toEqual(['blue', 'all']);
-    expect(agent.asked.filter(({ url }) => url.includes('deregister'))).toEqual([]);
+    expect(agent.requests.filter(({ url }) => url.includes('deregister'))).toEqual([]);
   });
 
   test('-version needs no other arguments', async () => {
@@ -98,7 +98,7 @@ describe('registrator', () => {
     );
     expect(exit).toBe(1);
     expect(stderr).toContain('Unexpected response code: 500 (No known Consul servers)');
-    expect(agent.asked).toHaveLength(3);
+    expect(agent.requests).toHaveLength(3);
   });
 });
 
@@ -130,7 +130,7 @@ describe('registrator explain', () => {
 
 describe('registrator explain with a running agent', () => {
   const settings = { ...registratorConfig({}, false, () => 0), internal: true, nameFrom: 'orchestrator' };
-  const told = {
+  const explanation = {
     name: 'web1',
     id: 'c0ffee',
     image: 'acme/web:1',
@@ -145,15 +145,15 @@ describe('registrator explain with a running agent', () => {
     status: { engine: { name: 'unix:///docker.sock' } },
     containers,
   });
-  async function agentWith(answers: Parameters<typeof fakeAgent>[0]): Promise<FakeAgent> {
-    const agent = await fakeAgent(answers);
+  async function agentWith(routes: Parameters<typeof fakeAgent>[0]): Promise<FakeAgent> {
+    const agent = await fakeAgent(routes);
     closers.push(() => agent.close());
     return agent;
   }
 
   test("uses the agent's settings instead of the command line defaults", async () => {
     const agent = await agentWith({
-      'GET /v1/agent/registrator/web1': { json: { settings, hostAddress: {}, engines: [engineOf(told)] } },
+      'GET /v1/agent/registrator/web1': { json: { settings, hostAddress: {}, engines: [engineOf(explanation)] } },
     });
     // The engine is unreachable, so all data must come from the agent.
     const env = { DOCKER_HOST: 'unix:///nonexistent/docker.sock' };
@@ -168,7 +168,7 @@ describe('registrator explain with a running agent', () => {
       engine: 'unix:///docker.sock',
       containers: [{ name: 'web1', services: [{ address: '172.17.0.2', port: 80 }] }],
     });
-    expect(agent.asked.at(-1)!.headers['x-consul-token']).toBe('t');
+    expect(agent.requests.at(-1)!.headers['x-consul-token']).toBe('t');
   });
 
   test.each<[string, Parameters<typeof fakeAgent>[0], string]>([
@@ -183,8 +183,8 @@ describe('registrator explain with a running agent', () => {
       { 'GET /v1/agent/registrator/web1': { status: 403, text: 'Permission denied' } },
       'refuses to tell: Permission denied',
     ],
-  ])('computes the result locally and states why when the agent %s', async (_title, answers, because) => {
-    const agent = await agentWith(answers);
+  ])('computes the result locally and states why when the agent %s', async (_title, routes, because) => {
+    const agent = await agentWith(routes);
     const env = { DOCKER_HOST: await fakeEngine() };
     const { exit, stdout } = await agent.run(['registrator', 'explain', 'web1'], { env });
     expect(exit).toBe(0);
@@ -195,14 +195,14 @@ describe('registrator explain with a running agent', () => {
   });
 
   test('computes the result locally without an agent or when registrator flags are given', async () => {
-    const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: nobody };
+    const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: missingAgentAddress };
     expect((await run(['registrator', 'explain', 'web1'], { env })).stdout).toContain('no agent answers at unix://');
     const agent = await agentWith({});
     const { stdout } = await agent.run(['registrator', 'explain', '-internal', 'web1'], {
       env: { DOCKER_HOST: env.DOCKER_HOST },
     });
     expect(stdout).toContain('(asked with -internal)');
-    expect(agent.asked).toEqual([]);
+    expect(agent.requests).toEqual([]);
   });
 
   test("a container that is unknown to the agent gives an error with the agent's address", async () => {
@@ -216,7 +216,7 @@ describe('registrator explain with a running agent', () => {
 
 describe('doctor', () => {
   test('prints the report as text or JSON', async () => {
-    const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: nobody };
+    const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: missingAgentAddress };
     const pretty = await run(['doctor', '-metadata=never', '-advertise=10.0.0.1'], { env });
     expect(pretty.exit).toBe(0);
     expect(pretty.stdout).toContain('10.0.0.1');
@@ -242,7 +242,7 @@ describe('doctor', () => {
 
   test('rejects an invalid DOCKER_HOST', async () => {
     const { exit, stderr } = await run(['doctor'], {
-      env: { DOCKER_HOST: '/run/docker.sock', CONSUL_HTTP_ADDR: nobody },
+      env: { DOCKER_HOST: '/run/docker.sock', CONSUL_HTTP_ADDR: missingAgentAddress },
     });
     expect({ exit, stderr }).toEqual({ exit: 1, stderr: 'unable to parse docker host `/run/docker.sock`\n' });
   });

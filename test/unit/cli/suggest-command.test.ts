@@ -22,8 +22,8 @@ test.each([
   ['zzz', undefined],
   ['kw', 'kv'],
   ['k', undefined],
-])('the suggestion for %s is %s', (word, meant) => {
-  expect(suggestion(word, ['kv', 'members', 'monitor'])).toBe(meant);
+])('the suggestion for %s is %s', (word, expected) => {
+  expect(suggestion(word, ['kv', 'members', 'monitor'])).toBe(expected);
 });
 
 test('the suggestion is printed after the command list and does not change the exit code', async () => {

@@ -1,38 +1,38 @@
 // Tests the rendering and key handling of `top` without a terminal.
 import { describe, expect, test } from 'vitest';
-import { hostOf, marksFor, write } from '../../../src/cli/host-view/index.ts';
+import { hostOf, glyphsFor, toAnsi } from '../../../src/cli/host-view/index.ts';
 import {
   drawScreen,
-  firstState,
-  keysOf,
-  Painter,
-  press,
-  scrolled,
+  initialState,
+  parseKeys,
+  ScreenDiffer,
+  handleKey,
+  clampScroll,
   type TopState,
   withCluster,
   withHost,
 } from '../../../src/cli/top/index.ts';
 import type { HealthCheck } from '../../../src/model/index.ts';
-import { now, type SampleContainer, sampleAnswers, sampleContainers, sampleEvents } from './host-sample.ts';
+import { now, type SampleContainer, sampleResponses, sampleContainers, sampleEvents } from './host-sample.ts';
 
 const hostWith = (containers: readonly SampleContainer[]) =>
-  hostOf(sampleAnswers(containers, { events: sampleEvents }), 'http://127.0.0.1:8500');
+  hostOf(sampleResponses(containers, { events: sampleEvents }), 'http://127.0.0.1:8500');
 const host = hostWith(sampleContainers);
-const narrow = { columns: 80, rows: 24, marks: marksFor({ LANG: 'C.UTF-8' }), nowMs: now };
+const narrow = { columns: 80, rows: 24, glyphs: glyphsFor({ LANG: 'C.UTF-8' }), nowMs: now };
 
-const shown = (state: TopState, options = narrow): string =>
+const render = (state: TopState, options = narrow): string =>
   drawScreen(state, options)
-    .map((line) => `${write(line, false)}\n`)
+    .map((line) => `${toAnsi(line, false)}\n`)
     .join('');
 /** Returns the state after these keys and the action of the last one. */
-function typed(state: TopState, ...keys: readonly string[]): ReturnType<typeof press> {
-  return keys.reduce((before: ReturnType<typeof press>, key) => press(before.state, key), { state });
+function pressKeys(state: TopState, ...keys: readonly string[]): ReturnType<typeof handleKey> {
+  return keys.reduce((before: ReturnType<typeof handleKey>, key) => handleKey(before.state, key), { state });
 }
-const after = (...keys: readonly string[]): TopState => typed(firstState(host), ...keys).state;
+const after = (...keys: readonly string[]): TopState => pressKeys(initialState(host), ...keys).state;
 
 describe('the screen', () => {
   test('shows the list with the details of the selected row below it', () => {
-    expect(`\n${shown(firstState(host))}`).toBe(`
+    expect(`\n${render(initialState(host))}`).toBe(`
 host-1   1 critical, 1 not registered, 3 passing                  live  14:45:40
 
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH
@@ -61,7 +61,7 @@ j k move   enter why   l what happened   d dig   c curl   / find   ? keys   q
   });
 
   test('shows the details beside the list at a width of 140 cells or more', () => {
-    expect(`\n${shown(after('j'), { ...narrow, columns: 140, rows: 14 })}`).toBe(`
+    expect(`\n${render(after('j'), { ...narrow, columns: 140, rows: 14 })}`).toBe(`
 host-1   1 service is critical and 1 port is not registered. The other 3 pass.                                                live  14:45:40
 ──────────────────┬──────────────────────────────────────────────────────────────┬──────────────────────────────────────────────────────────
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH                           │ worker is not registered: port 9000/tcp is not published
@@ -91,10 +91,10 @@ j k move   enter open   l what happened   d copy dig   c copy curl   e copy comp
       ...sampleContainers[index % 4]!,
       name: `name-${index}`,
     }));
-    for (const state of [host, hostWith(many), hostWith([])].map(firstState)) {
+    for (const state of [host, hostWith(many), hostWith([])].map(initialState)) {
       for (const keys of [[], ['l'], ['?'], ['enter'], ['l', 'enter'], ['/', 'x'], ['end'], ['d']]) {
-        const lines = drawScreen(typed(state, ...keys).state, { ...narrow, columns, rows }).map((line) =>
-          write(line, false),
+        const lines = drawScreen(pressKeys(state, ...keys).state, { ...narrow, columns, rows }).map((line) =>
+          toAnsi(line, false),
         );
         expect(lines).toHaveLength(rows);
         expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(columns);
@@ -107,25 +107,28 @@ j k move   enter open   l what happened   d copy dig   c copy curl   e copy comp
       Array.from({ length: 200 }, (_, index) => ({ name: `name-${index}`, services: [{ name: `s-${index}` }] })),
     );
     for (const keys of [['end'], ['page down', 'page down'], ['end', 'k', 'k', 'k'], ['end', 'home']]) {
-      expect(shown(typed(firstState(many), ...keys).state)).toMatch(/^> +name-\d+/m);
+      expect(render(pressKeys(initialState(many), ...keys).state)).toMatch(/^> +name-\d+/m);
     }
   });
 
   test('shows since when the agent has been unreachable and keeps the last data', () => {
-    const lost = { ...firstState(host), lost: { sinceMs: now - 5_000, isRefusal: false } };
-    expect(shown(lost)).toContain('No answer since 14:45:35\n');
-    expect(shown(lost)).toContain('(◆ web ');
-    expect(shown(withHost(lost, host))).toContain('live  14:45:40\n');
+    const lost = { ...initialState(host), failure: { sinceMs: now - 5_000, isDenied: false } };
+    expect(render(lost)).toContain('No answer since 14:45:35\n');
+    expect(render(lost)).toContain('(◆ web ');
+    expect(render(withHost(lost, host))).toContain('live  14:45:40\n');
   });
 
   test('reports an unreachable Docker engine', () => {
-    const silent = { ...hostWith([]), silent: ['Docker does not answer at unix:///run/docker.sock: connect ENOENT'] };
-    expect(shown(firstState(silent))).toMatch(/^host-1.*\nDocker does not answer at unix:.* ENOENT\n/);
-    expect(shown(firstState(silent))).not.toContain('docker run');
+    const engineDown = {
+      ...hostWith([]),
+      engineErrors: ['Docker does not answer at unix:///run/docker.sock: connect ENOENT'],
+    };
+    expect(render(initialState(engineDown))).toMatch(/^host-1.*\nDocker does not answer at unix:.* ENOENT\n/);
+    expect(render(initialState(engineDown))).not.toContain('docker run');
   });
 
   test('suggests a first container when there is none', () => {
-    expect(shown(firstState(hostWith([])))).toContain('docker run -d --name hello -p 8080:80 nginx');
+    expect(render(initialState(hostWith([])))).toContain('docker run -d --name hello -p 8080:80 nginx');
   });
 });
 
@@ -141,32 +144,32 @@ describe('keys', () => {
 
   test('Enter opens the details full screen, where j and k scroll within the content', () => {
     const small = { ...narrow, rows: 8 };
-    let { state } = typed(firstState(host), 'enter');
-    expect(shown(state, small)).toMatch(/^host-1.*\n\nweb is critical since/);
-    for (let times = 0; times < 99; times++) state = scrolled(press(state, 'j').state, small);
-    expect(shown(state, small)).toContain("\ncurl '127.0.0.1:8500/v1/health/service/web?passing'\nj k scroll");
-    state = scrolled(press(state, 'k').state, small);
-    expect(shown(state, small)).toContain('\ndig @127.0.0.1 -p 8600 web.service.consul SRV\nj k scroll');
-    expect(shown(press(state, 'enter').state)).toContain('CONTAINER');
+    let { state } = pressKeys(initialState(host), 'enter');
+    expect(render(state, small)).toMatch(/^host-1.*\n\nweb is critical since/);
+    for (let times = 0; times < 99; times++) state = clampScroll(handleKey(state, 'j').state, small);
+    expect(render(state, small)).toContain("\ncurl '127.0.0.1:8500/v1/health/service/web?passing'\nj k scroll");
+    state = clampScroll(handleKey(state, 'k').state, small);
+    expect(render(state, small)).toContain('\ndig @127.0.0.1 -p 8600 web.service.consul SRV\nj k scroll');
+    expect(render(handleKey(state, 'enter').state)).toContain('CONTAINER');
   });
 
   test('l shows the events, newest first', () => {
-    expect(shown(after('l'))).toContain(`
+    expect(render(after('l'))).toContain(`
 14:41:34  shop  web went from passing to critical
 14:41:20    db  started from postgres:16
 `);
-    expect(shown(after('l', 'l'))).toContain('web is critical since');
+    expect(render(after('l', 'l'))).toContain('web is critical since');
   });
 
   test('/ filters the rows and Esc clears the filter', () => {
     const found = after('/', ...Array.from('public 443'));
-    expect(shown(found)).toContain('>      edge   443 (● edge-443');
-    expect(shown(found)).not.toMatch(/edge-80|left out/);
-    expect(shown(found)).toContain('\n/public 443_   enter keep   esc all\n');
-    expect(shown(typed(found, 'enter').state)).toContain('/public 443  1 of 5, esc for all');
-    expect(shown(typed(found, 'enter', 'esc').state)).toContain('edge-80');
+    expect(render(found)).toContain('>      edge   443 (● edge-443');
+    expect(render(found)).not.toMatch(/edge-80|left out/);
+    expect(render(found)).toContain('\n/public 443_   enter keep   esc all\n');
+    expect(render(pressKeys(found, 'enter').state)).toContain('/public 443  1 of 5, esc for all');
+    expect(render(pressKeys(found, 'enter', 'esc').state)).toContain('edge-80');
     expect(after('/', 'a', '\u001b', 'up', 'backspace', 'b').filter).toBe('b');
-    expect(typed(found, 'q').deed).toBeUndefined();
+    expect(pressKeys(found, 'q').action).toBeUndefined();
   });
 
   test.each([
@@ -175,25 +178,25 @@ describe('keys', () => {
     ['e', ['j'], 'services:\n  worker:\n    ports: ["9000:9000"]'],
     ['e', ['j', 'j'], '--label SERVICE_NAME=mailer'],
   ])('%s copies the expected text after the keys %j', (key, before, text) => {
-    const { state, deed } = typed(firstState(host), ...before, key);
-    expect(deed).toEqual({ what: 'copy', text });
-    expect(shown(state)).toContain(`\nCopied: ${text.replaceAll(/\n */g, ' ')}\n`);
-    expect(shown(press(state, 'x').state)).not.toContain('Copied');
+    const { state, action } = pressKeys(initialState(host), ...before, key);
+    expect(action).toEqual({ what: 'copy', text });
+    expect(render(state)).toContain(`\nCopied: ${text.replaceAll(/\n */g, ' ')}\n`);
+    expect(render(handleKey(state, 'x').state)).not.toContain('Copied');
   });
 
   test('an unregistered row has no query to copy', () => {
-    const { state, deed } = typed(firstState(host), 'j', 'd');
-    expect(deed).toBeUndefined();
-    expect(shown(state)).toContain('\nIt is no registered service, so there is nothing to ask\n');
+    const { state, action } = pressKeys(initialState(host), 'j', 'd');
+    expect(action).toBeUndefined();
+    expect(render(state)).toContain('\nIt is no registered service, so there is nothing to ask\n');
   });
 
   test('q quits, and Ctrl-C also quits while a filter is being typed', () => {
-    expect(typed(firstState(host), 'q').deed).toEqual({ what: 'quit' });
-    expect(typed(firstState(host), '/', 'interrupt').deed).toEqual({ what: 'quit' });
+    expect(pressKeys(initialState(host), 'q').action).toEqual({ what: 'quit' });
+    expect(pressKeys(initialState(host), '/', 'interrupt').action).toEqual({ what: 'quit' });
   });
 
   test('terminal input is decoded into key names', () => {
-    expect(keysOf('j\u001b[A\u001bOB\u001b[6~\r\u001b\u0003é\u007f')).toEqual([
+    expect(parseKeys('j\u001b[A\u001bOB\u001b[6~\r\u001b\u0003é\u007f')).toEqual([
       'j',
       'up',
       'down',
@@ -205,21 +208,28 @@ describe('keys', () => {
       'backspace',
     ]);
     // Unknown sequences, such as Ctrl-Right, are dropped.
-    expect(keysOf('\u001b[1;5Cq')).toEqual(['q']);
+    expect(parseKeys('\u001b[1;5Cq')).toEqual(['q']);
   });
 });
 
 describe('the cluster lists', () => {
-  const whole = { Critical: 0, Warning: 0 };
+  const healthyCounts = { Critical: 0, Warning: 0 };
   const cluster = {
     services: [
-      { ...whole, Name: 'git', Instances: 1, Nodes: 1, Tags: [] },
-      { ...whole, Name: 'web', Instances: 3, Nodes: 2, Tags: ['v2', 'public'], Critical: 1 },
+      { ...healthyCounts, Name: 'git', Instances: 1, Nodes: 1, Tags: [] },
+      { ...healthyCounts, Name: 'web', Instances: 3, Nodes: 2, Tags: ['v2', 'public'], Critical: 1 },
     ],
     nodes: [
-      { ...whole, Node: 'host-1', Address: '192.0.2.10', Instances: 3, Services: ['git', 'web'], ServiceCount: 2 },
       {
-        ...whole,
+        ...healthyCounts,
+        Node: 'host-1',
+        Address: '192.0.2.10',
+        Instances: 3,
+        Services: ['git', 'web'],
+        ServiceCount: 2,
+      },
+      {
+        ...healthyCounts,
         Node: 'host-2',
         Address: '192.0.2.11',
         Instances: 1,
@@ -228,7 +238,7 @@ describe('the cluster lists', () => {
         Critical: 1,
       },
     ],
-    trouble: [
+    failingChecks: [
       { Node: 'host-2', ServiceName: 'web', Status: 'critical', Output: 'no database', Type: 'ttl' } as HealthCheck,
     ],
   };
@@ -236,7 +246,7 @@ describe('the cluster lists', () => {
   const small = { ...narrow, rows: 14 };
 
   test('s lists the services with problems first', () => {
-    expect(`\n${shown(services, small)}`).toBe(`
+    expect(`\n${render(services, small)}`).toBe(`
 dc1   2 services: 1 critical, 1 passing                           live  14:45:40
 
      INSTANCES │  SERVICE  HEALTH           TAGS
@@ -255,7 +265,7 @@ j k move   enter why   d dig   c curl   s services   n nodes   esc this host   q
   });
 
   test('n lists the nodes', () => {
-    expect(shown(typed(services, 'n').state, small)).toContain(`
+    expect(render(pressKeys(services, 'n').state, small)).toContain(`
     NODE │  ADDRESS     HEALTH    SERVICES
 > host-2 (◆ 192.0.2.11  critical  web
   host-1 (● 192.0.2.10  passing   git and web
@@ -263,20 +273,20 @@ j k move   enter why   d dig   c curl   s services   n nodes   esc this host   q
   });
 
   test('Esc or the same key returns to the host list', () => {
-    for (const key of ['esc', 's']) expect(typed(services, key).state.list).toBe('host');
+    for (const key of ['esc', 's']) expect(pressKeys(services, key).state.list).toBe('host');
   });
 
   test('an agent without cluster lists shows a note instead', () => {
-    expect(shown(withCluster(after('s'), undefined))).toContain('(◆ web ');
-    expect(shown(withCluster(after('s'), undefined))).toContain('\nThis agent has no lists of its cluster\n');
+    expect(render(withCluster(after('s'), undefined))).toContain('(◆ web ');
+    expect(render(withCluster(after('s'), undefined))).toContain('\nThis agent has no lists of its cluster\n');
   });
 });
 
 test('only changed lines are redrawn', () => {
-  const painter = new Painter();
+  const painter = new ScreenDiffer();
   expect(painter.paint(['a', 'b', 'c'])).toBe('\u001b[1;1H\u001b[Ka\u001b[2;1H\u001b[Kb\u001b[3;1H\u001b[Kc');
   expect(painter.paint(['a', 'B', 'c'])).toBe('\u001b[2;1H\u001b[KB');
   expect(painter.paint(['a', 'B', 'c'])).toBe('');
-  painter.forget();
+  painter.clear();
   expect(painter.paint(['a', 'B', 'c'])).toContain('\u001b[1;1H\u001b[Ka');
 });

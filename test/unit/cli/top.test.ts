@@ -3,13 +3,13 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { Terminal, TerminalEvents } from '../../../src/interfaces/index.ts';
 import { Screen } from '../../helpers/screen.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { answersOf, type SampleContainer, sampleContainers } from './host-sample.ts';
-import { type Answer, fakeAgent, type FakeAgent, type Outcome, run } from './in-process.ts';
+import { sampleRoutes, type SampleContainer, sampleContainers } from './host-sample.ts';
+import { type FakeResponse, fakeAgent, type FakeAgent, type Outcome, run } from './in-process.ts';
 
 const summary = 'GET /v1/internal/ui/summary';
 const inState = (state: string): string => `GET /v1/health/state/${state}`;
 const far = { Name: 'far-away', Instances: 2, Nodes: 2, Tags: [], Critical: 0, Warning: 0 };
-const clusterAnswers: Readonly<Record<string, Answer>> = {
+const clusterRoutes: Readonly<Record<string, FakeResponse>> = {
   [summary]: { json: { Services: [far], Nodes: [] } },
   [inState('critical')]: { json: [] },
   [inState('warning')]: { json: [] },
@@ -18,38 +18,38 @@ const clusterAnswers: Readonly<Record<string, Answer>> = {
 /** A fake agent that releases blocking queries when its host changes, and drops connections while it is down. */
 class ChangingAgent {
   isDown = false;
-  #answers: Readonly<Record<string, Answer>>;
+  #routes: Readonly<Record<string, FakeResponse>>;
   #index = 1;
   #waiting: (() => void)[] = [];
   #agent: FakeAgent | undefined;
 
   constructor(containers: readonly SampleContainer[]) {
-    this.#answers = answersOf(containers);
+    this.#routes = sampleRoutes(containers);
   }
 
   async start(): Promise<FakeAgent> {
-    const answer =
-      (path: string): Answer =>
-      (asked, response) => {
+    const routeFor =
+      (path: string): FakeResponse =>
+      (requests, response) => {
         const reply = (): void => {
           if (this.isDown) response.destroy();
           else {
-            const found = (this.#answers[path] ?? clusterAnswers[path]) as { readonly json: unknown };
+            const found = (this.#routes[path] ?? clusterRoutes[path]) as { readonly json: unknown };
             response.setHeader('X-Consul-Index', this.#index);
             response.end(JSON.stringify(found.json));
           }
         };
-        if (!this.isDown && asked.url.includes(`index=${this.#index}&`)) this.#waiting.push(reply);
+        if (!this.isDown && requests.url.includes(`index=${this.#index}&`)) this.#waiting.push(reply);
         else reply();
       };
-    const paths = Object.keys(this.#answers).concat(summary, inState('critical'), inState('warning'));
-    this.#agent = await fakeAgent(Object.fromEntries(paths.map((path) => [path, answer(path)])));
+    const paths = Object.keys(this.#routes).concat(summary, inState('critical'), inState('warning'));
+    this.#agent = await fakeAgent(Object.fromEntries(paths.map((path) => [path, routeFor(path)])));
     return this.#agent;
   }
 
   change(containers: readonly SampleContainer[], isDown = false): void {
     this.isDown = isDown;
-    this.#answers = answersOf(containers);
+    this.#routes = sampleRoutes(containers);
     this.#index++;
     for (const reply of this.#waiting.splice(0)) reply();
   }
@@ -66,21 +66,21 @@ interface Session {
   readonly screen: Screen;
   readonly events: TerminalEvents;
   readonly outcome: Promise<Outcome>;
-  readonly asked: FakeAgent['asked'];
-  isGivenBack: boolean;
+  readonly asked: FakeAgent['requests'];
+  isRestored: boolean;
 }
 
 async function start(): Promise<Session> {
   agent = new ChangingAgent(sampleContainers);
-  const { address, asked } = await agent.start();
+  const { address, requests } = await agent.start();
   const screen = new Screen();
-  screen.isOther = true;
-  const session: { -readonly [K in keyof Session]?: Session[K] } = { screen, asked, isGivenBack: false };
+  screen.isAlternate = true;
+  const session: { -readonly [K in keyof Session]?: Session[K] } = { screen, asked: requests, isRestored: false };
   const terminal: Terminal = {
     size: () => ({ columns: 80, rows: 24 }),
     takeOver(events) {
       session.events = events;
-      return { write: (text) => screen.write(text), giveBack: () => (session.isGivenBack = true) };
+      return { write: (text) => screen.write(text), giveBack: () => (session.isRestored = true) };
     },
   };
   const env = { LANG: 'C.UTF-8', CONSUL_HTTP_ADDR: address };
@@ -100,20 +100,21 @@ describe('top', () => {
     expect(screen.clipboard).toMatch(/^dig @127\.0\.0\.1 .* fresh\.service\.consul SRV$/);
     events.onInput('q');
     expect(await outcome).toEqual({ exit: 0, stdout: '', stderr: '' });
-    expect(session.isGivenBack).toBe(true);
+    expect(session.isRestored).toBe(true);
   });
 
   test('queries the cluster only while a cluster list is shown', async () => {
-    const { screen, events, outcome, asked } = await start();
-    const questions = (): number => asked.filter(({ url }) => url.startsWith('/v1/internal/ui/summary')).length;
-    expect(questions()).toBe(0);
+    const { screen, events, outcome, asked: requests } = await start();
+    const summaryRequestCount = (): number =>
+      requests.filter(({ url }) => url.startsWith('/v1/internal/ui/summary')).length;
+    expect(summaryRequestCount()).toBe(0);
     events.onInput('s');
     await waitUntil('the services', () => screen.text.includes('2 on 2 nodes (● far-away'));
     events.onInput('\u001b');
     expect(screen.text).toContain('(◆ web');
     events.onInput('q');
     await outcome;
-    expect(questions()).toBeGreaterThan(0);
+    expect(summaryRequestCount()).toBeGreaterThan(0);
   });
 
   test('reports an unreachable agent and reconnects automatically', async () => {

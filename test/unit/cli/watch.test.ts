@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http';
 import { expect, test } from 'vitest';
 import { fakeAgent } from './in-process.ts';
 
-const answers = {
+const routes = {
   'GET /v1/agent/self': { json: {} },
   'GET /v1/catalog/services': (_: unknown, response: ServerResponse) =>
     void response.setHeader('X-Consul-Index', '7').end('{"web":["a"],"api":[]}'),
@@ -14,7 +14,7 @@ test.each([
   [['kill -9 $$'], '', 'signal: killed'],
   [['-shell=false', '/bin/false'], '', 'exit status 1'],
 ])('a failing child ends the watch: %j', async (words, stdout, how) => {
-  const agent = await fakeAgent(answers);
+  const agent = await fakeAgent(routes);
   try {
     expect(await agent.run(['watch', '-type=services', ...words])).toEqual({
       exit: 1,

@@ -267,9 +267,9 @@ describe('the regular expression budget', () => {
 
   test('aborts a filter with 200 worst-case patterns, and is reset by renew', () => {
     const filter = compileFilter(worst, healthCheckFilterFields);
-    const refusal = /take too long on so many records/;
-    expect(() => filter(record)).toThrow(refusal);
-    expect(() => filter({ Output: 'x' })).toThrow(refusal);
+    const budgetError = /take too long on so many records/;
+    expect(() => filter(record)).toThrow(budgetError);
+    expect(() => filter({ Output: 'x' })).toThrow(budgetError);
     filter.renew();
     expect(filter({ Output: 'x' })).toBe(false);
   });

@@ -11,14 +11,14 @@ import {
   parseHclOrJson,
   parseJsonFile,
   parseYamlFile,
-  TextPlaces,
+  SourcePositions,
   YamlFileError,
 } from '../../../src/codec/index.ts';
 import { parseTemplate, TemplateError } from '../../../src/registrator/labels/go-template.ts';
 import { parseSelectorTerm, splitSelectorFlag } from '../../../src/registrator/labels/selector.ts';
 import { splitWords } from '../../../src/registrator/labels/shell-words.ts';
 
-const marks = [
+const punctuation = [
   '{',
   '}',
   '[',
@@ -40,7 +40,7 @@ const marks = [
   '*a',
   '!',
 ];
-const pieces = [
+const fragments = [
   'a',
   'é😀',
   '\ud800',
@@ -59,15 +59,15 @@ const pieces = [
 ];
 const templates = ['{{', '}}', '${', '.Name', 'if ', 'end', 'range ', 'index ', 'name.full', '10s', 'µs', ' in (b)'];
 const texts = fc
-  .array(fc.constantFrom(...marks, ...pieces, ...templates), { maxLength: 20 })
+  .array(fc.constantFrom(...punctuation, ...fragments, ...templates), { maxLength: 20 })
   .map((words) => words.join(''));
 
 const sample = { Name: '/web', Config: { Labels: { a: 'b' } } };
-const readers: readonly [string, (text: string) => unknown, readonly (new (...args: never[]) => Error)[]][] = [
-  ['HCL', (text) => parseHclOrJson(text, { places: new TextPlaces() }), [HclError, GoJsonError]],
-  ['JSON in HCL', (text) => parseHclOrJson(`{${text}`, { places: new TextPlaces() }), [HclError, GoJsonError]],
-  ['JSON', (text) => parseJsonFile(text, { places: new TextPlaces() }), [GoJsonError]],
-  ['YAML', (text) => parseYamlFile(text, new TextPlaces()), [YamlFileError]],
+const parsers: readonly [string, (text: string) => unknown, readonly (new (...args: never[]) => Error)[]][] = [
+  ['HCL', (text) => parseHclOrJson(text, { positions: new SourcePositions() }), [HclError, GoJsonError]],
+  ['JSON in HCL', (text) => parseHclOrJson(`{${text}`, { positions: new SourcePositions() }), [HclError, GoJsonError]],
+  ['JSON', (text) => parseJsonFile(text, { positions: new SourcePositions() }), [GoJsonError]],
+  ['YAML', (text) => parseYamlFile(text, new SourcePositions()), [YamlFileError]],
   ['durations', parseGoDuration, [GoDurationError]],
   ['container templates', (text) => parseTemplate(text, sample), [TemplateError]],
   ['query templates', compileHil, [HilError]],
@@ -75,7 +75,7 @@ const readers: readonly [string, (text: string) => unknown, readonly (new (...ar
   ['words', splitWords, []],
 ];
 
-test.each(readers)('the parser for %s throws only its own errors on random input', (_, read, errors) => {
+test.each(parsers)('the parser for %s throws only its own errors on random input', (_, read, errors) => {
   fc.assert(
     fc.property(texts, (text) => {
       try {
@@ -88,7 +88,7 @@ test.each(readers)('the parser for %s throws only its own errors on random input
   );
 });
 
-test.each(readers)('the parser for %s throws only its own errors on deeply nested input', (_, read, errors) => {
+test.each(parsers)('the parser for %s throws only its own errors on deeply nested input', (_, read, errors) => {
   for (const opening of ['{', '[', '(', '{"a":', 'a {', '- ', '{{if .Name}}', '${', '!(']) {
     try {
       read(opening.repeat(50_000 / opening.length));

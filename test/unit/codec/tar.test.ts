@@ -4,13 +4,13 @@ import { array, assert, integer, property, string, stringMatching, tuple } from 
 import { describe, expect, test } from 'vitest';
 import { TarError, type TarFile, TarReader, writeTar } from '../../../src/codec/index.ts';
 
-function read(archive: Uint8Array, pieceBytes = archive.length || 1): { name: string; content: string }[] {
+function read(archive: Uint8Array, chunkBytes = archive.length || 1): { name: string; content: string }[] {
   const files: { name: string; content: Buffer[] }[] = [];
   const reader = new TarReader({
     onFile: (name) => files.push({ name, content: [] }),
     onData: (chunk) => files.at(-1)!.content.push(Buffer.from(chunk)),
   });
-  for (let at = 0; at < archive.length; at += pieceBytes) reader.push(archive.subarray(at, at + pieceBytes));
+  for (let at = 0; at < archive.length; at += chunkBytes) reader.push(archive.subarray(at, at + chunkBytes));
   reader.end();
   return files.map(({ name, content }) => ({ name, content: Buffer.concat(content).toString('latin1') }));
 }

@@ -56,17 +56,17 @@ describe('a certificate', () => {
     ['RSA', generateKeyPairSync('rsa', { modulusLength: 2048 })],
     ['a P-384 key', generateKeyPairSync('ec', { namedCurve: 'P-384' })],
   ])('is signed by a CA with %s', async (_, { privateKey, publicKey }) => {
-    const own = { ...times, commonName: 'x', signingKey: privateKey };
-    const issuer = await makeCertificate({ ...own, serial: 1n, publicKey, isAuthority: true });
-    const pem = await makeCertificate({ ...own, issuer, serial: 2n, publicKey: leaf.publicKey, isAuthority: false });
+    const common = { ...times, commonName: 'x', signingKey: privateKey };
+    const issuer = await makeCertificate({ ...common, serial: 1n, publicKey, isAuthority: true });
+    const pem = await makeCertificate({ ...common, issuer, serial: 2n, publicKey: leaf.publicKey, isAuthority: false });
     expect(new X509Certificate(pem).checkIssued(new X509Certificate(issuer))).toBe(true);
     expect(new X509Certificate(pem).verify(publicKey)).toBe(true);
   });
 
   test('cannot be signed with an unsupported key', async () => {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'secp224r1' });
-    const parts = { ...times, serial: 1n, commonName: 'x', publicKey, isAuthority: true };
-    await expect(makeCertificate({ ...parts, signingKey: privateKey })).rejects.toThrow(
+    const options = { ...times, serial: 1n, commonName: 'x', publicKey, isAuthority: true };
+    await expect(makeCertificate({ ...options, signingKey: privateKey })).rejects.toThrow(
       'keys that can sign are RSA or elliptic of 256, 384 or 521 bits, not secp224r1',
     );
   });

@@ -120,7 +120,7 @@ function isNamed(path: string, warnings: readonly string[]): boolean {
   return named.some((key) => path === key || path.startsWith(`${key}.`));
 }
 
-function isHeard({ path, settings }: Leaf, value: unknown, server: boolean): boolean {
+function hasEffect({ path, settings }: Leaf, value: unknown, server: boolean): boolean {
   try {
     const before = new Map(flat(load(settings(), server).config));
     const { config, warnings } = load(settings(value), server);
@@ -143,7 +143,7 @@ test('every setting has an effect, causes a warning or is rejected', () => {
     (leaf, i) =>
       !fulfilled.has(leaf.path) &&
       !samples[leaf.spec]!.some((value) =>
-        [leaf, second[i]!].some((each) => isHeard(each, value, true) || isHeard(each, value, false)),
+        [leaf, second[i]!].some((each) => hasEffect(each, value, true) || hasEffect(each, value, false)),
       ),
   );
   expect(silent.map(({ path }) => path)).toEqual([]);

@@ -5,13 +5,13 @@ import {
   agentFlags,
   ConfigError,
   configFormatOf,
-  debuggingConfig,
+  debugConfigSliced,
   loadConfig,
-  loadingConfig,
+  loadConfigSliced,
   logLevelProblem,
   parseFlags,
 } from '../../../src/config/index.ts';
-import { atOnce, inTurns, pieceMsMax } from '../../../src/interfaces/index.ts';
+import { runSync, runSliced, sliceMsMax } from '../../../src/interfaces/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
 
 const host: ConfigHost = {
@@ -65,10 +65,10 @@ test.each<[string, ConfigFormat, string]>([
   async (_, format, text) => {
     const input = { flags: { dev: true }, files: [{ path: 'c', text, format }], host };
     // The clock advances per reading, so a phase that does not yield counts as only one step.
-    const clock = new BusyClock(pieceMsMax / 100);
-    const { config } = await inTurns(clock, loadingConfig(input));
+    const clock = new BusyClock(sliceMsMax / 100);
+    const { config } = await runSliced(clock, loadConfigSliced(input));
     // Services are parsed, decoded, converted, validated and checked for duplicates, and so are their checks.
-    expect(clock.turns).toBeGreaterThan((6 * manyServices.length) / 100 - 5);
+    expect(clock.yields).toBeGreaterThan((6 * manyServices.length) / 100 - 5);
     expect(config).toEqual(loadConfig(input).config);
     expect(config.services).toHaveLength(manyServices.length);
   },
@@ -209,11 +209,11 @@ describe("errors use Consul's wording", () => {
       ],
       ['node_name = "a\nserver = true', '1:13: literal not terminated: a closing " is missing'],
       ['ports {\n}\n}', '3:1: unexpected token: RBRACE: there is a } too many'],
-    ].map(([text, said]): [string, string[], Record<string, string>, string] => [
+    ].map(([text, message]): [string, string[], Record<string, string>, string] => [
       `a common HCL mistake: ${text}`,
       ['-dev'],
       { 'c.hcl': text! },
-      `failed to parse c.hcl: At ${said}`,
+      `failed to parse c.hcl: At ${message}`,
     ]),
     [
       'HCL in a JSON file',
@@ -588,8 +588,8 @@ describe('the resulting config', () => {
     expect(Object.isFrozen(config.dns.soa)).toBe(true);
   });
 
-  const known = { nodeId: 'i', advertise: '10.0.0.5', advertiseWan: '192.0.2.1', tagged: { lan: '10.0.0.5' } };
-  const viewOf = (config: Config) => atOnce(debuggingConfig(config, known));
+  const detected = { nodeId: 'i', advertise: '10.0.0.5', advertiseWan: '192.0.2.1', tagged: { lan: '10.0.0.5' } };
+  const viewOf = (config: Config) => runSync(debugConfigSliced(config, detected));
 
   test("the debug config uses Consul's field names", () => {
     const view = viewOf(dev({ 'c.hcl': 'ports { https = 8501 } enable_debug = true' }));
@@ -612,8 +612,8 @@ describe('the resulting config', () => {
   test('the debug config is built in time slices', async () => {
     const services = Array.from({ length: 3_000 }, (_, at) => ({ id: `s${at}`, name: 's', port: at }));
     const clock = new BusyClock();
-    const view = await inTurns(clock, debuggingConfig(devJson({ services }), known));
-    expect(clock.turns).toBeGreaterThan(3);
+    const view = await runSliced(clock, debugConfigSliced(devJson({ services }), detected));
+    expect(clock.yields).toBeGreaterThan(3);
     expect(view['Services']).toHaveLength(services.length);
   });
 

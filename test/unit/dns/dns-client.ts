@@ -10,7 +10,7 @@ export const hasIpv6 = Object.values(networkInterfaces()).some((all = []) =>
 );
 
 /** The raw reply, or null when none came in time or the connection was closed. */
-export function askUdp(port: number, query: Buffer, waitMs: number): Promise<Buffer | null> {
+export function queryUdp(port: number, query: Buffer, waitMs: number): Promise<Buffer | null> {
   return new Promise((resolve, reject) => {
     const socket = createSocket('udp4');
     const finish = (reply: Buffer | null): void => {
@@ -43,7 +43,7 @@ export function unframed(stream: Buffer): { messages: Buffer[]; rest: Buffer } {
   return { messages, rest };
 }
 
-export function askTcp(port: number, query: Buffer, waitMs: number): Promise<Buffer | null> {
+export function queryTcp(port: number, query: Buffer, waitMs: number): Promise<Buffer | null> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1');
     let received = Buffer.alloc(0);
@@ -64,7 +64,7 @@ export function askTcp(port: number, query: Buffer, waitMs: number): Promise<Buf
   });
 }
 
-export interface ScriptedAnswer {
+export interface ScriptedResponse {
   /** With final dot, or `*`. */
   name: string;
   type?: string;
@@ -80,11 +80,11 @@ export interface ScriptedAnswer {
 export interface ScriptedRecursor {
   readonly port: number;
   /** Queries received, in order. */
-  readonly asked: { transport: 'udp' | 'tcp'; packet: Buffer }[];
+  readonly queries: { transport: 'udp' | 'tcp'; packet: Buffer }[];
   stop(): void;
 }
 
-export interface ReadRecord {
+export interface DecodedRecord {
   readonly name: string;
   readonly type: string;
   readonly ttl?: number | undefined;
@@ -92,16 +92,16 @@ export interface ReadRecord {
   readonly data?: unknown;
 }
 
-export interface ReadReply {
+export interface DecodedReply {
   readonly id: number | undefined;
   readonly code: number;
-  readonly answer: readonly ReadRecord[];
-  readonly authority: readonly ReadRecord[];
-  readonly additional: readonly ReadRecord[];
+  readonly answer: readonly DecodedRecord[];
+  readonly authority: readonly DecodedRecord[];
+  readonly additional: readonly DecodedRecord[];
 }
 
 /** Decodes a response with dns-packet as an independent decoder, dropping the EDNS record. */
-export function readReply(reply: Buffer): ReadReply {
+export function decodeReply(reply: Buffer): DecodedReply {
   const { id, flags = 0, answers = [], authorities = [], additionals = [] } = packet.decode(reply);
   return {
     id,
@@ -115,10 +115,10 @@ export function readReply(reply: Buffer): ReadReply {
 const rcodes = ['NOERROR', 'FORMERR', 'SERVFAIL', 'NXDOMAIN', 'NOTIMP', 'REFUSED'];
 
 /** Starts an upstream resolver that returns the scripted responses over UDP and TCP. */
-export async function startRecursor(answers: ScriptedAnswer[]): Promise<ScriptedRecursor> {
-  const asked: ScriptedRecursor['asked'] = [];
+export async function startRecursor(answers: ScriptedResponse[]): Promise<ScriptedRecursor> {
+  const queries: ScriptedRecursor['queries'] = [];
   const reply = (query: Buffer, transport: 'udp' | 'tcp'): Buffer | null => {
-    asked.push({ transport, packet: query });
+    queries.push({ transport, packet: query });
     const decoded = packet.decode(query);
     const question = decoded.questions![0]!;
     const name = `${question.name}.`.toLowerCase();
@@ -168,7 +168,7 @@ export async function startRecursor(answers: ScriptedAnswer[]): Promise<Scripted
   await new Promise<void>((resolve) => udp.bind(port, '127.0.0.1', resolve));
   return {
     port,
-    asked,
+    queries,
     stop() {
       udp.close();
       tcp.close();

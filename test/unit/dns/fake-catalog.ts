@@ -109,7 +109,7 @@ export class FakeCatalog implements NamedCaller {
   }
 
   /** Returns the same array for the same request until the next registration, as the real server does. */
-  #once<T>(key: string, compute: () => T[]): readonly T[] {
+  #memoize<T>(key: string, compute: () => T[]): readonly T[] {
     let found = this.#results.get(key) as readonly T[] | undefined;
     if (found === undefined) this.#results.set(key, (found = compute()));
     return found;
@@ -128,15 +128,15 @@ export class FakeCatalog implements NamedCaller {
   }
 
   #reply(method: CallName, request: unknown): unknown {
-    const answer = { ...meta, LastContact: this.lastContactNs };
+    const queryMeta = { ...meta, LastContact: this.lastContactNs };
     switch (method) {
       case 'Catalog.ListNodes':
-        return { ...answer, Nodes: this.#once('nodes', () => this.#entries().map(({ node }) => node)) };
+        return { ...queryMeta, Nodes: this.#memoize('nodes', () => this.#entries().map(({ node }) => node)) };
       case 'Catalog.NodeServices': {
         const { Node } = request as CallRequest<'Catalog.NodeServices'>;
         const entry = this.nodes.get(Node.toLowerCase());
         const NodeServices = entry ? { Node: entry.node, Services: entry.services } : null;
-        return { ...answer, NodeServices };
+        return { ...queryMeta, NodeServices };
       }
       case 'Catalog.ServiceNodes': {
         const { ServiceAddress } = request as CallRequest<'Catalog.ServiceNodes'>;
@@ -145,14 +145,17 @@ export class FakeCatalog implements NamedCaller {
             .filter(({ Address }) => Address !== '' && sameAddress(Address, ServiceAddress ?? ''))
             .map(({ Service }) => ({ Node: node.Node, ServiceName: Service })),
         );
-        return { ...answer, ServiceNodes };
+        return { ...queryMeta, ServiceNodes };
       }
       case 'Health.ServiceNodes': {
-        const asked = request as CallRequest<'Health.ServiceNodes'>;
-        return { ...answer, Nodes: this.#once(JSON.stringify(asked), () => this.#instances(asked)) };
+        const healthRequest = request as CallRequest<'Health.ServiceNodes'>;
+        return {
+          ...queryMeta,
+          Nodes: this.#memoize(JSON.stringify(healthRequest), () => this.#instances(healthRequest)),
+        };
       }
       case 'PreparedQuery.List':
-        return { ...answer, Queries: this.queries.map((Name) => ({ Name })) };
+        return { ...queryMeta, Queries: this.queries.map((Name) => ({ Name })) };
       case 'PreparedQuery.Execute':
         throw new CallError(queryNotFound);
       default:
@@ -160,11 +163,11 @@ export class FakeCatalog implements NamedCaller {
     }
   }
 
-  #instances(asked: CallRequest<'Health.ServiceNodes'>): CheckServiceNode[] {
-    const name = asked.ServiceName.toLowerCase();
-    const wanted = (service: NodeService): boolean => {
-      if (asked.Ingress) return false;
-      if (asked.Connect) {
+  #instances(healthRequest: CallRequest<'Health.ServiceNodes'>): CheckServiceNode[] {
+    const name = healthRequest.ServiceName.toLowerCase();
+    const matches = (service: NodeService): boolean => {
+      if (healthRequest.Ingress) return false;
+      if (healthRequest.Connect) {
         return service.Connect.Native
           ? service.Service.toLowerCase() === name
           : service.Kind === 'connect-proxy' && service.Proxy.DestinationServiceName?.toLowerCase() === name;
@@ -172,11 +175,12 @@ export class FakeCatalog implements NamedCaller {
       const tags = (service.Tags ?? []).map((tag) => tag.toLowerCase());
       return (
         service.Service.toLowerCase() === name &&
-        (asked.TagFilter !== true || (asked.ServiceTags ?? []).every((tag) => tags.includes(tag.toLowerCase())))
+        (healthRequest.TagFilter !== true ||
+          (healthRequest.ServiceTags ?? []).every((tag) => tags.includes(tag.toLowerCase())))
       );
     };
     return this.#entries().flatMap(({ node, services, checks }) =>
-      [...services.values()].filter(wanted).map((service) => ({
+      [...services.values()].filter(matches).map((service) => ({
         Node: node,
         Service: service,
         Checks: [...checks.values()].filter(({ ServiceID }) => ServiceID === '' || ServiceID === service.ID),

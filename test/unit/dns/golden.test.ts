@@ -13,7 +13,7 @@ import { createServer, MemoryLog } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
 import type { DnsCase, DnsRecording, DnsStep } from '../../golden/dns-recording.ts';
 import { silentLogger } from '../../helpers/logger.ts';
-import { askTcp, askUdp, type ScriptedAnswer, type ScriptedRecursor, startRecursor } from './dns-client.ts';
+import { queryTcp, queryUdp, type ScriptedResponse, type ScriptedRecursor, startRecursor } from './dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
 import { silentMetrics } from './silent-metrics.ts';
 
@@ -107,7 +107,7 @@ const backends: Readonly<Record<string, () => Backend>> = {
 };
 
 /** Returns why a case needs more than a catalog, or null if it can run here. */
-function leftOut(doc: DnsRecording, each: DnsCase): string | null {
+function skipReason(doc: DnsRecording, each: DnsCase): string | null {
   if (doc.agent.acl !== undefined) return 'tokens need an agent';
   if (doc.peers !== undefined) return 'other datacenters are not available';
   // Cases that expect an error response need no setup, so they can run.
@@ -118,7 +118,7 @@ function leftOut(doc: DnsRecording, each: DnsCase): string | null {
 
 const variants = Object.entries(backends).flatMap(([backend, create]) => docs.map((doc) => ({ doc, backend, create })));
 for (const { doc, backend, create } of variants) {
-  const cases = doc.cases.filter((each) => leftOut(doc, each) === null);
+  const cases = doc.cases.filter((each) => skipReason(doc, each) === null);
   if (cases.length === 0) continue;
   describe(`golden ${doc.name} from ${backend}`, () => {
     const catalog = create();
@@ -132,7 +132,7 @@ for (const { doc, backend, create } of variants) {
     beforeAll(async () => {
       const ports: Record<string, number> = {};
       for (const [name, { answers }] of Object.entries(doc.recursors ?? {})) {
-        const recursor = await startRecursor(answers as ScriptedAnswer[]);
+        const recursor = await startRecursor(answers as ScriptedResponse[]);
         recursors.push(recursor);
         ports[name] = recursor.port;
       }
@@ -165,7 +165,7 @@ for (const { doc, backend, create } of variants) {
       for (let i = 0; i < (each.expect.firstAnswerVaries ? 40 : 1) && firsts.size < 2; i++) {
         const query = runner.buildQuery(each.query, 0x1234 + i);
         const waitMs = each.expect.noResponse ? 150 : 4000;
-        const reply = await (each.query.proto === 'tcp' ? askTcp : askUdp)(port, query, waitMs);
+        const reply = await (each.query.proto === 'tcp' ? queryTcp : queryUdp)(port, query, waitMs);
         const message = reply === null ? null : runner.parseMessage(reply);
         if (message) {
           message.answer = message.answer.map((line) => line.replace(/( SRV \d+ \d+) 8300 /, '$1 <server-port> '));
@@ -179,9 +179,9 @@ for (const { doc, backend, create } of variants) {
 }
 
 test('only cases that need more than a catalog are skipped', () => {
-  const left = docs.flatMap((doc) => doc.cases.flatMap((each) => leftOut(doc, each) ?? []));
+  const reasons = docs.flatMap((doc) => doc.cases.flatMap((each) => skipReason(doc, each) ?? []));
   const counts = Object.fromEntries(
-    [...new Set(left)].map((reason) => [reason, left.filter((r) => r === reason).length]),
+    [...new Set(reasons)].map((reason) => [reason, reasons.filter((r) => r === reason).length]),
   );
   expect(counts).toEqual({
     'other datacenters are not available': 30,

@@ -4,7 +4,7 @@ import { recordType } from '../../../src/dns/wire/message.ts';
 import { parseName } from '../../../src/dns/wire/name.ts';
 
 const domains = domainsOf('Consul', '');
-const look = (name: string, type: number = recordType.A): unknown =>
+const parse = (name: string, type: number = recordType.A): unknown =>
   lookupOf(lookupLabels(parseName(name)), type, domains);
 const service = (name: string, tag = '', datacenter = ''): object => ({
   kind: 'service',
@@ -68,13 +68,13 @@ describe('names in the Consul zone', () => {
     ['x.0a010001.addr.consul', { kind: 'invalid' }],
     ['_web._tcp.consul', { kind: 'branch', datacenter: '' }],
   ])('%s', (name, expected) => {
-    expect(look(name)).toEqual(expected);
+    expect(parse(name)).toEqual(expected);
   });
 
   test.each([
     ['_web._tcp.consul', service('web')],
     ['_web._tcp.dc1.consul', service('web', '', 'dc1')],
   ])('%s may omit "service" in an SRV query', (name, expected) => {
-    expect(look(name, recordType.SRV)).toEqual(expected);
+    expect(parse(name, recordType.SRV)).toEqual(expected);
   });
 });

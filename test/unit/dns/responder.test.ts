@@ -11,7 +11,7 @@ import { CallError, type NamedCaller } from '../../../src/model/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { readReply } from './dns-client.ts';
+import { decodeReply } from './dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
 
 function setUp(changes: Partial<DnsOptions> = {}, dependencies: Partial<ResponderDependencies> = {}) {
@@ -39,12 +39,12 @@ function setUp(changes: Partial<DnsOptions> = {}, dependencies: Partial<Responde
   );
   const ask = async (name: string, type: number = recordType.A, transport: 'udp' | 'tcp' = 'udp') => {
     const reply = await responder.respond(query(name, type), transport, '127.0.0.1:1');
-    return reply === null ? null : readReply(reply);
+    return reply === null ? null : decodeReply(reply);
   };
   /** Queries with EDNS, as a recursive resolver does. */
   const resolve = async (name: string, type: number = recordType.A) => {
     const opt = { udpSize: 1232, data: new Uint8Array(0) };
-    return readReply((await responder.respond(query(name, type, opt), 'udp', '127.0.0.1:1'))!);
+    return decodeReply((await responder.respond(query(name, type, opt), 'udp', '127.0.0.1:1'))!);
   };
   return { catalog, responder, lines, counted, sampled, ask, resolve };
 }
@@ -200,10 +200,10 @@ describe('responses', () => {
       catalog.register({ ...web, Node: `n${i}`, Address: `10.0.0.${i}` });
     }
     const firsts = Array.from({ length: count }, () => 0);
-    const asked = 4000;
-    for (let i = 0; i < asked; i++)
+    const queryCount = 4000;
+    for (let i = 0; i < queryCount; i++)
       firsts[Number(String((await ask('web.service.consul'))!.answer[0]!.data).split('.')[3])]!++;
-    const expected = asked / count;
+    const expected = queryCount / count;
     const chiSquared = firsts.reduce((sum, n) => sum + (n - expected) ** 2 / expected, 0);
     // 19 degrees of freedom: 43.8 is exceeded once in a thousand seeds, and the seed is fixed.
     expect(chiSquared).toBeLessThan(43.8);
@@ -351,7 +351,7 @@ test('100,000 corrupt packets cause no crash and no malformed response', async (
     const reply = await responder.respond(cut, random.integer(2) === 0 ? 'udp' : 'tcp', 'c');
     if (reply === null) continue;
     replies++;
-    expect(readReply(reply).id).toBe(cut.readUInt16BE(0));
+    expect(decodeReply(reply).id).toBe(cut.readUInt16BE(0));
   }
   expect(replies).toBeGreaterThan(10_000);
 });
@@ -361,7 +361,7 @@ test('random bytes cause no crash and no malformed response', async () => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 600 }), async (bytes) => {
       const reply = await responder.respond(Buffer.from(bytes), 'udp', 'c');
-      if (reply !== null) readReply(reply);
+      if (reply !== null) decodeReply(reply);
     }),
     { numRuns: 2000 },
   );

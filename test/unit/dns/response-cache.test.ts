@@ -9,14 +9,14 @@ import { writeMessage } from '../../../src/dns/wire/message-writer.ts';
 import { recordType } from '../../../src/dns/wire/message.ts';
 import { parseName } from '../../../src/dns/wire/name.ts';
 import type { Logger } from '../../../src/interfaces/index.ts';
-import { Validity } from '../../../src/lib/index.ts';
+import { CacheGeneration } from '../../../src/lib/index.ts';
 import type { NamedCaller } from '../../../src/model/index.ts';
 import { createServer, MemoryLog } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { readReply } from './dns-client.ts';
+import { decodeReply } from './dns-client.ts';
 import { silentMetrics } from './silent-metrics.ts';
 
 const quietLogger: Logger = { ...silentLogger, wants: (level) => level !== 'debug', named: () => quietLogger };
@@ -27,8 +27,11 @@ function setUp(seed: number, changes: Partial<DnsOptions> = {}, logger = quietLo
   const clock = new VirtualClock();
   const random = new SeededRandom(seed);
   const world = { cacheEnabled: true, leads: true };
-  const validity = new Validity({ isOn: () => world.cacheEnabled, answersReads: () => world.leads });
-  const store = new StateStore(validity.clusterChanged);
+  const cacheGeneration = new CacheGeneration({
+    isEnabled: () => world.cacheEnabled,
+    canServeReads: () => world.leads,
+  });
+  const store = new StateStore(cacheGeneration.clusterChanged);
   const common = { clock, metrics: silentMetrics, store };
   const server = createServer({
     ...common,
@@ -44,29 +47,29 @@ function setUp(seed: number, changes: Partial<DnsOptions> = {}, logger = quietLo
   });
   const { caller } = server;
   const options = { ...defaultDnsOptions, nodeName: 'server', datacenter: 'dc1', ...changes };
-  const responder = (memory: Partial<ResponderDependencies>, others: SeededRandom): Responder =>
+  const responder = (cacheDeps: Partial<ResponderDependencies>, responderRandom: SeededRandom): Responder =>
     new Responder(
       {
         caller,
         clock,
-        random: others,
+        random: responderRandom,
         logger,
         metrics: silentMetrics,
         recursorClient: new RecursorClient(clock),
-        ...memory,
+        ...cacheDeps,
       },
       options,
       [],
     );
-  const remembering = responder({ validity }, random.fork());
-  const forgetful = responder({}, random.fork());
+  const cachedResponder = responder({ validity: cacheGeneration }, random.fork());
+  const uncachedResponder = responder({}, random.fork());
   let hits = 0;
   const ask = async (question: Buffer): Promise<Buffer> => {
-    const known = remembering.remembered(question);
-    if (known !== undefined) hits++;
-    return known ?? (await remembering.respond(question, 'udp', client))!;
+    const cached = cachedResponder.cached(question);
+    if (cached !== undefined) hits++;
+    return cached ?? (await cachedResponder.respond(question, 'udp', client))!;
   };
-  return { clock, random, world, caller, ask, forgetful, hits: () => hits };
+  return { clock, random, world, caller, ask, forgetful: uncachedResponder, hits: () => hits };
 }
 
 function questionFor(name: string, type: number, id = 1, udpSize = 0): Buffer {
@@ -98,8 +101,8 @@ async function register(caller: NamedCaller, node: number, service: string, stat
 const textOf = (records: readonly unknown[]): string[] => records.map((record) => JSON.stringify(record)).toSorted();
 
 /** Returns the parts of a response that do not depend on the shuffle. */
-function fixed(reply: Buffer): unknown {
-  const { answer, additional, authority } = readReply(reply);
+function deterministicParts(reply: Buffer): unknown {
+  const { answer, additional, authority } = decodeReply(reply);
   const flags = packet.decode(reply).flags;
   return { flags, answers: answer.length, additionals: additional.length, authority };
 }
@@ -134,37 +137,37 @@ describe('cached responses', () => {
   test(`match uncached responses in ${streams} random sequences of queries and writes`, async () => {
     let hits = 0;
     for (let seed = 1; seed <= streams; seed++) {
-      const { clock, random, world, caller, ask, forgetful, ...rest } = setUp(seed);
+      const { clock, random, world, caller, ask, forgetful: uncachedResponder, ...rest } = setUp(seed);
       const pick = <T>(items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!;
       // Most queries are for a few popular names.
       const popular = Array.from({ length: 3 }, () => [pick(names), pick(types), pick([0, 0, 1232])] as const);
       for (let step = 0; step < steps; step++) {
-        const chance = random.next();
-        if (chance < 0.01)
+        const roll = random.next();
+        if (roll < 0.01)
           await register(
             caller,
             1 + Math.floor(random.next() * 8),
             pick(['web', 'api']),
             pick(['passing', 'critical']),
           );
-        else if (chance < 0.015)
+        else if (roll < 0.015)
           await caller.call('Catalog.Deregister', {
             Datacenter: 'dc1',
             Node: `n${1 + Math.floor(random.next() * 8)}`,
           });
-        else if (chance < 0.02) await clock.advance(random.next() * 1_500);
-        else if (chance < 0.025) world.leads = !world.leads;
+        else if (roll < 0.02) await clock.advance(random.next() * 1_500);
+        else if (roll < 0.025) world.leads = !world.leads;
         const [name, type, udpSize] = random.next() < 0.9 ? pick(popular) : [pick(names), pick(types), 0];
         const id = Math.floor(random.next() * 65_536);
         const question = questionFor(name, type, id, udpSize);
         const asked = `seed ${seed}, step ${step}: ${name} ${type}`;
         const reply = await ask(question);
-        const made = (await forgetful.respond(question, 'udp', client))!;
+        const uncached = (await uncachedResponder.respond(question, 'udp', client))!;
         expect(reply.readUInt16BE(0), asked).toBe(id);
-        expect(fixed(reply), asked).toEqual(fixed(made));
+        expect(deterministicParts(reply), asked).toEqual(deterministicParts(uncached));
         // The TCP response contains all possible records.
-        const all = readReply((await forgetful.respond(question, 'tcp', client))!);
-        const { answer, additional } = readReply(reply);
+        const all = decodeReply((await uncachedResponder.respond(question, 'tcp', client))!);
+        const { answer, additional } = decodeReply(reply);
         const possible = new Set(textOf([...all.answer, ...all.additional]));
         expect(
           textOf([...answer, ...additional]).filter((record) => !possible.has(record)),
@@ -184,7 +187,7 @@ describe('cached responses', () => {
     const orders = new Set<string>();
     const asked = 20_000;
     for (let i = 0; i < asked; i++) {
-      const { answer } = readReply(await ask(questionFor('web.service.consul', recordType.A, i & 0xffff)));
+      const { answer } = decodeReply(await ask(questionFor('web.service.consul', recordType.A, i & 0xffff)));
       first.set(answer[0]!.data, (first.get(answer[0]!.data) ?? 0) + 1);
       orders.add(answer.map(({ data }) => String(data)).join());
     }
@@ -201,7 +204,8 @@ describe('cached responses', () => {
     const question = questionFor('web.service.consul', recordType.A);
     for (let round = 0; round < 50; round++) {
       await register(caller, 1, 'web', round % 2 === 0 ? 'passing' : 'critical');
-      for (let i = 0; i < 40; i++) expect(readReply(await ask(question)).answer).toHaveLength(round % 2 === 0 ? 1 : 0);
+      for (let i = 0; i < 40; i++)
+        expect(decodeReply(await ask(question)).answer).toHaveLength(round % 2 === 0 ? 1 : 0);
     }
     expect(hits()).toBeGreaterThan(1_000);
   });
@@ -210,10 +214,11 @@ describe('cached responses', () => {
     const { caller, ask } = setUp(4);
     const question = questionFor('web.service.consul', recordType.A);
     for (let round = 0; round < 50; round++) {
-      const underWay = Array.from({ length: 32 }, () => ask(question));
+      const inFlight = Array.from({ length: 32 }, () => ask(question));
       await register(caller, 1, 'web', round % 2 === 0 ? 'passing' : 'critical');
-      await Promise.all(underWay);
-      for (let i = 0; i < 20; i++) expect(readReply(await ask(question)).answer).toHaveLength(round % 2 === 0 ? 1 : 0);
+      await Promise.all(inFlight);
+      for (let i = 0; i < 20; i++)
+        expect(decodeReply(await ask(question)).answer).toHaveLength(round % 2 === 0 ? 1 : 0);
     }
   });
 

@@ -14,7 +14,7 @@ import { recordingLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { askTcp, askUdp, framed, hasIpv6, readReply, startRecursor, unframed } from './dns-client.ts';
+import { queryTcp, queryUdp, framed, hasIpv6, decodeReply, startRecursor, unframed } from './dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
 import { silentMetrics } from './silent-metrics.ts';
 
@@ -25,7 +25,7 @@ afterEach(async () => {
 
 const host = '127.0.0.1';
 /** The timeout for events that are expected to happen, in ms. */
-const patienceMs = 5000;
+const timeoutMs = 5000;
 
 async function serve(changes: Partial<DnsOptions> = {}, clock: Clock = new SystemClock()) {
   const catalog = new FakeCatalog();
@@ -71,7 +71,7 @@ function closed(socket: Socket): Promise<void> {
   return new Promise((resolve) => socket.on('close', () => resolve()));
 }
 
-const codeAt = (reply: Buffer | null): number => readReply(reply!).code;
+const codeAt = (reply: Buffer | null): number => decodeReply(reply!).code;
 
 describe('a TCP connection', () => {
   test('gets its responses in order, even if the queries arrive byte by byte', async () => {
@@ -83,8 +83,8 @@ describe('a TCP connection', () => {
       socket.write(Buffer.of(byte));
       await new Promise(setImmediate);
     }
-    await waitUntil('three responses', () => messages.length === 3, patienceMs);
-    expect(messages.map((message) => readReply(message).id)).toEqual([1, 2, 3]);
+    await waitUntil('three responses', () => messages.length === 3, timeoutMs);
+    expect(messages.map((message) => decodeReply(message).id)).toEqual([1, 2, 3]);
   });
 
   test('that the client has half-closed gets its responses and is then closed', async () => {
@@ -111,20 +111,20 @@ describe('a TCP connection', () => {
     const clock = new VirtualClock();
     const { port } = await serve({}, clock);
     const idle = await open(port);
-    await waitUntil('the idle timer', () => clock.pendingTimers === 1, patienceMs);
+    await waitUntil('the idle timer', () => clock.pendingTimers === 1, timeoutMs);
     let ended = false;
     idle.on('close', () => (ended = true));
     clock.advanceSync(1999);
     await new Promise(setImmediate);
     expect(ended).toBe(false);
     clock.advanceSync(1);
-    await waitUntil('the connection to close', () => ended, patienceMs);
+    await waitUntil('the connection to close', () => ended, timeoutMs);
 
     const used = await open(port);
     const messages = collect(used);
     used.write(framed(query('n1.node.consul')));
-    await waitUntil('the response', () => messages.length === 1, patienceMs);
-    await waitUntil('the idle timer', () => clock.nextDueMs === clock.monotonicMs() + 8000, patienceMs);
+    await waitUntil('the response', () => messages.length === 1, timeoutMs);
+    await waitUntil('the idle timer', () => clock.nextDueMs === clock.monotonicMs() + 8000, timeoutMs);
     const end = closed(used);
     clock.advanceSync(8000);
     await end;
@@ -135,7 +135,7 @@ describe('a TCP connection', () => {
     const { port } = await serve({}, clock);
     const socket = await open(port);
     socket.write(framed(query('n1.node.consul')).subarray(0, 9));
-    await waitUntil('the idle timer', () => clock.pendingTimers === 1, patienceMs);
+    await waitUntil('the idle timer', () => clock.pendingTimers === 1, timeoutMs);
     const end = closed(socket);
     clock.advanceSync(2000);
     await end;
@@ -156,8 +156,8 @@ test('the server still responds after a megabyte of garbage on TCP and UDP', asy
   const end = closed(socket);
   socket.end(random.bytes(1_000_000));
   await end;
-  expect(codeAt(await askUdp(port, query('n1.node.consul'), patienceMs))).toBe(0);
-  expect(codeAt(await askTcp(port, query('n1.node.consul'), patienceMs))).toBe(0);
+  expect(codeAt(await queryUdp(port, query('n1.node.consul'), timeoutMs))).toBe(0);
+  expect(codeAt(await queryTcp(port, query('n1.node.consul'), timeoutMs))).toBe(0);
 });
 
 describe('start', () => {
@@ -178,7 +178,7 @@ describe('start', () => {
       { host, port },
     ];
     await expect(other.start(addresses)).rejects.toThrow('EADDRINUSE');
-    expect(await askTcp(free, query('n1.node.consul'), patienceMs)).toBeNull();
+    expect(await queryTcp(free, query('n1.node.consul'), timeoutMs)).toBeNull();
   });
 
   test('binds an additional address', async () => {
@@ -201,15 +201,15 @@ describe('start', () => {
 test.runIf(hasIpv6)(':: also listens on IPv4, unless IPv4 addresses are listed', async () => {
   const { server } = await serve();
   const [all] = await server.start([{ host: '::', port: 0 }]);
-  expect(codeAt(await askUdp(all!.port, query('n1.node.consul'), patienceMs))).toBe(0);
-  expect(codeAt(await askTcp(all!.port, query('n1.node.consul'), patienceMs))).toBe(0);
+  expect(codeAt(await queryUdp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
+  expect(codeAt(await queryTcp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
   const port = await freePort();
   const named = [
     { host: '::', port },
     { host: '127.0.0.2', port },
   ];
   expect(await server.start(named)).toEqual(named);
-  expect(await askTcp(port, query('n1.node.consul'), patienceMs)).toBeNull();
+  expect(await queryTcp(port, query('n1.node.consul'), timeoutMs)).toBeNull();
 });
 
 async function freePort(): Promise<number> {
@@ -228,9 +228,9 @@ describe('recursors', () => {
     closing.push(() => upstream.stop());
     const { port } = await serve({ recursors: [`${host}:${upstream.port}`] });
     const sent = query('wWw.example.com', 0x7777);
-    await askUdp(port, sent, patienceMs);
-    await askTcp(port, sent, patienceMs);
-    expect(upstream.asked).toEqual([
+    await queryUdp(port, sent, timeoutMs);
+    await queryTcp(port, sent, timeoutMs);
+    expect(upstream.queries).toEqual([
       { transport: 'udp', packet: sent },
       { transport: 'tcp', packet: sent },
     ]);
@@ -257,10 +257,10 @@ describe('recursors', () => {
     );
     const ports = [await freePort(), silent.port, forging.address().port, good.port];
     const { port, lines } = await serve({ recursors: ports.map((each) => `${host}:${each}`) }, clock);
-    const reply = askUdp(port, query('www.example.com'), patienceMs);
-    await waitUntil('a query to the silent recursor', () => silent.asked.length === 1, patienceMs);
+    const reply = queryUdp(port, query('www.example.com'), timeoutMs);
+    await waitUntil('a query to the silent recursor', () => silent.queries.length === 1, timeoutMs);
     clock.advanceSync(2000);
-    expect(readReply((await reply)!).answer).toHaveLength(1);
+    expect(decodeReply((await reply)!).answer).toHaveLength(1);
     expect(lines.filter((line) => line.startsWith('ERROR recurse failed'))).toHaveLength(3);
   });
 
@@ -273,16 +273,16 @@ describe('recursors', () => {
     closing.push(() => upstream.stop());
     const { port, catalog } = await serve({ recursors: [`${host}:${upstream.port}`] });
     catalog.register({ Node: 'ext', Address: 'db.example.com', Service: { Service: 'db' } });
-    const ask = async (type: number) =>
-      readReply((await askUdp(port, query('db.service.consul', 1, type), patienceMs))!);
+    const lookup = async (type: number) =>
+      decodeReply((await queryUdp(port, query('db.service.consul', 1, type), timeoutMs))!);
     const cname = { type: 'CNAME', data: 'db.example.com' };
     const [v4, v6] = [
       { type: 'A', data: '192.0.2.1' },
       { type: 'AAAA', data: '2001:db8::1' },
     ];
-    expect((await ask(recordType.A)).answer).toMatchObject([cname, v4]);
-    expect((await ask(recordType.AAAA)).answer).toMatchObject([cname, v6]);
-    expect((await ask(recordType.SRV)).additional).toMatchObject([v4, v6]);
+    expect((await lookup(recordType.A)).answer).toMatchObject([cname, v4]);
+    expect((await lookup(recordType.AAAA)).answer).toMatchObject([cname, v6]);
+    expect((await lookup(recordType.SRV)).additional).toMatchObject([v4, v6]);
   });
 
   test('that return a CNAME chain too long for UDP cause a truncated response', async () => {
@@ -292,10 +292,10 @@ describe('recursors', () => {
     closing.push(() => upstream.stop());
     const { port, catalog } = await serve({ recursors: [`${host}:${upstream.port}`] });
     catalog.register({ Node: 'ext', Address: names[0]!, Service: { Service: 'db' } });
-    const short = (await askUdp(port, query('db.service.consul'), patienceMs))!;
+    const short = (await queryUdp(port, query('db.service.consul'), timeoutMs))!;
     expect(short.length).toBeLessThanOrEqual(512);
     expect(short[2]! & 0x02, 'TC').toBe(0x02);
-    const whole = readReply((await askTcp(port, query('db.service.consul'), patienceMs))!);
+    const whole = decodeReply((await queryTcp(port, query('db.service.consul'), timeoutMs))!);
     expect(whole.answer.at(-1)).toMatchObject({ type: 'A', data: '192.0.2.1' });
   });
 
@@ -303,16 +303,16 @@ describe('recursors', () => {
     const upstream = await startRecursor(answering('www.example.com.'));
     closing.push(() => upstream.stop());
     const { server, options, port } = await serve();
-    const ask = async (): Promise<number> => codeAt(await askUdp(port, query('www.example.com'), patienceMs));
-    expect(await ask()).toBe(5);
+    const lookup = async (): Promise<number> => codeAt(await queryUdp(port, query('www.example.com'), timeoutMs));
+    expect(await lookup()).toBe(5);
     (await server.prepareReload({ ...options, recursors: [`${host}:${upstream.port}`] }))();
-    expect(await ask()).toBe(0);
+    expect(await lookup()).toBe(0);
     await expect(server.prepareReload({ ...options, recursors: ['::'] })).rejects.toThrow(
       'Invalid recursor address: ::',
     );
-    expect(await ask()).toBe(0);
+    expect(await lookup()).toBe(0);
     (await server.prepareReload({ ...options, recursors: [] }))();
-    expect(await ask()).toBe(5);
+    expect(await lookup()).toBe(5);
   });
 
   test('have a limit on concurrent queries', async () => {
@@ -324,7 +324,7 @@ describe('recursors', () => {
     let failed = 0;
     socket.on('message', () => failed++);
     for (let id = 0; id < 260; id++) socket.send(query('www.example.com', id), port, host);
-    await waitUntil('four failed queries', () => failed === 4, patienceMs);
+    await waitUntil('four failed queries', () => failed === 4, timeoutMs);
     expect(lines.filter((line) => line.includes('256 queries are already waiting'))).toHaveLength(4);
   });
 

@@ -2,16 +2,19 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { filled, namesOfBoth, registratorDefaultsHold, tables } from './tables.ts';
+import { insertTables, sourceAndManualNames, registratorDefaultsHold, tables } from './tables.ts';
 
 const docs = resolve(import.meta.dirname, '../../../docs');
 const pages = readdirSync(docs)
   .filter((name) => name.endsWith('.md'))
   .map((name) => ({ name, text: readFileSync(join(docs, name), 'utf8') }));
 
-test.each(Object.entries(namesOfBoth))('%s: the manual lists exactly those in the source', (_, [source, manual]) => {
-  expect([...new Set(manual)].sort()).toEqual([...new Set(source)].sort());
-});
+test.each(Object.entries(sourceAndManualNames))(
+  '%s: the manual lists exactly those in the source',
+  (_, [source, manual]) => {
+    expect([...new Set(manual)].sort()).toEqual([...new Set(source)].sort());
+  },
+);
 
 test('the documented registrator defaults are the actual defaults', () => {
   expect(registratorDefaultsHold()).toBe(true);
@@ -24,6 +27,6 @@ test('every generated table appears in the manual', () => {
 
 describe('generated tables are up to date', () => {
   test.each(pages)('$name', async ({ name, text }) => {
-    await expect(filled(text)).toMatchFileSnapshot(join(docs, name));
+    await expect(insertTables(text)).toMatchFileSnapshot(join(docs, name));
   });
 });

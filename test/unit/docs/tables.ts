@@ -10,7 +10,7 @@ import {
 } from '../../../src/config/schema/key-help.ts';
 import { agentKeys } from '../../../src/config/schema/keys.ts';
 import type { Schema, Spec } from '../../../src/config/schema/schema.ts';
-import { idleKeys } from '../../../src/config/schema/unsupported.ts';
+import { unsupportedKeys } from '../../../src/config/schema/unsupported.ts';
 import { settingsOfFlags } from '../../../src/config/sources/agent-flags.ts';
 import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/labels/help.ts';
 import { controlKeys } from '../../../src/registrator/labels/parse.ts';
@@ -132,18 +132,21 @@ export function registratorDefaultsHold(): boolean {
   return load({}) === load(registratorDefaults);
 }
 
-const helped = new Set(Object.values(agentKeyHelp).flatMap((help) => Object.keys(help)));
+const documented = new Set(Object.values(agentKeyHelp).flatMap((help) => Object.keys(help)));
 /** The keys and blocks that have no effect, except those that other tables document. */
-const idle = new Map(
-  [...idleKeys()].map(([path, reason]) => [common(path), reason] as const).filter(([path]) => !helped.has(path)),
+const ineffective = new Map(
+  [...unsupportedKeys()]
+    .map(([path, reason]) => [common(path), reason] as const)
+    .filter(([path]) => !documented.has(path)),
 );
-const isIdle = (path: string): boolean => [...idle.keys()].some((key) => path === key || path.startsWith(`${key}.`));
+const isIneffective = (path: string): boolean =>
+  [...ineffective.keys()].some((key) => path === key || path.startsWith(`${key}.`));
 
-const idleTable = (): string =>
+const ineffectiveTable = (): string =>
   [
     '| key | instead |',
     '| --- | --- |',
-    ...[...idle].map(([path, reason]) => `| \`${path}\` | ${cell(reason)} |`),
+    ...[...ineffective].map(([path, reason]) => `| \`${path}\` | ${cell(reason)} |`),
   ].join('\n');
 
 /** The generated tables, by the name of their marker in the manual. */
@@ -155,19 +158,21 @@ export const tables: Readonly<Record<string, string>> = {
   'service keys': keyTable(serviceKeys, serviceKeyHelp, {}),
   'check keys': keyTable(blocks(agentKeys.checks), checkKeyHelp, {}),
   'watch keys': keyTable(blocks(agentKeys.watches), watchKeyHelp, {}),
-  'keys without effect': idleTable(),
+  'keys without effect': ineffectiveTable(),
   labels: labelTable(labelHelp),
   'check labels': labelTable(checkLabelHelp),
   'check options': labelTable(checkOptionHelp),
 };
 
 /** For each table, the names in the source and the names in the manual. */
-export const namesOfBoth: Readonly<Record<string, readonly [source: readonly string[], manual: readonly string[]]>> = {
+export const sourceAndManualNames: Readonly<
+  Record<string, readonly [source: readonly string[], manual: readonly string[]]>
+> = {
   'agent keys': [
     leavesOf(agentKeys)
       .map(([path]) => common(path))
-      .filter((path) => helped.has(path) || !isIdle(path)),
-    [...helped],
+      .filter((path) => documented.has(path) || !isIneffective(path)),
+    [...documented],
   ],
   'registrator keys': [Object.keys(registratorKeys), Object.keys(registratorKeyHelp)],
   'service keys': [leavesOf(serviceKeys).map(([path]) => path), Object.keys(serviceKeyHelp)],
@@ -181,7 +186,7 @@ export const namesOfBoth: Readonly<Record<string, readonly [source: readonly str
 };
 
 /** Inserts the tables between their markers: `<!-- made from the source: labels -->` … `<!-- end -->`. */
-export function filled(markdown: string): string {
+export function insertTables(markdown: string): string {
   return markdown.replaceAll(
     /(<!-- made from the source: ([\w ]+) -->\n)[^]*?(<!-- end -->)/g,
     (_, start: string, name: string, end: string) => {
@@ -198,8 +203,8 @@ export function filled(markdown: string): string {
 export const keyNames: ReadonlySet<string> = new Set(
   [
     ...Object.keys(agentKeys),
-    ...Object.values(namesOfBoth).flatMap(([source]) => source),
+    ...Object.values(sourceAndManualNames).flatMap(([source]) => source),
     ...leavesOf(registratorKeys, 'registrator.').map(([path]) => path),
-    ...idle.keys(),
+    ...ineffective.keys(),
   ].flatMap((path) => path.split('.').map((_, from, parts) => parts.slice(from).join('.'))),
 );

@@ -3,13 +3,13 @@
 import { describe, expect, test } from 'vitest';
 import { signRequest } from '../../../src/environment/aws/sigv4.ts';
 import { parseProviderString } from '../../../src/environment/cloud-join.ts';
-import { type HttpRequest, type JoinPorts, resolveJoinAddresses } from '../../../src/environment/index.ts';
+import { type HttpRequest, type JoinDeps, resolveJoinAddresses } from '../../../src/environment/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 type Request = Parameters<HttpRequest>[0];
 /** Null means that the request never gets a response. */
-type Answer = string | { readonly status: number; readonly body: string } | null;
+type MockResponse = string | { readonly status: number; readonly body: string } | null;
 
 /** Secrets that must never appear in a log line or an error. */
 const secrets = ['TOPSECRET', 'SESSION', 'opaque-path'];
@@ -17,35 +17,38 @@ const keys = { AWS_ACCESS_KEY_ID: 'AKID', AWS_SECRET_ACCESS_KEY: 'TOPSECRET' };
 const tags = 'tag_key=role tag_value=server';
 const wallMs = Date.UTC(2026, 10, 21);
 
-interface World {
+interface Scenario {
   readonly variables?: Readonly<Record<string, string>>;
   readonly files?: Readonly<Record<string, string>>;
   /** The responses by request, such as `GET http://…/path`. Any other request is refused. */
-  readonly answers?: Readonly<Record<string, Answer | ((request: Request) => Answer)>>;
+  readonly responses?: Readonly<Record<string, MockResponse | ((request: Request) => MockResponse)>>;
 }
 
-function world({ variables = {}, files = {}, answers = {} }: World) {
+function setUp({ variables = {}, files = {}, responses = {} }: Scenario) {
   const clock = new VirtualClock({ wallStartMs: wallMs, drain: () => new Promise((resolve) => setImmediate(resolve)) });
   const { logger, lines } = recordingLogger();
   const requests: Request[] = [];
-  const ports: JoinPorts = {
+  const deps: JoinDeps = {
     clock,
     logger,
     variables,
     readFile: (path) => Promise.resolve(files[path]),
     http: (request) => {
       requests.push(request);
-      const found = answers[`${request.method} ${request.url}`];
-      const answer = typeof found === 'function' ? found(request) : found;
-      if (answer === undefined) {
+      const found = responses[`${request.method} ${request.url}`];
+      const respond = typeof found === 'function' ? found(request) : found;
+      if (respond === undefined) {
         return Promise.reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }));
       }
-      if (answer === null) {
+      if (respond === null) {
         return new Promise((_, reject) =>
           request.signal.addEventListener('abort', () => reject(request.signal.reason as Error)),
         );
       }
-      return Promise.resolve({ headers: {}, ...(typeof answer === 'string' ? { status: 200, body: answer } : answer) });
+      return Promise.resolve({
+        headers: {},
+        ...(typeof respond === 'string' ? { status: 200, body: respond } : respond),
+      });
     },
   };
   /**
@@ -53,7 +56,7 @@ function world({ variables = {}, files = {}, answers = {} }: World) {
    */
   const resolve = async (entry: string): Promise<readonly string[] | string> => {
     let outcome: readonly string[] | string | undefined;
-    void resolveJoinAddresses(entry, ports)
+    void resolveJoinAddresses(entry, deps)
       .catch((error: unknown) => (error as Error).message)
       .then((value) => (outcome = value));
     await clock.advance(60_000);
@@ -61,7 +64,7 @@ function world({ variables = {}, files = {}, answers = {} }: World) {
     for (const secret of secrets) expect(seen).not.toContain(secret);
     return outcome!;
   };
-  return { resolve, requests, lines, ports, clock };
+  return { resolve, requests, lines, ports: deps, clock };
 }
 
 const instance = (fields: string): string =>
@@ -88,7 +91,7 @@ const roleKeys = '{"Code":"Success","AccessKeyId":"ROLEKEY","SecretAccessKey":"T
 /** Simulates a metadata service that requires a version 2 token. */
 const withToken =
   (body: string) =>
-  ({ headers }: Request): Answer =>
+  ({ headers }: Request): MockResponse =>
     headers['X-aws-ec2-metadata-token'] === 'TOKEN' ? body : { status: 401, body: '' };
 const onInstance = {
   [`PUT ${imds}/latest/api/token`]: 'TOKEN',
@@ -98,7 +101,7 @@ const onInstance = {
 };
 
 test('a plain address or name is returned unchanged', async () => {
-  const { resolve, requests } = world({});
+  const { resolve, requests } = setUp({});
   expect(await resolve('consul.example.com:8301')).toEqual(['consul.example.com:8301']);
   expect(requests).toEqual([]);
 });
@@ -136,7 +139,7 @@ describe('the join string', () => {
     [`provider=aws ${tags} access_key_id=AKID region=eu-west-1`, /belong together; give both or neither/],
     [`provider=aws ${tags} region=eu.example.com/`, /"eu.example.com\/" is not the name of an AWS region/],
   ])('%s fails without sending a request', async (entry, reason) => {
-    const { resolve, requests } = world({ variables: keys });
+    const { resolve, requests } = setUp({ variables: keys });
     expect(await resolve(entry)).toMatch(reason);
     expect(requests).toEqual([]);
   });
@@ -149,19 +152,19 @@ describe('EC2 discovery', () => {
     ['addr_type=public_v4', ['203.0.113.11']],
     ['addr_type=public_v6', ['2001:db8::11']],
   ])('%s', async (more, addresses) => {
-    const { resolve, lines } = world({ variables: inEurope, answers: { [ec2]: both } });
+    const { resolve, lines } = setUp({ variables: inEurope, responses: { [ec2]: both } });
     expect(await resolve(`provider=aws ${tags} ${more}`)).toEqual(addresses);
     expect(lines.filter((line) => line.startsWith('WARN'))).toEqual([]);
   });
 
   test('an unknown addr_type falls back to the default with a warning', async () => {
-    const { resolve, lines } = world({ variables: inEurope, answers: { [ec2]: both } });
+    const { resolve, lines } = setUp({ variables: inEurope, responses: { [ec2]: both } });
     expect(await resolve(`provider=aws ${tags} addr_type=private`)).toEqual(['10.0.1.11', '10.0.1.12']);
     expect(lines).toContain('WARN addr_type=private is not one of private_v4, public_v4, public_v6; using private_v4');
   });
 
   test('the request is signed and filters by tag and state', async () => {
-    const { resolve, requests } = world({ variables: inEurope, answers: { [ec2]: both } });
+    const { resolve, requests } = setUp({ variables: inEurope, responses: { [ec2]: both } });
     await resolve('provider=aws tag_key="my role" tag_value=a&b');
     const [{ method, url, headers, body }] = requests as [Required<Request>];
     expect(Object.fromEntries(new URLSearchParams(body))).toEqual({
@@ -190,18 +193,18 @@ describe('EC2 discovery', () => {
         ? instances([item(1), item(2)], 'n&#61;2')
         : instances([item(2), item(token === 'n=2' ? 3 : 9)]);
     };
-    const { resolve, requests } = world({ variables: inEurope, answers: { [ec2]: page } });
+    const { resolve, requests } = setUp({ variables: inEurope, responses: { [ec2]: page } });
     expect(await resolve(`provider=aws ${tags}`)).toEqual(['10.0.0.1', '10.0.0.2', '10.0.0.3']);
     expect(requests).toHaveLength(2);
   });
 
   test('no matching instance is not an error', async () => {
-    const { resolve } = world({ variables: inEurope, answers: { [ec2]: instances([]) } });
+    const { resolve } = setUp({ variables: inEurope, responses: { [ec2]: instances([]) } });
     expect(await resolve(`provider=aws ${tags}`)).toEqual([]);
   });
 
   test('endless pagination stops at the page limit', async () => {
-    const { resolve, requests } = world({ variables: inEurope, answers: { [ec2]: instances([], 'again') } });
+    const { resolve, requests } = setUp({ variables: inEurope, responses: { [ec2]: instances([], 'again') } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(/on more than 10000 instances/);
     expect(requests).toHaveLength(100);
   });
@@ -210,7 +213,7 @@ describe('EC2 discovery', () => {
     ['<a/>', /answered <a> instead of <DescribeInstancesResponse>/],
     ['<html><p>Welcome to the <b>hotel</p>', /not the XML we read/],
   ])('an invalid response is rejected: %s', async (body, reason) => {
-    const { resolve } = world({ variables: inEurope, answers: { [ec2]: body } });
+    const { resolve } = setUp({ variables: inEurope, responses: { [ec2]: body } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(reason);
   });
 
@@ -221,14 +224,14 @@ describe('EC2 discovery', () => {
     ['Unavailable', 503, /503 Unavailable: no\.$/],
   ])('%s is reported with any applicable advice', async (code, status, reason) => {
     const body = `<Response><Errors><Error><Code>${code}</Code><Message>no.</Message></Error></Errors></Response>`;
-    const { resolve } = world({ variables: inEurope, answers: { [ec2]: { status, body } } });
+    const { resolve } = setUp({ variables: inEurope, responses: { [ec2]: { status, body } } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(reason);
   });
 
   test('an unreachable endpoint is reported', async () => {
-    const refused = await world({ variables: inEurope }).resolve(`provider=aws ${tags}`);
+    const refused = await setUp({ variables: inEurope }).resolve(`provider=aws ${tags}`);
     expect(refused).toMatch(/ec2\.eu-west-1\.amazonaws\.com cannot be reached: .*VPC endpoint for ec2/);
-    const silent = world({ variables: inEurope, answers: { [ec2]: null } });
+    const silent = setUp({ variables: inEurope, responses: { [ec2]: null } });
     expect(await silent.resolve(`provider=aws ${tags}`)).toMatch(/no answer within 15000 ms/);
   });
 
@@ -243,9 +246,9 @@ describe('EC2 discovery', () => {
     [{ AWS_ENDPOINT_URL: 'http://a', AWS_ENDPOINT_URL_EC2: 'http://b/' }, '', 'http://b/'],
     [{ AWS_ENDPOINT_URL_EC2: 'http://b' }, 'endpoint=http://c', 'http://c/'],
   ])('endpoint of %o %s', async (variables, more, endpoint) => {
-    const { resolve, requests } = world({
+    const { resolve, requests } = setUp({
       variables: { ...inEurope, ...variables },
-      answers: { [`POST ${endpoint}`]: both },
+      responses: { [`POST ${endpoint}`]: both },
     });
     expect(await resolve(`provider=aws ${tags} ${more}`)).toHaveLength(2);
     expect(requests.map(({ url }) => url)).toEqual([endpoint]);
@@ -260,14 +263,14 @@ describe('credentials come from', () => {
   const entry = `provider=aws ${tags}`;
 
   test('the join string, which has the highest priority', async () => {
-    const { resolve, requests } = world({ variables: inEurope, answers: { [ec2]: both } });
+    const { resolve, requests } = setUp({ variables: inEurope, responses: { [ec2]: both } });
     await resolve(`${entry} access_key_id=GIVEN secret_access_key=TOPSECRET`);
     expect(signedBy(requests)).toBe('GIVEN/20261121/eu-west-1');
   });
 
   test('the environment', async () => {
     const variables = { ...inEurope, AWS_SESSION_TOKEN: 'SESSION', AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/x' };
-    const { resolve, requests } = world({ variables, answers: { [ec2]: both } });
+    const { resolve, requests } = setUp({ variables, responses: { [ec2]: both } });
     await resolve(entry);
     expect(signedBy(requests)).toBe('AKID/20261121/eu-west-1');
     expect(requests[0]!.headers['X-Amz-Security-Token']).toBe('SESSION');
@@ -280,10 +283,10 @@ describe('credentials come from', () => {
   ])('the shared file %o', async (variables, path, key) => {
     const file =
       '# keys\n[default]\naws_access_key_id = ONE\naws_secret_access_key=TOPSECRET\n[ two ]\naws_access_key_id=TWO\naws_secret_access_key=TOPSECRET\n';
-    const { resolve, requests } = world({
+    const { resolve, requests } = setUp({
       variables: { AWS_REGION: 'eu-west-1', ...variables },
       files: { [path]: file },
-      answers: { [ec2]: both },
+      responses: { [ec2]: both },
     });
     await resolve(entry);
     expect(signedBy(requests)).toBe(`${key}/20261121/eu-west-1`);
@@ -298,9 +301,9 @@ describe('credentials come from', () => {
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: 'http://[fd00:ec2::23]/v1' }, 'http://[fd00:ec2::23]/v1'],
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: 'https://keys.example.com/' }, 'https://keys.example.com/'],
   ])('the role of the ECS task %o', async (variables, url) => {
-    const { resolve, requests } = world({
+    const { resolve, requests } = setUp({
       variables: { AWS_REGION: 'eu-west-1', ...variables },
-      answers: { [`GET ${url}`]: roleKeys, [ec2]: both },
+      responses: { [`GET ${url}`]: roleKeys, [ec2]: both },
     });
     expect(await resolve(entry)).toHaveLength(2);
     expect(signedBy(requests)).toBe('ROLEKEY/20261121/eu-west-1');
@@ -318,10 +321,10 @@ describe('credentials come from', () => {
     const given = `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult>
       <Credentials><SessionToken>SESSION</SessionToken><SecretAccessKey>TOPSECRET</SecretAccessKey><Expiration>2026-11-21T13:00:00Z</Expiration><AccessKeyId>ROLEKEY</AccessKeyId></Credentials>
       </AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`;
-    const { resolve, requests } = world({
+    const { resolve, requests } = setUp({
       variables: { ...webIdentity, HOME: '/root' },
       files: { '/var/run/token': 'opaque-path\n', '/root/.aws/credentials': '[default]\naws_access_key_id=FILE' },
-      answers: { [sts]: given, [ec2]: both },
+      responses: { [sts]: given, [ec2]: both },
     });
     expect(await resolve(entry)).toHaveLength(2);
     expect(signedBy(requests)).toBe('ROLEKEY/20261121/eu-west-1');
@@ -336,12 +339,12 @@ describe('credentials come from', () => {
   test('no other source if the web identity is rejected or its token is missing', async () => {
     const refusal =
       '<ErrorResponse><Error><Type>Sender</Type><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>';
-    const answers = { ...onInstance, [sts]: { status: 403, body: refusal }, [ec2]: both };
-    const refused = world({ variables: webIdentity, files: { '/var/run/token': 'opaque-path' }, answers });
+    const responses = { ...onInstance, [sts]: { status: 403, body: refusal }, [ec2]: both };
+    const refused = setUp({ variables: webIdentity, files: { '/var/run/token': 'opaque-path' }, responses });
     expect(await refused.resolve(entry)).toMatch(
       /no AWS credentials for arn:aws:iam::1:role\/harbour .*answered 403 AccessDenied: Not authorized; check whom the role trusts/,
     );
-    expect(await world({ variables: webIdentity, answers }).resolve(entry)).toMatch(/\/var\/run\/token is missing/);
+    expect(await setUp({ variables: webIdentity, responses }).resolve(entry)).toMatch(/\/var\/run\/token is missing/);
   });
 
   test('the ECS task role, with an authorization token from a file or a variable', async () => {
@@ -350,37 +353,37 @@ describe('credentials come from', () => {
       AWS_CONTAINER_CREDENTIALS_FULL_URI: 'http://169.254.170.23/v1',
       AWS_CONTAINER_AUTHORIZATION_TOKEN: 'SESSION-1',
     };
-    const answers = { 'GET http://169.254.170.23/v1': roleKeys, [ec2]: both };
-    const one = world({ variables, answers });
+    const responses = { 'GET http://169.254.170.23/v1': roleKeys, [ec2]: both };
+    const one = setUp({ variables, responses });
     await one.resolve(entry);
     expect(one.requests[0]!.headers['Authorization']).toBe('SESSION-1');
-    const two = world({
+    const two = setUp({
       variables: { ...variables, AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: '/token' },
       files: { '/token': 'SESSION-2\n' },
-      answers,
+      responses,
     });
     await two.resolve(entry);
     expect(two.requests[0]!.headers['Authorization']).toBe('SESSION-2');
   });
 
   test('the instance role, and the region comes from the instance too', async () => {
-    const { resolve, requests } = world({ answers: { ...onInstance, [ec2]: both } });
+    const { resolve, requests } = setUp({ responses: { ...onInstance, [ec2]: both } });
     expect(await resolve(entry)).toEqual(['10.0.1.11', '10.0.1.12']);
     expect(signedBy(requests)).toBe('ROLEKEY/20261121/eu-west-1');
   });
 
   test('the instance role through metadata version 1 if no token is available', async () => {
-    const answers = { [roleFolder]: 'harbour\nother', [`${roleFolder}harbour`]: roleKeys, [ec2]: both };
-    const { resolve } = world({ variables: { AWS_DEFAULT_REGION: 'eu-west-1' }, answers });
+    const responses = { [roleFolder]: 'harbour\nother', [`${roleFolder}harbour`]: roleKeys, [ec2]: both };
+    const { resolve } = setUp({ variables: { AWS_DEFAULT_REGION: 'eu-west-1' }, responses });
     expect(await resolve(entry)).toHaveLength(2);
   });
 });
 
 describe('the region comes from', () => {
   test('the ECS task', async () => {
-    const { resolve, requests } = world({
+    const { resolve, requests } = setUp({
       variables: { ...keys, ECS_CONTAINER_METADATA_URI_V4: 'http://169.254.170.2/v4/x' },
-      answers: {
+      responses: {
         'GET http://169.254.170.2/v4/x/task': '{"TaskARN":"arn:aws:ecs:eu-west-1:1:task/c/1"}',
         [ec2]: both,
       },
@@ -392,7 +395,7 @@ describe('the region comes from', () => {
 
 describe('errors explain what to set', () => {
   const entry = `provider=aws ${tags}`;
-  test.each<[string, World, RegExp]>([
+  test.each<[string, Scenario, RegExp]>([
     [
       'when the region is unknown',
       { variables: keys },
@@ -402,7 +405,7 @@ describe('errors explain what to set', () => {
       'when the token request times out and the instance requires a token',
       {
         variables: { AWS_REGION: 'eu-west-1' },
-        answers: { [`PUT ${imds}/latest/api/token`]: null, [roleFolder]: { status: 401, body: '' } },
+        responses: { [`PUT ${imds}/latest/api/token`]: null, [roleFolder]: { status: 401, body: '' } },
       },
       /no answer within 1000 ms, and the instance requires a token .*hop limit is 1: .*--http-put-response-hop-limit 2, or start the container with --network host/,
     ],
@@ -410,20 +413,20 @@ describe('errors explain what to set', () => {
       'when the region lookup fails because the token request times out',
       {
         variables: keys,
-        answers: { [`PUT ${imds}/latest/api/token`]: null, [identity]: { status: 401, body: '' } },
+        responses: { [`PUT ${imds}/latest/api/token`]: null, [identity]: { status: 401, body: '' } },
       },
       /add region=….*--http-put-response-hop-limit 2/,
     ],
     [
       'when the instance has no role',
-      { variables: { AWS_REGION: 'eu-west-1' }, answers: { ...onInstance, [roleFolder]: { status: 404, body: '' } } },
+      { variables: { AWS_REGION: 'eu-west-1' }, responses: { ...onInstance, [roleFolder]: { status: 404, body: '' } } },
       /no AWS credentials: .*the instance has no role; give it an instance profile/,
     ],
     [
       'when the role provides no credentials',
       {
         variables: { AWS_REGION: 'eu-west-1' },
-        answers: { ...onInstance, [`${roleFolder}harbour`]: '{"Code":"AssumeRoleUnauthorizedAccess"}' },
+        responses: { ...onInstance, [`${roleFolder}harbour`]: '{"Code":"AssumeRoleUnauthorizedAccess"}' },
       },
       /answered without credentials \(code AssumeRoleUnauthorizedAccess\)/,
     ],
@@ -431,7 +434,7 @@ describe('errors explain what to set', () => {
       'when the metadata service is switched off for the instance',
       {
         variables: { AWS_REGION: 'eu-west-1' },
-        answers: {
+        responses: {
           [`PUT ${imds}/latest/api/token`]: { status: 403, body: '' },
           [roleFolder]: { status: 403, body: '' },
         },
@@ -447,7 +450,7 @@ describe('errors explain what to set', () => {
       'when the task has no role, without falling back to the instance role',
       {
         variables: { AWS_REGION: 'eu-west-1', AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/v2/opaque-path' },
-        answers: { ...onInstance, 'GET http://169.254.170.2/v2/opaque-path': { status: 404, body: '' }, [ec2]: both },
+        responses: { ...onInstance, 'GET http://169.254.170.2/v2/opaque-path': { status: 404, body: '' }, [ec2]: both },
       },
       /credentials of the ECS task \(169\.254\.170\.2\) cannot be had: answered 404; check taskRoleArn .*ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST/,
     ],
@@ -467,21 +470,21 @@ describe('errors explain what to set', () => {
       /credentials of the ECS task \(not a URL\) cannot be had/,
     ],
   ])('%s', async (_, given, reason) => {
-    expect(await world(given).resolve(entry)).toMatch(reason);
+    expect(await setUp(given).resolve(entry)).toMatch(reason);
   });
 
   test('a lookup that hangs times out within 30 seconds', async () => {
-    const answers = {
+    const responses = {
       ...onInstance,
-      [ec2]: ({ body = '' }: Request): Answer => (body.includes('NextToken') ? null : instances([], 'more')),
+      [ec2]: ({ body = '' }: Request): MockResponse => (body.includes('NextToken') ? null : instances([], 'more')),
     };
-    expect(await world({ answers }).resolve(entry)).toMatch(/no answer within/);
+    expect(await setUp({ responses }).resolve(entry)).toMatch(/no answer within/);
   });
 
   test('a lookup is aborted when the agent stops', async () => {
-    const { ports, clock } = world({ variables: inEurope, answers: { [ec2]: null } });
+    const { ports: deps, clock } = setUp({ variables: inEurope, responses: { [ec2]: null } });
     const stop = new AbortController();
-    const lookup = expect(resolveJoinAddresses(entry, ports, stop.signal)).rejects.toThrow('stopping');
+    const lookup = expect(resolveJoinAddresses(entry, deps, stop.signal)).rejects.toThrow('stopping');
     await clock.advance(100);
     stop.abort(new Error('stopping'));
     await lookup;
@@ -509,11 +512,11 @@ describe('ECS discovery', () => {
 
   /** Simulates the ECS API. Cluster `a` has two pages of task IDs, and cluster `b` has no tasks. */
   function api(tasks: readonly object[]) {
-    const asked: string[] = [];
-    const answer = ({ headers, body = '' }: Request): string => {
+    const actions: string[] = [];
+    const respond = ({ headers, body = '' }: Request): string => {
       const action = headers['X-Amz-Target']!.split('.')[1]!;
       const given = JSON.parse(body) as { cluster?: string; family?: string; nextToken?: string; tasks?: string[] };
-      asked.push(`${action} ${given.cluster ?? ''}${given.family ?? ''}${given.nextToken ?? ''}`);
+      actions.push(`${action} ${given.cluster ?? ''}${given.family ?? ''}${given.nextToken ?? ''}`);
       if (action === 'ListClusters') return JSON.stringify({ clusterArns: ['a', 'b'] });
       if (action === 'ListTasks') {
         if (given.cluster === 'b') return JSON.stringify({ taskArns: [] });
@@ -524,31 +527,35 @@ describe('ECS discovery', () => {
       expect(given.tasks).toEqual(['t1', 't2', 't3']);
       return JSON.stringify({ tasks, failures: [] });
     };
-    return { asked, answer };
+    return { asked: actions, answer: respond };
   }
 
   test('finds tasks by tag in all clusters', async () => {
-    const { asked, answer } = api([task('server', '10.0.2.1'), task('web', '10.0.2.2'), task('server', '10.0.2.3')]);
-    const { resolve } = world({ variables: inEurope, answers: { [ecs]: answer } });
+    const { asked: actions, answer: respond } = api([
+      task('server', '10.0.2.1'),
+      task('web', '10.0.2.2'),
+      task('server', '10.0.2.3'),
+    ]);
+    const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: respond } });
     expect(await resolve(`provider=aws service=ecs ${tags}`)).toEqual(['10.0.2.1', '10.0.2.3']);
-    expect(asked).toEqual(['ListClusters ', 'ListTasks a', 'ListTasks a+', 'DescribeTasks a', 'ListTasks b']);
+    expect(actions).toEqual(['ListClusters ', 'ListTasks a', 'ListTasks a+', 'DescribeTasks a', 'ListTasks b']);
   });
 
   test('can be limited to one cluster and family', async () => {
-    const { asked, answer } = api([task('server', '10.0.2.1')]);
-    const { resolve } = world({ variables: inEurope, answers: { [ecs]: answer } });
+    const { asked: actions, answer: respond } = api([task('server', '10.0.2.1')]);
+    const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: respond } });
     expect(await resolve(`provider=aws service=ecs ecs_cluster=a ecs_family=f ${tags}`)).toEqual(['10.0.2.1']);
-    expect(asked).toEqual(['ListTasks af', 'ListTasks af+', 'DescribeTasks a']);
+    expect(actions).toEqual(['ListTasks af', 'ListTasks af+', 'DescribeTasks a']);
   });
 
   test('suggests EC2 discovery for tasks without their own interface', async () => {
-    const { resolve } = world({ variables: inEurope, answers: { [ecs]: api([task('server')]).answer } });
+    const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: api([task('server')]).answer } });
     expect(await resolve(`provider=aws service=ecs ${tags}`)).toMatch(/tag their instances and use service=ec2/);
   });
 
   test('lists the required permissions if access is denied', async () => {
     const body = '{"__type":"com.amazon#AccessDeniedException","Message":"no."}';
-    const { resolve } = world({ variables: inEurope, answers: { [ecs]: { status: 400, body } } });
+    const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: { status: 400, body } } });
     expect(await resolve(`provider=aws service=ecs ${tags}`)).toMatch(
       /400 AccessDeniedException: no\. \(allow the role .*ecs:ListTasks/,
     );

@@ -4,7 +4,7 @@ import {
   type DoctorReport,
   type DoctorSettings,
   formatDoctor,
-  type ProbePorts,
+  type ProbeDeps,
 } from '../../../src/environment/index.ts';
 import { type DockerEngine, EngineError, sleep } from '../../../src/interfaces/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
@@ -29,7 +29,7 @@ const hostFiles: Readonly<Record<string, string>> = {
   '/sys/fs/cgroup/memory.max': '268435456\n',
 };
 
-function ports(files: Readonly<Record<string, string>>, docker: DockerEngine | null = null): ProbePorts {
+function depsOf(files: Readonly<Record<string, string>>, docker: DockerEngine | null = null): ProbeDeps {
   return {
     clock: new VirtualClock(),
     docker,
@@ -76,7 +76,7 @@ const inContainer = { ...hostFiles, '/.dockerenv': '', '/proc/self/cgroup': `0::
 
 describe('the doctor report', () => {
   test('describes a host without problems', async () => {
-    const report = await collectDoctorReport(ports(hostFiles), doctorSettings);
+    const report = await collectDoctorReport(depsOf(hostFiles), doctorSettings);
     expect(formatDoctor(report, { color: false, format: 'table' })).toBe(`Where it runs
   Portolan        0.1.0
   Node            v20.19.0
@@ -111,7 +111,7 @@ Nothing to mend.
   });
 
   test('shows the ports and the fixes for a bridge container', async () => {
-    const report = await collectDoctorReport(ports(inContainer, bridgeEngine), doctorSettings);
+    const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: false, format: 'table' });
     expect(text).toContain('  Container       yes: agent (aaaaaaaaaaaa, portolan:0.1); /.dockerenv exists');
     expect(text).toContain('  Docker engine   20.10.24, API 1.41, at unix:///var/run/docker.sock\n');
@@ -122,14 +122,14 @@ Nothing to mend.
   });
 
   test('is serialized unchanged as JSON', async () => {
-    const report = await collectDoctorReport(ports(inContainer, bridgeEngine), doctorSettings);
+    const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: true, format: 'json' });
     expect(JSON.parse(text)).toEqual(JSON.parse(JSON.stringify(report)));
     expect(text.endsWith('}\n')).toBe(true);
   });
 
   test('has colours only if they are requested', async () => {
-    const report = await collectDoctorReport(ports(inContainer, bridgeEngine), doctorSettings);
+    const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     expect(formatDoctor(report, { color: true, format: 'table' })).toContain('\u001b[');
     expect(formatDoctor(report, { color: false, format: 'table' })).not.toContain('\u001b[');
   });
@@ -146,13 +146,13 @@ describe('doctor warnings', () => {
       /LimitNOFILE/,
     ],
   ])('%s', async (_title, files, docker, fix) => {
-    const { warnings } = await collectDoctorReport(ports(files, docker), doctorSettings);
+    const { warnings } = await collectDoctorReport(depsOf(files, docker), doctorSettings);
     expect(warnings.map((warning) => warning.fix).join('\n')).toMatch(fix);
   });
 
   test('the endpoint is not repeated if the engine error already contains it', async () => {
     const docker = failing('no Docker engine at unix:///var/run/docker.sock: there is no such socket');
-    const { warnings } = await collectDoctorReport(ports(inContainer, docker), doctorSettings);
+    const { warnings } = await collectDoctorReport(depsOf(inContainer, docker), doctorSettings);
     expect(warnings).toContainEqual({
       text: 'the Docker engine cannot be used',
       fix: 'no Docker engine at unix:///var/run/docker.sock: there is no such socket',
@@ -160,7 +160,7 @@ describe('doctor warnings', () => {
   });
 
   test('no address at all', async () => {
-    const report = await collectDoctorReport({ ...ports(hostFiles), interfaces: () => [] }, doctorSettings);
+    const report = await collectDoctorReport({ ...depsOf(hostFiles), interfaces: () => [] }, doctorSettings);
     expect(report.warnings).toContainEqual({
       text: "No private IPv4 address found. Configure one with 'bind' and/or 'advertise'",
       fix: 'set -advertise, or -bind to one address',
@@ -180,50 +180,50 @@ describe('an agent in a container', () => {
         NetworkSettings: { Networks: { shop_default: { IPAddress: '10.2.3.4', Gateway: '10.2.3.1' } } },
       }),
   };
-  const look = (members: readonly string[]) =>
-    collectDoctorReport(ports(inContainer, composeEngine), {
+  const reportFor = (members: readonly string[]) =>
+    collectDoctorReport(depsOf(inContainer, composeEngine), {
       ...doctorSettings,
       pool: { agent: 'http://127.0.0.1:8500', members },
     });
 
   test('gets the address of published ports and its source in the report', async () => {
-    const text = formatDoctor(await look(['127.0.0.1']), { color: false, format: 'table' });
+    const text = formatDoctor(await reportFor(['127.0.0.1']), { color: false, format: 'table' });
     expect(text).toContain('\nAddress of published ports: 10.2.3.1 (for this host and its containers)\n');
     expect(text).toMatch(/-> gateway of network shop_default +10\.2\.3\.1 +chosen/);
   });
 
   test('gets no warning on a single host, and a fix if the pool has other hosts', async () => {
-    expect((await look(['10.2.3.4', '10.2.3.7'])).warnings).toEqual([]);
-    const [first] = (await look(['10.2.3.4', '10.9.9.9'])).warnings;
+    expect((await reportFor(['10.2.3.4', '10.2.3.7'])).warnings).toEqual([]);
+    const [first] = (await reportFor(['10.2.3.4', '10.9.9.9'])).warnings;
     expect(first!.text).toContain('published ports are registered at 10.2.3.1');
     expect(first!.fix).toContain('-advertise');
   });
 });
 
 describe('a busy engine', () => {
-  async function lookAt(answerMs: number) {
+  async function reportWithDelay(delayMs: number) {
     const clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
     const slow: DockerEngine = {
       ...bridgeEngine,
       version: async () => {
-        await sleep(clock, answerMs);
+        await sleep(clock, delayMs);
         return { Version: '20.10.24', ApiVersion: '1.41' };
       },
     };
     let report: DoctorReport | undefined;
-    void collectDoctorReport({ ...ports(hostFiles, slow), clock }, doctorSettings).then((value) => (report = value));
+    void collectDoctorReport({ ...depsOf(hostFiles, slow), clock }, doctorSettings).then((value) => (report = value));
     await clock.advanceUntil(() => report !== undefined, 60_000);
     return report!;
   }
 
   test('is used if it responds after several seconds', async () => {
-    const { facts, warnings } = await lookAt(5_000);
+    const { facts, warnings } = await reportWithDelay(5_000);
     expect(facts.docker).toMatchObject({ state: 'found' });
     expect(warnings).toEqual([]);
   });
 
   test('is reported as slow, not as unusable, if it never responds', async () => {
-    const { warnings } = await lookAt(600_000);
+    const { warnings } = await reportWithDelay(600_000);
     expect(warnings).toEqual([
       {
         text: expect.stringMatching(/slow or hangs.*no answer within 10000 ms/),
@@ -253,6 +253,6 @@ describe('the control group', () => {
     ],
     ['none', {}, { version: null, memoryMaxBytes: null }],
   ])('%s', async (_title, files, expected) => {
-    expect((await collectDoctorReport(ports(files), doctorSettings)).cgroup).toEqual(expected);
+    expect((await collectDoctorReport(depsOf(files), doctorSettings)).cgroup).toEqual(expected);
   });
 });

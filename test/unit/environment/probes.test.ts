@@ -9,7 +9,7 @@ import {
   defaultRouteInterface,
   type CollectOptions,
   type HttpRequest,
-  type ProbePorts,
+  type ProbeDeps,
   probesTotalMs,
 } from '../../../src/environment/index.ts';
 import { interfaceNamesOf } from '../../../src/environment/probes.ts';
@@ -22,20 +22,20 @@ import { address } from './worlds.ts';
 const id = '0123456789abcdef'.repeat(4);
 const ownerId = 'fedcba9876543210'.repeat(4);
 const options: CollectOptions = { decided: false, metadata: 'auto', gossipPort: 8301 };
-const silence: HttpRequest = ({ signal }) =>
+const neverRespond: HttpRequest = ({ signal }) =>
   new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
 
-interface World {
+interface Scenario {
   readonly files?: Readonly<Record<string, string>>;
   readonly variables?: Readonly<Record<string, string>>;
   readonly http?: HttpRequest;
   readonly docker?: DockerEngine;
 }
 
-function world({ files = {}, variables = {}, http, docker }: World) {
+function setUp({ files = {}, variables = {}, http, docker }: Scenario) {
   const clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
-  const asked: string[] = [];
-  const ports: ProbePorts = {
+  const requests: string[] = [];
+  const deps: ProbeDeps = {
     clock,
     docker: docker ?? null,
     interfaces: () => [address('lo', '127.0.0.1/8'), address('eth0', '172.17.0.2/16')],
@@ -44,11 +44,11 @@ function world({ files = {}, variables = {}, http, docker }: World) {
     readFile: (path) => Promise.resolve(files[path]),
     fileExists: (path) => Promise.resolve(path in files),
     http: (request) => {
-      asked.push(`${request.method} ${new URL(request.url).pathname}`);
+      requests.push(`${request.method} ${new URL(request.url).pathname}`);
       return (http ?? (() => Promise.reject(new Error('refused'))))(request);
     },
   };
-  return { clock, asked, ports };
+  return { clock, asked: requests, ports: deps };
 }
 
 const inDocker = { '/.dockerenv': '', '/proc/self/cgroup': `0::/docker/${id}` };
@@ -81,9 +81,13 @@ function engine(containers: Readonly<Record<string, Partial<ContainerInspect>>>,
 describe('a source that cannot change the outcome', () => {
   test('is not queried outside containers, even on EC2 with a Docker socket', async () => {
     const log: string[] = [];
-    const { clock, asked, ports } = world({ files: onEc2, docker: engine({}, log), http: silence });
-    const facts = await collectFacts(ports, options);
-    expect([asked, log, clock.monotonicMs(), clock.pendingTimers]).toEqual([[], [], 0, 0]);
+    const {
+      clock,
+      asked: requests,
+      ports: deps,
+    } = setUp({ files: onEc2, docker: engine({}, log), http: neverRespond });
+    const facts = await collectFacts(deps, options);
+    expect([requests, log, clock.monotonicMs(), clock.pendingTimers]).toEqual([[], [], 0, 0]);
     expect(facts).toMatchObject({
       container: { inContainer: false },
       cloudHints: ['aws'],
@@ -92,15 +96,15 @@ describe('a source that cannot change the outcome', () => {
   });
 
   test('is not queried if the address is configured', async () => {
-    const { clock, asked, ports } = world({ files: { ...inDocker, ...onEc2 }, http: silence });
-    await collectFacts(ports, { ...options, decided: true });
-    expect([asked, clock.monotonicMs()]).toEqual([[], 0]);
+    const { clock, asked: requests, ports: deps } = setUp({ files: { ...inDocker, ...onEc2 }, http: neverRespond });
+    await collectFacts(deps, { ...options, decided: true });
+    expect([requests, clock.monotonicMs()]).toEqual([[], 0]);
   });
 
   test('is aborted if Docker reports the host network, so startup does not wait for cloud metadata', async () => {
     const docker = engine({ [id]: { HostConfig: { NetworkMode: 'host' } } });
-    const { clock, ports } = world({ files: { ...inDocker, ...onEc2 }, http: silence, docker });
-    const facts = await collectFacts(ports, options);
+    const { clock, ports: deps } = setUp({ files: { ...inDocker, ...onEc2 }, http: neverRespond, docker });
+    const facts = await collectFacts(deps, options);
     expect(clock.monotonicMs()).toBe(0);
     expect(clock.pendingTimers).toBe(0);
     expect(facts.docker).toMatchObject({ value: { container: { networkMode: 'host' } } });
@@ -111,35 +115,38 @@ describe('a source that cannot change the outcome', () => {
     const docker = engine({
       [id]: { HostConfig: { NetworkMode: 'project_default' }, NetworkSettings: { Ports: { '8301/tcp': null } } },
     });
-    const { clock, ports } = world({ files: { ...inDocker, ...onEc2 }, http: silence, docker });
-    await collectFacts(ports, options);
+    const { clock, ports: deps } = setUp({ files: { ...inDocker, ...onEc2 }, http: neverRespond, docker });
+    await collectFacts(deps, options);
     expect(clock.monotonicMs()).toBe(0);
   });
 
   test('cloud metadata is not queried without a hint of a cloud provider', async () => {
-    const { asked, ports } = world({ files: { ...inDocker, '/sys/class/dmi/id/sys_vendor': 'LENOVO' }, http: silence });
-    expect((await collectFacts(ports, options)).cloud).toMatchObject({ state: 'skipped' });
-    expect(asked).toEqual([]);
+    const { asked: requests, ports: deps } = setUp({
+      files: { ...inDocker, '/sys/class/dmi/id/sys_vendor': 'LENOVO' },
+      http: neverRespond,
+    });
+    expect((await collectFacts(deps, options)).cloud).toMatchObject({ state: 'skipped' });
+    expect(requests).toEqual([]);
   });
 
   test('cloud metadata is never queried if it is disabled', async () => {
-    const { asked, ports } = world({ files: { ...inDocker, ...onEc2 }, http: silence });
-    expect((await collectFacts(ports, { ...options, metadata: 'never' })).cloud).toMatchObject({ state: 'skipped' });
-    expect(asked).toEqual([]);
+    const { asked: requests, ports: deps } = setUp({ files: { ...inDocker, ...onEc2 }, http: neverRespond });
+    expect((await collectFacts(deps, { ...options, metadata: 'never' })).cloud).toMatchObject({ state: 'skipped' });
+    expect(requests).toEqual([]);
   });
 });
 
 describe('the total timeout', () => {
   test('applies if no source responds', async () => {
     const stuck: DockerEngine = { ...engine({}), version: () => new Promise(() => {}) };
-    const { clock, ports } = world({
+    const { clock, ports: deps } = setUp({
       files: { ...inDocker, ...onEc2, '/file': '{"MetadataFileStatus":"INITIAL"}' },
       variables: { ECS_CONTAINER_METADATA_FILE: '/file', ECS_CONTAINER_METADATA_URI_V4: 'http://169.254.170.2/v4/x' },
-      http: silence,
+      http: neverRespond,
       docker: stuck,
     });
     let facts: Awaited<ReturnType<typeof collectFacts>> | undefined;
-    void collectFacts(ports, { ...options, metadata: 'always' }).then((value) => (facts = value));
+    void collectFacts(deps, { ...options, metadata: 'always' }).then((value) => (facts = value));
     await clock.advanceUntil(() => facts !== undefined, probesTotalMs);
     expect(facts!.docker).toMatchObject({ state: 'absent', why: expect.stringContaining('no answer within 800 ms') });
     expect(facts!.ecsFile).toMatchObject({ state: 'absent', why: expect.stringContaining('READY') });
@@ -152,8 +159,8 @@ describe('the total timeout', () => {
 
 describe("the agent's container", () => {
   const inspectNames = async (files: Record<string, string>, docker: DockerEngine) => {
-    const { ports } = world({ files: { '/.dockerenv': '', ...files }, docker });
-    const facts = await collectFacts(ports, options);
+    const { ports: deps } = setUp({ files: { '/.dockerenv': '', ...files }, docker });
+    const facts = await collectFacts(deps, options);
     return facts.docker.state === 'found' ? facts.docker.value.container : facts.docker;
   };
 
@@ -228,9 +235,9 @@ describe("the agent's container", () => {
 describe('ECS', () => {
   test('the metadata file is polled until it is READY', async () => {
     const files: Record<string, string> = { ...inDocker, '/file': '{"MetadataFileStatus":"INITIAL"}' };
-    const { clock, ports } = world({ files, variables: { ECS_CONTAINER_METADATA_FILE: '/file' } });
+    const { clock, ports: deps } = setUp({ files, variables: { ECS_CONTAINER_METADATA_FILE: '/file' } });
     let facts: Awaited<ReturnType<typeof collectFacts>> | undefined;
-    void collectFacts(ports, { ...options, metadata: 'never' }).then((value) => (facts = value));
+    void collectFacts(deps, { ...options, metadata: 'never' }).then((value) => (facts = value));
     await clock.advance(450);
     expect(facts).toBeUndefined();
     files['/file'] = '{"MetadataFileStatus":"REA';
@@ -262,12 +269,12 @@ describe('ECS', () => {
 
   test('a host address in the file makes the instance metadata unnecessary', async () => {
     const file = '{"MetadataFileStatus":"READY","HostPrivateIPv4Address":"10.3.3.3"}';
-    const { clock, ports } = world({
+    const { clock, ports: deps } = setUp({
       files: { ...inDocker, ...onEc2, '/file': file },
       variables: { ECS_CONTAINER_METADATA_FILE: '/file' },
-      http: silence,
+      http: neverRespond,
     });
-    expect((await collectFacts(ports, options)).cloud).toMatchObject({ state: 'skipped' });
+    expect((await collectFacts(deps, options)).cloud).toMatchObject({ state: 'skipped' });
     expect(clock.monotonicMs()).toBe(0);
   });
 
@@ -279,13 +286,13 @@ describe('ECS', () => {
       Cluster: 'prod',
       Containers: [{ Networks: [{ NetworkMode: 'awsvpc', IPv4Addresses: ['10.4.4.4'] }] }],
     });
-    const { asked, ports } = world({
+    const { asked: requests, ports: deps } = setUp({
       files: inDocker,
       variables: { [name]: `http://169.254.170.2${path.replace('/task', '')}` },
       http: () => Promise.resolve({ status: 200, headers: {}, body }),
     });
-    const { ecsTask } = await collectFacts(ports, { ...options, metadata: 'never' });
-    expect(asked).toEqual([`GET ${path}`]);
+    const { ecsTask } = await collectFacts(deps, { ...options, metadata: 'never' });
+    expect(requests).toEqual([`GET ${path}`]);
     expect(ecsTask).toMatchObject({ value: { networks: [{ mode: 'awsvpc', addresses: ['10.4.4.4'] }] } });
   });
 });
@@ -295,10 +302,10 @@ describe('a metadata service on loopback', () => {
   afterEach(() => servers.splice(0).forEach((server) => void server.close()));
 
   /** Null means that the server never responds. */
-  type Answer = { status: number; body: string; headers?: Record<string, string> } | null;
-  async function serve(answer: (request: IncomingMessage) => Answer): Promise<HttpRequest> {
+  type MockResponse = { status: number; body: string; headers?: Record<string, string> } | null;
+  async function serve(respond: (request: IncomingMessage) => MockResponse): Promise<HttpRequest> {
     const server = createServer((request, response) => {
-      const reply = answer(request);
+      const reply = respond(request);
       if (reply === null) return;
       response.writeHead(reply.status, reply.headers).end(reply.body);
     }).listen(0, '127.0.0.1');
@@ -310,10 +317,14 @@ describe('a metadata service on loopback', () => {
   }
   /** Starts collecting facts on a machine from the given vendor. The test advances the virtual clock. */
   async function collectOn(vendor: string, http: HttpRequest) {
-    const { clock, asked, ports } = world({ files: { ...inDocker, '/sys/class/dmi/id/sys_vendor': vendor }, http });
+    const {
+      clock,
+      asked: requests,
+      ports: deps,
+    } = setUp({ files: { ...inDocker, '/sys/class/dmi/id/sys_vendor': vendor }, http });
     let facts: Awaited<ReturnType<typeof collectFacts>> | undefined;
-    const done = collectFacts(ports, options).then((value) => (facts = value));
-    return { clock, asked, done, facts: () => facts };
+    const done = collectFacts(deps, options).then((value) => (facts = value));
+    return { clock, asked: requests, done, facts: () => facts };
   }
 
   test('EC2 version 2 requests a token and then the address', async () => {
@@ -327,12 +338,12 @@ describe('a metadata service on loopback', () => {
         ? { status: 200, body: '10.6.6.6\n' }
         : { status: 401, body: '' };
     });
-    const { asked, done } = await collectOn('Amazon EC2', http);
+    const { asked: requests, done } = await collectOn('Amazon EC2', http);
     expect((await done).cloud).toEqual({
       state: 'found',
       value: { provider: 'aws', address: '10.6.6.6', via: 'EC2 instance metadata v2' },
     });
-    expect(asked).toEqual(['PUT /latest/api/token', 'GET /latest/meta-data/local-ipv4']);
+    expect(requests).toEqual(['PUT /latest/api/token', 'GET /latest/meta-data/local-ipv4']);
   });
 
   test('EC2 version 1 is used if tokens are not supported', async () => {

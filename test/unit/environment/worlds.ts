@@ -23,7 +23,7 @@ export const address = (name: string, cidr: string): InterfaceAddress => {
 };
 
 const lo = address('lo', '127.0.0.1/8');
-const notAsked = skipped('not asked');
+const notQueried = skipped('not asked');
 
 /** A host with one private address. */
 export const host: EnvironmentFacts = {
@@ -34,10 +34,10 @@ export const host: EnvironmentFacts = {
   variables: {},
   container: { inContainer: false, evidence: [], candidates: [] },
   cloudHints: [],
-  docker: notAsked,
-  ecsFile: notAsked,
-  ecsTask: notAsked,
-  cloud: notAsked,
+  docker: notQueried,
+  ecsFile: notQueried,
+  ecsTask: notQueried,
+  cloud: notQueried,
   metadataTokenTimedOut: false,
 };
 

@@ -2,16 +2,16 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import {
-  type ClientTagFacts,
+  type ClientTagOptions,
   consulClientTags,
   consulEventKind,
   consulServerTags,
   decodeTags,
-  lanMergeProblem,
-  ownRevision,
+  validateLanMerge,
+  portolanRevision,
   parseConsulServer,
-  type ServerTagFacts,
-  wanMergeProblem,
+  type ServerTagOptions,
+  validateWanMerge,
   wanName,
 } from '../../../src/gossip/index.ts';
 import { consulMemberProtocol, type Member, type MemberStatus, memberStatus } from '../../../src/model/index.ts';
@@ -40,14 +40,14 @@ function member(
   };
 }
 
-const client: ClientTagFacts = {
+const client: ClientTagOptions = {
   datacenter: 'dc1',
   nodeId: '74e6ab9e-72ac-96b3-51b0-ec9d2a4e59cb',
   version: '1.8.7',
   revision: '',
   aclMode: '0',
 };
-const server: ServerTagFacts = {
+const server: ServerTagOptions = {
   ...client,
   nodeId: 'ada934ce-3f7e-8877-bb84-9f6456afe3f1',
   port: 8300,
@@ -73,26 +73,26 @@ describe('tags match the Consul recordings', () => {
   });
 
   test('for a server that joined an existing cluster', () => {
-    const wanted = recorded.get('consul-server-lan-joined')!;
-    expect(consulServerTags({ ...server, nodeId: wanted['id']! }, 'lan')).toEqual(wanted);
+    const expected = recorded.get('consul-server-lan-joined')!;
+    expect(consulServerTags({ ...server, nodeId: expected['id']! }, 'lan')).toEqual(expected);
   });
 
   test('for a server with bootstrap_expect = 3, ACLs and TLS', () => {
-    const wanted = recorded.get('consul-server-expect3-acl-tls')!;
+    const expected = recorded.get('consul-server-expect3-acl-tls')!;
     const tags = consulServerTags(
       {
         ...server,
-        datacenter: wanted['dc']!,
-        nodeId: wanted['id']!,
-        port: Number(wanted['port']),
-        wanPort: Number(wanted['wan_join_port']),
+        datacenter: expected['dc']!,
+        nodeId: expected['id']!,
+        port: Number(expected['port']),
+        wanPort: Number(expected['wan_join_port']),
         bootstrapExpect: 3,
         aclMode: '2',
         useTls: true,
       },
       'lan',
     );
-    expect(tags).toEqual(wanted);
+    expect(tags).toEqual(expected);
   });
 
   test('with a shortened revision after the version', () => {
@@ -127,9 +127,9 @@ describe('server tags', () => {
   });
 
   test('identify a Portolan server by its build', () => {
-    const ours = consulServerTags({ ...server, revision: ownRevision }, 'lan');
-    expect(ours['build']).toBe('1.8.7:portolan');
-    expect(parseConsulServer(member('s1', ours))).toMatchObject({ build: '1.8.7', isPortolan: true });
+    const portolanTags = consulServerTags({ ...server, revision: portolanRevision }, 'lan');
+    expect(portolanTags['build']).toBe('1.8.7:portolan');
+    expect(parseConsulServer(member('s1', portolanTags))).toMatchObject({ build: '1.8.7', isPortolan: true });
   });
 
   test('may omit optional tags and include unknown ones', () => {
@@ -162,7 +162,7 @@ describe('server tags', () => {
 });
 
 describe('LAN merge validation', () => {
-  const own = { nodeName: 'self', nodeId: 'id-self', datacenter: 'dc1', segment: '' };
+  const local = { nodeName: 'self', nodeId: 'id-self', datacenter: 'dc1', segment: '' };
   const node = (Name: string, tags: Readonly<Record<string, string>>, status?: MemberStatus): Member =>
     member(Name, { ...consulClientTags(client), id: '', ...tags }, status);
 
@@ -208,14 +208,14 @@ describe('LAN merge validation', () => {
       "Member 'c' part of wrong segment 'x' (expected '')",
     ],
   ])('%s', (_, members, problem) => {
-    expect(lanMergeProblem(own, members)).toBe(problem);
+    expect(validateLanMerge(local, members)).toBe(problem);
   });
 });
 
 test('the WAN pool accepts only servers', () => {
   const wan = member('s1.dc2', { ...consulServerTags(server, 'wan'), dc: 'dc2' });
-  expect(wanMergeProblem([wan])).toBeNull();
-  expect(wanMergeProblem([wan, member('c1', consulClientTags(client))])).toBe("Member 'c1' is not a server");
+  expect(validateWanMerge([wan])).toBeNull();
+  expect(validateWanMerge([wan, member('c1', consulClientTags(client))])).toBe("Member 'c1' is not a server");
 });
 
 test.each([

@@ -40,24 +40,24 @@ const short = Uint8Array.of(10, 9, 9, 9);
 
 interface Peer {
   /** The messages that it received, each with its type byte. */
-  readonly heard: Uint8Array[];
+  readonly received: Uint8Array[];
   send(packet: Uint8Array): void;
 }
 
 /** Creates a host at 10.9.9.9 that sends raw packets to a member. */
 async function rawPeer(pool: Pool, to: { readonly address: string }): Promise<Peer> {
-  const heard: Uint8Array[] = [];
+  const received: Uint8Array[] = [];
   const socket = await pool.network.host('10.9.9.9').datagrams.bind({ address: '10.9.9.9', port }, (packet) =>
     openPacket(
       packet,
       security,
-      (type, body) => heard.push(Buffer.concat([Buffer.of(type), body])),
+      (type, body) => received.push(Buffer.concat([Buffer.of(type), body])),
       (problem) => {
         throw new Error(problem);
       },
     ),
   );
-  return { heard, send: (packet) => socket.send(packet, { address: to.address, port }) };
+  return { received, send: (packet) => socket.send(packet, { address: to.address, port }) };
 }
 
 const aliveOf = (Node: string, Incarnation: number, Addr: Uint8Array): Uint8Array =>
@@ -76,7 +76,7 @@ async function exchange(pool: Pool, member: PoolMember, nodes: readonly Uint8Arr
     pool.network.host('10.9.9.8').streams.connect({ address: member.address, port }, { timeoutMs: 1_000 }),
   );
   const reader = new StreamMessageReader(security, { accepted: false });
-  const answered = new Promise<ReturnType<typeof reader.push>>((resolve) => {
+  const response = new Promise<ReturnType<typeof reader.push>>((resolve) => {
     stream.subscribe({
       onData: (bytes) => {
         const message = reader.push(bytes);
@@ -88,7 +88,7 @@ async function exchange(pool: Pool, member: PoolMember, nodes: readonly Uint8Arr
     });
   });
   stream.write(encodePushPull(false, nodes, new Uint8Array()));
-  const message = await pool.settle(answered);
+  const message = await pool.settle(response);
   if (message?.type !== 'pushPull') throw new Error('no push/pull');
   return message.nodes;
 }
@@ -101,13 +101,13 @@ describe('pitfall 3: address bytes', () => {
     peer.send(aliveOf('x', 1, mapped));
     await pool.clock.advance(1_000);
     expect(a.memberlist.member('x')).toMatchObject({ address: '10.9.9.9', addressBytes: mapped });
-    const gossiped = peer.heard
+    const gossiped = peer.received
       .filter(([type]) => type === messageType.alive)
       .map((message) => decodeBody(alive, message.subarray(1)))
       .find(({ Node }) => Node === 'x');
     expect(Buffer.from(gossiped!.Addr!)).toEqual(Buffer.from(mapped));
-    const held = (await exchange(pool, a, [])).find(({ Name }) => Name === 'x');
-    expect(Buffer.from(held!.Addr!)).toEqual(Buffer.from(mapped));
+    const stored = (await exchange(pool, a, [])).find(({ Name }) => Name === 'x');
+    expect(Buffer.from(stored!.Addr!)).toEqual(Buffer.from(mapped));
     peer.send(aliveOf('x', 2, short));
     await pool.clock.advance(10);
     expect(a.events).toContain('conflict x');
@@ -123,7 +123,7 @@ test('pitfall 9: empty messages are never sent', async () => {
   const peer = await rawPeer(pool, a);
   peer.send(aliveOf('x', 1, short));
   await pool.clock.advance(2_000);
-  const users = peer.heard.filter(([type]) => type === messageType.user);
+  const users = peer.received.filter(([type]) => type === messageType.user);
   expect(users.length).toBeGreaterThan(0);
   for (const message of users) expect([...message]).toEqual([messageType.user, 7]);
 });
@@ -155,10 +155,10 @@ test('pitfall 11: a message is rebroadcast once and unchanged, including unknown
   const message = Buffer.concat([Buffer.of(messageType.user, serfType.userEvent), writer.bytes()]);
   expect(decodeShape(userEvent, message.subarray(2)).Name).toBe('deploy');
   const copies = async (): Promise<number> => {
-    peer.heard.length = 0;
+    peer.received.length = 0;
     peer.send(message);
     await pool.clock.advance(1_500);
-    return peer.heard.filter((heard) => Buffer.compare(heard, message) === 0).length;
+    return peer.received.filter((received) => Buffer.compare(received, message) === 0).length;
   };
   expect(await copies()).toBe(4);
   expect(await copies()).toBe(0);
@@ -169,8 +169,8 @@ test('pitfall 12: members that left count toward the suspicion timeout', async (
   const pool = new Pool(seed);
   const a = await pool.add('a');
   const peer = await rawPeer(pool, a);
-  const gone = 98;
-  for (let i = 0; i < gone; i++) {
+  const leftCount = 98;
+  for (let i = 0; i < leftCount; i++) {
     const Node = `gone${i}`;
     peer.send(aliveOf(Node, 1, Uint8Array.of(10, 8, 0, i)));
     await pool.clock.advance(5);
@@ -179,7 +179,7 @@ test('pitfall 12: members that left count toward the suspicion timeout', async (
   }
   peer.send(aliveOf('x', 1, short));
   await pool.clock.advance(5);
-  expect(a.memberlist.numRecords).toBe(gone + 2);
+  expect(a.memberlist.numRecords).toBe(leftCount + 2);
   const n = a.memberlist.numRecords;
   const minMs = suspicionMinMs(lanProfile.suspicionMultiplier, n, lanProfile.probeIntervalMs);
   expect(minMs).toBe(8_000);

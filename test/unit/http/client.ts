@@ -2,7 +2,8 @@
 import { connect, type Socket } from 'node:net';
 import type { Harness } from './harness.ts';
 
-export const questionOf = (path: string, headers = ''): string => `GET ${path} HTTP/1.1\r\nHost: h\r\n${headers}\r\n`;
+export const getRequestText = (path: string, headers = ''): string =>
+  `GET ${path} HTTP/1.1\r\nHost: h\r\n${headers}\r\n`;
 
 export class Client {
   readonly socket: Socket;
@@ -34,7 +35,7 @@ export class Client {
   }
 
   /** Returns the next complete response. */
-  async answer(): Promise<string> {
+  async nextResponse(): Promise<string> {
     const end = (): number => {
       const head = this.#received.indexOf('\r\n\r\n');
       return head < 0 ? Infinity : head + 4 + Number(/^Content-Length: (\d+)/m.exec(this.#received)?.[1]);
@@ -44,19 +45,19 @@ export class Client {
       await new Promise<void>((resolve) => (this.#wake = resolve));
     }
     const length = end();
-    const answer = this.#received.slice(0, length);
+    const response = this.#received.slice(0, length);
     this.#received = this.#received.slice(length);
-    return answer;
+    return response;
   }
 
-  async ask(path: string, headers = ''): Promise<string> {
-    this.send(questionOf(path, headers));
-    return await this.answer();
+  async get(path: string, headers = ''): Promise<string> {
+    this.send(getRequestText(path, headers));
+    return await this.nextResponse();
   }
 
   /** Sends one request, so that the fast path attaches to this connection. */
   async warmUp(path = '/v1/kv/warm'): Promise<void> {
-    await this.ask(path);
+    await this.get(path);
   }
 
   close(): void {

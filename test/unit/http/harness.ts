@@ -4,7 +4,7 @@ import { request } from 'node:http';
 import { createConnection } from 'node:net';
 import { gunzipSync } from 'node:zlib';
 import {
-  type AgentDoor,
+  type AgentApi,
   createHttpServer,
   type HttpListener,
   type HttpOptions,
@@ -12,7 +12,7 @@ import {
   type HttpServer,
 } from '../../../src/http/index.ts';
 import type { Metrics } from '../../../src/interfaces/index.ts';
-import type { Validity } from '../../../src/lib/index.ts';
+import type { CacheGeneration } from '../../../src/lib/index.ts';
 import type { CallName, CallRequest, HealthCheck, NamedCaller, NodeService } from '../../../src/model/index.ts';
 import type { Snapshots } from '../../../src/server/index.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
@@ -20,7 +20,7 @@ import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { uncached } from '../../helpers/uncached.ts';
 
-export interface Reply {
+export interface TestResponse {
   readonly status: number;
   /** The names keep their case from the wire. */
   readonly headers: Readonly<Record<string, string>>;
@@ -44,7 +44,7 @@ export interface Harness {
   readonly services: Map<string, NodeService>;
   readonly checks: Map<string, HealthCheck>;
   /** The calls to the fake agent, each as the method name and its arguments. */
-  readonly asked: unknown[][];
+  readonly agentCalls: unknown[][];
   /** What the server has logged. */
   readonly lines: readonly string[];
   /** The names of the recorded metric samples. */
@@ -52,9 +52,9 @@ export interface Harness {
   readonly counts: Readonly<Record<string, number>>;
   /** Notifies the server that local services or checks have changed. */
   readonly changed: () => void;
-  readonly send: (method: string, path: string, options?: SendOptions) => Promise<Reply>;
-  readonly get: (path: string, headers?: Readonly<Record<string, string>>) => Promise<Reply>;
-  readonly put: (path: string, body?: unknown) => Promise<Reply>;
+  readonly send: (method: string, path: string, options?: SendOptions) => Promise<TestResponse>;
+  readonly get: (path: string, headers?: Readonly<Record<string, string>>) => Promise<TestResponse>;
+  readonly put: (path: string, body?: unknown) => Promise<TestResponse>;
 }
 
 export interface SendOptions {
@@ -85,11 +85,11 @@ export async function stopAll(): Promise<void> {
 export async function start(
   replies: Partial<Record<CallName, FakeReply>> = {},
   options: Partial<HttpOptions> = {},
-  agentParts: Partial<AgentDoor> = {},
+  agentOverrides: Partial<AgentApi> = {},
   listeners: readonly HttpListener[] = [],
   snapshots?: Snapshots,
   /** Enables the response cache, and disables debug logging, which would bypass it. */
-  validity?: Validity,
+  cacheGeneration?: CacheGeneration,
   clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) }),
 ): Promise<Harness> {
   const calls: Call[] = [];
@@ -103,14 +103,14 @@ export async function start(
   } as unknown as NamedCaller;
   const services = new Map<string, NodeService>();
   const checks = new Map<string, HealthCheck>();
-  const asked: unknown[][] = [];
+  const agentCalls: unknown[][] = [];
   const changeListeners = new Set<() => void>();
   /** Snapshots of the records, which are reused until `changed` is called. */
   const records: { services?: Map<string, NodeService>; checks?: Map<string, HealthCheck> } = {};
   const note =
     (name: string) =>
     async (...args: unknown[]): Promise<void> => {
-      asked.push([name, ...args]);
+      agentCalls.push([name, ...args]);
     };
   const agent = {
     nodeName: 'n1',
@@ -133,10 +133,10 @@ export async function start(
     forceLeave: note('forceLeave'),
     leave: note('leave'),
     reload: note('reload'),
-    ...agentParts,
-  } as unknown as AgentDoor;
+    ...agentOverrides,
+  } as unknown as AgentApi;
   const { logger, lines } = recordingLogger();
-  if (validity !== undefined) logger.wants = (level) => level !== 'debug';
+  if (cacheGeneration !== undefined) logger.wants = (level) => level !== 'debug';
   const samples: string[] = [];
   const counts: Record<string, number> = {};
   const metrics: Metrics = {
@@ -150,7 +150,7 @@ export async function start(
     agent,
     options: { ...httpOptionDefaults, datacenter: 'dc1', ...options },
     ...(snapshots === undefined ? {} : { snapshots }),
-    ...(validity === undefined ? {} : { validity }),
+    ...(cacheGeneration === undefined ? {} : { validity: cacheGeneration }),
     clock,
     random: new SeededRandom(1),
     logger,
@@ -159,7 +159,7 @@ export async function start(
   open.push({ server, clock });
   const [address = ''] = await server.start(listeners);
   const port = Number(address.split(':')[1]);
-  const sendTo = (method: string, path: string, options: SendOptions = {}): Promise<Reply> =>
+  const sendTo = (method: string, path: string, options: SendOptions = {}): Promise<TestResponse> =>
     listeners.length === 0
       ? inject(server, method, path, options)
       : send({ host: '127.0.0.1', port }, method, path, options);
@@ -170,7 +170,7 @@ export async function start(
     calls,
     services,
     checks,
-    asked,
+    agentCalls,
     lines,
     samples,
     counts,
@@ -196,11 +196,18 @@ function inOrder<T>(records: ReadonlyMap<string, T>): Map<string, T> {
 export function listen(
   replies?: Parameters<typeof start>[0],
   options?: Partial<HttpOptions>,
-  agentParts?: Partial<AgentDoor>,
+  agentOverrides?: Partial<AgentApi>,
   snapshots?: Snapshots,
-  validity?: Validity,
+  cacheGeneration?: CacheGeneration,
 ): Promise<Harness> {
-  return start(replies, options, agentParts, [{ kind: 'tcp', host: '127.0.0.1', port: 0 }], snapshots, validity);
+  return start(
+    replies,
+    options,
+    agentOverrides,
+    [{ kind: 'tcp', host: '127.0.0.1', port: 0 }],
+    snapshots,
+    cacheGeneration,
+  );
 }
 
 async function inject(
@@ -208,7 +215,7 @@ async function inject(
   method: string,
   path: string,
   { headers = {}, body = '', signal }: SendOptions,
-): Promise<Reply> {
+): Promise<TestResponse> {
   const reply = await server.inject({
     method: method as 'GET',
     url: path,
@@ -219,14 +226,14 @@ async function inject(
   // Node.js 20 has this method, but its type declarations do not.
   const { res } = reply.raw as { readonly res: object } as { readonly res: { getRawHeaderNames(): string[] } };
   const names = res.getRawHeaderNames();
-  return replyOf(
+  return responseOf(
     reply.statusCode,
     names.map((name) => [name, String(reply.headers[name.toLowerCase()])]),
     reply.rawPayload,
   );
 }
 
-function replyOf(status: number, headers: readonly (readonly [string, string])[], raw: Buffer): Reply {
+function responseOf(status: number, headers: readonly (readonly [string, string])[], raw: Buffer): TestResponse {
   const spelled = Object.fromEntries(headers);
   const bytes = spelled['Content-Encoding'] === 'gzip' ? gunzipSync(raw) : raw;
   return { status, headers: spelled, body: bytes.toString(), bytes };
@@ -238,7 +245,7 @@ export function send(
   method: string,
   path: string,
   { headers = {}, body = '', signal }: SendOptions = {},
-): Promise<Reply> {
+): Promise<TestResponse> {
   return new Promise((resolve, reject) => {
     const outgoing = request(
       { ...to, method, path, headers, agent: false, ...(signal === undefined ? {} : { signal }) },
@@ -250,7 +257,7 @@ export function send(
           const names = response.rawHeaders.filter((_, index) => index % 2 === 0);
           const values = response.rawHeaders.filter((_, index) => index % 2 === 1);
           const headers = names.map((name, index) => [name, values[index]!] as const);
-          resolve(replyOf(response.statusCode ?? 0, headers, Buffer.concat(chunks)));
+          resolve(responseOf(response.statusCode ?? 0, headers, Buffer.concat(chunks)));
         });
       },
     );

@@ -2,7 +2,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { afterEach, describe, expect, test } from 'vitest';
 import { httpOptionDefaults } from '../../../src/http/index.ts';
-import { Origins, type OriginSettings, type Verdict } from '../../../src/http/origin-policy.ts';
+import { OriginPolicy, type OriginSettings, type OriginDecision } from '../../../src/http/origin-policy.ts';
 import { start, stopAll } from './harness.ts';
 
 afterEach(stopAll);
@@ -18,14 +18,14 @@ const browser = {
 };
 const local = 'localhost:8500';
 
-function judge(
+function check(
   headers: IncomingHttpHeaders,
   settings: Partial<OriginSettings> = {},
   method = 'GET',
   isEncrypted = false,
-): Verdict {
+): OriginDecision {
   const all = { nodeName: 'Harbour-1', dnsDomain: 'consul.', allowedOrigins: [], responseHeaders: {}, ...settings };
-  return new Origins(all).judge(method, headers, isEncrypted);
+  return new OriginPolicy(all).check(method, headers, isEncrypted);
 }
 const fetched = (site: string, more: IncomingHttpHeaders = {}): IncomingHttpHeaders => ({
   ...browser,
@@ -50,8 +50,8 @@ describe('clients that are not browsers are allowed with any host name', () => {
     ['PowerShell', { 'user-agent': 'Mozilla/5.0 (Windows NT; en-US) WindowsPowerShell/5.1', connection: 'Keep-Alive' }],
     ['no headers', {}],
   ])('%s', (_, headers) => {
-    expect(judge({ host: 'consul.example.com:8500', ...headers })).toBeNull();
-    expect(judge({ host: 'consul.example.com:8500', ...headers }, {}, 'PUT')).toBeNull();
+    expect(check({ host: 'consul.example.com:8500', ...headers })).toBeNull();
+    expect(check({ host: 'consul.example.com:8500', ...headers }, {}, 'PUT')).toBeNull();
   });
 });
 
@@ -70,7 +70,7 @@ describe('same-origin requests and user navigation are allowed', () => {
     ["a name in the agent's DNS domain", { ...browser, host: 'Host-1.node.consul:8500' }],
     ['a name below localhost', { ...browser, host: 'portolan.localhost.:8500' }],
   ])('%s', (_, headers) => {
-    expect(judge(headers)).toBeNull();
+    expect(check(headers)).toBeNull();
   });
 });
 
@@ -98,17 +98,17 @@ describe('cross-origin requests are rejected', () => {
     ],
     ['without Sec-Fetch', 'http://evil.example', { ...browser, host: '10.0.0.5:8500', origin: 'http://evil.example' }],
   ])('%s', (_, allow, headers) => {
-    expect(judge(headers)).toEqual(refused(allow));
-    expect(judge(headers, {}, 'PUT')).toEqual(refused(allow));
+    expect(check(headers)).toEqual(refused(allow));
+    expect(check(headers, {}, 'PUT')).toEqual(refused(allow));
   });
 
   test('a form submission is not treated as a link', () => {
     const form = { 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document', origin: 'https://evil.example' };
-    expect(judge(fetched('cross-site', form), {}, 'POST')).toEqual(refused('https://evil.example'));
+    expect(check(fetched('cross-site', form), {}, 'POST')).toEqual(refused('https://evil.example'));
   });
 
   test('over TLS too', () => {
-    expect(judge(fetched('cross-site', { origin: 'https://evil.example' }), {}, 'GET', true)).not.toBeNull();
+    expect(check(fetched('cross-site', { origin: 'https://evil.example' }), {}, 'GET', true)).not.toBeNull();
   });
 });
 
@@ -120,47 +120,49 @@ describe('DNS rebinding', () => {
     ['a forged User-Agent is rejected', { ...browser, 'user-agent': 'curl/8' }],
     ['a request through a proxy is rejected', { ...browser, connection: 'close' }],
   ])('%s', (_, headers) => {
-    const verdict = judge({ ...headers, host });
+    const verdict = check({ ...headers, host });
     expect(verdict).toEqual({ refusal: expect.stringContaining('allowed_origins = ["rebound.example"]') });
   });
 
   test('the host name is allowed over TLS', () => {
-    expect(judge({ ...browser, host }, {}, 'GET', true)).toBeNull();
+    expect(check({ ...browser, host }, {}, 'GET', true)).toBeNull();
   });
 
   test.each(['rebound.example', 'http://rebound.example:8500', 'https://rebound.example:8500/', '*'])(
     'the host name is allowed by the entry %s',
     (allowed) => {
-      expect(judge({ ...browser, host }, { allowedOrigins: [allowed] })).toBeNull();
+      expect(check({ ...browser, host }, { allowedOrigins: [allowed] })).toBeNull();
     },
   );
 
   test.each(['example', 'http://rebound.example', 'https://other.example'])(
     'the host name is not allowed by the entry %s',
     (allowed) => {
-      expect(judge({ ...browser, host }, { allowedOrigins: [allowed] })).not.toBeNull();
+      expect(check({ ...browser, host }, { allowedOrigins: [allowed] })).not.toBeNull();
     },
   );
 });
 
 describe('an origin is allowed', () => {
   const origin = 'https://ops.example';
-  const asking = fetched('cross-site', { origin });
+  const crossOrigin = fetched('cross-site', { origin });
 
   test.each([origin, 'HTTPS://Ops.Example:443/', 'ops.example', '*'])('by %s', (allowed) => {
-    expect(judge(asking, { allowedOrigins: [allowed] })).toEqual({ granted: origin });
+    expect(check(crossOrigin, { allowedOrigins: [allowed] })).toEqual({ allowedOrigin: origin });
   });
 
   test('by a configured response header, and no CORS headers are added', () => {
     for (const value of [origin, '*']) {
-      expect(judge(asking, { responseHeaders: { 'access-control-allow-origin': value } })).toBeNull();
+      expect(check(crossOrigin, { responseHeaders: { 'access-control-allow-origin': value } })).toBeNull();
     }
-    expect(judge(asking, { responseHeaders: { 'Access-Control-Allow-Origin': 'https://x.example' } })).not.toBeNull();
+    expect(
+      check(crossOrigin, { responseHeaders: { 'Access-Control-Allow-Origin': 'https://x.example' } }),
+    ).not.toBeNull();
   });
 
   test('by a wildcard response header, but an unknown host name is not', () => {
     const responseHeaders = { 'Access-Control-Allow-Origin': '*' };
-    expect(judge({ ...browser, host: 'rebound.example' }, { responseHeaders })).not.toBeNull();
+    expect(check({ ...browser, host: 'rebound.example' }, { responseHeaders })).not.toBeNull();
   });
 });
 
@@ -186,8 +188,8 @@ describe('through the HTTP server', () => {
       responseHeaders: { 'access-control-allow-origin': 'https://x' },
     };
     const { get, send } = await start(leader, settings);
-    const answer = await get(path, { Origin: origin });
-    expect(answer).toMatchObject({ status: 200, headers: { 'Access-Control-Allow-Origin': origin } });
+    const response = await get(path, { Origin: origin });
+    expect(response).toMatchObject({ status: 200, headers: { 'Access-Control-Allow-Origin': origin } });
     const headers = {
       Origin: origin,
       'Access-Control-Request-Method': 'PUT',

@@ -1,10 +1,10 @@
 // With ACLs, a cached response is served only to requests with the same token, and only while its permissions are
 // unchanged.
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Validity } from '../../../src/lib/index.ts';
+import { CacheGeneration } from '../../../src/lib/index.ts';
 import { type ACLToken, type CallName, emptyPolicy, emptyToken } from '../../../src/model/index.ts';
-import { singleServer, type Single } from '../server/single.ts';
-import { Client, questionOf } from './client.ts';
+import { singleServer, type SingleServer } from '../server/single.ts';
+import { Client, getRequestText } from './client.ts';
 import { type FakeReply, type Harness, listen, stopAll } from './harness.ts';
 
 const master = '5ec2e7a0-0000-4000-8000-00000000dead';
@@ -12,7 +12,7 @@ const reads: readonly CallName[] = ['KVS.Get'];
 /** The minimum TTL of a token. */
 const ttlMs = 60_000;
 
-let single: Single;
+let single: SingleServer;
 let harness: Harness;
 let policy: string;
 const clients: Client[] = [];
@@ -23,10 +23,10 @@ beforeEach(async () => {
   });
   const { server, call } = single;
   await server.start();
-  const validity = new Validity({
-    isOn: () => true,
-    answersReads: () => true,
-    rights: () => server.rightsEdition,
+  const cacheGeneration = new CacheGeneration({
+    isEnabled: () => true,
+    canServeReads: () => true,
+    aclGeneration: () => server.aclGeneration,
   });
   harness = await listen(
     Object.fromEntries(
@@ -35,7 +35,7 @@ beforeEach(async () => {
     {},
     {},
     undefined,
-    validity,
+    cacheGeneration,
   );
   await call('KVS.Apply', { Token: master, Op: 'set', DirEnt: { Key: 'a', Value: Buffer.from('1'), Flags: 0n } });
   policy = await policyWith('key "a" { policy = "read" }');
@@ -47,8 +47,8 @@ afterEach(async () => {
 });
 
 async function policyWith(rules: string, id = ''): Promise<string> {
-  const made = { ...emptyPolicy, ID: id, Name: 'reader', Rules: rules };
-  return (await single.call('ACL.PolicySet', { Token: master, Policy: made })).ID;
+  const created = { ...emptyPolicy, ID: id, Name: 'reader', Rules: rules };
+  return (await single.call('ACL.PolicySet', { Token: master, Policy: created })).ID;
 }
 
 async function token(wanted: Partial<ACLToken> = {}): Promise<ACLToken> {
@@ -61,14 +61,14 @@ async function token(wanted: Partial<ACLToken> = {}): Promise<ACLToken> {
 
 /** Returns a client whose connection uses the fast path. */
 async function client(secret: string): Promise<(path?: string) => Promise<string>> {
-  const made = new Client(harness);
-  clients.push(made);
-  const ask = async (path = '/v1/kv/a?raw'): Promise<string> => {
-    const answer = await made.ask(path, `X-Consul-Token: ${secret}\r\n`);
-    return `${answer.slice(9, 12)} ${answer.split('\r\n\r\n')[1]}`;
+  const created = new Client(harness);
+  clients.push(created);
+  const get = async (path = '/v1/kv/a?raw'): Promise<string> => {
+    const response = await created.get(path, `X-Consul-Token: ${secret}\r\n`);
+    return `${response.slice(9, 12)} ${response.split('\r\n\r\n')[1]}`;
   };
-  for (let count = 0; count < 3; count++) await ask();
-  return ask;
+  for (let count = 0; count < 3; count++) await get();
+  return get;
 }
 
 test('only requests with the same token get the cached response', async () => {
@@ -82,12 +82,12 @@ test('only requests with the same token get the cached response', async () => {
 
 test('a token in the URL is part of the cache key', async () => {
   const { SecretID } = await token();
-  const ask = await client('');
-  for (let count = 0; count < 2; count++) expect(await ask(`/v1/kv/a?raw&token=${SecretID}`)).toBe('200 1');
-  expect(await ask('/v1/kv/a?raw&token=nobody')).toBe('403 ACL not found');
+  const get = await client('');
+  for (let count = 0; count < 2; count++) expect(await get(`/v1/kv/a?raw&token=${SecretID}`)).toBe('200 1');
+  expect(await get('/v1/kv/a?raw&token=nobody')).toBe('403 ACL not found');
 });
 
-test.each<[string, (made: ACLToken) => Promise<unknown>, string]>([
+test.each<[string, (created: ACLToken) => Promise<unknown>, string]>([
   ["the token's policy changes", () => policyWith('key "b" { policy = "read" }', policy), '403 Permission denied'],
   [
     'the token is deleted',
@@ -95,26 +95,26 @@ test.each<[string, (made: ACLToken) => Promise<unknown>, string]>([
     '403 ACL not found',
   ],
   ['the token expires', () => single.clock.advance(ttlMs), '403 ACL not found'],
-])('a cached response is invalidated when %s', async (_, change, refusal) => {
-  const made = await token({ ExpirationTTL: ttlMs * 1e6 });
-  const ask = await client(made.SecretID);
-  expect(await ask()).toBe('200 1');
-  await change(made);
-  expect(await ask()).toBe(refusal);
+])('a cached response is invalidated when %s', async (_, change, expected) => {
+  const created = await token({ ExpirationTTL: ttlMs * 1e6 });
+  const get = await client(created.SecretID);
+  expect(await get()).toBe('200 1');
+  await change(created);
+  expect(await get()).toBe(expected);
 });
 
 test('a request with a deleted token does not join an earlier blocking query', async () => {
-  const made = await token();
+  const created = await token();
   const waits = '/v1/kv/a?raw&index=1000&wait=10s';
   const [first, second] = [new Client(harness), new Client(harness)];
   clients.push(first, second);
-  const header = `X-Consul-Token: ${made.SecretID}\r\n`;
-  for (const asking of [first, second]) {
-    for (let count = 0; count < 3; count++) await asking.ask('/v1/kv/a?raw', header);
+  const header = `X-Consul-Token: ${created.SecretID}\r\n`;
+  for (const requester of [first, second]) {
+    for (let count = 0; count < 3; count++) await requester.get('/v1/kv/a?raw', header);
   }
   const before = harness.calls.length;
-  first.send(questionOf(waits, header));
+  first.send(getRequestText(waits, header));
   while (harness.calls.length === before) await new Promise(setImmediate);
-  await single.call('ACL.TokenDelete', { Token: master, TokenID: made.AccessorID });
-  expect(await second.ask(waits, header)).toMatch(/^HTTP\/1\.1 403 /);
+  await single.call('ACL.TokenDelete', { Token: master, TokenID: created.AccessorID });
+  expect(await second.get(waits, header)).toMatch(/^HTTP\/1\.1 403 /);
 });

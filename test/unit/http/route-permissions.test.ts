@@ -3,7 +3,7 @@ import type { Endpoint, Handler } from '../../../src/http/endpoint.ts';
 import { redactedCommandLine } from '../../../src/http/endpoints/command-line.ts';
 import { requireDeclared } from '../../../src/http/route-permissions.ts';
 import { insecureMethods, serverMethods } from '../../../src/rpc/server-methods.ts';
-import { openCalls } from '../../../src/server/acl/enforcement/guards.ts';
+import { unguardedCalls } from '../../../src/server/acl/enforcement/guards.ts';
 import { callPermissions } from '../../../src/server/index.ts';
 
 test('an endpoint with an undeclared pattern or method is a type error', () => {
@@ -26,7 +26,7 @@ test('every RPC method on every listener declares a permission', () => {
 });
 
 test('an RPC method without a guard declares no rights', () => {
-  expect([...openCalls].filter((method) => 'rights' in callPermissions[method])).toEqual([]);
+  expect([...unguardedCalls].filter((method) => 'rights' in callPermissions[method])).toEqual([]);
 });
 
 test.each([

@@ -12,7 +12,7 @@ afterEach(stopAll);
 const leader = { 'Status.Leader': () => '10.0.0.1:8300' };
 
 /** Removes the headers that every HTTP server adds. */
-function own(headers: Readonly<Record<string, string>>): Record<string, string> {
+function withoutStandardHeaders(headers: Readonly<Record<string, string>>): Record<string, string> {
   const { Date: _, Connection: __, 'Content-Length': ___, 'Keep-Alive': ____, ...rest } = headers;
   return rest;
 }
@@ -30,10 +30,13 @@ describe('paths', () => {
     const { send } = await listen();
     const got = await send('GET', path);
     expect(got.status).toBe(301);
-    expect(own(got.headers)).toEqual({ Location: location, 'Content-Type': 'text/html; charset=utf-8' });
+    expect(withoutStandardHeaders(got.headers)).toEqual({
+      Location: location,
+      'Content-Type': 'text/html; charset=utf-8',
+    });
     expect(got.body).toBe(`<a href="${location}">Moved Permanently</a>.\n\n`);
     const put = await send('PUT', path);
-    expect([put.status, put.body, own(put.headers)]).toEqual([301, '', { Location: location }]);
+    expect([put.status, put.body, withoutStandardHeaders(put.headers)]).toEqual([301, '', { Location: location }]);
   });
 
   test.each(['/nothing', '/v1', '/v1/', '/v1/catalog', '/v1/catalog/nodes/', '/v1/KV/x', '/v1/acl'])(
@@ -41,7 +44,7 @@ describe('paths', () => {
     async (path) => {
       const { get } = await listen({}, { responseHeaders: { 'X-A': '1' } });
       const got = await get(path);
-      expect([got.status, got.body, own(got.headers)]).toEqual([404, '', {}]);
+      expect([got.status, got.body, withoutStandardHeaders(got.headers)]).toEqual([404, '', {}]);
     },
   );
 
@@ -50,7 +53,7 @@ describe('paths', () => {
     async (path) => {
       const { get } = await listen();
       const got = await get(path);
-      expect([got.status, got.body, own(got.headers)]).toEqual([400, '', {}]);
+      expect([got.status, got.body, withoutStandardHeaders(got.headers)]).toEqual([400, '', {}]);
     },
   );
 
@@ -67,7 +70,7 @@ describe('paths', () => {
     const { get } = await listen();
     expect((await get('/v1/kv/%zz')).status).toBe(400);
     const got = await get('/v1/kv/a?%zz');
-    expect([got.status, got.body, own(got.headers)]).toEqual([500, '', { Vary: 'Accept-Encoding' }]);
+    expect([got.status, got.body, withoutStandardHeaders(got.headers)]).toEqual([500, '', { Vary: 'Accept-Encoding' }]);
   });
 
   test('the root path identifies the agent', async () => {
@@ -81,7 +84,7 @@ describe('methods', () => {
     const { send } = await listen();
     const got = await send(method, '/v1/kv/x');
     expect(got.status).toBe(405);
-    expect(own(got.headers)).toEqual({
+    expect(withoutStandardHeaders(got.headers)).toEqual({
       Vary: 'Accept-Encoding',
       Allow: 'OPTIONS,GET,PUT,DELETE',
       'Content-Type': 'text/plain; charset=utf-8',
@@ -101,7 +104,7 @@ describe('methods', () => {
   test('OPTIONS lists the methods', async () => {
     const { send } = await listen();
     const got = await send('OPTIONS', '/v1/catalog/register');
-    expect([got.status, got.body, own(got.headers)]).toEqual([
+    expect([got.status, got.body, withoutStandardHeaders(got.headers)]).toEqual([
       200,
       '',
       { Vary: 'Accept-Encoding', Allow: 'OPTIONS,PUT' },
@@ -116,7 +119,7 @@ describe('configuration', () => {
       translateWanAddrs: true,
     });
     const got = await get('/v1/status/leader');
-    expect(own(got.headers)).toEqual({
+    expect(withoutStandardHeaders(got.headers)).toEqual({
       Vary: 'mine',
       'X-Golden-Test': 'yes',
       'X-Consul-Translate-Addresses': 'true',
@@ -140,7 +143,7 @@ describe('configuration', () => {
     });
     const got = await get('/v1/status/leader');
     expect(got.body).toBe('"10.0.0.1:8300"');
-    expect(own(got.headers)).toEqual({
+    expect(withoutStandardHeaders(got.headers)).toEqual({
       Vary: 'Accept-Encoding',
       // UTF-8, which a client reads as Latin-1.
       'X-Place': Buffer.from('Tōkyō 東京').toString('latin1'),
@@ -230,7 +233,7 @@ describe('errors', () => {
     expect(kv.headers['X-Consul-Index']).toBeUndefined();
     const nodes = await get('/v1/catalog/nodes');
     expect([nodes.status, nodes.body]).toEqual([status, message]);
-    expect(own(nodes.headers)).toEqual({
+    expect(withoutStandardHeaders(nodes.headers)).toEqual({
       Vary: 'Accept-Encoding',
       'Content-Type': 'text/plain; charset=utf-8',
       'X-Consul-Index': '1',
@@ -291,10 +294,10 @@ describe('request lifecycle', () => {
         }),
     });
     const client = new AbortController();
-    const answer = send({ host: '127.0.0.1', port }, 'GET', '/v1/kv/x?index=5', { signal: client.signal });
+    const response = send({ host: '127.0.0.1', port }, 'GET', '/v1/kv/x?index=5', { signal: client.signal });
     await began;
     client.abort();
-    await expect(answer).rejects.toThrow();
+    await expect(response).rejects.toThrow();
     await ended;
   });
 
@@ -355,7 +358,7 @@ describe('request lifecycle', () => {
   });
 
   test('the content type of a request does not matter', async () => {
-    const { send, asked } = await listen();
+    const { send, agentCalls } = await listen();
     for (const type of ['application/x-www-form-urlencoded', 'text/plain', 'not a type', '']) {
       const got = await send('PUT', '/v1/agent/service/register', {
         headers: { 'Content-Type': type },
@@ -363,7 +366,7 @@ describe('request lifecycle', () => {
       });
       expect(got).toMatchObject({ status: 200, body: '' });
     }
-    expect(asked).toHaveLength(4);
+    expect(agentCalls).toHaveLength(4);
   });
 });
 

@@ -36,7 +36,7 @@ async function serve(more: Parameters<typeof tlsOf>[0] = {}, options: Partial<Ht
 
 const trusting = { ca: authority.cert, checkServerIdentity: () => undefined };
 
-async function shakeHands(port: number, options: ConnectionOptions = {}): Promise<TLSSocket> {
+async function handshake(port: number, options: ConnectionOptions = {}): Promise<TLSSocket> {
   const socket = connect({ host: '127.0.0.1', port, ...trusting, ...options });
   await once(socket, 'secureConnect');
   return socket;
@@ -60,12 +60,12 @@ function get(port: number, options: ConnectionOptions = {}): Promise<string> {
 /** Sends raw bytes and returns everything received until the connection closes. */
 async function exchange(port: number, bytes: string): Promise<string> {
   const socket = connectTcp(port, '127.0.0.1');
-  let answer = '';
-  socket.on('data', (chunk) => (answer += chunk.toString()));
+  let response = '';
+  socket.on('data', (chunk) => (response += chunk.toString()));
   socket.on('error', () => undefined);
   socket.write(bytes);
   await once(socket, 'close');
-  return answer;
+  return response;
 }
 
 describe('the HTTPS listener', () => {
@@ -76,16 +76,16 @@ describe('the HTTPS listener', () => {
 
   test('negotiates HTTP/1.1 with a client that also offers HTTP/2', async () => {
     const { port } = await serve();
-    const socket = await shakeHands(port, { ALPNProtocols: ['h2', 'http/1.1'] });
+    const socket = await handshake(port, { ALPNProtocols: ['h2', 'http/1.1'] });
     expect(socket.alpnProtocol).toBe('http/1.1');
     socket.destroy();
   });
 
   test('responds to plain HTTP with an explanation', async () => {
     const { port } = await serve();
-    const answer = await exchange(port, 'GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n');
-    expect(answer).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
-    expect(answer).toContain('\r\n\r\nClient sent an HTTP request to an HTTPS server.');
+    const response = await exchange(port, 'GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n');
+    expect(response).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
+    expect(response).toContain('\r\n\r\nClient sent an HTTP request to an HTTPS server.');
   });
 
   test('survives an invalid handshake and a connection that closes immediately', async () => {
@@ -97,7 +97,7 @@ describe('the HTTPS listener', () => {
 
   test('listens without a certificate and fails each handshake', async () => {
     const { port } = await serve({ cert: '', key: '', ca: [] });
-    await expect(shakeHands(port)).rejects.toThrow(/handshake failure/);
+    await expect(handshake(port)).rejects.toThrow(/handshake failure/);
   });
 
   test('closes a connection that stays idle before the handshake', async () => {
@@ -116,12 +116,12 @@ describe('the HTTPS listener', () => {
     ['tls12', 'TLSv1.2', true],
     ['tls13', 'TLSv1.2', false],
     ['tls10', 'TLSv1', true],
-  ] as const)('with minimum version %s accepts %s: %j', async (minVersion, version, isTaken) => {
+  ] as const)('with minimum version %s accepts %s: %j', async (minVersion, version, isAccepted) => {
     const { port } = await serve({ minVersion });
-    const shaken = shakeHands(port, { minVersion: version, maxVersion: version, ciphers: 'DEFAULT:@SECLEVEL=0' });
-    if (!isTaken) await expect(shaken).rejects.toThrow();
+    const connecting = handshake(port, { minVersion: version, maxVersion: version, ciphers: 'DEFAULT:@SECLEVEL=0' });
+    if (!isAccepted) await expect(connecting).rejects.toThrow();
     else {
-      const socket = await shaken;
+      const socket = await connecting;
       expect(socket.getProtocol()).toBe(version);
       socket.destroy();
     }
@@ -129,11 +129,11 @@ describe('the HTTPS listener', () => {
 
   test('accepts only the configured cipher suites', async () => {
     const { port } = await serve({ cipherSuites: ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'] });
-    const socket = await shakeHands(port, { maxVersion: 'TLSv1.2' });
+    const socket = await handshake(port, { maxVersion: 'TLSv1.2' });
     expect(socket.getCipher().standardName).toBe('TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384');
     socket.destroy();
     const other = { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-GCM-SHA256' } as const;
-    await expect(shakeHands(port, other)).rejects.toThrow(/handshake failure/);
+    await expect(handshake(port, other)).rejects.toThrow(/handshake failure/);
   });
 
   test.each([
@@ -143,7 +143,7 @@ describe('the HTTPS listener', () => {
     const cipherSuites = ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384', 'TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256'];
     const { port } = await serve({ cipherSuites, preferServerCipherSuites });
     const ciphers = 'ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384';
-    const socket = await shakeHands(port, { maxVersion: 'TLSv1.2', ciphers });
+    const socket = await handshake(port, { maxVersion: 'TLSv1.2', ciphers });
     expect(socket.getCipher().name).toBe(chosen);
     socket.destroy();
   });
@@ -166,7 +166,7 @@ describe('the HTTPS listener', () => {
 
   test('applies reloaded TLS settings to new connections and keeps open ones', async () => {
     const harness = await serve();
-    const open = await shakeHands(harness.port);
+    const open = await handshake(harness.port);
     const next = await TestAuthority.create('next authority');
     const renewed = tlsOf({ ...(await next.issue('server')), ca: [authority.cert], verifyIncoming: true });
     harness.server.reload({ ...httpOptionDefaults, datacenter: 'dc1', tls: renewed });
@@ -174,8 +174,8 @@ describe('the HTTPS listener', () => {
     expect(await get(harness.port, { ...client, ca: next.cert })).toMatch(/^200 /);
     await expect(get(harness.port, { ca: next.cert })).rejects.toThrow();
     open.write('GET /v1/status/leader HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n');
-    const [answer] = (await once(open, 'data')) as [Buffer];
-    expect(answer.toString()).toContain('200 OK');
+    const [response] = (await once(open, 'data')) as [Buffer];
+    expect(response.toString()).toContain('200 OK');
   });
 
   test('keeps its settings if a reload has an invalid key', async () => {

@@ -1,9 +1,9 @@
 /** Tests that long work yields based on the clock, and that two long tasks never share a tick. */
 import { expect, test } from 'vitest';
-import { type Clock, inTurns, pacer, pieceMsMax } from '../../../src/interfaces/index.ts';
+import { type Clock, runSliced, pacer, sliceMsMax } from '../../../src/interfaces/index.ts';
 
 /** Creates a fake clock and event loop. Time advances only through work, and ticks run only on request. */
-function workshop() {
+function fakeEventLoop() {
   const waiting: (() => void)[] = [];
   let nowMs = 0;
   const clock: Clock = {
@@ -24,9 +24,9 @@ function workshop() {
       await new Promise((resolve) => setImmediate(resolve));
     },
     /** A task with the given number of steps, each taking one millisecond. */
-    work: function* (this: void, steps: number, note: () => void = () => undefined): Generator<void, number> {
+    work: function* (this: void, steps: number, onStep: () => void = () => undefined): Generator<void, number> {
       for (let step = 0; step < steps; step++) {
-        note();
+        onStep();
         nowMs++;
         yield;
       }
@@ -36,64 +36,64 @@ function workshop() {
 }
 
 test('short work completes synchronously', () => {
-  const { clock, work, waiting } = workshop();
-  expect(inTurns(clock, work(pieceMsMax - 1))).toBe(pieceMsMax - 1);
+  const { clock, work, waiting } = fakeEventLoop();
+  expect(runSliced(clock, work(sliceMsMax - 1))).toBe(sliceMsMax - 1);
   expect(waiting).toEqual([]);
 });
 
 test('long work yields to the event loop after each time slice', async () => {
-  const { clock, work, waiting, turn } = workshop();
+  const { clock, work, waiting, turn } = fakeEventLoop();
   let steps = 0;
-  const done = inTurns(
+  const done = runSliced(
     clock,
-    work(3 * pieceMsMax + 1, () => steps++),
+    work(3 * sliceMsMax + 1, () => steps++),
   );
   const seen: number[] = [];
   for (; waiting.length > 0; await turn()) seen.push(steps);
-  expect(seen).toEqual([pieceMsMax, 2 * pieceMsMax, 3 * pieceMsMax]);
-  expect(await done).toBe(3 * pieceMsMax + 1);
+  expect(seen).toEqual([sliceMsMax, 2 * sliceMsMax, 3 * sliceMsMax]);
+  expect(await done).toBe(3 * sliceMsMax + 1);
 });
 
 test('consecutive tasks in one tick share its budget, but short tasks still complete in it', async () => {
-  const { clock, work, waiting, turn } = workshop();
+  const { clock, work, waiting, turn } = fakeEventLoop();
   let steps = 0;
-  const note = (): void => void steps++;
-  const first = inTurns(clock, work(pieceMsMax - 1, note));
+  const onStep = (): void => void steps++;
+  const first = runSliced(clock, work(sliceMsMax - 1, onStep));
   expect(first).not.toBeInstanceOf(Promise);
-  const second = inTurns(clock, work(pieceMsMax, note));
+  const second = runSliced(clock, work(sliceMsMax, onStep));
   expect(second).toBeInstanceOf(Promise);
-  expect(steps).toBe(pieceMsMax);
-  expect(inTurns(clock, work(0))).toBe(0);
+  expect(steps).toBe(sliceMsMax);
+  expect(runSliced(clock, work(0))).toBe(0);
   while (waiting.length > 0) await turn();
-  expect(await second).toBe(pieceMsMax);
+  expect(await second).toBe(sliceMsMax);
 });
 
 test('only one of several long tasks runs per tick', async () => {
-  const { clock, work, waiting, turn } = workshop();
+  const { clock, work, waiting, turn } = fakeEventLoop();
   let steps = 0;
-  const each = 4 * pieceMsMax;
-  const works = [1, 2, 3].map(
+  const each = 4 * sliceMsMax;
+  const tasks = [1, 2, 3].map(
     async () =>
-      await inTurns(
+      await runSliced(
         clock,
         work(each, () => steps++),
       ),
   );
-  const inTurn: number[] = [];
+  const stepsPerTick: number[] = [];
   while (waiting.length > 0) {
     const before = steps;
     await turn();
-    inTurn.push(steps - before);
+    stepsPerTick.push(steps - before);
   }
-  expect(Math.max(...inTurn)).toBe(pieceMsMax);
-  expect(await Promise.all(works)).toEqual([each, each, each]);
+  expect(Math.max(...stepsPerTick)).toBe(sliceMsMax);
+  expect(await Promise.all(tasks)).toEqual([each, each, each]);
 });
 
 test('pacer time-slices a loop whose steps resolve immediately', async () => {
-  const { clock, work, turn } = workshop();
+  const { clock, work, turn } = fakeEventLoop();
   const paced = pacer(clock);
   expect(paced()).toBeUndefined();
-  for (const _ of work(pieceMsMax));
+  for (const _ of work(sliceMsMax));
   const rest = paced();
   expect(rest).toBeInstanceOf(Promise);
   await turn();

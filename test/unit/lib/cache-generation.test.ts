@@ -1,23 +1,23 @@
 import { beforeEach, expect, test } from 'vitest';
-import { Validity } from '../../../src/lib/index.ts';
+import { CacheGeneration } from '../../../src/lib/index.ts';
 
-let isOn: boolean;
-let answers: 'all' | 'stale' | 'none';
-let validity: Validity;
+let isEnabled: boolean;
+let localReads: 'all' | 'stale' | 'none';
+let cacheGeneration: CacheGeneration;
 
 beforeEach(() => {
-  isOn = true;
-  answers = 'all';
-  validity = new Validity({
-    isOn: () => isOn,
-    answersReads: (allowStale) => answers === 'all' || (allowStale && answers === 'stale'),
+  isEnabled = true;
+  localReads = 'all';
+  cacheGeneration = new CacheGeneration({
+    isEnabled: () => isEnabled,
+    canServeReads: (allowStale) => localReads === 'all' || (allowStale && localReads === 'stale'),
   });
 });
 
-const editions = (): readonly (number | undefined)[] => [
-  validity.ofCluster(false),
-  validity.ofCluster(true),
-  validity.ofAgent(),
+const generations = (): readonly (number | undefined)[] => [
+  cacheGeneration.ofCluster(false),
+  cacheGeneration.ofCluster(true),
+  cacheGeneration.ofAgent(),
 ];
 
 test.each([
@@ -25,30 +25,34 @@ test.each([
   ['agentChanged', [false, false, true]],
   ['allChanged', [true, true, true]],
 ] as const)('%s starts a new generation for the affected responses', (change, isNew) => {
-  const before = editions();
-  expect(before).toEqual(editions());
-  validity[change]();
-  expect(editions().map((edition, at) => edition !== before[at])).toEqual(isNew);
+  const before = generations();
+  expect(before).toEqual(generations());
+  cacheGeneration[change]();
+  expect(generations().map((generation, at) => generation !== before[at])).toEqual(isNew);
 });
 
 test('there is no generation for reads that need another server', () => {
-  answers = 'stale';
-  expect(editions().map((edition) => edition !== undefined)).toEqual([false, true, true]);
-  answers = 'none';
-  expect(editions().map((edition) => edition !== undefined)).toEqual([false, false, true]);
+  localReads = 'stale';
+  expect(generations().map((generation) => generation !== undefined)).toEqual([false, true, true]);
+  localReads = 'none';
+  expect(generations().map((generation) => generation !== undefined)).toEqual([false, false, true]);
 });
 
 test('there is no generation while caching is disabled', () => {
-  isOn = false;
-  expect(editions()).toEqual([undefined, undefined, undefined]);
+  isEnabled = false;
+  expect(generations()).toEqual([undefined, undefined, undefined]);
 });
 
 test('with ACLs, a permission change starts new generations, and there is none while tokens resolve remotely', () => {
-  let rights: number | undefined = 1;
-  validity = new Validity({ isOn: () => isOn, answersReads: () => true, rights: () => rights });
-  const before = editions();
-  rights = 2;
-  expect(editions().map((edition, at) => edition !== before[at])).toEqual([true, true, true]);
-  rights = undefined;
-  expect(editions()).toEqual([undefined, undefined, undefined]);
+  let aclGeneration: number | undefined = 1;
+  cacheGeneration = new CacheGeneration({
+    isEnabled: () => isEnabled,
+    canServeReads: () => true,
+    aclGeneration: () => aclGeneration,
+  });
+  const before = generations();
+  aclGeneration = 2;
+  expect(generations().map((generation, at) => generation !== before[at])).toEqual([true, true, true]);
+  aclGeneration = undefined;
+  expect(generations()).toEqual([undefined, undefined, undefined]);
 });

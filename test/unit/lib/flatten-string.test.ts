@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { encodeGoJson } from '../../../src/codec/index.ts';
-import { inOnePiece } from '../../../src/lib/index.ts';
+import { flattenString } from '../../../src/lib/index.ts';
 
 test('a flattened string takes little more memory than its characters', () => {
   setFlagsFromString('--expose-gc');
@@ -12,7 +12,7 @@ test('a flattened string takes little more memory than its characters', () => {
   const texts: string[] = [];
   collect();
   const before = process.memoryUsage().heapUsed;
-  for (let at = 0; at < count; at++) texts.push(inOnePiece(encodeGoJson({ ...record, at })));
+  for (let at = 0; at < count; at++) texts.push(flattenString(encodeGoJson({ ...record, at })));
   collect();
   const each = (process.memoryUsage().heapUsed - before) / count;
   expect(texts[7]).toBe(JSON.stringify({ ...record, at: 7 }));

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { type ConfigEntryBody, configEntryProblem, normalConfigEntry } from '../../../src/model/index.ts';
+import { type ConfigEntryBody, configEntryProblem, normalizeConfigEntry } from '../../../src/model/index.ts';
 
-const problemOf = (entry: ConfigEntryBody): string | null => configEntryProblem(normalConfigEntry(entry));
+const problemOf = (entry: ConfigEntryBody): string | null => configEntryProblem(normalizeConfigEntry(entry));
 const router = (route: object): ConfigEntryBody => ({ Kind: 'service-router', Name: 'x', Routes: [route] });
 const http = (match: object, destination?: object): ConfigEntryBody =>
   router({ Match: { HTTP: match }, ...(destination === undefined ? {} : { Destination: destination }) });
@@ -142,5 +142,5 @@ test.each<[ConfigEntryBody, object]>([
   [splits({ Weight: 33.336 }, { Weight: 66.667, Service: 'y' }), { Splits: [{ Weight: 33.33 }, { Weight: 66.66 }] }],
   [listener({ Services: [{ Name: 'a' }] }), { Listeners: [{ Port: 80, Protocol: 'tcp' }] }],
 ])('%j is normalized', (entry, normal) => {
-  expect(normalConfigEntry(entry)).toMatchObject(normal);
+  expect(normalizeConfigEntry(entry)).toMatchObject(normal);
 });

@@ -13,20 +13,20 @@ import {
 
 const ttl: CheckDefinition = { ttlMs: 1000 };
 const metaPrefix = "Invalid Service Meta: Couldn't load metadata pair ";
-const proxy = (parts: object): ServiceDefinition => ({
+const proxy = (overrides: object): ServiceDefinition => ({
   name: 'x',
   kind: 'connect-proxy',
   port: 1,
-  proxy: { DestinationServiceName: 'web', MeshGateway: {}, Expose: {}, ...parts },
+  proxy: { DestinationServiceName: 'web', MeshGateway: {}, Expose: {}, ...overrides },
 });
-const upstream = (parts: object): object => ({
+const upstream = (overrides: object): object => ({
   DestinationType: 'service',
   DestinationName: 'db',
   Datacenter: '',
   LocalBindPort: 1,
   Config: null,
   MeshGateway: {},
-  ...parts,
+  ...overrides,
 });
 
 describe('a service definition', () => {

@@ -12,13 +12,13 @@ afterEach(() => server.close());
 test('a server is trusted only if the given CA issued its certificate', async () => {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const url = `https://localhost:${(server.address() as AddressInfo).port}/`;
-  const ask = (ca?: string) =>
+  const get = (ca?: string) =>
     requestOverHttp({ method: 'GET', url, headers: {}, signal: AbortSignal.timeout(5_000), ...(ca && { ca }) });
-  expect(await ask(authority.cert)).toMatchObject({
+  expect(await get(authority.cert)).toMatchObject({
     status: 203,
     statusText: 'Non-Authoritative Information',
     body: 'hello',
   });
-  await expect(ask((await TestAuthority.create('another')).cert)).rejects.toThrow();
-  await expect(ask()).rejects.toThrow();
+  await expect(get((await TestAuthority.create('another')).cert)).rejects.toThrow();
+  await expect(get()).rejects.toThrow();
 });

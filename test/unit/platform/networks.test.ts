@@ -19,7 +19,7 @@ interface World {
   /** Advances time until `condition` holds. */
   readonly until: (condition: () => boolean) => Promise<void>;
   /** Advances time by one tick. */
-  readonly turn: () => Promise<void>;
+  readonly tick: () => Promise<void>;
   /** Advances time until a promise settles. */
   readonly settle: <T>(promise: Promise<T>) => Promise<T>;
 }
@@ -35,7 +35,7 @@ const worlds: readonly (readonly [string, () => World])[] = [
         datagrams: host.datagrams,
         streams: host.streams,
         until,
-        turn: () => clock.advance(1),
+        tick: () => clock.advance(1),
         settle: async (promise) => {
           let isSettled = false;
           const done = (): void => {
@@ -56,7 +56,7 @@ const worlds: readonly (readonly [string, () => World])[] = [
       until: async (condition) => {
         while (!condition()) await new Promise((resolve) => setImmediate(resolve));
       },
-      turn: () => new Promise((resolve) => setImmediate(resolve)),
+      tick: () => new Promise((resolve) => setImmediate(resolve)),
       settle: (promise) => promise,
     }),
   ],
@@ -95,13 +95,13 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
         server.send(Buffer.from('pong'), from);
       }),
     );
-    const answers: string[] = [];
-    const client = await settle(datagrams.bind(anyPort, (packet) => answers.push(Buffer.from(packet).toString())));
+    const replies: string[] = [];
+    const client = await settle(datagrams.bind(anyPort, (packet) => replies.push(Buffer.from(packet).toString())));
     expect(server.local.port).toBeGreaterThan(0);
     client.send(Buffer.from('ping'), server.local);
-    await until(() => answers.length === 1);
+    await until(() => replies.length === 1);
     expect(seen).toEqual([{ text: 'ping', from: client.local }]);
-    expect(answers).toEqual(['pong']);
+    expect(replies).toEqual(['pong']);
     server.close();
     client.close();
   });
@@ -247,7 +247,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     // The other end detects the full close only when it writes.
     while (seenThere.closed === undefined) {
       there.write(Buffer.from('anyone?'));
-      await world.turn();
+      await world.tick();
     }
     expect(seenHere.data).toEqual([]);
     expect(() => here.write(Buffer.from('x'))).not.toThrow();

@@ -18,7 +18,7 @@ function alive(pid: number): boolean {
   }
 }
 
-async function waitGone(pid: number): Promise<void> {
+async function waitForExit(pid: number): Promise<void> {
   while (alive(pid)) await new Promise((resolve) => setTimeout(resolve, 5));
 }
 
@@ -70,7 +70,7 @@ describe('the process runner', () => {
     const pids = text(result.output).trim().split('\n').map(Number);
     expect(pids).toHaveLength(2);
     expect(seen).toEqual([text(result.output)]);
-    for (const pid of pids) await waitGone(pid);
+    for (const pid of pids) await waitForExit(pid);
   });
 
   test('does not wait for a process that left the group and holds the output open', async () => {

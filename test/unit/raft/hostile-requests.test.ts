@@ -11,7 +11,7 @@ import {
   suffrage,
 } from '../../../src/raft/index.ts';
 import { encodeRequest } from '../../../src/raft/net/wire.ts';
-import { requestProblem } from '../../../src/raft/validate-request.ts';
+import { validateRequest } from '../../../src/raft/validate-request.ts';
 import { recordingLogger } from '../../helpers/logger.ts';
 import { FaultyDisk } from '../../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
@@ -84,19 +84,19 @@ test.each<[string, RaftRequest, string]>([
     'the configuration of entry 1',
   ],
 ])('validation rejects %s', (_, request, problem) => {
-  expect(requestProblem(request)).toContain(problem);
+  expect(validateRequest(request)).toContain(problem);
 });
 
 test('validation accepts well-formed requests', () => {
-  expect(requestProblem(append({}))).toBeUndefined();
-  expect(requestProblem(append({ Entries: [command(1), command(2, 3)] }))).toBeUndefined();
-  expect(requestProblem(install({ Size: 1024 }))).toBeUndefined();
-  expect(requestProblem(vote({}))).toBeUndefined();
+  expect(validateRequest(append({}))).toBeUndefined();
+  expect(validateRequest(append({ Entries: [command(1), command(2, 3)] }))).toBeUndefined();
+  expect(validateRequest(install({ Size: 1024 }))).toBeUndefined();
+  expect(validateRequest(vote({}))).toBeUndefined();
 });
 
 describe('a leader', () => {
   /** Starts the leader of a single-server cluster and returns a function that sends it requests over a connection. */
-  async function leading() {
+  async function startLeader() {
     const clock = new VirtualClock();
     const { logger, lines } = recordingLogger();
     const disk = new FaultyDisk({ clock, random: new SeededRandom(1), latencyMs: 0 }).mount();
@@ -129,37 +129,37 @@ describe('a leader', () => {
     await node.bootstrap({ Servers: [{ Suffrage: suffrage.voter, ID: 'a', Address: '10.0.0.1:8300' }] });
     await clock.advance(5_000);
     expect(node.isLeader).toBe(true);
-    const said = async (request: RaftRequest): Promise<string> => {
+    const send = async (request: RaftRequest): Promise<string> => {
       const { a, b, settle } = streamPair();
-      const heard = record(a);
+      const received = record(a);
       transport.accept(b);
       a.write(encodeRequest(request));
       for (let turn = 0; turn < 5; turn++) {
         settle();
         await clock.advance(1);
       }
-      return heard.bytes.toString('latin1');
+      return received.bytes.toString('latin1');
     };
-    return { clock, node, lines, failures, said };
+    return { clock, node, lines, failures, said: send };
   }
 
   test('keeps leading when another server claims the same term', async () => {
-    const { node, failures, said } = await leading();
-    expect(await said(append({ Term: node.term }))).toContain(`two leaders in term ${node.term}`);
+    const { node, failures, said: send } = await startLeader();
+    expect(await send(append({ Term: node.term }))).toContain(`two leaders in term ${node.term}`);
     expect(failures).toEqual([]);
     expect(node.isLeader).toBe(true);
   });
 
   test('keeps committed entries when a later leader sends conflicting ones', async () => {
-    const { clock, node, failures, said } = await leading();
+    const { clock, node, failures, said: send } = await startLeader();
     const Term = node.term + 1;
     const proposed = node.propose(Buffer.from('kept'));
     await clock.advance(1);
     const { index } = await proposed;
-    const answer = await said(
+    const response = await send(
       append({ Term, Entries: Array.from({ length: index }, (_, at) => command(at + 1, Term)) }),
     );
-    expect(answer).toContain(`contradicts what is committed up to ${index}`);
+    expect(response).toContain(`contradicts what is committed up to ${index}`);
     expect(failures).toEqual([]);
   });
 });
@@ -168,12 +168,12 @@ test('a stalled snapshot transfer is aborted', async () => {
   const clock = new VirtualClock();
   const { logger, lines } = recordingLogger();
   const transport = new NetworkTransport({ clock, logger, dial: () => Promise.reject(new Error('no peers')) });
-  let broken: unknown;
+  let failure: unknown;
   transport.serve(async (_, body) => {
     try {
-      for await (const piece of body!.pieces) expect(piece.length).toBeGreaterThan(0);
+      for await (const chunk of body!.pieces) expect(chunk.length).toBeGreaterThan(0);
     } catch (error) {
-      broken = error;
+      failure = error;
       throw error;
     }
     throw new Error('the snapshot should not have completed');
@@ -187,7 +187,7 @@ test('a stalled snapshot transfer is aborted', async () => {
     settle();
     await clock.advance(1_000);
   }
-  expect(String(broken)).toBe('Error: short read');
+  expect(String(failure)).toBe('Error: short read');
   expect(b.closed).toBe(true);
   expect(lines).toEqual([expect.stringContaining('the rest of a snapshot does not come')]);
   expect(clock.pendingTimers).toBe(0);

@@ -13,7 +13,7 @@ import { FaultyDisk } from '../../helpers/sim/faulty-disk.ts';
 import { RaftNetwork } from '../../helpers/sim/raft-network.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { ListMachine, quiet } from './support.ts';
+import { ListMachine, quietLogger } from './support.ts';
 
 class Cluster {
   readonly clock = new VirtualClock();
@@ -37,8 +37,8 @@ class Cluster {
         timing: { ...raftOptions(1), trailingLogs },
         clock: this.clock,
         random: this.random.fork(),
-        logger: quiet,
-        log: await SegmentedLog.open({ disk, directory: 'raft/log', logger: quiet, segmentBytes: 512 }),
+        logger: quietLogger,
+        log: await SegmentedLog.open({ disk, directory: 'raft/log', logger: quietLogger, segmentBytes: 512 }),
         stable: await FileStableStore.open(disk, 'raft', 'vote'),
         snapshots: await DirectorySnapshotStore.open({ disk, directory: 'raft/snapshots', clock: this.clock }),
         stateMachine: machine,
@@ -84,7 +84,7 @@ const members = (...ids: readonly string[]): Configuration => ({
   Servers: ids.map((id) => ({ Suffrage: suffrage.voter, ID: id, Address: `${id}:8300` })),
 });
 
-async function founded(...ids: readonly string[]): Promise<Cluster> {
+async function bootstrapped(...ids: readonly string[]): Promise<Cluster> {
   const cluster = new Cluster();
   for (const id of ids) await cluster.start(id);
   await cluster.settle(cluster.nodes.get(ids[0]!)!.bootstrap(members(...ids)));
@@ -95,7 +95,7 @@ async function founded(...ids: readonly string[]): Promise<Cluster> {
 }
 
 test('a leader that was paused detects its expired lease from the clock alone', async () => {
-  const cluster = await founded('a', 'b', 'c');
+  const cluster = await bootstrapped('a', 'b', 'c');
   const leader = await cluster.leader();
   const follower = [...cluster.nodes.values()].find((node) => node !== leader)!;
   await cluster.clock.advance(5_000);
@@ -117,14 +117,14 @@ describe('a single server', () => {
   });
 
   test('has the configuration at index 1, the no-op at 2 and the first command at 3', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     expect(await cluster.write('one')).toBe(3);
     const entry = await cluster.settle(cluster.nodes.get('a')!.propose(Buffer.from('two')));
     expect(entry).toEqual({ index: 4, result: 2 });
   });
 
   test('recovers its state after a restart and accepts new commands', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     for (const text of ['one', 'two', 'three']) await cluster.write(text);
     await cluster.stop('a');
     const node = await cluster.start('a');
@@ -137,7 +137,7 @@ describe('a single server', () => {
   });
 
   test('recovers from its snapshot and the entries after it', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     for (let i = 0; i < 50; i++) await cluster.write(`command ${i}`);
     const node = cluster.nodes.get('a')!;
     const meta = await cluster.settle(node.snapshot());
@@ -145,20 +145,20 @@ describe('a single server', () => {
     await expect(cluster.settle(node.snapshot())).rejects.toMatchObject({ code: 'nothing-new' });
     await cluster.write('after');
     await cluster.stop('a');
-    const again = await cluster.start('a');
-    expect(again.stats()).toMatchObject({ last_snapshot_index: '52' });
+    const restarted = await cluster.start('a');
+    expect(restarted.stats()).toMatchObject({ last_snapshot_index: '52' });
     await cluster.leader();
-    await cluster.settle(again.barrier());
+    await cluster.settle(restarted.barrier());
     expect(cluster.machines.get('a')!.applied).toHaveLength(51);
   });
 
   test('yields to the event loop while it writes a slow snapshot', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     let spentMs = 0;
     const realMs = cluster.clock.monotonicMs.bind(cluster.clock);
     vi.spyOn(cluster.clock, 'monotonicMs').mockImplementation(() => realMs() + spentMs);
     cluster.machines.get('a')!.snapshot = async function* () {
-      for (let piece = 0; piece < 100; piece++) {
+      for (let chunk = 0; chunk < 100; chunk++) {
         spentMs += 1;
         yield Buffer.from('x');
       }
@@ -170,7 +170,7 @@ describe('a single server', () => {
   });
 
   test('batches the proposals of one event loop iteration, regardless of their microtask depth', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     const node = cluster.nodes.get('a')!;
     const append = vi.spyOn(SegmentedLog.prototype, 'append');
     const proposed = [0, 1, 7].map(async (promises) => {
@@ -183,20 +183,20 @@ describe('a single server', () => {
   });
 
   test('can be bootstrapped only once', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     await expect(cluster.settle(cluster.nodes.get('a')!.bootstrap(members('a')))).rejects.toMatchObject({
       code: 'already-bootstrapped',
     });
   });
 
   test("restores an archive at the index after the archive's", async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     await cluster.write('old');
     const node = cluster.nodes.get('a')!;
-    const pieces = async function* pieces(): AsyncGenerator<Uint8Array> {
+    const chunks = async function* chunks(): AsyncGenerator<Uint8Array> {
       yield Buffer.from('["restored"]');
     };
-    await cluster.settle(node.restore({ index: 500, pieces }));
+    await cluster.settle(node.restore({ index: 500, pieces: chunks }));
     expect(cluster.machines.get('a')!.applied).toEqual(['restored']);
     expect(node.stats()).toMatchObject({ last_snapshot_index: '501' });
     await cluster.write('new');
@@ -207,19 +207,19 @@ describe('a single server', () => {
   });
 
   test('keeps its state when an archive is invalid', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     await cluster.write('old');
     const node = cluster.nodes.get('a')!;
-    const pieces = async function* pieces(): AsyncGenerator<Uint8Array> {
+    const chunks = async function* chunks(): AsyncGenerator<Uint8Array> {
       yield Buffer.from('no state');
     };
-    await expect(cluster.settle(node.restore({ index: 1, pieces }))).rejects.toThrow('JSON');
+    await expect(cluster.settle(node.restore({ index: 1, pieces: chunks }))).rejects.toThrow('JSON');
     await cluster.write('new');
     expect(cluster.machines.get('a')!.applied).toEqual(['old', 'new']);
   });
 
   test('rejects proposals after it is closed', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     const node = cluster.nodes.get('a')!;
     await cluster.stop('a');
     await expect(node.propose(Buffer.from('x'))).rejects.toMatchObject({ code: 'shutdown' });
@@ -229,7 +229,7 @@ describe('a single server', () => {
 
 describe('three servers', () => {
   test('elect one leader and replicate the same state', async () => {
-    const cluster = await founded('a', 'b', 'c');
+    const cluster = await bootstrapped('a', 'b', 'c');
     for (const text of ['one', 'two']) await cluster.write(text);
     await cluster.clock.advance(500);
     expect([...cluster.nodes.values()].filter((node) => node.isLeader)).toHaveLength(1);
@@ -246,7 +246,7 @@ describe('three servers', () => {
   });
 
   test('continue without one server, which catches up after a restart', async () => {
-    const cluster = await founded('a', 'b', 'c');
+    const cluster = await bootstrapped('a', 'b', 'c');
     const first = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === first)![0];
     await cluster.stop(id);
@@ -257,15 +257,15 @@ describe('three servers', () => {
   });
 
   test('depose a partitioned leader, whose pending requests fail with leadership-lost', async () => {
-    const cluster = await founded('a', 'b', 'c');
+    const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === leader)![0];
     cluster.network.partition(new Map([[`${id}:8300`, 1]]));
     const lost = leader.propose(Buffer.from('lost'));
-    const unsure = leader.verifyLeader();
-    unsure.catch(() => {});
+    const verification = leader.verifyLeader();
+    verification.catch(() => {});
     await expect(cluster.settle(lost)).rejects.toMatchObject({ code: 'leadership-lost' });
-    await expect(unsure).rejects.toMatchObject({ code: 'leadership-lost' });
+    await expect(verification).rejects.toMatchObject({ code: 'leadership-lost' });
     expect(leader.isLeader).toBe(false);
     const next = await cluster.leader();
     await cluster.settle(next.propose(Buffer.from('kept')));
@@ -275,7 +275,7 @@ describe('three servers', () => {
   });
 
   test('transfer leadership', async () => {
-    const cluster = await founded('a', 'b', 'c');
+    const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const target = [...cluster.nodes].find(([, node]) => node !== leader)![0];
     const seen: string[] = [];
@@ -290,24 +290,24 @@ describe('three servers', () => {
   });
 
   test('yield to the event loop while they install a restored state, so that heartbeats continue', async () => {
-    const cluster = await founded('a', 'b', 'c');
+    const cluster = await bootstrapped('a', 'b', 'c');
     await cluster.write('first');
     const follower = cluster.machines.get([...cluster.nodes].find(([, node]) => !node.isLeader)![0])!;
-    const bytesOfTurns = [0];
-    follower.restore = async (pieces) => {
-      for await (const piece of pieces) {
-        bytesOfTurns.push(bytesOfTurns.pop()! + piece.length);
-        cluster.clock.after(0, () => bytesOfTurns.push(0));
+    const bytesPerSlice = [0];
+    follower.restore = async (chunks) => {
+      for await (const chunk of chunks) {
+        bytesPerSlice.push(bytesPerSlice.pop()! + chunk.length);
+        cluster.clock.after(0, () => bytesPerSlice.push(0));
       }
     };
     const state = Buffer.from(JSON.stringify(['x'.repeat(300_000)]));
-    const pieces = async function* (): AsyncGenerator<Uint8Array> {
+    const chunks = async function* (): AsyncGenerator<Uint8Array> {
       yield state;
     };
-    await cluster.settle((await cluster.leader()).restore({ index: 500, pieces }));
+    await cluster.settle((await cluster.leader()).restore({ index: 500, pieces: chunks }));
     await cluster.clock.advance(1000);
-    expect(bytesOfTurns.reduce((sum, bytes) => sum + bytes)).toBe(state.length);
-    expect(Math.max(...bytesOfTurns)).toBeLessThanOrEqual(16 * 1024);
+    expect(bytesPerSlice.reduce((sum, bytes) => sum + bytes)).toBe(state.length);
+    expect(Math.max(...bytesPerSlice)).toBeLessThanOrEqual(16 * 1024);
   });
 
   test('send a snapshot to a follower that lags too far', async () => {
@@ -315,25 +315,25 @@ describe('three servers', () => {
     for (const id of ['a', 'b', 'c']) await cluster.start(id, 5);
     await cluster.settle(cluster.nodes.get('a')!.bootstrap(members('a', 'b', 'c')));
     await cluster.write('first');
-    const behind = [...cluster.nodes].find(([, node]) => !node.isLeader)![0];
-    await cluster.stop(behind);
+    const laggingId = [...cluster.nodes].find(([, node]) => !node.isLeader)![0];
+    await cluster.stop(laggingId);
     for (let i = 0; i < 60; i++) await cluster.write(`command ${i}`);
     await cluster.settle((await cluster.leader()).snapshot());
     const index = await cluster.write('last');
-    const node = await cluster.start(behind, 5);
+    const node = await cluster.start(laggingId, 5);
     await cluster.clock.advanceUntil(() => node.appliedIndex >= index, 30_000);
     expect(node.stats()['last_snapshot_index']).not.toBe('0');
-    expect(cluster.machines.get(behind)!.applied).toHaveLength(62);
+    expect(cluster.machines.get(laggingId)!.applied).toHaveLength(62);
     expect(node.configuration.configuration).toEqual(members('a', 'b', 'c'));
   });
 
   test('all restore the state of an archive', async () => {
-    const cluster = await founded('a', 'b', 'c');
+    const cluster = await bootstrapped('a', 'b', 'c');
     await cluster.write('old');
-    const pieces = async function* pieces(): AsyncGenerator<Uint8Array> {
+    const chunks = async function* chunks(): AsyncGenerator<Uint8Array> {
       yield Buffer.from('["restored"]');
     };
-    await cluster.settle((await cluster.leader()).restore({ index: 90, pieces }));
+    await cluster.settle((await cluster.leader()).restore({ index: 90, pieces: chunks }));
     await cluster.write('new');
     await cluster.clock.advance(5000);
     for (const machine of cluster.machines.values()) expect(machine.applied).toEqual(['restored', 'new']);
@@ -342,7 +342,7 @@ describe('three servers', () => {
 
 describe('membership changes', () => {
   test('add, promote, demote and remove a server', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     await cluster.write('one');
     const b = await cluster.start('b');
     const leader = cluster.nodes.get('a')!;
@@ -366,7 +366,7 @@ describe('membership changes', () => {
   });
 
   test('are applied one at a time', async () => {
-    const cluster = await founded('a');
+    const cluster = await bootstrapped('a');
     for (const id of ['b', 'c']) await cluster.start(id);
     const leader = cluster.nodes.get('a')!;
     const changes = [leader.addVoter('b', 'b:8300'), leader.addVoter('c', 'c:8300')];
@@ -376,7 +376,7 @@ describe('membership changes', () => {
   });
 
   test('make a removed leader step down once its removal is committed', async () => {
-    const cluster = await founded('a', 'b', 'c');
+    const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === leader)![0];
     await cluster.settle(leader.removeServer(id));

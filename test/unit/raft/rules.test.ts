@@ -9,21 +9,21 @@ import {
 import { commitIndexFor } from '../../../src/raft/core/commitment.ts';
 import { ConfigurationHistory } from '../../../src/raft/core/configuration-history.ts';
 import { Durability } from '../../../src/raft/core/durability.ts';
-import { type Elector, judgePreVote, judgeVote, Tally } from '../../../src/raft/core/election.ts';
+import { type VoterState, decidePreVote, decideVote, Tally } from '../../../src/raft/core/election.ts';
 import { leaseState } from '../../../src/raft/core/lease.ts';
 import { LogTerms } from '../../../src/raft/core/log-terms.ts';
 import { backoffMs } from '../../../src/raft/core/replication.ts';
 import { Verification } from '../../../src/raft/core/verify-leader.ts';
 
-const server = (id: string, say: Server['Suffrage'] = suffrage.voter): Server => ({
-  Suffrage: say,
+const server = (id: string, votingRights: Server['Suffrage'] = suffrage.voter): Server => ({
+  Suffrage: votingRights,
   ID: id,
   Address: `${id}:8300`,
 });
 const three = { Servers: [server('a'), server('b'), server('c')] };
 
 describe('a vote', () => {
-  const elector: Elector = {
+  const voter: VoterState = {
     hard: { currentTerm: 5, votedTerm: 4, votedFor: 'z:1' },
     leader: '',
     last: { index: 10, term: 4 },
@@ -54,7 +54,7 @@ describe('a vote', () => {
     ['is granted during a leadership transfer', { leader: 'a:8300' }, { LeadershipTransfer: true }, true, true],
     ['is granted to a server that is not in the configuration', {}, { Candidate: 'x:8300' }, true, true],
   ])('%s', (_, state, fields, granted, adoptTerm) => {
-    expect(judgeVote({ ...elector, ...state }, { ...request, ...fields })).toEqual({ granted, adoptTerm });
+    expect(decideVote({ ...voter, ...state }, { ...request, ...fields })).toEqual({ granted, adoptTerm });
   });
 
   const preVote = { Addr: 'b:8300', ID: 'b', LastLogIndex: 10, LastLogTerm: 4, ProtocolVersion: 3, Term: 6 };
@@ -73,7 +73,7 @@ describe('a vote', () => {
       false,
     ],
   ])('in a pre-vote %s', (_, state, fields, granted) => {
-    expect(judgePreVote({ ...elector, ...state }, { ...preVote, ...fields })).toBe(granted);
+    expect(decidePreVote({ ...voter, ...state }, { ...preVote, ...fields })).toBe(granted);
   });
 
   test('counts once, and only from voters', () => {
@@ -198,7 +198,7 @@ describe('durability tracking', () => {
     const durability = new Durability<string>(3);
     const first = durability.issue();
     const second = durability.issueAppend(5);
-    durability.hold(second, 'answer');
+    durability.defer(second, 'answer');
     expect(durability.complete(second)).toEqual([]);
     expect(durability.durableIndex).toBe(3);
     expect(durability.complete(first)).toEqual(['answer']);
@@ -208,7 +208,7 @@ describe('durability tracking', () => {
   test('does not count entries that are truncated while being written', () => {
     const durability = new Durability<string>(3);
     const append = durability.issueAppend(9);
-    const cut = durability.issueCut(2);
+    const cut = durability.issueTruncate(2);
     expect(durability.durableIndex).toBe(2);
     durability.complete(append);
     expect(durability.durableIndex).toBe(2);
@@ -220,30 +220,30 @@ describe('durability tracking', () => {
 describe('leadership verification', () => {
   test('needs a majority of responses to heartbeats sent after the request', () => {
     const verification = new Verification();
-    verification.ask(1);
+    verification.request(1);
     verification.answer('b', 0);
-    expect(verification.takeProven(['b', 'c'], true)).toEqual([]);
-    expect(verification.wants('b')).toBe(true);
-    verification.answer('b', verification.newest);
-    verification.ask(2);
-    expect(verification.takeProven(['b', 'c'], true)).toEqual([1]);
+    expect(verification.takeConfirmed(['b', 'c'], true)).toEqual([]);
+    expect(verification.needsHeartbeat('b')).toBe(true);
+    verification.answer('b', verification.round);
+    verification.request(2);
+    expect(verification.takeConfirmed(['b', 'c'], true)).toEqual([1]);
     verification.answer('c', 2);
-    expect(verification.takeProven(['b', 'c'], true)).toEqual([2]);
-    expect(verification.wants('b')).toBe(false);
+    expect(verification.takeConfirmed(['b', 'c'], true)).toEqual([2]);
+    expect(verification.needsHeartbeat('b')).toBe(false);
   });
 
   test('succeeds immediately for a single voter', () => {
     const verification = new Verification();
-    verification.ask(1);
-    expect(verification.takeProven([], true)).toEqual([1]);
+    verification.request(1);
+    expect(verification.takeConfirmed([], true)).toEqual([1]);
   });
 
   test('needs both voters when the leader is a non-voter', () => {
     const verification = new Verification();
-    verification.ask(1);
+    verification.request(1);
     verification.answer('b', 1);
-    expect(verification.takeProven(['b', 'c'], false)).toEqual([]);
+    expect(verification.takeConfirmed(['b', 'c'], false)).toEqual([]);
     verification.answer('c', 1);
-    expect(verification.takeProven(['b', 'c'], false)).toEqual([1]);
+    expect(verification.takeConfirmed(['b', 'c'], false)).toEqual([1]);
   });
 });

@@ -2,13 +2,13 @@
 import type { Logger } from '../../../src/interfaces/index.ts';
 import type { LogEntry, RaftTransport, StateMachine } from '../../../src/raft/index.ts';
 
-export const quiet: Logger = {
+export const quietLogger: Logger = {
   trace: () => {},
   debug: () => {},
   info: () => {},
   warn: () => {},
   error: () => {},
-  named: () => quiet,
+  named: () => quietLogger,
 };
 
 /** Records the text of every command. Its snapshot is the JSON list of them. */
@@ -22,19 +22,19 @@ export class ListMachine implements StateMachine {
 
   snapshot(): AsyncIterable<Uint8Array> {
     const text = JSON.stringify(this.applied);
-    return (async function* pieces(): AsyncGenerator<Uint8Array> {
+    return (async function* chunks(): AsyncGenerator<Uint8Array> {
       yield Buffer.from(text);
     })();
   }
 
-  async restore(pieces: AsyncIterable<Uint8Array>): Promise<void> {
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const all: Uint8Array[] = [];
-    for await (const piece of pieces) all.push(piece);
+    for await (const chunk of chunks) all.push(chunk);
     this.applied = JSON.parse(Buffer.concat(all).toString()) as string[];
   }
 }
 
-export const nobody: RaftTransport = {
+export const disconnectedTransport: RaftTransport = {
   call: () => Promise.reject(new Error('no peers')),
   serve: () => {},
   close: async () => {},

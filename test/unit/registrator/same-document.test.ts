@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { atOnce } from '../../../src/interfaces/index.ts';
-import { comparingDocuments } from '../../../src/registrator/same-document.ts';
+import { runSync } from '../../../src/interfaces/index.ts';
+import { deepEqualSliced } from '../../../src/registrator/same-document.ts';
 
 test.each([
   [{ a: [1, { b: null }], c: 'x' }, { c: 'x', a: [1, { b: null }] }, true],
@@ -11,5 +11,5 @@ test.each([
   [{ a: null }, { a: {} }, false],
   [[], {}, false],
 ])('%o and %o are equal: %s', (a, b, expected) => {
-  expect(atOnce(comparingDocuments(a, b))).toBe(expected);
+  expect(runSync(deepEqualSliced(a, b))).toBe(expected);
 });

@@ -5,8 +5,8 @@ import type { CheckStatus, ServiceDefinition } from '../../../src/model/index.ts
 import { checkTypeOf } from '../../../src/model/index.ts';
 import type {
   ContainerFacts,
-  HeldService,
-  Holders,
+  RegisteredService,
+  IdOwners,
   RegistrationBackend,
   RegistratorOptions,
 } from '../../../src/registrator/index.ts';
@@ -14,7 +14,7 @@ import { mapContainer, type Mapping, registratorOptions, settingsOf } from '../.
 
 export const hostAddress = '10.99.0.10';
 
-export interface Box {
+export interface ContainerSpec {
   readonly name?: string;
   readonly image?: string;
   readonly env?: readonly string[];
@@ -48,16 +48,16 @@ function bindings(text: string): PortBinding[] {
 }
 
 /** Builds an inspect document in the format of Docker 20.10. */
-export function inspectOf(box: Box): ContainerInspect {
-  const name = box.name ?? 'w1';
-  const mode = box.mode ?? 'default';
+export function inspectOf(spec: ContainerSpec): ContainerInspect {
+  const name = spec.name ?? 'w1';
+  const mode = spec.mode ?? 'default';
   const published = Object.fromEntries(
-    Object.entries(box.publish ?? {}).map(([port, list]) => [full(port), list.flatMap(bindings)]),
+    Object.entries(spec.publish ?? {}).map(([port, list]) => [full(port), list.flatMap(bindings)]),
   );
-  const exposed = [...(box.expose ?? []).map(full), ...Object.keys(published)];
+  const exposed = [...(spec.expose ?? []).map(full), ...Object.keys(published)];
   const hasPorts = mode !== 'host' && mode !== 'none' && !mode.startsWith('container:');
   const networks =
-    box.networks ??
+    spec.networks ??
     { default: { bridge: '172.17.0.2' }, bridge: { bridge: '172.17.0.2' }, host: { host: '' }, none: { none: '' } }[
       mode
     ] ??
@@ -67,30 +67,33 @@ export function inspectOf(box: Box): ContainerInspect {
     Name: `/${name}`,
     Image: `sha256:${'4e16'.repeat(16)}`,
     State: {
-      Status: box.running === false ? 'exited' : box.paused === true ? 'paused' : 'running',
-      Running: box.running !== false,
-      Paused: box.paused === true,
+      Status: spec.running === false ? 'exited' : spec.paused === true ? 'paused' : 'running',
+      Running: spec.running !== false,
+      Paused: spec.paused === true,
       StartedAt: '2026-11-21T09:00:00.000000001Z',
-      ...(box.health === undefined
+      ...(spec.health === undefined
         ? {}
         : {
-            Health: { Status: box.health, Log: box.healthOutput === undefined ? [] : [{ Output: box.healthOutput }] },
+            Health: {
+              Status: spec.health,
+              Log: spec.healthOutput === undefined ? [] : [{ Output: spec.healthOutput }],
+            },
           }),
     },
     Config: {
       Hostname: 'box',
-      Image: box.image ?? 'acme/one',
-      Env: box.env ?? [],
-      Labels: box.labels ?? {},
-      ExposedPorts: Object.fromEntries([...exposed, ...(box.exposeAsWritten ?? [])].map((port) => [port, {}])),
-      ...(box.health === undefined
+      Image: spec.image ?? 'acme/one',
+      Env: spec.env ?? [],
+      Labels: spec.labels ?? {},
+      ExposedPorts: Object.fromEntries([...exposed, ...(spec.exposeAsWritten ?? [])].map((port) => [port, {}])),
+      ...(spec.health === undefined
         ? {}
-        : { Healthcheck: { Test: ['CMD', 'true'], Interval: (box.healthIntervalMs ?? 0) * 1e6 } }),
+        : { Healthcheck: { Test: ['CMD', 'true'], Interval: (spec.healthIntervalMs ?? 0) * 1e6 } }),
     },
     HostConfig: { NetworkMode: mode, PortBindings: published },
     NetworkSettings: {
       Ports:
-        box.runtime ?? (hasPorts ? { ...Object.fromEntries(exposed.map((port) => [port, null])), ...published } : {}),
+        spec.runtime ?? (hasPorts ? { ...Object.fromEntries(exposed.map((port) => [port, null])), ...published } : {}),
       Networks: Object.fromEntries(
         Object.entries(networks).map(([network, IPAddress]) => [network, { IPAddress, NetworkID: `${network}-id` }]),
       ),
@@ -108,10 +111,10 @@ export function optionsOf(given: Partial<RegistratorOptions> = {}): RegistratorO
 
 /** Maps a container spec to services. `more.owner` is the owner of its network. */
 export function map(
-  box: Box,
+  spec: ContainerSpec,
   given: Partial<RegistratorOptions> = {},
   more: {
-    readonly owner?: Box;
+    readonly owner?: ContainerSpec;
     readonly podman?: boolean;
     readonly imageTags?: readonly string[];
     readonly everHealthy?: boolean;
@@ -123,13 +126,13 @@ export function map(
 ): Mapping {
   const { owner, podman = false, ...facts } = more;
   return mapContainer(
-    { inspect: inspectOf(box), ...facts, ...(owner === undefined ? {} : { owner: inspectOf(owner) }) },
+    { inspect: inspectOf(spec), ...facts, ...(owner === undefined ? {} : { owner: inspectOf(owner) }) },
     settingsOf(optionsOf(given), { id: 'ENGINE', name: 'reghost', podman }),
   );
 }
 
 /** Returns `name address:port` for every service, in order. */
-export function places(mapping: Mapping): string[] {
+export function endpointsOf(mapping: Mapping): string[] {
   return mapping.services.map(({ definition }) => `${definition.name} ${definition.address}:${definition.port}`);
 }
 
@@ -156,14 +159,14 @@ export class RefusedError extends Error {
 /** An in-memory Consul agent that can simulate outages. */
 export class FakeBackend implements RegistrationBackend {
   readonly name = 'fake agent';
-  readonly services = new Map<string, HeldService>();
+  readonly services = new Map<string, RegisteredService>();
   readonly definitions = new Map<string, ServiceDefinition>();
   readonly log: string[] = [];
   readonly #clock: Clock;
   /** Requests fail with a refused connection. */
   down = false;
   /** Requests are applied, but their responses are lost. */
-  deaf = false;
+  dropsResponses = false;
   /** The latency of a request, in ms. */
   latency: () => number = () => 0;
   /** Returns a reason to reject a registration, or undefined to accept it. */
@@ -175,23 +178,23 @@ export class FakeBackend implements RegistrationBackend {
 
   /** Adds a service that another client registered. */
   addForeign(id: string, name: string): void {
-    const held = { id, name, address: '1.1.1.1', port: 1, tags: [], meta: {}, checks: new Map() };
-    this.services.set(id, held);
+    const service = { id, name, address: '1.1.1.1', port: 1, tags: [], meta: {}, checks: new Map() };
+    this.services.set(id, service);
   }
 
   get writes(): string[] {
     return this.log.filter((line) => line !== 'list' && line !== 'lookup');
   }
 
-  list(): Promise<ReadonlyMap<string, HeldService>> {
+  list(): Promise<ReadonlyMap<string, RegisteredService>> {
     return this.#request('list', () => new Map(this.services));
   }
 
-  holders(serviceId: string, checkIds: readonly string[]): Promise<Holders> {
+  holders(serviceId: string, checkIds: readonly string[]): Promise<IdOwners> {
     return this.#request('lookup', () => {
       const checks = new Map<string, string>();
-      for (const [id, held] of this.services) {
-        for (const checkId of checkIds) if (held.checks.has(checkId)) checks.set(checkId, id);
+      for (const [id, service] of this.services) {
+        for (const checkId of checkIds) if (service.checks.has(checkId)) checks.set(checkId, id);
       }
       return { service: this.services.get(serviceId), checks };
     });
@@ -234,9 +237,12 @@ export class FakeBackend implements RegistrationBackend {
 
   setCheckStatus(checkId: string, status: CheckStatus, output: string): Promise<void> {
     return this.#request(`check ${checkId} ${status}`, () => {
-      for (const [id, held] of this.services) {
-        if (!held.checks.has(checkId)) continue;
-        this.services.set(id, { ...held, checks: new Map(held.checks).set(checkId, { status, output, type: 'ttl' }) });
+      for (const [id, service] of this.services) {
+        if (!service.checks.has(checkId)) continue;
+        this.services.set(id, {
+          ...service,
+          checks: new Map(service.checks).set(checkId, { status, output, type: 'ttl' }),
+        });
         return;
       }
       throw new RefusedError(404, `Unknown check "${checkId}"`);
@@ -250,7 +256,7 @@ export class FakeBackend implements RegistrationBackend {
     this.log.push(what);
     const result = act();
     if (ms > 0) await sleep(this.#clock, ms / 2);
-    if (this.deaf) throw new Error('socket hang up');
+    if (this.dropsResponses) throw new Error('socket hang up');
     return result;
   }
 }

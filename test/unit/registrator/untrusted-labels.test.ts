@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { matchesGlob } from '../../../src/registrator/engine/container-facts.ts';
 import type { RegistratorOptions } from '../../../src/registrator/index.ts';
 import { isSecretName, isSecretValue, withoutUrlSecrets } from '../../../src/registrator/mapping/secrets.ts';
-import { type Box, map } from './support.ts';
+import { type ContainerSpec, map } from './support.ts';
 
 const publish = { '80': ['8080'] };
 
@@ -94,9 +94,12 @@ describe('secrets', () => {
 });
 
 describe('check targets', () => {
-  const targetOf = (box: Box, options: Partial<RegistratorOptions> = {}): string | undefined =>
+  const targetOf = (box: ContainerSpec, options: Partial<RegistratorOptions> = {}): string | undefined =>
     map({ ...box, env: ['SERVICE_CHECK_TCP=true'] }, options).services[0]!.definition.checks![0]!.tcp;
-  const isolated = (address: string): Box => ({ mode: 'none', labels: { SERVICE_IP: address, SERVICE_PORT: '8500' } });
+  const isolated = (address: string): ContainerSpec => ({
+    mode: 'none',
+    labels: { SERVICE_IP: address, SERVICE_PORT: '8500' },
+  });
   const loopback = { SERVICE_IP: '127.0.0.1' };
 
   test.each([

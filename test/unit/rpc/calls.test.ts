@@ -23,9 +23,9 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { type MemoryStream, record, streamPair } from '../../helpers/stream-pair.ts';
 
 const { bytes, index, int, list, str, struct } = forms;
-const nothing = struct({});
+const empty = struct({});
 const shapes = {
-  'Status.Ping': { request: nothing, reply: nothing },
+  'Status.Ping': { request: empty, reply: empty },
   'Status.Leader': { request: struct({ Datacenter: str }), reply: str },
   'Test.Echo': { request: struct({ Text: str, Bytes: bytes }), reply: struct({ Text: str, Bytes: bytes }) },
   'Test.Wait': { request: struct({ Key: str, MinQueryIndex: index, MaxQueryTime: int }), reply: list(str) },
@@ -33,12 +33,12 @@ const shapes = {
 const server: RpcServerAddress = { name: 's1', datacenter: 'dc1', address: '127.0.0.2', port: 8300 };
 
 /** Sets up a server behind an acceptor and a pooled client, on virtual time. */
-function world(options: { readonly handler?: RpcHandler; readonly refuse?: () => boolean } = {}) {
+function setUp(options: { readonly handler?: RpcHandler; readonly refuse?: () => boolean } = {}) {
   const clock = new VirtualClock();
   const calls: string[] = [];
   const waiting = new Map<
     string,
-    { readonly answer: (reply: readonly string[]) => void; readonly signal: AbortSignal }
+    { readonly respond: (reply: readonly string[]) => void; readonly signal: AbortSignal }
   >();
   const handler: RpcHandler =
     options.handler ??
@@ -49,17 +49,17 @@ function world(options: { readonly handler?: RpcHandler; readonly refuse?: () =>
       if (method !== 'Test.Wait') return {};
       const { Key } = request as { readonly Key: string };
       if (Key === 'fail') throw new Error('No cluster leader');
-      return new Promise((answer) => waiting.set(Key, { answer, signal }));
+      return new Promise((respond) => waiting.set(Key, { respond, signal }));
     });
   const acceptor = new RpcAcceptor({
     clock,
     logger: silentLogger,
-    doors: { rpc: (stream) => createRpcServer({ shapes, handler, logger: silentLogger, clock }).serve(stream) },
+    handlers: { rpc: (stream) => createRpcServer({ shapes, handler, logger: silentLogger, clock }).serve(stream) },
     tls: null,
     verifyIncoming: false,
   });
   const connections: { readonly a: MemoryStream; readonly b: MemoryStream }[] = [];
-  const settles: ((pieceBytes?: number) => void)[] = [];
+  const settles: ((chunkBytes?: number) => void)[] = [];
   const dial: RpcDial = async (_, selector) => {
     if (options.refuse?.() === true) throw new Error('dial tcp 127.0.0.2:8300: connect: connection refused');
     const { a, b, settle } = streamPair();
@@ -72,10 +72,10 @@ function world(options: { readonly handler?: RpcHandler; readonly refuse?: () =>
   const pool = new RpcPool({ clock, dial });
   const client = createRpcClient({ pool, shapes, clock });
   /** Delivers data and runs promises until both sides are idle. */
-  const settle = async (pieceBytes?: number): Promise<void> => {
+  const settle = async (chunkBytes?: number): Promise<void> => {
     for (let turn = 0; turn < 6; turn++) {
       await clock.advance(0);
-      for (const each of settles) each(pieceBytes);
+      for (const each of settles) each(chunkBytes);
     }
     await clock.advance(0);
   };
@@ -83,11 +83,11 @@ function world(options: { readonly handler?: RpcHandler; readonly refuse?: () =>
 }
 
 /** Makes the peer send the given bytes in response to the first data that it receives. */
-function answerWith(stream: Stream, answer: Uint8Array): void {
-  let asked = false;
+function respondWith(stream: Stream, respond: Uint8Array): void {
+  let responded = false;
   const onData = (): void => {
-    if (!asked) stream.write(answer);
-    asked = true;
+    if (!responded) stream.write(respond);
+    responded = true;
   };
   stream.subscribe({ onData, onEnd: () => {}, onDrain: () => {}, onClose: () => {} });
 }
@@ -104,7 +104,7 @@ function outcome<T>(promise: Promise<T>) {
 
 describe('a call', () => {
   test('returns the response', async () => {
-    const { client, settle } = world();
+    const { client, settle } = setUp();
     const leader = outcome(client.call(server, 'Status.Leader', { Datacenter: 'dc1' }));
     await settle(1);
     expect(leader).toEqual({ value: '127.0.0.71:8300' });
@@ -115,14 +115,14 @@ describe('a call', () => {
     [new RpcError('server', 'passed on', { behind: 'away' }), 'away'],
     [new Error('Permission denied'), undefined],
   ])('reports the error kind of a forwarded call: %s', async (error, behind) => {
-    const { client, settle } = world({ handler: () => Promise.reject(error) });
+    const { client, settle } = setUp({ handler: () => Promise.reject(error) });
     const failed = outcome(client.call(server, 'Status.Leader', { Datacenter: 'dc1' }));
     await settle();
     expect(failed.error).toMatchObject({ kind: 'server', behind });
   });
 
   test("fails with the server's error, and the next call reuses the connection", async () => {
-    const { client, settle, connections } = world();
+    const { client, settle, connections } = setUp();
     const failed = outcome(client.call(server, 'Test.Wait', { Key: 'fail' }));
     await settle();
     expect(failed.error).toMatchObject({ kind: 'server', message: 'rpc error making call: No cluster leader' });
@@ -133,17 +133,17 @@ describe('a call', () => {
   });
 
   test('shares one connection with concurrent calls', async () => {
-    const { client, settle, connections, waiting } = world();
+    const { client, settle, connections, waiting } = setUp();
     const all = ['a', 'b', 'c'].map((Key) => outcome(client.call(server, 'Test.Wait', { Key })));
     await settle();
     expect(connections).toHaveLength(1);
-    for (const key of ['c', 'a', 'b']) waiting.get(key)!.answer([key]);
+    for (const key of ['c', 'a', 'b']) waiting.get(key)!.respond([key]);
     await settle();
     expect(all).toEqual([{ value: ['a'] }, { value: ['b'] }, { value: ['c'] }]);
   });
 
   test('reuses the connection of earlier calls', async () => {
-    const { client, settle, connections } = world();
+    const { client, settle, connections } = setUp();
     const seen = connections;
     for (let i = 0; i < 3; i++) {
       const call = outcome(client.call(server, 'Status.Ping', {}));
@@ -154,7 +154,7 @@ describe('a call', () => {
   });
 
   test('without a response times out and closes its stream', async () => {
-    const { client, settle, clock, waiting } = world();
+    const { client, settle, clock, waiting } = setUp();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
     for (let second = 0; second < 60; second++) {
@@ -174,7 +174,7 @@ describe('a call', () => {
   });
 
   test("that is aborted also aborts the server's handler", async () => {
-    const { client, settle, waiting, clock } = world();
+    const { client, settle, waiting, clock } = setUp();
     const abort = new AbortController();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }, { signal: abort.signal }));
     await settle();
@@ -189,7 +189,7 @@ describe('a call', () => {
   });
 
   test('fails immediately when the connection closes, and the next one dials again', async () => {
-    const { client, settle, connections } = world();
+    const { client, settle, connections } = setUp();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
     connections[0]!.b.destroy();
@@ -203,7 +203,7 @@ describe('a call', () => {
 
   test('fails with a connect error, as do all calls that waited for the same dial', async () => {
     let refusing = true;
-    const { client, settle, pool } = world({ refuse: () => refusing });
+    const { client, settle, pool } = setUp({ refuse: () => refusing });
     const calls = [1, 2].map(() => outcome(client.call(server, 'Status.Ping', {})));
     await settle();
     for (const { error } of calls) {
@@ -225,7 +225,7 @@ describe('a call', () => {
     const peer = new YamuxSession(b, {
       clock,
       role: 'server',
-      onStream: (stream) => answerWith(stream, Buffer.from('c1c1', 'hex')),
+      onStream: (stream) => respondWith(stream, Buffer.from('c1c1', 'hex')),
     });
     const pool = new RpcPool({ clock, dial: async () => a });
     const call = outcome(createRpcClient({ pool, shapes, clock }).call(server, 'Status.Ping', {}));
@@ -241,7 +241,7 @@ describe('a call', () => {
 
 describe('the pool', () => {
   test('closes a connection after 127 s of inactivity and leaves no timer', async () => {
-    const { client, settle, pool, clock, connections } = world();
+    const { client, settle, pool, clock, connections } = setUp();
     const call = outcome(client.call(server, 'Status.Ping', {}));
     await settle();
     expect(call.value).toEqual({});
@@ -258,10 +258,10 @@ describe('the pool', () => {
   });
 
   test('serves more concurrent calls than its idle stream limit on one connection', async () => {
-    const { client, settle, waiting, connections } = world();
+    const { client, settle, waiting, connections } = setUp();
     const all = Array.from({ length: 40 }, (_, at) => outcome(client.call(server, 'Test.Wait', { Key: `${at}` })));
     await settle();
-    for (const { answer } of waiting.values()) answer([]);
+    for (const { respond } of waiting.values()) respond([]);
     await settle();
     expect(all.every(({ value }) => value !== undefined)).toBe(true);
     expect(connections).toHaveLength(1);
@@ -304,7 +304,7 @@ describe('the pool', () => {
   });
 
   test('fails all calls when it closes', async () => {
-    const { client, settle, pool, clock } = world();
+    const { client, settle, pool, clock } = setUp();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
     pool.close();
@@ -339,16 +339,16 @@ interface Recorded {
 }
 
 /** Sets up a server on a raw stream, without an acceptor or yamux. */
-function bare(handler: RpcHandler = async () => ({})) {
+function rawServer(handler: RpcHandler = async () => ({})) {
   const wire = streamPair();
   createRpcServer({ shapes, handler, logger: silentLogger, clock: new VirtualClock() }).serve(wire.b);
   const seen = record(wire.a);
-  const settle = async (pieceBytes?: number): Promise<void> => {
+  const settle = async (chunkBytes?: number): Promise<void> => {
     for (let turn = 0; turn < 4; turn++) {
-      wire.settle(pieceBytes);
+      wire.settle(chunkBytes);
       await new Promise(setImmediate);
     }
-    wire.settle(pieceBytes);
+    wire.settle(chunkBytes);
   };
   return { ...wire, seen, settle };
 }
@@ -364,7 +364,7 @@ describe('the server', () => {
     const known = vectors.filter(({ method }) => method in shapes);
     expect(known.length).toBeGreaterThan(1);
     for (const vector of known) {
-      const { a, seen, settle } = bare(async (method) => (method === 'Status.Leader' ? '127.0.0.71:8300' : {}));
+      const { a, seen, settle } = rawServer(async (method) => (method === 'Status.Leader' ? '127.0.0.71:8300' : {}));
       a.write(Buffer.from(vector.request_header_hex + vector.request_body_hex, 'hex'));
       await settle(5);
       expect(seen.bytes.toString('hex')).toBe(vector.response_header_hex + vector.response_body_hex);
@@ -372,19 +372,19 @@ describe('the server', () => {
   });
 
   test('handles pipelined requests sequentially and in order', async () => {
-    const answers: (() => void)[] = [];
-    const { a, seen, settle } = bare(() => new Promise((resolve) => answers.push(() => resolve({}))));
+    const responders: (() => void)[] = [];
+    const { a, seen, settle } = rawServer(() => new Promise((resolve) => responders.push(() => resolve({}))));
     a.write(Buffer.from(pingRequest + pingRequest, 'hex'));
     await settle();
-    expect(answers).toHaveLength(1);
-    answers[0]!();
+    expect(responders).toHaveLength(1);
+    responders[0]!();
     await settle();
     expect(seen.bytes.toString('hex')).toBe(pingReply);
-    expect(answers).toHaveLength(2);
+    expect(responders).toHaveLength(2);
     a.end();
     await settle();
     expect(seen.ended).toBe(false);
-    answers[1]!();
+    responders[1]!();
     await settle();
     expect(seen.bytes.toString('hex')).toBe(pingReply + pingReply);
     expect(seen.ended).toBe(true);
@@ -396,7 +396,7 @@ describe('the server', () => {
     ['Nope', 'rpc: service/method request ill-formed: Nope'],
     ['Status.constructor', "rpc: can't find method Status.constructor"],
   ])('rejects the unknown method %s and ends the stream', async (method, text) => {
-    const { a, seen, settle } = bare();
+    const { a, seen, settle } = rawServer();
     const head = Buffer.concat([
       Buffer.from('82a353657101ad536572766963654d6574686f64', 'hex'),
       Buffer.from([0xa0 | method.length]),
@@ -411,7 +411,7 @@ describe('the server', () => {
 
   test('keeps the stream open after a handler error', async () => {
     let count = 0;
-    const { a, seen, settle } = bare(async () => {
+    const { a, seen, settle } = rawServer(async () => {
       if (count++ === 0) throw new Error('');
       return {};
     });
@@ -423,7 +423,7 @@ describe('the server', () => {
   });
 
   test('rejects a malformed request body', async () => {
-    const { a, seen, settle } = bare();
+    const { a, seen, settle } = rawServer();
     a.write(Buffer.from(pingRequest.slice(0, -2) + 'a178', 'hex'));
     await settle();
     expect(seen.bytes.toString('latin1')).toContain(
@@ -435,7 +435,7 @@ describe('the server', () => {
   test.each([['06'], ['16030100'], ['c1'], ['81a353657101'.replace('01', 'a178')]])(
     'closes a stream that does not start with a valid header: %s',
     async (hex) => {
-      const { a, seen, settle } = bare();
+      const { a, seen, settle } = rawServer();
       a.write(Buffer.from(hex, 'hex'));
       await settle();
       expect(seen.bytes).toHaveLength(0);
@@ -452,9 +452,9 @@ test('a server survives corrupted input and serves the next client', async () =>
       fc.constantFrom('00', '04'),
       fc.array(fc.tuple(fc.nat(120), fc.nat(255)), { maxLength: 5 }),
       fc.integer({ min: 1, max: 50 }),
-      async (selector, changes, piece) => {
-        const { client, settle, acceptor, clock } = world();
-        const { a, b, settle: cross } = streamPair();
+      async (selector, changes, chunk) => {
+        const { client, settle, acceptor, clock } = setUp();
+        const { a, b, settle: deliver } = streamPair();
         const multiplexed = '000100010000000100000000000000000000000100000042';
         const message = Buffer.from(
           selector + (selector === '04' ? multiplexed : '') + pingRequest + pingRequest,
@@ -464,9 +464,9 @@ test('a server survives corrupted input and serves the next client', async () =>
         acceptor.accept(b);
         a.write(message);
         record(a);
-        cross(piece);
+        deliver(chunk);
         await clock.advance(0);
-        cross(piece);
+        deliver(chunk);
         const good = outcome(client.call(server, 'Status.Ping', {}));
         await settle();
         expect(good.value).toEqual({});
@@ -483,22 +483,22 @@ test('a client survives corrupted responses, and every call terminates', async (
       fc.nat(70),
       fc.integer({ min: 1, max: 50 }),
       fc.boolean(),
-      async (changes, length, piece, raw) => {
+      async (changes, length, chunk, raw) => {
         const clock = new VirtualClock();
         const { a, b, settle } = streamPair();
-        const answer = Buffer.from((raw ? '000000000000000100000028' : '') + pingReply, 'hex');
-        for (const [at, value] of changes) answer[at % answer.length] = value;
-        const cut = answer.subarray(0, length);
-        if (raw) answerWith(b, cut);
-        else void new YamuxSession(b, { clock, role: 'server', onStream: (stream) => answerWith(stream, cut) });
+        const respond = Buffer.from((raw ? '000000000000000100000028' : '') + pingReply, 'hex');
+        for (const [at, value] of changes) respond[at % respond.length] = value;
+        const cut = respond.subarray(0, length);
+        if (raw) respondWith(b, cut);
+        else void new YamuxSession(b, { clock, role: 'server', onStream: (stream) => respondWith(stream, cut) });
         const pool = new RpcPool({ clock, dial: async () => a });
         const call = outcome(createRpcClient({ pool, shapes, clock }).call(server, 'Status.Ping', {}));
         await clock.advance(0);
-        settle(piece);
+        settle(chunk);
         await clock.advance(200_000);
         expect('value' in call || call.error instanceof RpcError).toBe(true);
         pool.close();
-        settle(piece);
+        settle(chunk);
         await clock.advance(0);
         expect(clock.pendingTimers).toBe(0);
       },
@@ -508,7 +508,9 @@ test('a client survives corrupted responses, and every call terminates', async (
 });
 
 describe('the acceptor', () => {
-  function door(options: Partial<Pick<RpcAcceptorOptions, 'verifyIncoming' | 'connectionsPerClientMax' | 'tls'>> = {}) {
+  function setUpAcceptor(
+    options: Partial<Pick<RpcAcceptorOptions, 'verifyIncoming' | 'connectionsPerClientMax' | 'tls'>> = {},
+  ) {
     const clock = new VirtualClock();
     const { logger, lines } = recordingLogger();
     const taken: { readonly kind: string; readonly stream: Stream }[] = [];
@@ -516,15 +518,15 @@ describe('the acceptor', () => {
     const acceptor = new RpcAcceptor({
       clock,
       logger,
-      doors: { rpc: take('rpc'), raft: take('raft'), snapshot: take('snapshot') },
+      handlers: { rpc: take('rpc'), raft: take('raft'), snapshot: take('snapshot') },
       tls: null,
       verifyIncoming: false,
       ...options,
     });
-    const open = async (...pieces: readonly string[]) => {
+    const open = async (...chunks: readonly string[]) => {
       const wire = streamPair();
       acceptor.accept(wire.b);
-      for (const piece of pieces) wire.a.write(Buffer.from(piece, 'hex'));
+      for (const chunk of chunks) wire.a.write(Buffer.from(chunk, 'hex'));
       const seen = record(wire.a);
       await clock.advance(0);
       wire.settle();
@@ -540,7 +542,7 @@ describe('the acceptor', () => {
     ['01', 'raft'],
     ['05', 'snapshot'],
   ])('dispatches selector %s to %s without losing the following bytes', async (byte, kind) => {
-    const { open, taken } = door();
+    const { open, taken } = setUpAcceptor();
     const { settle, a } = await open(`${byte}aabb`, 'cc');
     expect(taken.map((each) => each.kind)).toEqual([kind]);
     const seen = record(taken[0]!.stream);
@@ -555,7 +557,7 @@ describe('the acceptor', () => {
   test.each(['02', '03', '06', '07', '08', '09', '16', '63', 'ff'])(
     'closes a connection with selector %s immediately',
     async (byte) => {
-      const { open, taken, acceptor, clock } = door();
+      const { open, taken, acceptor, clock } = setUpAcceptor();
       const { seen } = await open(byte);
       expect(seen.closed).toBeDefined();
       expect(taken).toEqual([]);
@@ -567,15 +569,15 @@ describe('the acceptor', () => {
   test.each([false, true])(
     'warns once about gRPC and names the setting to change (verify_incoming: %s)',
     async (verifyIncoming) => {
-      const { open, lines } = door({ verifyIncoming });
+      const { open, lines } = setUpAcceptor({ verifyIncoming });
       // The HTTP/2 connection preface follows the selector.
       const { seen, b } = await open('08', Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n').toString('hex'));
       await open('08');
       expect(seen.closed).toBeDefined();
-      const told = lines.filter((line) => line.startsWith('WARN'));
-      expect(told).toHaveLength(1);
-      expect(told[0]).toContain(`from=${b.remote.address}`);
-      expect(told[0]).toContain('use_streaming_backend = false');
+      const warnings = lines.filter((line) => line.startsWith('WARN'));
+      expect(warnings).toHaveLength(1);
+      expect(warnings[0]).toContain(`from=${b.remote.address}`);
+      expect(warnings[0]).toContain('use_streaming_backend = false');
     },
   );
 
@@ -585,19 +587,19 @@ describe('the acceptor', () => {
       mutual: true,
       accept: async (stream) => Object.assign(stream, { alpn: null, peerChain: () => [] }),
     };
-    const { open, lines } = door({ tls });
+    const { open, lines } = setUpAcceptor({ tls });
     expect((await open(bytes)).seen.closed).toBeDefined();
     expect(lines.join()).toContain('use_streaming_backend = false');
   });
 
   test('rejects plaintext when verify_incoming is set', async () => {
-    const { open, lines } = door({ verifyIncoming: true });
+    const { open, lines } = setUpAcceptor({ verifyIncoming: true });
     expect((await open('04')).seen.closed).toBeDefined();
     expect(lines.join()).toContain('verify_incoming');
   });
 
   test('closes a connection that sends no selector within 5 s', async () => {
-    const { open, clock, acceptor } = door();
+    const { open, clock, acceptor } = setUpAcceptor();
     const { seen, settle } = await open();
     await clock.advance(4_999);
     settle();
@@ -609,7 +611,7 @@ describe('the acceptor', () => {
   });
 
   test('rejects the 101st connection from one address', async () => {
-    const { open, acceptor } = door();
+    const { open, acceptor } = setUpAcceptor();
     const first = await open('00');
     for (let i = 1; i < 100; i++) await open('00');
     expect((await open('00')).seen.closed).toBeDefined();
@@ -619,7 +621,7 @@ describe('the acceptor', () => {
   });
 
   test('closes open and new connections after it stops', async () => {
-    const { open, acceptor } = door();
+    const { open, acceptor } = setUpAcceptor();
     const { seen, settle } = await open('00');
     acceptor.close();
     settle();

@@ -21,7 +21,7 @@ const MiB = 1024 * 1024;
 const requestHead = encodeShape(struct({ ServiceMethod: str }), { ServiceMethod: 'Test.Ask' });
 
 /** Returns the start of a `{Data: …}` map that announces `length` bytes. */
-function begun(length: number): Buffer {
+function partialBody(length: number): Buffer {
   const head = Buffer.from('81a444617461db00000000', 'hex');
   head.writeUInt32BE(length, 7);
   return head;
@@ -32,132 +32,132 @@ function connectionFrom(address: string) {
     { address, port: 40_000 },
     { address: '10.0.0.1', port: 8300 },
   ];
-  const near = new MemoryStream(from, to);
-  const far = new MemoryStream(to, from);
-  near.peer = far;
-  far.peer = near;
-  return { near, far };
+  const clientEnd = new MemoryStream(from, to);
+  const serverEnd = new MemoryStream(to, from);
+  clientEnd.peer = serverEnd;
+  serverEnd.peer = clientEnd;
+  return { near: clientEnd, far: serverEnd };
 }
 
 /** Delivers all pending data. */
-function cross(...streams: readonly MemoryStream[]): void {
+function deliver(...streams: readonly MemoryStream[]): void {
   while (streams.flatMap((one) => [one.step(), one.peer.step()]).includes(true));
 }
 
 /** Sets up a server for Test.Ask and a function that opens streams to it. */
-function asked(handler: () => Promise<unknown> = () => Promise.resolve({ Data: null })) {
+function setUpServer(handler: () => Promise<unknown> = () => Promise.resolve({ Data: null })) {
   const { logger, lines } = recordingLogger();
   const clock = new VirtualClock();
   const server = createRpcServer({ shapes, handler, logger, clock, payloadBytesMax: 32 * MiB });
-  const from = (address: string): { readonly near: MemoryStream; readonly heard: Recorder } => {
-    const { near, far } = connectionFrom(address);
-    server.serve(far);
-    return { near, heard: record(near) };
+  const from = (address: string): { readonly near: MemoryStream; readonly received: Recorder } => {
+    const { near: clientEnd, far: serverEnd } = connectionFrom(address);
+    server.serve(serverEnd);
+    return { near: clientEnd, received: record(clientEnd) };
   };
   return { from, lines, clock };
 }
 
 describe('a server', () => {
   test('limits the unfinished requests of all clients together', () => {
-    const { from, lines } = asked();
-    const piece = Buffer.alloc(60 * MiB);
+    const { from, lines } = setUpServer();
+    const chunk = Buffer.alloc(60 * MiB);
     const clients = Array.from({ length: 5 }, (_, at) => from(`10.6.6.${at}`));
-    for (const { near } of clients) {
-      near.write(requestHead);
-      near.write(begun(63 * MiB));
-      near.write(piece);
-      cross(near);
+    for (const { near: clientEnd } of clients) {
+      clientEnd.write(requestHead);
+      clientEnd.write(partialBody(63 * MiB));
+      clientEnd.write(chunk);
+      deliver(clientEnd);
     }
-    expect(clients.map(({ near }) => near.peer.closed)).toEqual([true, false, false, false, false]);
+    expect(clients.map(({ near: clientEnd }) => clientEnd.peer.closed)).toEqual([true, false, false, false, false]);
     expect(lines).toEqual([expect.stringContaining('unfinished requests exceed their memory budget')]);
   });
 
   test('closes a stream whose client does not read its response for 60 s', async () => {
-    const { from, clock } = asked(() => Promise.resolve({ Data: new Uint8Array(10 * MiB) }));
-    const { near } = from('10.6.6.6');
-    near.pause();
-    near.write(requestHead);
-    near.write(Buffer.from('80', 'hex'));
-    near.step();
-    near.step();
+    const { from, clock } = setUpServer(() => Promise.resolve({ Data: new Uint8Array(10 * MiB) }));
+    const { near: clientEnd } = from('10.6.6.6');
+    clientEnd.pause();
+    clientEnd.write(requestHead);
+    clientEnd.write(Buffer.from('80', 'hex'));
+    clientEnd.step();
+    clientEnd.step();
     await new Promise(setImmediate);
     await clock.advance(59_000);
-    expect(near.peer.closed).toBe(false);
+    expect(clientEnd.peer.closed).toBe(false);
     await clock.advance(1000);
-    expect(near.peer.closed).toBe(true);
+    expect(clientEnd.peer.closed).toBe(true);
   });
 
   test('limits the partial requests of one client and keeps serving others', () => {
-    const { from, lines } = asked();
-    const piece = Buffer.alloc(60 * MiB);
+    const { from, lines } = setUpServer();
+    const chunk = Buffer.alloc(60 * MiB);
     const hostile = Array.from({ length: 5 }, () => from('10.6.6.6'));
-    for (const { near } of hostile) {
-      near.write(requestHead);
-      near.write(begun(63 * MiB));
-      near.write(piece);
-      cross(near);
+    for (const { near: clientEnd } of hostile) {
+      clientEnd.write(requestHead);
+      clientEnd.write(partialBody(63 * MiB));
+      clientEnd.write(chunk);
+      deliver(clientEnd);
     }
-    expect(hostile.map(({ near }) => near.closed)).toEqual([false, false, false, false, true]);
+    expect(hostile.map(({ near: clientEnd }) => clientEnd.closed)).toEqual([false, false, false, false, true]);
     expect(lines).toEqual([expect.stringContaining('begins more than it ends from=10.6.6.6')]);
     const other = from('10.0.0.7');
     other.near.write(requestHead);
     other.near.write(Buffer.from('80', 'hex'));
-    cross(other.near);
+    deliver(other.near);
     // Closing the streams releases their share of the budget.
-    for (const { near } of hostile) near.destroy();
-    cross(...hostile.map(({ near }) => near));
+    for (const { near: clientEnd } of hostile) clientEnd.destroy();
+    deliver(...hostile.map(({ near: clientEnd }) => clientEnd));
     const again = from('10.6.6.6');
     again.near.write(requestHead);
-    again.near.write(begun(63 * MiB));
-    again.near.write(piece);
-    cross(again.near);
+    again.near.write(partialBody(63 * MiB));
+    again.near.write(chunk);
+    deliver(again.near);
     expect([other.near.closed, again.near.closed]).toEqual([false, false]);
   });
 
   test('limits the responses that a client does not read', async () => {
-    const answer = { Data: new Uint8Array(100 * MiB) };
-    const { from, lines } = asked(() => Promise.resolve(answer));
+    const response = { Data: new Uint8Array(100 * MiB) };
+    const { from, lines } = setUpServer(() => Promise.resolve(response));
     const hostile = Array.from({ length: 3 }, () => from('10.6.6.6'));
-    for (const { near } of hostile) {
-      near.pause();
-      near.write(requestHead);
-      near.write(Buffer.from('80', 'hex'));
-      near.step();
-      near.step();
+    for (const { near: clientEnd } of hostile) {
+      clientEnd.pause();
+      clientEnd.write(requestHead);
+      clientEnd.write(Buffer.from('80', 'hex'));
+      clientEnd.step();
+      clientEnd.step();
       await new Promise(setImmediate);
     }
-    expect(hostile.map(({ near }) => near.peer.closed)).toEqual([false, false, true]);
+    expect(hostile.map(({ near: clientEnd }) => clientEnd.peer.closed)).toEqual([false, false, true]);
     expect(lines).toHaveLength(1);
   });
 
   test('rejects an oversized method name', () => {
-    const { from } = asked();
-    const { near, heard } = from('10.6.6.6');
-    near.write(encodeShape(struct({ ServiceMethod: str }), { ServiceMethod: 'x'.repeat(100_000) }));
-    cross(near);
-    expect(heard.ended).toBe(true);
-    expect(heard.bytes).toHaveLength(0);
+    const { from } = setUpServer();
+    const { near: clientEnd, received } = from('10.6.6.6');
+    clientEnd.write(encodeShape(struct({ ServiceMethod: str }), { ServiceMethod: 'x'.repeat(100_000) }));
+    deliver(clientEnd);
+    expect(received.ended).toBe(true);
+    expect(received.bytes).toHaveLength(0);
   });
 });
 
 const server: RpcServerAddress = { name: 's1', datacenter: 'dc1', address: '10.0.0.1', port: 8300 };
 
 /** Sets up a client whose connections are passed to `onSession`. */
-function asking(onSession: (stream: MemoryStream, clock: VirtualClock) => void) {
+function setUpClient(onSession: (stream: MemoryStream, clock: VirtualClock) => void) {
   const clock = new VirtualClock();
   const connections: MemoryStream[] = [];
   const dial: RpcDial = () => {
-    const { near, far } = connectionFrom('10.0.0.9');
-    connections.push(near);
-    onSession(far, clock);
-    return Promise.resolve(near);
+    const { near: clientEnd, far: serverEnd } = connectionFrom('10.0.0.9');
+    connections.push(clientEnd);
+    onSession(serverEnd, clock);
+    return Promise.resolve(clientEnd);
   };
   const pool = new RpcPool({ clock, dial });
   const client = createRpcClient({ pool, shapes, clock });
   const settle = async (): Promise<void> => {
     for (let turn = 0; turn < 4; turn++) {
       await clock.advance(0);
-      cross(...connections);
+      deliver(...connections);
     }
     await clock.advance(0);
   };
@@ -165,7 +165,7 @@ function asking(onSession: (stream: MemoryStream, clock: VirtualClock) => void) 
 }
 
 /** Returns a server that sends the given bytes in response to any data on any stream. */
-function answering(answer: readonly Uint8Array[]) {
+function respondingWith(response: readonly Uint8Array[]) {
   return (stream: MemoryStream, clock: VirtualClock): void => {
     void new YamuxSession(stream, {
       clock,
@@ -173,7 +173,7 @@ function answering(answer: readonly Uint8Array[]) {
       onStream: (one) => {
         one.subscribe({
           onData: () => {
-            for (const part of answer) one.write(part);
+            for (const part of response) one.write(part);
           },
           onEnd: () => one.end(),
           onDrain: () => undefined,
@@ -191,7 +191,9 @@ describe('a client', () => {
   });
 
   test('limits the total size of partial responses from one server', async () => {
-    const { client, settle } = asking(answering([responseHead, begun(120 * MiB), Buffer.alloc(70 * MiB)]));
+    const { client, settle } = setUpClient(
+      respondingWith([responseHead, partialBody(120 * MiB), Buffer.alloc(70 * MiB)]),
+    );
     const calls = [1, 2].map(() => client.call(server, 'Test.Ask', {}).then(String, String));
     await settle();
     expect(await Promise.race(calls)).toContain('the answers of this server exceed 134217728 bytes');
@@ -202,7 +204,7 @@ describe('a client', () => {
       ServiceMethod: 'Test.Ask',
       Error: 'x'.repeat(100_000),
     });
-    const { client, settle } = asking(answering([long, Uint8Array.of(0x80)]));
+    const { client, settle } = setUpClient(respondingWith([long, Uint8Array.of(0x80)]));
     const call = client.call(server, 'Test.Ask', {}).then(String, String);
     await settle();
     expect(await call).toBe('RpcError: rpc error making call: msgpack decode error: a value of more than 65536 bytes');
@@ -211,7 +213,7 @@ describe('a client', () => {
   test('does not leak connections to a server that sends GoAway on each one', async () => {
     // A normal GoAway frame, which forbids new streams.
     const goAway = Buffer.from('000300000000000000000000', 'hex');
-    const { client, clock, connections, settle } = asking((stream) => {
+    const { client, clock, connections, settle } = setUpClient((stream) => {
       record(stream);
       stream.write(goAway);
     });
@@ -230,11 +232,11 @@ describe('a client', () => {
 describe('a session', () => {
   test('discards data after the end of a stream', () => {
     const { a, b, settle } = streamPair();
-    const heard: Recorder[] = [];
+    const received: Recorder[] = [];
     void new YamuxSession(b, {
       clock: new VirtualClock(),
       role: 'server',
-      onStream: (stream) => heard.push(record(stream)),
+      onStream: (stream) => received.push(record(stream)),
     });
     record(a);
     a.write(Buffer.from('000000050000000100000001', 'hex'));
@@ -242,7 +244,7 @@ describe('a session', () => {
     a.write(Buffer.from('000000000000000100000001', 'hex'));
     a.write(Buffer.from('42', 'hex'));
     settle();
-    expect(heard[0]).toMatchObject({ ended: true });
-    expect(heard[0]!.bytes.toString()).toBe('A');
+    expect(received[0]).toMatchObject({ ended: true });
+    expect(received[0]!.bytes.toString()).toBe('A');
   });
 });

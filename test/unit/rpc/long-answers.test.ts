@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { encodeShape, type Shape } from '../../../src/codec/index.ts';
 import { emptyToken } from '../../../src/model/index.ts';
 import {
-  decodeReplyInTurns,
+  decodeReplySliced,
   encodeLongReply,
   encodeReply,
   isLongReply,
@@ -13,7 +13,7 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const method = 'ACL.TokenBatchRead';
 const shape = serverMethods[method].reply as Shape<unknown>;
-const answer = (count: number) => ({
+const responseOf = (count: number) => ({
   Index: 7,
   LastContact: 0,
   KnownLeader: true,
@@ -27,24 +27,27 @@ const answer = (count: number) => ({
 });
 
 test('a large response is encoded in chunks and decodes to the original', async () => {
-  const body = answer(5000);
+  const body = responseOf(5000);
   expect(isLongReply(body)).toBe(true);
-  expect(isLongReply(answer(3))).toBe(false);
-  const pieces = [...encodeLongReply(method, 1n, shape, body)];
-  expect(pieces.length).toBeGreaterThan(5);
-  const whole = Buffer.concat(pieces);
+  expect(isLongReply(responseOf(3))).toBe(false);
+  const chunks = [...encodeLongReply(method, 1n, shape, body)];
+  expect(chunks.length).toBeGreaterThan(5);
+  const whole = Buffer.concat(chunks);
   expect(whole.equals(encodeReply(method, 1n, shape, body))).toBe(true);
   const head = encodeShape(responseHead, { ServiceMethod: method, Seq: 1n, Error: '' });
-  const own = whole.subarray(head.length);
-  for (const parts of [[own], [own.subarray(0, 5), own.subarray(5, 90_000), own.subarray(90_000)]]) {
-    expect(await decodeReplyInTurns(new VirtualClock(), shape, parts)).toEqual(body);
+  const bodyBytes = whole.subarray(head.length);
+  for (const parts of [
+    [bodyBytes],
+    [bodyBytes.subarray(0, 5), bodyBytes.subarray(5, 90_000), bodyBytes.subarray(90_000)],
+  ]) {
+    expect(await decodeReplySliced(new VirtualClock(), shape, parts)).toEqual(body);
   }
 });
 
 test('chunk buffers stay small, even after one very large record', () => {
-  const { Tokens, ...rest } = answer(5000);
+  const { Tokens, ...rest } = responseOf(5000);
   const long = { ...Tokens[0]!, Description: 'x'.repeat(1_000_000) };
-  const [, ...pieces] = encodeLongReply(method, 1n, shape, { ...rest, Tokens: [long, ...Tokens] });
-  expect(pieces.length).toBeGreaterThan(5);
-  for (const { buffer } of pieces) expect(buffer.byteLength).toBeLessThan(100_000);
+  const [, ...chunks] = encodeLongReply(method, 1n, shape, { ...rest, Tokens: [long, ...Tokens] });
+  expect(chunks.length).toBeGreaterThan(5);
+  for (const { buffer } of chunks) expect(buffer.byteLength).toBeLessThan(100_000);
 });

@@ -15,7 +15,7 @@ const { vectors } = JSON.parse(readFileSync('test/fixtures/rpc/snapshot.json', '
 };
 
 /** Creates both ends of a connection and a function that delivers their data. */
-function meet() {
+function connect() {
   const wire = streamPair();
   const clock = new VirtualClock();
   const settle = async (): Promise<void> => {
@@ -28,16 +28,16 @@ function meet() {
 }
 
 async function collect(archive: AsyncIterable<Uint8Array>): Promise<Buffer> {
-  const pieces: Uint8Array[] = [];
-  for await (const piece of archive) pieces.push(piece);
-  return Buffer.concat(pieces);
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of archive) chunks.push(chunk);
+  return Buffer.concat(chunks);
 }
 
 describe.each(vectors.map((vector, at) => [at, vector] as const))('the recorded exchange %i', (_, vector) => {
   test('is requested with the same bytes', async () => {
-    const { a, b, clock, settle } = meet();
+    const { a, b, clock, settle } = connect();
     const seen = record(b);
-    const asked = requestSnapshot(a, vector.request, { clock }).then(
+    const pending = requestSnapshot(a, vector.request, { clock }).then(
       ({ reply }) => reply,
       (error: Error) => error,
     );
@@ -47,12 +47,12 @@ describe.each(vectors.map((vector, at) => [at, vector] as const))('the recorded 
     b.write(Buffer.from(vector.response_hex, 'hex'));
     b.end();
     await settle();
-    if (vector.response.Error === '') expect(await asked).toEqual(vector.response);
-    else expect(await asked).toMatchObject({ kind: 'server', message: vector.response.Error });
+    if (vector.response.Error === '') expect(await pending).toEqual(vector.response);
+    else expect(await pending).toMatchObject({ kind: 'server', message: vector.response.Error });
   });
 
   test('gets a response with the same bytes', async () => {
-    const { a, b, clock, settle } = meet();
+    const { a, b, clock, settle } = connect();
     const seen = record(a);
     const requests: unknown[] = [];
     void serveSnapshot(
@@ -77,29 +77,29 @@ describe('between a Portolan client and server', () => {
   const archive = Buffer.alloc(5_000_000, 'snapshot');
 
   test('a large archive is transferred in both directions', async () => {
-    const { a, b, clock, settle } = meet();
+    const { a, b, clock, settle } = connect();
     const handler: SnapshotHandler = async (request, sent) => {
       const received = await collect(sent);
       expect(received.equals(archive)).toBe(true);
       return { reply: { Index: request.Op }, archive: [received, received] };
     };
     void serveSnapshot(b, handler, { clock, logger: silentLogger });
-    const asked = requestSnapshot(a, { Op: snapshotOps.restore }, { clock, archive: [archive] });
+    const pending = requestSnapshot(a, { Op: snapshotOps.restore }, { clock, archive: [archive] });
     let received: Buffer | undefined;
-    void asked.then(async (answer) => (received = await collect(answer.archive)));
+    void pending.then(async (response) => (received = await collect(response.archive)));
     for (let turn = 0; turn < 20; turn++) await settle();
-    expect((await asked).reply).toMatchObject({ Index: 1, Error: '' });
+    expect((await pending).reply).toMatchObject({ Index: 1, Error: '' });
     expect(received?.length).toBe(archive.length * 2);
   });
 
   test('a rejection reaches the client although the archive is not read', async () => {
-    const { a, b, clock, settle } = meet();
-    const refuse: SnapshotHandler = async () => {
+    const { a, b, clock, settle } = connect();
+    const deny: SnapshotHandler = async () => {
       throw new Error('Permission denied');
     };
-    void serveSnapshot(b, refuse, { clock, logger: silentLogger });
-    const asked = requestSnapshot(a, { Op: snapshotOps.restore }, { clock, archive: [archive, archive] });
-    const failed = expect(asked).rejects.toThrow(/^Permission denied$/);
+    void serveSnapshot(b, deny, { clock, logger: silentLogger });
+    const pending = requestSnapshot(a, { Op: snapshotOps.restore }, { clock, archive: [archive, archive] });
+    const failed = expect(pending).rejects.toThrow(/^Permission denied$/);
     await settle();
     await failed;
     await settle();
@@ -107,9 +107,9 @@ describe('between a Portolan client and server', () => {
   });
 
   test('an error in the middle of the archive reaches the client', async () => {
-    const { a, b, clock, settle } = meet();
+    const { a, b, clock, settle } = connect();
     const half: SnapshotHandler = async (_, sent) => {
-      for await (const piece of sent) throw new Error(`cannot read ${piece.length > 0}`);
+      for await (const chunk of sent) throw new Error(`cannot read ${chunk.length > 0}`);
       return { reply: {} };
     };
     void serveSnapshot(b, half, { clock, logger: silentLogger });
@@ -121,7 +121,7 @@ describe('between a Portolan client and server', () => {
   });
 
   test('the server disconnects a client that never ends its request', async () => {
-    const { a, b, clock, settle } = meet();
+    const { a, b, clock, settle } = connect();
     void serveSnapshot(b, async () => ({ reply: {} }), { clock, logger: silentLogger });
     record(a);
     a.write(Buffer.from(vectors[0]!.request_hex.slice(2), 'hex'));
@@ -134,26 +134,26 @@ describe('between a Portolan client and server', () => {
   });
 
   test('waiting for the response ends on timeout and on abort', async () => {
-    const slow = meet();
+    const slow = connect();
     const late = expect(requestSnapshot(slow.a, {}, { clock: slow.clock, timeoutMs: 1_000 })).rejects.toMatchObject({
       kind: 'timeout',
     });
     await slow.clock.advance(1_000);
     await late;
-    const given = meet();
+    const aborted = connect();
     const abort = new AbortController();
-    const gone = expect(
-      requestSnapshot(given.a, {}, { clock: given.clock, signal: abort.signal }),
+    const abortAssertion = expect(
+      requestSnapshot(aborted.a, {}, { clock: aborted.clock, signal: abort.signal }),
     ).rejects.toMatchObject({ kind: 'aborted' });
-    await given.clock.advance(0);
+    await aborted.clock.advance(0);
     abort.abort();
-    await gone;
-    expect(given.a.closed).toBe(true);
-    expect(given.clock.pendingTimers).toBe(0);
+    await abortAssertion;
+    expect(aborted.a.closed).toBe(true);
+    expect(aborted.clock.pendingTimers).toBe(0);
   });
 
   test.each(['ff', 'c1', 'db7fffffff', 'a0'])('the malformed request %s only closes the connection', async (hex) => {
-    const { a, b, clock, settle } = meet();
+    const { a, b, clock, settle } = connect();
     const { logger, lines } = recordingLogger();
     void serveSnapshot(b, async () => ({ reply: {} }), { clock, logger });
     record(a);

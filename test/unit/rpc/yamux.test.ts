@@ -387,7 +387,7 @@ describe('with arbitrary input', () => {
       fc.property(
         fc.array(fc.tuple(fc.nat(3), fc.uint8Array({ minLength: 1, maxLength: 5000 })), { maxLength: 12 }),
         fc.integer({ min: 1, max: 40 }),
-        (writes, piece) => {
+        (writes, chunkBytes) => {
           const { client, accepted, settle, a } = pair();
           const streams = Array.from({ length: 4 }, () => client.open());
           const expected = new Map<string, Buffer>();
@@ -398,7 +398,7 @@ describe('with arbitrary input', () => {
             streams[at]!.write(bytes);
             expected.set(`${at}`, Buffer.concat([expected.get(`${at}`) ?? Buffer.alloc(0), bytes]));
           }
-          settle(piece);
+          settle(chunkBytes);
           expect(accepted.map(({ seen }) => seen.bytes)).toEqual(order.map((at) => expected.get(`${at}`)));
           expect(a.closed).toBe(false);
         },
@@ -420,7 +420,7 @@ describe('with arbitrary input', () => {
         fc.array(valid, { maxLength: 40 }),
         fc.integer({ min: 1, max: 64 }),
         fc.boolean(),
-        (frames, piece, asClient) => {
+        (frames, chunkBytes, asClient) => {
           const { session, wire, clock, accepted, closed } = raw(asClient ? 'client' : 'server');
           if (asClient) for (let i = 0; i < 3; i++) session.open().write(Buffer.from('x'));
           for (const [type, flags, id, length, payload] of frames) {
@@ -433,7 +433,7 @@ describe('with arbitrary input', () => {
               if (payload.length % 13 === 3) stream.destroy();
             }
           }
-          wire.settle(piece);
+          wire.settle(chunkBytes);
           clock.advanceSync(400_000);
           expect(closed()).toBeDefined();
           expect(session.streamCount).toBe(0);

@@ -13,7 +13,7 @@ import {
 } from 'fast-check';
 import { expect, test } from 'vitest';
 import { check, service } from '../state/helpers.ts';
-import { type Single, singleServer } from './single.ts';
+import { type SingleServer, singleServer } from './single.ts';
 
 const nodeNames = ['n1', 'n2'];
 const serviceNames = ['web', 'api'];
@@ -39,7 +39,7 @@ const write: Arbitrary<Write> = oneof(
   record({ op: constant('session' as const), node }),
 );
 
-function send({ call }: Single, given: Write): Promise<unknown> {
+function send({ call }: SingleServer, given: Write): Promise<unknown> {
   switch (given.op) {
     case 'service':
       return call('Catalog.Register', {
@@ -64,7 +64,7 @@ function send({ call }: Single, given: Write): Promise<unknown> {
   }
 }
 
-type Query = (single: Single, MinQueryIndex: number) => Promise<{ readonly Index: number }>;
+type Query = (single: SingleServer, MinQueryIndex: number) => Promise<{ readonly Index: number }>;
 
 const queries: Readonly<Record<string, Query>> = {
   nodes: ({ call }, MinQueryIndex) => call('Catalog.ListNodes', { MinQueryIndex }),
@@ -101,9 +101,9 @@ const textOf = (reply: object): string =>
  * Serializes a response for comparison. The index of an empty result is omitted, because it follows the table's index
  * and watchers need not wake for that.
  */
-const saidBy = ({ Index, ...said }: { readonly Index: number }): string => {
-  const nothing = Object.values(said).some((part) => part === null || (Array.isArray(part) && part.length === 0));
-  return nothing ? textOf(said) : `${Index}: ${textOf(said)}`;
+const comparableText = ({ Index, ...body }: { readonly Index: number }): string => {
+  const isEmpty = Object.values(body).some((part) => part === null || (Array.isArray(part) && part.length === 0));
+  return isEmpty ? textOf(body) : `${Index}: ${textOf(body)}`;
 };
 
 class Watcher {
@@ -118,7 +118,7 @@ class Watcher {
     this.#query = query;
   }
 
-  async run(single: Single): Promise<void> {
+  async run(single: SingleServer): Promise<void> {
     while (!this.#ended) {
       const index = this.reply?.Index ?? 0;
       const reply = await this.#query(single, index).catch(() => undefined);
@@ -153,11 +153,11 @@ test('watchers miss no change and return only when their index has increased', a
           for (const [at, watcher] of watchers.entries()) {
             const { index, returns } = before[at]!;
             const now = await queries[watcher.name]!(single, 0);
-            const about = `${watcher.name} after ${JSON.stringify(batch)}`;
-            expect(saidBy(watcher.reply!), about).toBe(saidBy(now));
-            expect(now.Index, `${about}: the index decreased`).toBeGreaterThanOrEqual(index);
+            const description = `${watcher.name} after ${JSON.stringify(batch)}`;
+            expect(comparableText(watcher.reply!), description).toBe(comparableText(now));
+            expect(now.Index, `${description}: the index decreased`).toBeGreaterThanOrEqual(index);
             // A watcher returns at most once per write, and never if the index is unchanged.
-            expect(watcher.returns - returns, `${about}: returns`).toBeLessThanOrEqual(
+            expect(watcher.returns - returns, `${description}: returns`).toBeLessThanOrEqual(
               now.Index > index ? batch.length : 0,
             );
           }

@@ -16,7 +16,7 @@ export interface Datacenter {
   readonly server: Server;
   readonly store: StateStore;
   /** The calls received from other datacenters, formatted as `KVS.Get token`. */
-  readonly asked: string[];
+  readonly received: string[];
   readonly call: <M extends CallName>(
     method: M,
     request: Omit<CallRequest<M>, 'Datacenter'>,
@@ -27,7 +27,7 @@ export interface Datacenter {
 export class Datacenters {
   readonly clock = new VirtualClock();
   /** The datacenters that are currently unreachable. */
-  readonly away = new Set<string>();
+  readonly unreachable = new Set<string>();
   readonly #all = new Map<string, Datacenter>();
 
   add(
@@ -39,19 +39,25 @@ export class Datacenters {
     const number = this.#all.size + 1;
     const address = `192.0.2.${number}`;
     const id = `0${number}000000-0000-4000-8000-000000000001`;
-    const asked: string[] = [];
-    const reach = async (to: { datacenter: string }, method: string, request: { Token?: string }, asking: object) => {
+    const received: string[] = [];
+    const callServer = async (
+      to: { datacenter: string },
+      method: string,
+      request: { Token?: string },
+      callOptions: object,
+    ) => {
       const target = this.#all.get(to.datacenter)!;
-      if (this.away.has(to.datacenter) || this.away.has(name)) throw new RpcError('connect', 'no route to host');
-      target.asked.push([method, request.Token].filter(Boolean).join(' '));
-      const { signal, reply } = asking as { signal?: AbortSignal; reply?: Shape<unknown, never> };
-      const answer = await target.server.rpc.handler(method, request, {
+      if (this.unreachable.has(to.datacenter) || this.unreachable.has(name))
+        throw new RpcError('connect', 'no route to host');
+      target.received.push([method, request.Token].filter(Boolean).join(' '));
+      const { signal, reply } = callOptions as { signal?: AbortSignal; reply?: Shape<unknown, never> };
+      const response = await target.server.rpc.handler(method, request, {
         signal: signal ?? new AbortController().signal,
       } as never);
-      if (this.away.has(to.datacenter) || this.away.has(name)) throw new RpcError('lost', 'EOF');
-      if (reply === undefined) return answer;
-      const whole = serverMethods[method as keyof typeof serverMethods].reply as Shape<unknown>;
-      return decodeShape(reply, encodeShape(whole, answer));
+      if (this.unreachable.has(to.datacenter) || this.unreachable.has(name)) throw new RpcError('lost', 'EOF');
+      if (reply === undefined) return response;
+      const fullShape = serverMethods[method as keyof typeof serverMethods].reply as Shape<unknown>;
+      return decodeShape(reply, encodeShape(fullShape, response));
     };
     const server = createServer({
       datacenter: name,
@@ -68,7 +74,7 @@ export class Datacenters {
       log: new MemoryLog({ store, id, address: `${address}:8300`, clock, metrics }),
       cluster: {
         members: () => [],
-        callServer: reach as unknown as CallServer,
+        callServer: callServer as unknown as CallServer,
         dialSnapshot: () => Promise.reject(new Error('no snapshots here')),
         forceLeave: () => Promise.resolve(),
         wan: {
@@ -83,7 +89,7 @@ export class Datacenters {
     const datacenter: Datacenter = {
       server,
       store,
-      asked,
+      received,
       call: (method, request, signal) => server.caller.call(method, { Datacenter: name, ...request }, signal),
     };
     this.#all.set(name, datacenter);

@@ -20,9 +20,9 @@ let clock: VirtualClock;
 let state: { isLeader: boolean; leaderAddress: string; lastContactNs: number; isReady: boolean };
 let changeLeader: (to: string) => void;
 /** The calls sent to other servers, as server name and method. `respond` supplies their responses. */
-let asked: string[];
-let says: (server: string, attempt: number, signal: AbortSignal | undefined) => Promise<unknown>;
-let verifies: () => Promise<void>;
+let calls: string[];
+let respond: (server: string, attempt: number, signal: AbortSignal | undefined) => Promise<unknown>;
+let verifyLeader: () => Promise<void>;
 let forwarding: Forwarding;
 let wan: Wan | undefined;
 const localTokens = new Set<string>();
@@ -30,9 +30,9 @@ const localTokens = new Set<string>();
 beforeEach(() => {
   clock = new VirtualClock();
   state = { isLeader: false, leaderAddress: other, lastContactNs: 5, isReady: false };
-  asked = [];
-  says = async (server) => `from ${server}`;
-  verifies = async () => {};
+  calls = [];
+  respond = async (server) => `from ${server}`;
+  verifyLeader = async () => {};
   wan = undefined;
   const listeners: (() => void)[] = [];
   changeLeader = (to) => {
@@ -51,7 +51,7 @@ beforeEach(() => {
     get lastContactNs() {
       return state.lastContactNs;
     },
-    verifyLeader: () => verifies(),
+    verifyLeader: () => verifyLeader(),
     onLeadership: (listener: () => void) => {
       listeners.push(listener);
       return () => undefined;
@@ -65,8 +65,8 @@ beforeEach(() => {
     request: { readonly Token?: string },
     options: { signal?: AbortSignal },
   ) => {
-    asked.push(`${to.name} ${method}${request.Token === undefined ? '' : ` ${request.Token}`}`);
-    return await says(to.name, asked.length, options.signal);
+    calls.push(`${to.name} ${method}${request.Token === undefined ? '' : ` ${request.Token}`}`);
+    return await respond(to.name, calls.length, options.signal);
   };
   const cluster = {
     callServer: call as unknown as CallServer,
@@ -90,14 +90,14 @@ beforeEach(() => {
 });
 
 const get = (more: object = {}, signal?: AbortSignal) =>
-  forwarding.elsewhere(
+  forwarding.forward(
     'KVS.Get',
     { Datacenter: 'dc1', Key: 'k', ...more },
     () => Promise.resolve('here' as never),
     signal,
   ) as unknown as Promise<string>;
 const put = () =>
-  forwarding.elsewhere(
+  forwarding.forward(
     'KVS.Apply',
     { Datacenter: 'dc1', Op: 'set', DirEnt: { Key: 'k' } },
     () => Promise.resolve('here' as never),
@@ -111,13 +111,13 @@ const put = () =>
 async function timed(work: Promise<unknown>): Promise<{ readonly said: unknown; readonly tookMs: number }> {
   const began = clock.monotonicMs();
   let isDone = false;
-  const said = work
+  const outcome = work
     .catch((error: unknown) => (error as Error).message)
     .finally(() => {
       isDone = true;
     });
   await clock.advanceUntil(() => isDone, 600_000);
-  return { said: await said, tookMs: clock.monotonicMs() - began };
+  return { said: await outcome, tookMs: clock.monotonicMs() - began };
 }
 
 describe('whether a call is served locally', () => {
@@ -159,7 +159,7 @@ describe('whether a call is served locally', () => {
     ],
   ] as const)('%s', (_, method, request, situation, expected) => {
     Object.assign(state, situation);
-    expect(forwarding.isHere(method, request)).toBe(expected);
+    expect(forwarding.isLocal(method, request)).toBe(expected);
   });
 });
 
@@ -167,7 +167,7 @@ describe('a follower', () => {
   test('forwards calls to the leader', async () => {
     expect(await get()).toBe('from s2');
     expect(await put()).toBe('from s2');
-    expect(asked).toEqual(['s2 KVS.Get', 's2 KVS.Apply']);
+    expect(calls).toEqual(['s2 KVS.Get', 's2 KVS.Apply']);
   });
 
   test('uses the Raft address of a leader that is not in the gossip pool', async () => {
@@ -178,8 +178,8 @@ describe('a follower', () => {
   test('waits for a leader and then forwards the call', async () => {
     state.leaderAddress = '';
     clock.after(3000, () => changeLeader(third));
-    const { said, tookMs } = await timed(get());
-    expect(said).toBe('from s3');
+    const { said: outcome, tookMs } = await timed(get());
+    expect(outcome).toBe('from s3');
     expect(tookMs).toBeGreaterThanOrEqual(3000);
     expect(tookMs).toBeLessThan(3000 + holdMs / 16);
   });
@@ -192,8 +192,8 @@ describe('a follower', () => {
 
   test('stops waiting after the hold time', async () => {
     state.leaderAddress = '';
-    const { said, tookMs } = await timed(put());
-    expect(said).toBe('No cluster leader');
+    const { said: outcome, tookMs } = await timed(put());
+    expect(outcome).toBe('No cluster leader');
     expect(tookMs).toBeLessThanOrEqual(holdMs);
     expect(tookMs).toBeGreaterThan(holdMs - holdMs / 16);
   });
@@ -202,8 +202,8 @@ describe('a follower', () => {
     state.leaderAddress = '';
     const abort = new AbortController();
     clock.after(500, () => abort.abort(new Error('the client has gone')));
-    const { said, tookMs } = await timed(get({}, abort.signal));
-    expect(said).toBe('the client has gone');
+    const { said: outcome, tookMs } = await timed(get({}, abort.signal));
+    expect(outcome).toBe('the client has gone');
     expect(tookMs).toBe(500);
   });
 
@@ -213,17 +213,17 @@ describe('a follower', () => {
     ['a lost connection', new RpcError('lost', 'EOF'), true, false],
     ['an error from the handler', new RpcError('server', 'Permission denied'), false, false],
   ])('retries only where it is safe after %s', async (_, failure, retriesReads, retriesWrites) => {
-    says = async (server, attempt) => {
+    respond = async (server, attempt) => {
       if (attempt === 1) throw failure;
       return `from ${server}`;
     };
     expect((await timed(get())).said).toBe(retriesReads ? 'from s2' : failure.message);
-    asked = [];
+    calls = [];
     expect((await timed(put())).said).toBe(retriesWrites ? 'from s2' : failure.message);
   });
 
   test('counts the hold time from the failure, not from the beginning of a blocking query', async () => {
-    says = async (server, attempt, signal) => {
+    respond = async (server, attempt, signal) => {
       if (attempt > 1) return `from ${server}`;
       return await new Promise((_, reject) => {
         clock.after(120_000, () => reject(new RpcError('lost', 'EOF')));
@@ -241,24 +241,24 @@ describe('a follower', () => {
   };
 
   test('retries a read on the new leader after a leader change', async () => {
-    says = frozenAtFirst;
+    respond = frozenAtFirst;
     clock.after(2000, () => changeLeader(third));
-    const { said, tookMs } = await timed(get());
-    expect(said).toBe('from s3');
+    const { said: outcome, tookMs } = await timed(get());
+    expect(outcome).toBe('from s3');
     expect(tookMs).toBeLessThan(2000 + holdMs / 16);
   });
 
   test('fails a write after a leader change, because its outcome is unknown', async () => {
-    says = frozenAtFirst;
+    respond = frozenAtFirst;
     clock.after(2000, () => changeLeader(third));
-    const { said, tookMs } = await timed(put());
-    expect(said).toBe('leadership lost while committing log');
+    const { said: outcome, tookMs } = await timed(put());
+    expect(outcome).toBe('leadership lost while committing log');
     expect(tookMs).toBe(4000);
-    expect(asked).toEqual(['s2 KVS.Apply']);
+    expect(calls).toEqual(['s2 KVS.Apply']);
   });
 
   test('accepts a write’s response from a leader that was deposed in the meantime', async () => {
-    says = async (server) => await new Promise((resolve) => clock.after(3000, () => resolve(`from ${server}`)));
+    respond = async (server) => await new Promise((resolve) => clock.after(3000, () => resolve(`from ${server}`)));
     clock.after(2000, () => changeLeader(third));
     expect((await timed(put())).said).toBe('from s2');
   });
@@ -268,15 +268,15 @@ describe('a leader', () => {
   test('verifies its leadership before a consistent read', async () => {
     changeLeader(own);
     let verified = 0;
-    verifies = async () => void verified++;
+    verifyLeader = async () => void verified++;
     expect(await get({ RequireConsistent: true })).toBe('here');
     expect(verified).toBe(1);
   });
 
   test('forwards a consistent read if the verification fails', async () => {
     changeLeader(own);
-    verifies = async () => {
-      verifies = async () => {};
+    verifyLeader = async () => {
+      verifyLeader = async () => {};
       changeLeader(other);
       throw new CallError('leadership lost while committing log');
     };
@@ -306,16 +306,16 @@ describe('another datacenter', () => {
 
   test('is called through its first reachable server', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a'), server('b')], coordinates: () => [] };
-    says = async (name) => {
+    respond = async (name) => {
       if (name === 'a') throw new RpcError('connect', 'connection refused');
       return `from ${name}`;
     };
     expect(await get({ Datacenter: 'dc2' })).toBe('from b');
-    says = async () => {
+    respond = async () => {
       throw new RpcError('server', 'Permission denied');
     };
     await expect(get({ Datacenter: 'dc2' })).rejects.toThrow(/Permission denied$/);
-    expect(asked).toHaveLength(3);
+    expect(calls).toHaveLength(3);
   });
 
   test('fails the call if a ping times out, but is awaited if it is only slow', async () => {
@@ -324,13 +324,13 @@ describe('another datacenter', () => {
       new Promise((_, reject) =>
         signal?.addEventListener('abort', () => reject(new RpcError('aborted', 'aborted')), { once: true }),
       );
-    says = async (_, attempt, signal) =>
+    respond = async (_, attempt, signal) =>
       attempt === 1 ? silence(signal) : Promise.reject(new RpcError('timeout', 'i/o deadline reached'));
     const given = await timed(get({ Datacenter: 'dc2' }));
     expect(given).toEqual({ said: 'rpc error making call: the server is silent', tookMs: 5000 });
-    expect(asked).toEqual(['a KVS.Get', 'a Status.Ping']);
-    asked = [];
-    says = async (_, attempt) => (attempt === 1 ? sleep(clock, 30_000).then(() => 'late') : {});
+    expect(calls).toEqual(['a KVS.Get', 'a Status.Ping']);
+    calls = [];
+    respond = async (_, attempt) => (attempt === 1 ? sleep(clock, 30_000).then(() => 'late') : {});
     expect(await timed(get({ Datacenter: 'dc2' }))).toEqual({ said: 'late', tookMs: 30_000 });
   });
 
@@ -339,6 +339,6 @@ describe('another datacenter', () => {
     localTokens.add('local');
     await get({ Datacenter: 'dc2', Token: 'local' });
     await get({ Datacenter: 'dc2', Token: 'global' });
-    expect(asked).toEqual(['a KVS.Get ', 'a KVS.Get global']);
+    expect(calls).toEqual(['a KVS.Get ', 'a KVS.Get global']);
   });
 });

@@ -5,14 +5,18 @@ import { anonymousTokenSecret, emptyPolicy, emptyToken } from '../../../src/mode
 import { callKinds } from '../../../src/rpc/call-kinds.ts';
 import type { AnyCallName, AnyCallReply } from '../../../src/rpc/server-methods.ts';
 import { insecureMethods, serverMethods } from '../../../src/rpc/server-methods.ts';
-import { type Single, singleServer } from './single.ts';
+import { type SingleServer, singleServer } from './single.ts';
 
 const context = { remote: { address: '192.0.2.1', port: 1 }, signal: new AbortController().signal };
 const master = '11111111-2222-4333-8444-555555555555';
 const acl = { enabled: true, defaultPolicy: 'deny', keyListPolicy: false, masterToken: master } as const;
 
 /** Makes a call through the handlers of the RPC port. */
-async function rpc<M extends AnyCallName>({ server }: Single, method: M, request: object): Promise<AnyCallReply<M>> {
+async function rpc<M extends AnyCallName>(
+  { server }: SingleServer,
+  method: M,
+  request: object,
+): Promise<AnyCallReply<M>> {
   const { handler, insecureHandler } = server.rpc;
   const serve = method in insecureMethods ? insecureHandler : handler;
   return (await serve(method, { Datacenter: 'dc1', ...request }, context)) as AnyCallReply<M>;
@@ -23,7 +27,7 @@ test('every method of the RPC port has an entry in the routing table', () => {
 });
 
 describe('a standalone server', () => {
-  let single: Single;
+  let single: SingleServer;
   beforeEach(async () => {
     single = singleServer();
     await single.server.start();
@@ -59,7 +63,7 @@ describe('a standalone server', () => {
 });
 
 describe('token resolution for agents', () => {
-  let single: Single;
+  let single: SingleServer;
   let policyId: string;
   let otherId: string;
   let roleId: string;
@@ -167,7 +171,7 @@ describe('token resolution for agents', () => {
 describe('certificates', () => {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const request = (uri: string) => makeCertificateRequest(privateKey, 'x', { uri });
-  let single: Single;
+  let single: SingleServer;
   let trustDomain: string;
 
   beforeEach(async () => {

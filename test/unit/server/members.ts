@@ -1,8 +1,8 @@
 // Builds LAN pool members for tests.
-import { consulClientTags, consulServerTags, type ServerTagFacts } from '../../../src/gossip/index.ts';
+import { consulClientTags, consulServerTags, type ServerTagOptions } from '../../../src/gossip/index.ts';
 import { consulMemberProtocol, type Member, memberStatus } from '../../../src/model/index.ts';
 
-type More = Partial<ServerTagFacts> & {
+type MemberOverrides = Partial<ServerTagOptions> & {
   readonly Status?: Member['Status'];
   readonly Addr?: string;
   readonly tags?: Readonly<Record<string, string>>;
@@ -12,7 +12,10 @@ type More = Partial<ServerTagFacts> & {
 export const idOf = (number: number): string => `0000000${number}-0000-4000-8000-000000000000`;
 
 /** Server `s<number>` at 10.0.0.<number>. */
-export function serverMember(number: number, { Status = memberStatus.alive, Addr, tags, ...facts }: More = {}): Member {
+export function serverMember(
+  number: number,
+  { Status = memberStatus.alive, Addr, tags, ...facts }: MemberOverrides = {},
+): Member {
   const given = {
     datacenter: 'dc1',
     nodeId: idOf(number),
@@ -32,7 +35,10 @@ export function serverMember(number: number, { Status = memberStatus.alive, Addr
 }
 
 /** Client `c<number>` at 10.0.1.<number>. */
-export function clientMember(number: number, { Status = memberStatus.alive, datacenter = 'dc1' }: More = {}): Member {
+export function clientMember(
+  number: number,
+  { Status = memberStatus.alive, datacenter = 'dc1' }: MemberOverrides = {},
+): Member {
   const facts = { datacenter, nodeId: '', version: '1.8.7', revision: '', aclMode: '0' } as const;
   return {
     Name: `c${number}`,

@@ -3,11 +3,11 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { decodeMsgpack, decodeShape, encodeMsgpack, encodeShape, type MsgpackValue } from '../../../src/codec/index.ts';
 import { callShapes } from '../../../src/model/wire/index.ts';
 import { check, service } from '../state/helpers.ts';
-import { type Single, singleServer } from './single.ts';
+import { type SingleServer, singleServer } from './single.ts';
 
 const context = { remote: { address: '192.0.2.1', port: 1 }, signal: new AbortController().signal };
 
-let single: Single;
+let single: SingleServer;
 beforeEach(async () => {
   single = singleServer();
   await single.server.start();
@@ -40,8 +40,8 @@ const healthRequest: Readonly<Record<string, MsgpackValue>> = {
 async function instances(fields: Readonly<Record<string, MsgpackValue>>): Promise<string[]> {
   const { request, reply } = callShapes['Health.ServiceNodes'];
   const body = encodeMsgpack({ ...healthRequest, ...fields });
-  const answer = await single.server.rpc.handler('Health.ServiceNodes', decodeShape(request, body), context);
-  return (answer as typeof reply.zero).Nodes.map(({ Node }) => Node.Node);
+  const response = await single.server.rpc.handler('Health.ServiceNodes', decodeShape(request, body), context);
+  return (response as typeof reply.zero).Nodes.map(({ Node }) => Node.Node);
 }
 
 describe('an agent that requests server-side health filtering', () => {
@@ -90,8 +90,8 @@ describe('an agent that requests server-side health filtering', () => {
 
 test('HealthFilterType is preserved when a request is forwarded, and omitted if it is 0', () => {
   const { request } = callShapes['Health.ServiceNodes'];
-  const passedOn = (fields: Readonly<Record<string, MsgpackValue>>): unknown =>
+  const forwarded = (fields: Readonly<Record<string, MsgpackValue>>): unknown =>
     decodeMsgpack(encodeShape(request, decodeShape(request, encodeMsgpack({ ...healthRequest, ...fields }))));
-  expect(passedOn({ HealthFilterType: 1n })).toHaveProperty('HealthFilterType', 1n);
-  expect(passedOn({ HealthFilterType: 0n })).not.toHaveProperty('HealthFilterType');
+  expect(forwarded({ HealthFilterType: 1n })).toHaveProperty('HealthFilterType', 1n);
+  expect(forwarded({ HealthFilterType: 0n })).not.toHaveProperty('HealthFilterType');
 });

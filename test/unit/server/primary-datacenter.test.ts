@@ -25,7 +25,7 @@ beforeEach(async () => {
 const secondary = async (options: Parameters<Datacenters['add']>[1] = {}): Promise<Datacenter> => {
   const made = all.add('branch', { acl, primaryDatacenter: 'main', ...options });
   await made.server.start();
-  primary.asked.length = 0;
+  primary.received.length = 0;
   return made;
 };
 
@@ -33,7 +33,7 @@ describe('global data is written in the primary datacenter', () => {
   test('a config entry is stored in the primary', async () => {
     const branch = await secondary();
     expect(await branch.call('ConfigEntry.Apply', config)).toBe(true);
-    expect(primary.asked).toContain('ConfigEntry.Apply');
+    expect(primary.received).toContain('ConfigEntry.Apply');
     expect(primary.store.configEntries.get('service-defaults', 'web').result).toMatchObject({ Protocol: 'http' });
   });
 
@@ -47,7 +47,7 @@ describe('global data is written in the primary datacenter', () => {
     const branch = await secondary({ connectEnabled });
     // The primary may deny the call. Only the routing matters here.
     await branch.call(method, request as CallRequest<typeof method>).catch(() => undefined);
-    expect(primary.asked).toContain(method);
+    expect(primary.received).toContain(method);
   });
 
   test('reads, KV writes and intentions without Connect are not forwarded', async () => {
@@ -56,14 +56,15 @@ describe('global data is written in the primary datacenter', () => {
     await branch.call('Intention.Apply', { Op: 'create', Intention });
     await branch.call('ConfigEntry.List', { Kind: '' });
     await branch.call('KVS.Apply', { Op: 'set', DirEnt: { Key: 'k' } });
-    for (const call of ['Intention.Apply', 'ConfigEntry.List', 'KVS.Apply']) expect(primary.asked).not.toContain(call);
+    for (const call of ['Intention.Apply', 'ConfigEntry.List', 'KVS.Apply'])
+      expect(primary.received).not.toContain(call);
   });
 
   test('a local token is not forwarded if token replication is enabled', async () => {
     const branch = await secondary({ replication: { tokens: true, token: () => 'x' } });
     const ACLToken: ACLToken = { ...emptyToken, Local: true };
     await branch.call('ACL.TokenSet', { Create: true, ACLToken }).catch(() => undefined);
-    expect(primary.asked).not.toContain('ACL.TokenSet');
+    expect(primary.received).not.toContain('ACL.TokenSet');
   });
 });
 
@@ -72,5 +73,5 @@ test('each datacenter is its own primary unless it names another', async () => {
   await other.server.start();
   await other.call('ConfigEntry.Apply', config);
   expect(other.store.configEntries.get('service-defaults', 'web').result).toBeDefined();
-  expect(primary.asked).toEqual([]);
+  expect(primary.received).toEqual([]);
 });

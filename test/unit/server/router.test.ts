@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import type { ConsulServer } from '../../../src/gossip/index.ts';
 import type { Metrics } from '../../../src/interfaces/index.ts';
 import { CallError } from '../../../src/model/index.ts';
-import { createRouter, isServersFault, type RouterOptions } from '../../../src/router/index.ts';
+import { createRouter, isServerFault, type RouterOptions } from '../../../src/router/index.ts';
 import { isRead } from '../../../src/router/retry.ts';
 import { rebalanceDelayMs, ServerList } from '../../../src/router/server-list.ts';
 import { RpcError, type RpcErrorKind } from '../../../src/rpc/index.ts';
@@ -19,14 +19,14 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 const local = { Datacenter: 'dc1' } as const;
 const holdMs = 7_000;
 
-function server(name: string, parts: Partial<ConsulServer> = {}): ConsulServer {
-  return consulServer({ name, address: `10.0.0.${name.slice(1)}`, ...parts });
+function server(name: string, overrides: Partial<ConsulServer> = {}): ConsulServer {
+  return consulServer({ name, address: `10.0.0.${name.slice(1)}`, ...overrides });
 }
 
 type Behaviour = (method: string, request: unknown, signal?: AbortSignal) => Promise<unknown>;
 
-const answers: Behaviour = async () => 'answer';
-const silent: Behaviour = (_, __, signal) =>
+const responds: Behaviour = async () => 'answer';
+const hangs: Behaviour = (_, __, signal) =>
   new Promise((_resolve, reject) => {
     signal?.addEventListener('abort', () => reject(new RpcError('aborted', 'aborted')), { once: true });
   });
@@ -37,14 +37,14 @@ const fails =
   };
 
 /** Creates a router with fake servers that have the given behaviours, and records all calls. */
-function world(behaviours: Readonly<Record<string, Behaviour>>, options: Partial<RouterOptions> = {}) {
+function setUp(behaviours: Readonly<Record<string, Behaviour>>, options: Partial<RouterOptions> = {}) {
   const clock = new VirtualClock();
   const behaviour = new Map(Object.entries(behaviours));
   const calls: string[] = [];
   const requests: unknown[] = [];
   const counts = new Map<string, number>();
   /** The functions that fail the calls in flight to each server. */
-  const cut = new Map<string, Set<() => void>>();
+  const inFlight = new Map<string, Set<() => void>>();
   const metrics: Metrics = {
     count: (name) => void counts.set(name.join('.'), (counts.get(name.join('.')) ?? 0) + 1),
     gauge: () => undefined,
@@ -55,12 +55,12 @@ function world(behaviours: Readonly<Record<string, Behaviour>>, options: Partial
     requests.push(request);
     return new Promise((resolve, reject) => {
       const lose = (): void => reject(new RpcError('lost', 'session shutdown'));
-      const running = cut.get(to.name) ?? new Set();
-      cut.set(to.name, running.add(lose));
+      const running = inFlight.get(to.name) ?? new Set();
+      inFlight.set(to.name, running.add(lose));
       if (timeoutMs !== undefined) {
         clock.after(timeoutMs, () => reject(new RpcError('timeout', 'i/o deadline reached')));
       }
-      const { promise, stop } = watched(behaviour.get(to.name)!(method, request, signal), signal);
+      const { promise, stop } = abortable(behaviour.get(to.name)!(method, request, signal), signal);
       promise.then(resolve as (value: unknown) => void, reject).finally(() => {
         stop();
         running.delete(lose);
@@ -77,7 +77,7 @@ function world(behaviours: Readonly<Record<string, Behaviour>>, options: Partial
     pool: {
       forget: ({ name }) => {
         forgotten.push(name);
-        for (const lose of cut.get(name) ?? []) lose();
+        for (const lose of inFlight.get(name) ?? []) lose();
       },
     },
     dial: () => Promise.reject(new Error('nobody')),
@@ -93,7 +93,7 @@ function world(behaviours: Readonly<Record<string, Behaviour>>, options: Partial
 }
 
 /** Rejects as soon as the signal is aborted, as the real RPC client does. */
-function watched(promise: Promise<unknown>, signal: AbortSignal | undefined) {
+function abortable(promise: Promise<unknown>, signal: AbortSignal | undefined) {
   let stop = (): void => undefined;
   const aborted = new Promise<never>((_, reject) => {
     const onAbort = (): void => reject(new RpcError('aborted', 'aborted'));
@@ -104,11 +104,11 @@ function watched(promise: Promise<unknown>, signal: AbortSignal | undefined) {
 }
 
 /** Advances virtual time until a call settles. Returns its value or error message. */
-async function ended(clock: VirtualClock, call: Promise<unknown>): Promise<{ value: unknown; afterMs: number }> {
+async function settle(clock: VirtualClock, call: Promise<unknown>): Promise<{ value: unknown; afterMs: number }> {
   const startMs = clock.monotonicMs();
   const outcomes: unknown[] = [];
   void call.then(
-    (answer) => outcomes.push(answer),
+    (response) => outcomes.push(response),
     (error: unknown) => outcomes.push(String(error)),
   );
   for (let step = 0; step < 2_000 && outcomes.length === 0; step++) await clock.advance(step === 0 ? 0 : 100);
@@ -121,31 +121,31 @@ const write = { ...local, Op: 'set', DirEnt: { Key: 'k' } } as const;
 
 describe('server selection', () => {
   test('the first server is used as long as it responds', async () => {
-    const { clock, router, calls } = world({ s1: answers, s2: answers });
-    for (let i = 0; i < 3; i++) await ended(clock, router.caller.call('KVS.Get', read));
+    const { clock, router, calls } = setUp({ s1: responds, s2: responds });
+    for (let i = 0; i < 3; i++) await settle(clock, router.caller.call('KVS.Get', read));
     expect(calls).toEqual(['s1 KVS.Get', 's1 KVS.Get', 's1 KVS.Get']);
   });
 
   test('servers of other datacenters are ignored, and a call fails if there is no server', async () => {
-    const { clock, router } = world({});
+    const { clock, router } = setUp({});
     router.addServer(server('s9', { datacenter: 'dc2' }));
     const call = router.caller.call('KVS.Get', read);
-    expect(await ended(clock, call)).toEqual({ value: 'CallError: No known Consul servers', afterMs: 0 });
+    expect(await settle(clock, call)).toEqual({ value: 'CallError: No known Consul servers', afterMs: 0 });
     expect(router.stats()).toEqual({ server: 'false', known_servers: '0' });
   });
 
   test('a failed server moves to the end of the list once, however many calls fail', async () => {
-    const { clock, router, names, behaviour } = world({ s1: fails('lost'), s2: answers, s3: answers });
-    await Promise.all([1, 2, 3].map(() => ended(clock, router.caller.call('KVS.Get', read))));
+    const { clock, router, names, behaviour } = setUp({ s1: fails('lost'), s2: responds, s3: responds });
+    await Promise.all([1, 2, 3].map(() => settle(clock, router.caller.call('KVS.Get', read))));
     expect(names()).toEqual(['s2', 's3', 's1']);
     behaviour.set('s2', fails('server', 'Permission denied'));
-    await ended(clock, router.caller.call('KVS.Get', read));
+    await settle(clock, router.caller.call('KVS.Get', read));
     expect(names()[0]).toBe('s2');
   });
 
   test('a new server is announced once, and an address change replaces its connection', async () => {
     let ups = 0;
-    const { router, forgotten } = world({ s1: answers }, { onServerUp: () => ups++ });
+    const { router, forgotten } = setUp({ s1: responds }, { onServerUp: () => ups++ });
     expect(ups).toBe(1);
     router.addServer(server('s1', { acls: '1' }));
     expect([ups, router.servers[0]!.acls]).toEqual([1, '1']);
@@ -154,23 +154,24 @@ describe('server selection', () => {
   });
 
   test('calls to a removed server are retried on another server', async () => {
-    const { clock, router, calls } = world({ s1: silent, s2: answers });
+    const { clock, router, calls } = setUp({ s1: hangs, s2: responds });
     const call = router.caller.call('KVS.Get', read);
     await clock.advance(0);
     router.removeServer({ name: 's1' });
-    expect((await ended(clock, call)).value).toBe('answer');
+    expect((await settle(clock, call)).value).toBe('answer');
     expect(calls).toEqual(['s1 KVS.Get', 's2 KVS.Get']);
   });
 });
 
 test('a Portolan server’s error about a forwarded call is passed on without a prefix', async () => {
-  const says = (behind?: 'lost') => () => Promise.reject(new RpcError('server', 'main did not answer', { behind }));
+  const rejectsWith = (behind?: 'lost') => () =>
+    Promise.reject(new RpcError('server', 'main did not answer', { behind }));
   for (const [behaviour, message] of [
-    [says('lost'), 'main did not answer'],
-    [says(), 'rpc error making call: main did not answer'],
+    [rejectsWith('lost'), 'main did not answer'],
+    [rejectsWith(), 'rpc error making call: main did not answer'],
   ] as const) {
-    const { clock, router } = world({ s1: behaviour });
-    expect((await ended(clock, router.caller.call('KVS.Apply', write))).value).toBe(`CallError: ${message}`);
+    const { clock, router } = setUp({ s1: behaviour });
+    expect((await settle(clock, router.caller.call('KVS.Apply', write))).value).toBe(`CallError: ${message}`);
   }
 });
 
@@ -222,15 +223,15 @@ describe('retries', () => {
       tries: 1,
     },
   ] as const)('$what: $tries attempts', async ({ method, request, failure, tries }) => {
-    const { clock, router, calls } = world({ s1: failure, s2: answers });
-    await ended(clock, router.caller.call(method, request));
+    const { clock, router, calls } = setUp({ s1: failure, s2: responds });
+    await settle(clock, router.caller.call(method, request));
     expect(calls.filter((call) => call.includes('KVS'))).toHaveLength(tries);
   });
 
   test('calls are retried with delays for the hold time while there is no leader', async () => {
     const leaderless = fails('server', 'No cluster leader');
-    const { clock, router, calls, counts } = world({ s1: leaderless, s2: leaderless });
-    const { value, afterMs } = await ended(clock, router.caller.call('KVS.Apply', write));
+    const { clock, router, calls, counts } = setUp({ s1: leaderless, s2: leaderless });
+    const { value, afterMs } = await settle(clock, router.caller.call('KVS.Apply', write));
     expect(value).toBe('CallError: rpc error making call: No cluster leader');
     expect(afterMs).toBeGreaterThanOrEqual(holdMs);
     expect(afterMs).toBeLessThan(holdMs + 1_000);
@@ -244,8 +245,8 @@ describe('retries', () => {
   const busyLeader = 'rate limit exceeded for operation that can only be performed by the leader, try again later';
 
   test('a call that a newer server rate-limits is retried on another server', async () => {
-    const { clock, router, calls, names } = world({ s1: fails('server', busy), s2: answers });
-    const { value, afterMs } = await ended(clock, router.caller.call('KVS.Apply', write));
+    const { clock, router, calls, names } = setUp({ s1: fails('server', busy), s2: responds });
+    const { value, afterMs } = await settle(clock, router.caller.call('KVS.Apply', write));
     expect([value, afterMs, calls, names()[0]]).toEqual(['answer', 0, ['s1 KVS.Apply', 's2 KVS.Apply'], 's2']);
   });
 
@@ -253,61 +254,61 @@ describe('retries', () => {
     ['all servers rate-limit a call', busy],
     ['the leader rate-limits a call', busyLeader],
   ])('when %s, it is retried with backoff', async (_, text) => {
-    const refuses = fails('server', text);
-    const { clock, router, calls, behaviour } = world({ s1: refuses, s2: refuses });
-    const refused = await ended(clock, router.caller.call('KVS.Apply', write));
+    const rateLimited = fails('server', text);
+    const { clock, router, calls, behaviour } = setUp({ s1: rateLimited, s2: rateLimited });
+    const refused = await settle(clock, router.caller.call('KVS.Apply', write));
     expect(refused.value).toContain(text);
     expect(calls.length).toBeGreaterThan(2);
     expect(calls.length).toBeLessThan(16);
-    clock.after(1_000, () => behaviour.set('s1', answers).set('s2', answers));
-    expect((await ended(clock, router.caller.call('KVS.Apply', write))).value).toBe('answer');
+    clock.after(1_000, () => behaviour.set('s1', responds).set('s2', responds));
+    expect((await settle(clock, router.caller.call('KVS.Apply', write))).value).toBe('answer');
   });
 
   test('a held call succeeds when a leader is elected', async () => {
-    const { clock, router, behaviour } = world({ s1: fails('server', 'No cluster leader') });
-    clock.after(3_000, () => behaviour.set('s1', answers));
-    const { value, afterMs } = await ended(clock, router.caller.call('KVS.Apply', write));
+    const { clock, router, behaviour } = setUp({ s1: fails('server', 'No cluster leader') });
+    clock.after(3_000, () => behaviour.set('s1', responds));
+    const { value, afterMs } = await settle(clock, router.caller.call('KVS.Apply', write));
     expect(value).toBe('answer');
     expect(afterMs).toBeLessThan(3_600);
   });
 
   test('a call fails after one attempt per server if none is reachable', async () => {
     const down = fails('connect', refused);
-    const { clock, router, calls } = world({ s1: down, s2: down, s3: down });
-    const { value, afterMs } = await ended(clock, router.caller.call('KVS.Get', read));
+    const { clock, router, calls } = setUp({ s1: down, s2: down, s3: down });
+    const { value, afterMs } = await settle(clock, router.caller.call('KVS.Get', read));
     expect(value).toContain('failed to get conn');
     expect([afterMs, calls.length]).toEqual([0, 3]);
   });
 
   test('a blocking query continues on another server with its remaining wait time', async () => {
-    const { clock, router, requests, behaviour } = world({ s1: silent, s2: silent });
+    const { clock, router, requests, behaviour } = setUp({ s1: hangs, s2: hangs });
     const call = router.caller.call('KVS.Get', { ...read, MinQueryIndex: 7, MaxQueryTime: 60e9 });
     await clock.advance(40_000);
-    behaviour.set('s2', answers);
+    behaviour.set('s2', responds);
     router.removeServer({ name: 's1' });
-    expect((await ended(clock, call)).value).toBe('answer');
+    expect((await settle(clock, call)).value).toBe('answer');
     expect(requests).toMatchObject([{ MaxQueryTime: 60e9 }, { MinQueryIndex: 7, MaxQueryTime: 20e9 }]);
   });
 });
 
 describe('an unresponsive server', () => {
   test('is pinged, and replaced if the ping fails', async () => {
-    const { clock, router, calls, names, forgotten } = world({ s1: silent, s2: answers });
+    const { clock, router, calls, names, forgotten } = setUp({ s1: hangs, s2: responds });
     const reads = [1, 2, 3].map(() => router.caller.call('KVS.Get', read));
     const writing = router.caller.call('KVS.Apply', write);
-    const { value, afterMs } = await ended(clock, Promise.all(reads));
+    const { value, afterMs } = await settle(clock, Promise.all(reads));
     expect(value).toEqual(['answer', 'answer', 'answer']);
     expect(afterMs).toBeLessThanOrEqual(10_100);
     // The write is not retried, because its outcome is unknown.
-    expect((await ended(clock, writing)).value).toContain('session shutdown');
+    expect((await settle(clock, writing)).value).toContain('session shutdown');
     expect([names()[0], forgotten]).toEqual(['s2', ['s1']]);
     expect(calls.filter((call) => call === 's1 Status.Ping')).toHaveLength(1);
   });
 
   test('is kept if the ping succeeds, and is never pinged for a blocking query', async () => {
     const slow: Behaviour = (method, request, signal) =>
-      method === 'Status.Ping' ? Promise.resolve(null) : silent(method, request, signal);
-    const { clock, router, calls, names } = world({ s1: slow, s2: answers });
+      method === 'Status.Ping' ? Promise.resolve(null) : hangs(method, request, signal);
+    const { clock, router, calls, names } = setUp({ s1: slow, s2: responds });
     const { signal } = new AbortController();
     void router.caller.call('KVS.Get', { ...read, MinQueryIndex: 1 }, signal);
     await clock.advance(60_000);
@@ -321,14 +322,14 @@ describe('an unresponsive server', () => {
 
 describe('a cancelled call', () => {
   test('rejects with the abort reason, both in flight and between retries', async () => {
-    for (const behaviour of [silent, fails('server', 'No cluster leader')]) {
-      const { clock, router, counts } = world({ s1: behaviour });
+    for (const behaviour of [hangs, fails('server', 'No cluster leader')]) {
+      const { clock, router, counts } = setUp({ s1: behaviour });
       const abort = new AbortController();
       const call = router.caller.call('KVS.Get', read, abort.signal);
       await clock.advance(500);
       const failed = counts.get('client.rpc.failed') ?? 0;
       abort.abort(new Error('enough'));
-      expect((await ended(clock, call)).value).toBe('Error: enough');
+      expect((await settle(clock, call)).value).toBe('Error: enough');
       await clock.advance(10_000);
       expect(counts.get('client.rpc.failed') ?? 0).toBe(failed);
       expect(getEventListeners(abort.signal, 'abort')).toHaveLength(0);
@@ -336,18 +337,18 @@ describe('a cancelled call', () => {
   });
 
   test('fails when the agent stops, and so do later calls', async () => {
-    const { clock, router } = world({ s1: fails('server', 'No cluster leader') });
+    const { clock, router } = setUp({ s1: fails('server', 'No cluster leader') });
     const call = router.caller.call('KVS.Get', read);
     await clock.advance(10);
     router.stop();
-    expect((await ended(clock, call)).value).toBe('CallError: the agent stops');
-    expect((await ended(clock, router.caller.call('KVS.Get', read))).value).toBe('CallError: the agent stops');
+    expect((await settle(clock, call)).value).toBe('CallError: the agent stops');
+    expect((await settle(clock, router.caller.call('KVS.Get', read))).value).toBe('CallError: the agent stops');
   });
 });
 
 describe('periodic rebalancing', () => {
   test('switches to another server that responds', async () => {
-    const { clock, router, calls, names } = world({ s1: answers, s2: fails('connect'), s3: answers });
+    const { clock, router, calls, names } = setUp({ s1: responds, s2: fails('connect'), s3: responds });
     router.start();
     await clock.advance(119_000);
     expect(calls).toEqual([]);
@@ -362,7 +363,7 @@ describe('periodic rebalancing', () => {
   });
 
   test('changes nothing if no server responds', async () => {
-    const { clock, router, names } = world({ s1: fails('connect'), s2: fails('connect') });
+    const { clock, router, names } = setUp({ s1: fails('connect'), s2: fails('connect') });
     router.start();
     await clock.advance(1_000_000);
     expect(names()).toEqual(['s1', 's2']);
@@ -394,8 +395,8 @@ test('the list contains each current server once after any sequence of operation
       const list = new ServerList(new SeededRandom(2));
       const model = new Set<string>();
       let order: ConsulServer[] = [];
-      for (const { act, who } of steps) {
-        const name = `s${who}`;
+      for (const { act, who: serverNumber } of steps) {
+        const name = `s${serverNumber}`;
         if (act === 'add') {
           list.add(server(name));
           model.add(name);
@@ -432,9 +433,9 @@ describe('the RPC rate limit', () => {
   });
 
   test('rejects with Consul’s message and increments a counter', async () => {
-    const { clock, router, counts } = world({ s1: answers }, { limits: () => ({ rpcRate: 1, rpcMaxBurst: 1 }) });
-    expect((await ended(clock, router.caller.call('KVS.Get', read))).value).toBe('answer');
-    const { value } = await ended(clock, router.caller.call('KVS.Get', read));
+    const { clock, router, counts } = setUp({ s1: responds }, { limits: () => ({ rpcRate: 1, rpcMaxBurst: 1 }) });
+    expect((await settle(clock, router.caller.call('KVS.Get', read))).value).toBe('answer');
+    const { value } = await settle(clock, router.caller.call('KVS.Get', read));
     expect(value).toBe('CallError: RPC rate limit exceeded');
     expect(counts.get('client.rpc.exceeded')).toBe(1);
   });
@@ -449,8 +450,8 @@ test.each([
   ['ConnectCA.ConfigurationSet', { Config: null }],
   ['Internal.KeyringOperation', { Operation: 'list' }],
 ] as const)('a %s request that would crash a Consul server is rejected before it is sent', async (method, request) => {
-  const { clock, router, calls } = world({ s1: answers });
-  expect((await ended(clock, router.caller.call(method, { ...local, ...request }))).value).toMatch(/^CallError/);
+  const { clock, router, calls } = setUp({ s1: responds });
+  expect((await settle(clock, router.caller.call(method, { ...local, ...request }))).value).toMatch(/^CallError/);
   expect(calls).toEqual([]);
 });
 
@@ -476,5 +477,5 @@ test.each([
   [new CallError('x', { cause: new RpcError('aborted', 'enough') }), false],
   [new Error('No cluster leader'), false],
 ])('%s is a server-side failure: %s', (error, fault) => {
-  expect(isServersFault(error)).toBe(fault);
+  expect(isServerFault(error)).toBe(fault);
 });

@@ -21,13 +21,13 @@ import { StateStore } from '../../../src/state/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { check, service } from '../state/helpers.ts';
 
-const silent: Logger = {
+const noopLogger: Logger = {
   trace() {},
   debug() {},
   info() {},
   warn() {},
   error() {},
-  named: () => silent,
+  named: () => noopLogger,
 };
 const counted = new Map<string, number>();
 const metrics: Metrics = {
@@ -47,7 +47,7 @@ let clock: VirtualClock;
 let store: StateStore;
 let server: Server;
 /** The value that the injected Random returns. It scales the maximum jitter of one sixteenth. */
-let chance = 0;
+let randomValue = 0;
 
 async function startServer(): Promise<void> {
   clock = new VirtualClock();
@@ -61,8 +61,8 @@ async function startServer(): Promise<void> {
     serverPort: 8300,
     version: '1.8.7',
     clock,
-    random: { next: () => chance, uuid: () => selfId, bytes: (length) => new Uint8Array(length) },
-    logger: silent,
+    random: { next: () => randomValue, uuid: () => selfId, bytes: (length) => new Uint8Array(length) },
+    logger: noopLogger,
     metrics,
     store,
     log: new MemoryLog({ store, address, clock, metrics }),
@@ -71,7 +71,7 @@ async function startServer(): Promise<void> {
 }
 
 beforeEach(async () => {
-  chance = 0;
+  randomValue = 0;
   counted.clear();
   await startServer();
 });
@@ -233,8 +233,14 @@ describe('the leader’s catalog write for a member', () => {
     const fresh = new StateStore();
     const member = { name: 'N', address: '192.0.2.1', id: selfId, status: 'alive' } as const;
     const created = reconcileMember(fresh, 'dc1', member)!;
-    const told = { Datacenter: 'dc1', Node: 'N', ID: selfId, Address: '192.0.2.1', NodeMeta: { rack: 'a' } };
-    fresh.apply(1, { type: 'Register', request: told });
+    const agentRegistration = {
+      Datacenter: 'dc1',
+      Node: 'N',
+      ID: selfId,
+      Address: '192.0.2.1',
+      NodeMeta: { rack: 'a' },
+    };
+    fresh.apply(1, { type: 'Register', request: agentRegistration });
     fresh.apply(2, created);
     expect(fresh.node('N')).toMatchObject({ Meta: { rack: 'a' }, ModifyIndex: 1 });
     expect(fresh.nodeCheck('N', 'serfHealth')).toMatchObject({ Status: 'passing' });
@@ -243,8 +249,14 @@ describe('the leader’s catalog write for a member', () => {
   test('updates the address or ID and keeps the agent’s metadata', () => {
     for (const change of [{ address: '192.0.2.2' }, { id: '02000000-0000-4000-8000-000000000002' }]) {
       const fresh = new StateStore();
-      const told = { Datacenter: 'dc1', Node: 'N', ID: selfId, Address: '192.0.2.1', NodeMeta: { rack: 'a' } };
-      fresh.apply(1, { type: 'Register', request: told });
+      const agentRegistration = {
+        Datacenter: 'dc1',
+        Node: 'N',
+        ID: selfId,
+        Address: '192.0.2.1',
+        NodeMeta: { rack: 'a' },
+      };
+      fresh.apply(1, { type: 'Register', request: agentRegistration });
       const member = { name: 'N', address: '192.0.2.1', id: selfId, status: 'alive', ...change } as const;
       fresh.apply(2, reconcileMember(fresh, 'dc1', member)!);
       expect(fresh.node('N')).toMatchObject({ ID: member.id, Address: member.address, Meta: { rack: 'a' } });
@@ -296,7 +308,7 @@ describe('a blocking query', () => {
     ['capped', 3_600_000, 0, 600_000],
     ['jittered', 16_000, 0.5, 16_500],
   ])('returns the same index after the %s wait time', async (_, wantedMs, jitter, endsMs) => {
-    chance = jitter;
+    randomValue = jitter;
     const { Index } = await call('Catalog.ListNodes', dc);
     let reply: { readonly Index: number } | undefined;
     void call('Catalog.ListNodes', { ...dc, MinQueryIndex: Index, MaxQueryTime: wantedMs * nsPerMs }).then((value) => {

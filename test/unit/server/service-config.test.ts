@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { ConfigEntryBody } from '../../../src/model/index.ts';
-import { type Single, singleServer } from './single.ts';
+import { type SingleServer, singleServer } from './single.ts';
 
-let single: Single;
+let single: SingleServer;
 beforeEach(async () => {
   single = singleServer();
   await single.server.start();

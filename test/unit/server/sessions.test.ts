@@ -5,9 +5,9 @@ import { CallError, type SessionRequest } from '../../../src/model/index.ts';
 import { type Consensus, MemoryLog } from '../../../src/server/index.ts';
 import { StateStore } from '../../../src/state/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { type Single, singleServer } from './single.ts';
+import { type SingleServer, singleServer } from './single.ts';
 
-let single: Single;
+let single: SingleServer;
 const create = (Session: SessionRequest['Session'] = {}, on = single): Promise<string> =>
   on.call('Session.Apply', { Op: 'create', Session: { Node: 'self', ...Session } });
 const destroy = (ID: string, on = single): Promise<string> =>
@@ -145,9 +145,9 @@ describe('a session with a TTL', () => {
         return await inner.propose(command);
       },
     });
-    const stubborn = singleServer({ clock, store, log });
-    await stubborn.server.start();
-    const ID = await create({ TTL: '10s' }, stubborn);
+    const failing = singleServer({ clock, store, log });
+    await failing.server.start();
+    const ID = await create({ TTL: '10s' }, failing);
     await clock.advance(2 * 3600_000);
     expect(attemptsMs).toEqual([20_000, 30_000, 50_000, 90_000, 170_000, 330_000]);
     expect(store.session(ID).result).not.toBe(null);
@@ -207,7 +207,7 @@ describe('the lock delay', () => {
         await own.server.start();
         const alive: { readonly id: string; readonly delayMs: number }[] = [];
         const holders = new Map<string, string>();
-        const closedUntilMs = new Map<string, number>();
+        const delayedUntilMs = new Map<string, number>();
         for (const step of ops) {
           const nowMs = own.clock.monotonicMs();
           const chosen = 'which' in step && alive.length > 0 ? alive[step.which % alive.length] : undefined;
@@ -218,7 +218,7 @@ describe('the lock delay', () => {
             await own.clock.advance(step.seconds * 1000);
           } else if (chosen !== undefined && step.op === 'lock') {
             const holder = holders.get(step.key);
-            const closed = (closedUntilMs.get(step.key) ?? 0) > nowMs;
+            const closed = (delayedUntilMs.get(step.key) ?? 0) > nowMs;
             const expected = !closed && (holder === undefined || holder === chosen.id);
             expect(await lock(step.key, chosen.id, own)).toBe(expected);
             if (expected) holders.set(step.key, chosen.id);
@@ -228,7 +228,7 @@ describe('the lock delay', () => {
             for (const [key, holder] of [...holders]) {
               if (holder !== chosen.id) continue;
               holders.delete(key);
-              closedUntilMs.set(key, nowMs + chosen.delayMs);
+              delayedUntilMs.set(key, nowMs + chosen.delayMs);
             }
           }
         }

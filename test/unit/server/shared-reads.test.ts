@@ -1,18 +1,21 @@
 // Tests the coalescing of identical concurrent reads that a client agent sends to a server.
 import { expect, test } from 'vitest';
-import { SharedReads } from '../../../src/router/read-coalescer.ts';
+import { ReadCoalescer } from '../../../src/router/read-coalescer.ts';
 import type { ServersCaller } from '../../../src/rpc/server-methods.ts';
 
-interface Asked {
+interface PendingCall {
   readonly method: string;
   readonly signal: AbortSignal | undefined;
-  answer(reply: unknown): Promise<void>;
+  respond(reply: unknown): Promise<void>;
   fail(error: Error): Promise<void>;
 }
 
 /** Creates a SharedReads and records the calls that reach the server. */
-function world(): { readonly asked: Asked[]; readonly read: (key?: string, signal?: AbortSignal) => Promise<unknown> } {
-  const asked: Asked[] = [];
+function setUp(): {
+  readonly sent: PendingCall[];
+  readonly read: (key?: string, signal?: AbortSignal) => Promise<unknown>;
+} {
+  const sent: PendingCall[] = [];
   const caller = {
     call: (method: string, _: unknown, signal?: AbortSignal) =>
       new Promise((resolve, reject) => {
@@ -20,44 +23,44 @@ function world(): { readonly asked: Asked[]; readonly read: (key?: string, signa
           then();
           await new Promise(setImmediate);
         };
-        asked.push({
+        sent.push({
           method,
           signal,
-          answer: (reply) => settled(() => resolve(reply)),
+          respond: (reply) => settled(() => resolve(reply)),
           fail: (error) => settled(() => reject(error)),
         });
         signal?.addEventListener('abort', () => reject(signal.reason as Error), { once: true });
       }),
   } as unknown as ServersCaller;
-  const shared = new SharedReads(caller);
-  return { asked, read: (Key = 'a', signal) => shared.call('KVS.Get', { Datacenter: 'dc1', Key }, signal) };
+  const shared = new ReadCoalescer(caller);
+  return { sent, read: (Key = 'a', signal) => shared.call('KVS.Get', { Datacenter: 'dc1', Key }, signal) };
 }
 
 test('two identical reads are sent immediately, and later ones share a request that starts after they arrive', async () => {
-  const { asked, read } = world();
+  const { sent, read } = setUp();
   const first = read();
   const second = read();
   const others = [read(), read(), read()];
-  expect(asked.length).toBe(2);
-  await asked[0]!.answer('old');
+  expect(sent.length).toBe(2);
+  await sent[0]!.respond('old');
   expect(await first).toBe('old');
-  expect(asked.length).toBe(3);
+  expect(sent.length).toBe(3);
   const late = read();
-  await asked[2]!.answer('new');
+  await sent[2]!.respond('new');
   expect(await Promise.all(others)).toEqual(['new', 'new', 'new']);
   // The late read needs its own request, because the shared one was already in flight.
-  expect(asked.length).toBe(4);
-  await asked[3]!.answer('newest');
-  await asked[1]!.answer('old');
+  expect(sent.length).toBe(4);
+  await sent[3]!.respond('newest');
+  await sent[1]!.respond('old');
   expect([await late, await second]).toEqual(['newest', 'old']);
 });
 
 test('different reads, blocking queries and writes are not coalesced', () => {
-  const { asked, read } = world();
+  const { sent, read } = setUp();
   for (const key of ['a', 'a', 'b', 'b']) void read(key);
-  expect(asked.length).toBe(4);
+  expect(sent.length).toBe(4);
   const calls: string[] = [];
-  const shared = new SharedReads({
+  const shared = new ReadCoalescer({
     call: (method: string) => {
       calls.push(method);
       return new Promise(() => undefined);
@@ -71,41 +74,41 @@ test('different reads, blocking queries and writes are not coalesced', () => {
 });
 
 test('all callers of a shared read receive its error, and the next read sends a new request', async () => {
-  const { asked, read } = world();
+  const { sent, read } = setUp();
   const all = [read(), read(), read(), read()].map((one) => one.catch((error: Error) => error.message));
-  await asked[0]!.answer('one');
-  await asked[1]!.answer('two');
-  await asked[2]!.fail(new Error('No cluster leader'));
+  await sent[0]!.respond('one');
+  await sent[1]!.respond('two');
+  await sent[2]!.fail(new Error('No cluster leader'));
   expect(await Promise.all(all)).toEqual(['one', 'two', 'No cluster leader', 'No cluster leader']);
   void read();
-  expect(asked.length).toBe(4);
+  expect(sent.length).toBe(4);
 });
 
 test('a shared read continues if one caller aborts, and is aborted with its last caller', async () => {
-  const { asked, read } = world();
+  const { sent, read } = setUp();
   const [one, other, alone] = [new AbortController(), new AbortController(), new AbortController()];
   for (let count = 0; count < 2; count++) void read();
   const left = read('a', one.signal).catch((error: Error) => error.message);
   const stays = read('a', other.signal);
   one.abort(new Error('gone'));
   expect(await left).toBe('gone');
-  await asked[0]!.answer('old');
-  expect(asked[2]!.signal?.aborted).toBe(false);
+  await sent[0]!.respond('old');
+  expect(sent[2]!.signal?.aborted).toBe(false);
   const last = read('a', alone.signal).catch((error: Error) => error.message);
-  await asked[2]!.answer('new');
+  await sent[2]!.respond('new');
   expect(await stays).toBe('new');
   alone.abort(new Error('gone as well'));
   expect(await last).toBe('gone as well');
-  expect(asked[3]!.signal?.aborted).toBe(true);
+  expect(sent[3]!.signal?.aborted).toBe(true);
 });
 
 test('no request is sent if all waiting callers have aborted', async () => {
-  const { asked, read } = world();
+  const { sent, read } = setUp();
   for (let count = 0; count < 2; count++) void read();
   const abort = new AbortController();
   const left = read('a', abort.signal).catch((error: Error) => error.message);
   abort.abort(new Error('gone'));
   await left;
-  await asked[0]!.answer('old');
-  expect(asked.length).toBe(2);
+  await sent[0]!.respond('old');
+  expect(sent.length).toBe(2);
 });

@@ -6,17 +6,17 @@ import { StateStore } from '../../../src/state/index.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
-export const silent: Logger = {
+export const noopLogger: Logger = {
   trace() {},
   debug() {},
   info() {},
   warn() {},
   error() {},
-  named: () => silent,
+  named: () => noopLogger,
 };
 const metrics: Metrics = { count() {}, gauge() {}, sample() {} };
 
-export interface Single {
+export interface SingleServer {
   readonly server: Server;
   readonly store: StateStore;
   readonly clock: VirtualClock;
@@ -27,7 +27,7 @@ export interface Single {
   ) => Promise<CallReply<M>>;
 }
 
-export function singleServer(options: Partial<ServerOptions> = {}): Single {
+export function singleServer(options: Partial<ServerOptions> = {}): SingleServer {
   const clock = new VirtualClock();
   const store = new StateStore();
   const server = createServer({
@@ -39,7 +39,7 @@ export function singleServer(options: Partial<ServerOptions> = {}): Single {
     version: '1.8.7',
     clock,
     random: new SeededRandom(1),
-    logger: silent,
+    logger: noopLogger,
     metrics,
     store,
     log: new MemoryLog({ store, address: '127.0.0.1:8300', clock, metrics }),

@@ -10,7 +10,7 @@ const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
 const acl = { enabled: true, defaultPolicy: 'deny', keyListPolicy: false, masterToken: master } as const;
 
 /** Creates a server with many nodes, each with a `web` instance and a check. */
-async function full(clock: BusyClock) {
+async function populatedServer(clock: BusyClock) {
   const single = singleServer({ clock, acl });
   await single.server.start();
   const put = (at: number) => {
@@ -47,10 +47,10 @@ const reads: readonly (readonly [CallName, object, field: string])[] = [
 describe('a large read is consistent during concurrent writes', () => {
   test.each(reads)('%s %j', async (method, request, field) => {
     const clock = new BusyClock();
-    const { call, put } = await full(clock);
-    const before = clock.turns;
+    const { call, put } = await populatedServer(clock);
+    const before = clock.yields;
     const progress = { isReading: true };
-    const whole = call(method, { ...request, Token: master }).finally(() => (progress.isReading = false));
+    const pending = call(method, { ...request, Token: master }).finally(() => (progress.isReading = false));
     const indexes: number[] = [];
     for (let at = many; progress.isReading; at++) {
       await new Promise((resolve) => setImmediate(resolve));
@@ -58,8 +58,8 @@ describe('a large read is consistent during concurrent writes', () => {
       const web = await call('Catalog.ServiceNodes', { ServiceName: 'web', Token: master });
       indexes.push(web.Index);
     }
-    const reply = (await whole) as unknown as { readonly Index: number } & Record<string, readonly unknown[]>;
-    expect(clock.turns - before).toBeGreaterThan(3);
+    const reply = (await pending) as unknown as { readonly Index: number } & Record<string, readonly unknown[]>;
+    expect(clock.yields - before).toBeGreaterThan(3);
     const found = reply[field]!.filter((row) => !JSON.stringify(row).includes('"Node":"self"'));
     expect(found).toHaveLength(many + indexes.filter((index) => index <= reply.Index).length);
   });
@@ -71,21 +71,21 @@ test('a blocking query on a large result returns on a change or at its timeout',
   const put = (at: number) =>
     call('Catalog.Register', { Node: `n${at}`, Address: '192.0.2.1', Service: service({ Service: 'web' }) });
   for (let at = 0; at < many; at++) await put(at);
-  const ask = { ServiceName: 'web' };
-  const { Index } = await call('Health.ServiceNodes', ask);
-  const woken = call('Health.ServiceNodes', { ...ask, MinQueryIndex: Index });
-  const patient = call('Health.ServiceNodes', { ...ask, MinQueryIndex: Index + 10 * many, MaxQueryTime: 1e9 });
+  const query = { ServiceName: 'web' };
+  const { Index } = await call('Health.ServiceNodes', query);
+  const woken = call('Health.ServiceNodes', { ...query, MinQueryIndex: Index });
+  const timedOut = call('Health.ServiceNodes', { ...query, MinQueryIndex: Index + 10 * many, MaxQueryTime: 1e9 });
   // This many changes cause the list to be rebuilt in time slices.
   for (let at = 0; at < many / 2; at++) await call('Catalog.Deregister', { Node: `n${at}` });
   expect((await woken).Nodes.length).toBeLessThan(many);
   await clock.advance(2000);
-  expect((await patient).Nodes).toHaveLength(many / 2);
+  expect((await timedOut).Nodes).toHaveLength(many / 2);
 });
 
 describe('large reads of one node or of keys run in bounded time slices', () => {
   const Node = 'n';
   /** The number of clock reads per time slice. */
-  const pieceSteps = 500;
+  const stepsPerSlice = 500;
   const rack = { rack: '1' };
 
   test.each<[CallName, object, steps: number]>([
@@ -107,9 +107,9 @@ describe('large reads of one node or of keys run in bounded time slices', () => 
       await call('Catalog.Register', { Node, Address: '192.0.2.1', NodeMeta: rack, Service, Check });
       await call('KVS.Apply', { Op: 'set', DirEnt: { Key: `k/${at}`, Value: null } });
     }
-    const before = clock.turns;
+    const before = clock.yields;
     await call(method, request as never);
-    expect(clock.turns - before).toBeGreaterThanOrEqual(steps / pieceSteps - 1);
+    expect(clock.yields - before).toBeGreaterThanOrEqual(steps / stepsPerSlice - 1);
   });
 });
 
@@ -127,7 +127,7 @@ test('a list of keys is consistent during concurrent writes', async () => {
   };
   for (let at = 0; at < many; at++) await write('set', `k/${at}`);
   const progress = { isReading: true };
-  const whole = call('KVS.List', { Key: 'k/' }).finally(() => (progress.isReading = false));
+  const pending = call('KVS.List', { Key: 'k/' }).finally(() => (progress.isReading = false));
   const before = store.lastIndex;
   for (let at = 0; progress.isReading; at++) {
     await write('set', `k/new-${at}`);
@@ -135,7 +135,7 @@ test('a list of keys is consistent during concurrent writes', async () => {
     await write('delete', `k/${2 * at + 1}`);
     await new Promise((resolve) => setImmediate(resolve));
   }
-  const { Index, Entries } = await whole;
+  const { Index, Entries } = await pending;
   expect(Index).toBeGreaterThan(before);
   expect(Entries).toHaveLength(counts.get(Index)!);
 });

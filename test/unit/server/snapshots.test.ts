@@ -9,19 +9,19 @@ import { reconcileMember } from '../../../src/server/leader/member-to-catalog.ts
 import { silentLogger } from '../../helpers/logger.ts';
 import type { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { streamPair } from '../../helpers/stream-pair.ts';
-import { type Single, singleServer } from './single.ts';
+import { type SingleServer, singleServer } from './single.ts';
 
 const target = { datacenter: 'dc1', token: '', stale: false };
 const never = new AbortController().signal;
-let single: Single;
+let single: SingleServer;
 beforeEach(async () => {
   single = singleServer();
   await single.server.start();
-  letTurnsPass(single.clock);
+  runZeroDelayTimers(single.clock);
 });
 
 /** Runs zero-delay timers for real. A restore yields between time slices, and nothing else advances the clock here. */
-function letTurnsPass(clock: VirtualClock): void {
+function runZeroDelayTimers(clock: VirtualClock): void {
   const after = clock.after.bind(clock);
   clock.after = (delayMs, callback) => {
     if (delayMs > 0) return after(delayMs, callback);
@@ -32,27 +32,27 @@ function letTurnsPass(clock: VirtualClock): void {
 
 const put = (value: string) =>
   single.call('KVS.Apply', { Op: 'set', DirEnt: { Key: byteStringFromUtf8('k'), Value: Buffer.from(value) } });
-const get = async ({ store }: Single = single) =>
+const get = async ({ store }: SingleServer = single) =>
   Buffer.from(store.kvGet(byteStringFromUtf8('k')).result?.[0]?.Value ?? []).toString();
 
-async function collected(pieces: AsyncIterable<Uint8Array>): Promise<Buffer> {
+async function collected(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const all: Uint8Array[] = [];
-  for await (const piece of pieces) all.push(piece);
+  for await (const chunk of chunks) all.push(chunk);
   return Buffer.concat(all);
 }
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+async function* streamOf(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += 100) yield bytes.subarray(at, at + 100);
 }
 const saved = async (server: Server = single.server) => collected((await server.snapshots.save(target)).archive);
 const restore = (archive: Uint8Array, more: object = {}) =>
-  single.server.snapshots.restore({ ...target, ...more }, once(archive));
+  single.server.snapshots.restore({ ...target, ...more }, streamOf(archive));
 
 describe('a standalone server', () => {
   test('saves an archive with metadata', async () => {
     await put('before');
     const { meta, archive } = await single.server.snapshots.save(target);
     expect(meta).toEqual({ Index: single.store.lastIndex, LastContact: 0, KnownLeader: true });
-    const content = await readArchive(once(gunzipSync(await collected(archive))));
+    const content = await readArchive(streamOf(gunzipSync(await collected(archive))));
     expect(content.meta).toMatchObject({ Index: meta.Index, Version: 1 });
     expect(content.meta.Configuration.Servers).toMatchObject([{ Address: '127.0.0.1:8300' }]);
   });
@@ -99,7 +99,7 @@ describe('a standalone server', () => {
     ['empty input', () => Buffer.alloc(0), 'failed to decompress snapshot: EOF'],
     ['gzip data that is not an archive', () => gzipSync('hello'), /^failed to read snapshot file: /],
     ['a truncated archive', (archive: Buffer) => archive.subarray(0, archive.length / 2), /unexpected EOF$/],
-    ['a corrupt archive', flipped, /^failed to read snapshot file: hash check failed for "state.bin"$/],
+    ['a corrupt archive', corrupted, /^failed to read snapshot file: hash check failed for "state.bin"$/],
   ])('rejects %s and keeps its state', async (_, damage, message) => {
     await put('now');
     await expect(restore(damage(await saved()))).rejects.toThrow(message);
@@ -118,7 +118,7 @@ describe('a standalone server', () => {
 });
 
 /** Changes a value in the archive's state and compresses the archive again. */
-function flipped(archive: Buffer): Buffer {
+function corrupted(archive: Buffer): Buffer {
   const tar = gunzipSync(archive);
   const at = tar.indexOf('now');
   expect(at).toBeGreaterThan(0);
@@ -132,14 +132,14 @@ test('snapshots require a management token', async () => {
   await single.server.start();
   const { snapshots } = single.server;
   await expect(snapshots.save(target)).rejects.toThrow('Permission denied');
-  await expect(snapshots.restore(target, once(Buffer.alloc(0)))).rejects.toThrow('Permission denied');
+  await expect(snapshots.restore(target, streamOf(Buffer.alloc(0)))).rejects.toThrow('Permission denied');
   await expect(snapshots.save({ ...target, token: 'unknown' })).rejects.toThrow('ACL not found');
   await snapshots.save({ ...target, token: masterToken });
 });
 
 describe('over the RPC port', () => {
   /** Creates a follower whose leader is `single`. */
-  function follower(): Single {
+  function follower(): SingleServer {
     const log = {
       isLeader: false,
       leaderAddress: '127.0.0.1:8300',
@@ -175,19 +175,19 @@ describe('over the RPC port', () => {
     await put('v');
     const { meta, archive } = await follower().server.snapshots.save(target);
     expect(meta).toEqual({ Index: single.store.lastIndex, LastContact: 0, KnownLeader: true });
-    expect((await readArchive(once(gunzipSync(await collected(archive))))).meta.Index).toBe(meta.Index);
+    expect((await readArchive(streamOf(gunzipSync(await collected(archive))))).meta.Index).toBe(meta.Index);
   });
 
   test('a follower forwards a restore to the leader', async () => {
     await put('before');
     const archive = await saved();
     await put('after');
-    await follower().server.snapshots.restore(target, once(archive));
+    await follower().server.snapshots.restore(target, streamOf(archive));
     expect(await get()).toBe('before');
   });
 
   test('a follower passes on the leader’s error', async () => {
-    await expect(follower().server.snapshots.restore(target, once(Buffer.from('{}')))).rejects.toThrow(
+    await expect(follower().server.snapshots.restore(target, streamOf(Buffer.from('{}')))).rejects.toThrow(
       /gzip: invalid header$/,
     );
   });
@@ -195,7 +195,7 @@ describe('over the RPC port', () => {
   test('an unknown operation is rejected', async () => {
     const request = { Datacenter: 'dc1', Token: '', AllowStale: false, Op: 7 };
     const context = { remote: { address: '127.0.0.1', port: 1 }, signal: never };
-    await expect(single.server.rpc.snapshotHandler(request, once(Buffer.alloc(0)), context)).rejects.toThrow(
+    await expect(single.server.rpc.snapshotHandler(request, streamOf(Buffer.alloc(0)), context)).rejects.toThrow(
       'unrecognized snapshot op 7',
     );
     expect(snapshotOps).toEqual({ save: 0, restore: 1 });

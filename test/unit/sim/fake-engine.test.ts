@@ -11,15 +11,15 @@ beforeEach(() => {
   engine = new FakeEngine({ clock });
 });
 
-interface Feed {
+interface Subscription {
   readonly events: EngineEvent[];
   readonly actions: string[];
-  readonly ended: { reason?: unknown; well?: boolean };
+  readonly ended: { reason?: unknown; normally?: boolean };
   readonly abort: AbortController;
 }
 
-function subscribe(options: { since?: string; types?: string[]; events?: string[] } = {}): Feed {
-  const feed: Feed = { events: [], actions: [], ended: {}, abort: new AbortController() };
+function subscribe(options: { since?: string; types?: string[]; events?: string[] } = {}): Subscription {
+  const subscription: Subscription = { events: [], actions: [], ended: {}, abort: new AbortController() };
   const { types = [], events = [], ...rest } = options;
   engine
     .events(
@@ -27,45 +27,56 @@ function subscribe(options: { since?: string; types?: string[]; events?: string[
       {
         onOpen: () => undefined,
         onEvent: (event) => {
-          feed.events.push(event);
-          feed.actions.push(event.Action);
+          subscription.events.push(event);
+          subscription.actions.push(event.Action);
         },
       },
-      feed.abort.signal,
+      subscription.abort.signal,
     )
     .then(
       () => {
-        feed.ended.well = true;
+        subscription.ended.normally = true;
       },
       (error: unknown) => {
-        feed.ended.reason = error;
+        subscription.ended.reason = error;
       },
     );
-  return feed;
+  return subscription;
 }
 
 const cursor = (timeNano: string): string => `${timeNano.slice(0, -9)}.${timeNano.slice(-9)}`;
 
 describe('events', () => {
   test('are emitted in the same order as by a real engine', async () => {
-    const feed = subscribe();
+    const subscription = subscribe();
     await clock.advance(0);
     const id = engine.run({ name: 'web' });
     engine.stop(id);
     engine.remove(id);
     await clock.advance(0);
-    expect(feed.actions).toEqual(['create', 'connect', 'start', 'kill', 'die', 'disconnect', 'stop', 'destroy']);
-    expect(feed.events.map(({ timeNano }) => timeNano)).toEqual(feed.events.map(({ timeNano }) => timeNano).toSorted());
+    expect(subscription.actions).toEqual([
+      'create',
+      'connect',
+      'start',
+      'kill',
+      'die',
+      'disconnect',
+      'stop',
+      'destroy',
+    ]);
+    expect(subscription.events.map(({ timeNano }) => timeNano)).toEqual(
+      subscription.events.map(({ timeNano }) => timeNano).toSorted(),
+    );
   });
 
   test('are filtered by type and by the word before the colon', async () => {
-    const feed = subscribe({ types: ['container'], events: ['start', 'health_status'] });
+    const subscription = subscribe({ types: ['container'], events: ['start', 'health_status'] });
     await clock.advance(0);
     const id = engine.run({ name: 'web', healthcheck: { Test: ['CMD', 'true'] } });
     engine.setHealth(id, 'healthy');
     engine.setHealth(id, 'healthy');
     await clock.advance(0);
-    expect(feed.actions).toEqual(['start', 'health_status: healthy']);
+    expect(subscription.actions).toEqual(['start', 'health_status: healthy']);
   });
 
   test('since replays events from that exact time and then continues with live events', async () => {
@@ -88,28 +99,28 @@ describe('events', () => {
     const gone = engine.run({ name: 'gone' });
     engine.die(gone);
     engine.execNoise(noisy, Math.ceil(replayBufferEvents / 3));
-    const feed = subscribe({ since: '0' });
+    const subscription = subscribe({ since: '0' });
     await clock.advance(0);
-    expect(feed.actions).not.toContain('die');
+    expect(subscription.actions).not.toContain('die');
     expect((await engine.listContainers({ all: false })).map(({ Id }) => Id)).toEqual([noisy]);
   });
 
   test('an invalid since fails with status 500, as on a real engine', async () => {
-    const feed = subscribe({ since: '10m' });
+    const subscription = subscribe({ since: '10m' });
     await clock.advance(0);
-    expect(feed.ended.reason).toMatchObject({ statusCode: 500 });
+    expect(subscription.ended.reason).toMatchObject({ statusCode: 500 });
   });
 });
 
 describe('failures', () => {
   test('a stopped daemon breaks streams and rejects requests, and a restarted one has no old events', async () => {
     const id = engine.run({ name: 'web' });
-    const feed = subscribe();
+    const subscription = subscribe();
     await clock.advance(0);
     engine.down();
     engine.silently(() => engine.die(id));
     await clock.advance(0);
-    expect(feed.ended.reason).toMatchObject({ name: 'EngineError', statusCode: undefined });
+    expect(subscription.ended.reason).toMatchObject({ name: 'EngineError', statusCode: undefined });
     await expect(engine.listContainers({ all: true })).rejects.toMatchObject({ statusCode: undefined });
     engine.up();
     const again = subscribe({ since: '0' });
@@ -138,7 +149,7 @@ describe('failures', () => {
     engine.endStreams();
     await clock.advance(0);
     expect(broken.ended.reason).toMatchObject({ message: 'no longer wanted' });
-    expect(ended.ended.well).toBe(true);
+    expect(ended.ended.normally).toBe(true);
     expect(engine.subscribers).toBe(0);
   });
 

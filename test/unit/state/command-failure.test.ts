@@ -142,7 +142,7 @@ describe('unusual names', () => {
         const sorted = pairs.toSorted(([a, x], [b, y]) => ((a === b ? x < y : a < b) ? -1 : 1));
         expect(map.values()).toEqual(sorted);
         for (const [first] of pairs) {
-          expect(map.under(joinKey(first, '')).values()).toEqual(sorted.filter(([other]) => other === first));
+          expect(map.prefixView(joinKey(first, '')).values()).toEqual(sorted.filter(([other]) => other === first));
         }
       }),
     );

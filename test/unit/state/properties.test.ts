@@ -13,7 +13,7 @@ import {
 } from 'fast-check';
 import { expect, test } from 'vitest';
 import { CallError } from '../../../src/model/index.ts';
-import { type Answer, type Command, StateStore } from '../../../src/state/index.ts';
+import { type IndexedResult, type Command, StateStore } from '../../../src/state/index.ts';
 import { check, service } from './helpers.ts';
 
 const nodeNames = ['n1', 'n2', 'N3'];
@@ -152,7 +152,7 @@ function applyToModel(op: Op, model: Model): boolean {
   }
 }
 
-type Query = (store: StateStore, watch?: string[]) => Answer<unknown>;
+type Query = (store: StateStore, watch?: string[]) => IndexedResult<unknown>;
 const queries: Readonly<Record<string, Query>> = {
   nodes: (store, watch) => store.nodes(watch),
   services: (store, watch) => store.services(watch),
@@ -183,13 +183,13 @@ const queries: Readonly<Record<string, Query>> = {
   ),
 };
 /** Queries whose result keeps its identity while it is unchanged. */
-const kept = /^(catalog|health|key|nodes$|any$|passing$|checks)/;
+const keepsIdentity = /^(catalog|health|key|nodes$|any$|passing$|checks)/;
 /** Queries whose index, while the result is not empty, changes only when their watchers are notified. */
 const precise = /^(catalog|health|nodes$)/;
 /** Queries whose index drops to 1 when their subject is deleted. */
-const falls = /^node /;
+const mayDecrease = /^node /;
 
-function expectAnswers(store: StateStore, model: Model): void {
+function expectResults(store: StateStore, model: Model): void {
   const sorted = [...model.nodes].toSorted(([a], [b]) => (a.toLowerCase() < b.toLowerCase() ? -1 : 1));
   expect(store.nodes().result.map((row) => row.Node)).toEqual(sorted.map(([name]) => name));
   for (const name of serviceNames) {
@@ -227,21 +227,21 @@ test('results match a simple model, watchers get no missed or spurious notificat
       const model: Model = { nodes: new Map(), kv: new Map() };
       for (const op of ops) {
         const woken = new Set<string>();
-        const before = new Map<string, { readonly answer: Answer<unknown>; readonly text: string }>();
+        const before = new Map<string, { readonly indexed: IndexedResult<unknown>; readonly text: string }>();
         const cancels = Object.entries(queries).map(([name, query]) => {
           const watch: string[] = [];
-          const answer = query(store, watch);
-          before.set(name, { answer, text: textOf(answer.result) });
+          const indexed = query(store, watch);
+          before.set(name, { indexed, text: textOf(indexed.result) });
           return store.watch(watch, () => woken.add(name));
         });
         const command = commandOf(op, store, model);
-        const fine = applyToModel(op, model);
+        const isValid = applyToModel(op, model);
         const apply = (): unknown => store.apply(store.lastIndex + 1, command);
-        if (fine) apply();
+        if (isValid) apply();
         else expect(apply).toThrow(CallError);
         for (const cancel of cancels) cancel();
         expect(store.watchedKeys).toBe(0);
-        expectAnswers(store, model);
+        expectResults(store, model);
         for (const [name, query] of Object.entries(queries)) {
           const now = query(store);
           // Deleting a tree leaves one tombstone, which a longer prefix does not see. That prefix may then use an older
@@ -250,18 +250,19 @@ test('results match a simple model, watchers get no missed or spurious notificat
           if (op.op === 'delete-tree' && deeper?.startsWith(op.key) === true && deeper !== op.key) continue;
           const then = before.get(name)!;
           const changed = textOf(now.result) !== then.text;
-          const moved = now.index !== then.answer.index;
+          const moved = now.index !== then.indexed.index;
           const about = `${name} at ${JSON.stringify(op)}`;
           if (changed) expect([moved, woken.has(name)], `missed change: ${about}`).toEqual([true, true]);
-          if (!fine) expect([moved, woken.has(name)], `changed by a failed command: ${about}`).toEqual([false, false]);
+          if (!isValid)
+            expect([moved, woken.has(name)], `changed by a failed command: ${about}`).toEqual([false, false]);
           if (moved && precise.test(name) && then.text !== '[]') {
             expect(woken.has(name), `index changed without a notification: ${about}`).toBe(true);
           }
           if (woken.has(name)) expect(moved, `spurious notification: ${about}`).toBe(true);
-          if (!falls.test(name))
-            expect(now.index, `index decreased: ${about}`).toBeGreaterThanOrEqual(then.answer.index);
-          if (fine && !changed && kept.test(name)) {
-            expect(now.result === then.answer.result, `identity lost: ${about}`).toBe(true);
+          if (!mayDecrease.test(name))
+            expect(now.index, `index decreased: ${about}`).toBeGreaterThanOrEqual(then.indexed.index);
+          if (isValid && !changed && keepsIdentity.test(name)) {
+            expect(now.result === then.indexed.result, `identity lost: ${about}`).toBe(true);
           }
         }
       }

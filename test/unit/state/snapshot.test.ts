@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeMsgpack, MsgpackStream, type MsgpackValue } from '../../../src/codec/index.ts';
 import { CallError } from '../../../src/model/index.ts';
 import {
-  chunksOf,
+  splitCommand,
   type Command,
   encodeCommand,
   ReplicatedState,
@@ -15,7 +15,7 @@ import {
   StateStore,
   writeSnapshot,
 } from '../../../src/state/index.ts';
-import { differing } from '../model/wire/differing.ts';
+import { differingPaths } from '../model/wire/differing.ts';
 import { check, register, service } from './helpers.ts';
 
 const fixture = (name: string): unknown =>
@@ -39,9 +39,9 @@ function recordsOf(snapshot: Uint8Array): { readonly header: MsgpackValue; reado
   return { header, records };
 }
 
-function restored(snapshot: Uint8Array, pieceBytes = snapshot.length): StateStore {
+function restored(snapshot: Uint8Array, chunkBytes = snapshot.length): StateStore {
   const restore = new SnapshotRestore();
-  for (let at = 0; at < snapshot.length; at += pieceBytes) restore.push(snapshot.subarray(at, at + pieceBytes));
+  for (let at = 0; at < snapshot.length; at += chunkBytes) restore.push(snapshot.subarray(at, at + chunkBytes));
   const { tables, lastIndex } = restore.finish();
   const store = new StateStore();
   store.replace(tables, lastIndex);
@@ -55,12 +55,12 @@ function differences(a: Uint8Array, b: Uint8Array): readonly string[] {
   const [before, after] = [recordsOf(a), recordsOf(b)];
   const types = (records: readonly Record[]): string => records.map(({ type }) => type).join(' ');
   return [
-    ...[...differing(before.header, after.header)].map((path) => `header ${path}`),
+    ...[...differingPaths(before.header, after.header)].map((path) => `header ${path}`),
     ...(types(before.records) === types(after.records) ? [] : ['the order of the records']),
     ...before.records.flatMap(({ type, bytes, value }, i) =>
       bytes === after.records[i]?.bytes
         ? []
-        : [...differing(value, after.records[i]?.value)].map((path) => `${type}#${i} ${path}`),
+        : [...differingPaths(value, after.records[i]?.value)].map((path) => `${type}#${i} ${path}`),
     ),
   ];
 }
@@ -181,17 +181,17 @@ describe('a restore', () => {
 
   test('reports ended and created sessions to session listeners', async () => {
     const other = filled();
-    const told: string[] = [];
-    other.onSessionChange((change) => told.push(`${change.kind} ${change.session.ID}`));
+    const events: string[] = [];
+    other.onSessionChange((change) => events.push(`${change.kind} ${change.session.ID}`));
     await new ReplicatedState(other).restore(new ReplicatedState(filled()).snapshot());
-    expect(told).toEqual([`ended ${session}`, `created ${session}`]);
+    expect(events).toEqual([`ended ${session}`, `created ${session}`]);
   });
 
   test('that fails leaves the state unchanged', async () => {
     const store = filled();
     const before = written(store);
     const half = new ReplicatedState(store);
-    await expect(half.restore(pieces(everyType.subarray(0, 5000)))).rejects.toThrow(SnapshotError);
+    await expect(half.restore(chunks(everyType.subarray(0, 5000)))).rejects.toThrow(SnapshotError);
     expect(written(store).equals(before)).toBe(true);
   });
 
@@ -201,7 +201,7 @@ describe('a restore', () => {
       type: 'KVS',
       request: { Datacenter: 'dc1', Op: 'set', DirEnt: { Key: 'big', Value } },
     });
-    const entries = chunksOf(command, 2n ** 63n + 1n).map(({ data, extensions }, i) => ({
+    const entries = splitCommand(command, 2n ** 63n + 1n).map(({ data, extensions }, i) => ({
       Index: 10 + i,
       Term: 3,
       Data: data,
@@ -219,18 +219,18 @@ describe('a restore', () => {
   test('handles the index rows of 200,000 services', () => {
     const indexRows = Array.from({ length: 200_000 }, (_, at) => ({ Key: `service.s${at}`, Value: at + 1 }));
     const restore = new SnapshotRestore();
-    for (const piece of writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length }))
-      restore.push(piece);
+    for (const chunk of writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length }))
+      restore.push(chunk);
     expect(restore.finish().lastIndex).toBe(indexRows.length);
   });
 
   test('uses buffers that are not much larger than their content', () => {
     // Off-heap allocations trigger a full garbage collection, which takes a second with a large state.
     const indexRows = Array.from({ length: 20_000 }, (_, at) => ({ Key: `service.s${at}`, Value: at + 1 }));
-    const [, ...pieces] = writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length });
-    pieces.pop();
-    expect(pieces.length).toBeGreaterThan(3);
-    for (const { buffer, length } of pieces) expect(buffer.byteLength).toBeLessThan(length * 1.2);
+    const [, ...chunks] = writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length });
+    chunks.pop();
+    expect(chunks.length).toBeGreaterThan(3);
+    for (const { buffer, length } of chunks) expect(buffer.byteLength).toBeLessThan(length * 1.2);
   });
 
   test('excludes writes that happen after the snapshot has started', async () => {
@@ -239,7 +239,7 @@ describe('a restore', () => {
     const stream = new ReplicatedState(store).snapshot();
     register(store, { Node: 'later' });
     const collected: Uint8Array[] = [];
-    for await (const piece of stream) collected.push(piece);
+    for await (const chunk of stream) collected.push(chunk);
     expect(Buffer.concat(collected).equals(before)).toBe(true);
   });
 });
@@ -261,6 +261,6 @@ describe('log entries', () => {
   });
 });
 
-async function* pieces(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+async function* chunks(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield bytes;
 }

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import type { DatacenterView } from '../../../src/http/index.ts';
-import { clockOf, datacenterLines, datacentersInWords } from '../../../src/views/index.ts';
+import { formatTime, datacenterRows, summarizeDatacenters } from '../../../src/views/index.ts';
 
 const nowMs = Date.parse('2026-03-01T12:00:00Z');
 const LastSuccess = '2026-03-01T11:58:00Z';
-const well = { Primary: false, Leader: 'a', Servers: 3, Healthy: 3, Error: '', Copies: [] };
-const main: DatacenterView = { ...well, Name: 'main', Primary: true };
+const healthy = { Primary: false, Leader: 'a', Servers: 3, Healthy: 3, Error: '', Copies: [] };
+const main: DatacenterView = { ...healthy, Name: 'main', Primary: true };
 const copy = (What: string, Error = '', at = LastSuccess) => ({ What, LastSuccess: at, Error });
-const branch = (...Copies: ReturnType<typeof copy>[]): DatacenterView => ({ ...well, Name: 'branch', Copies });
+const branch = (...Copies: ReturnType<typeof copy>[]): DatacenterView => ({ ...healthy, Name: 'branch', Copies });
 const lost = 'No path to datacenter';
 
 test.each<[string, DatacenterView, object]>([
@@ -24,7 +24,7 @@ test.each<[string, DatacenterView, object]>([
   ['stale data of unknown age', branch(copy('roles', lost, ''), copy('x')), { copy: 'roles may be old' }],
   [
     'Consul servers without replication status',
-    { ...well, Name: 'branch', Copies: null },
+    { ...healthy, Name: 'branch', Copies: null },
     { state: 'passing', copy: 'not told by its servers' },
   ],
   ['an unhealthy server', { ...main, Healthy: 2 }, { state: 'warning', servers: '2 of 3' }],
@@ -35,24 +35,24 @@ test.each<[string, DatacenterView, object]>([
     { state: 'critical', leader: 'does not answer', servers: '', why: lost },
   ],
 ])('the row for %s', (_, view, expected) => {
-  const [line] = datacenterLines([view, main], nowMs);
+  const [line] = datacenterRows([view, main], nowMs);
   for (const [key, value] of Object.entries(expected)) {
-    const told = line![key as keyof typeof line];
-    if (value instanceof RegExp) expect(told).toMatch(value);
-    else expect(told).toBe(value);
+    const actual = line![key as keyof typeof line];
+    if (value instanceof RegExp) expect(actual).toMatch(value);
+    else expect(actual).toBe(value);
   }
 });
 
 test('stale data is reported with the time of its oldest part', () => {
   const parts = [copy('roles', lost), copy('tokens', lost, '2026-03-01T11:00:00Z'), copy('x')];
-  const time = clockOf(Date.parse('2026-03-01T11:00:00Z'), nowMs);
-  expect(datacenterLines([main, branch(...parts)], nowMs)[1]!.copy).toBe(`roles and tokens as of ${time}`);
+  const time = formatTime(Date.parse('2026-03-01T11:00:00Z'), nowMs);
+  expect(datacenterRows([main, branch(...parts)], nowMs)[1]!.copy).toBe(`roles and tokens as of ${time}`);
 });
 
 test('the summary states each problem and its consequence', () => {
-  expect(datacentersInWords([main, branch(copy('roles'))])).toBe('All 2 answer.');
-  expect(datacentersInWords([{ ...main, Error: lost }, branch(copy('roles', lost))])).toBe(
+  expect(summarizeDatacenters([main, branch(copy('roles'))])).toBe('All 2 answer.');
+  expect(summarizeDatacenters([{ ...main, Error: lost }, branch(copy('roles', lost))])).toBe(
     'main does not answer: services there are not found. branch goes on with older policies and settings.',
   );
-  expect(datacentersInWords([{ ...main, Leader: '' }])).toBe('Nobody leads main: nothing can be written there.');
+  expect(summarizeDatacenters([{ ...main, Leader: '' }])).toBe('Nobody leads main: nothing can be written there.');
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { HealthCheck } from '../../../src/model/index.ts';
 import type { ContainerExplanation } from '../../../src/registrator/index.ts';
-import { applyLine, gist, hostView, sentenceOf, snippetOf } from '../../../src/views/index.ts';
+import { composeUpCommand, summarizeOutput, hostView, summarizeHost, snippetOf } from '../../../src/views/index.ts';
 
 const container = (name: string, more: Partial<ContainerExplanation> = {}): ContainerExplanation => ({
   id: name,
@@ -47,7 +47,7 @@ test("problems are sorted first, then the newest, and a container's ports stay t
     checks: [check('edge-443', 'critical'), check('edge-80', 'passing')],
     events: [],
   });
-  expect(view.lines.map(({ key, state }) => [key, state])).toEqual([
+  expect(view.rows.map(({ key, state }) => [key, state])).toEqual([
     ['edge', 'passing'],
     ['edge/443', 'critical'],
     ['worker', 'none'],
@@ -56,7 +56,7 @@ test("problems are sorted first, then the newest, and a container's ports stay t
   ]);
   expect(view.meant.map(({ name }) => name)).toEqual(['agent']);
   expect(view.ended).toBe(1);
-  expect(sentenceOf(view, true)).toBe('1 service is critical and 1 port is not registered. The other 3 pass.');
+  expect(summarizeHost(view, true)).toBe('1 service is critical and 1 port is not registered. The other 3 pass.');
 });
 
 test.each([
@@ -65,7 +65,7 @@ test.each([
   ['\npong in 3 ms\nmore', 'pong in 3 ms'],
   ['', 'http check'],
 ])('the check output %j is summarized as %j', (Output, line) => {
-  expect(gist({ Output, Type: 'http' })).toBe(line);
+  expect(summarizeOutput({ Output, Type: 'http' })).toBe(line);
 });
 
 test('snippets use Compose or docker run syntax to match the container', () => {
@@ -83,5 +83,5 @@ test('snippets use Compose or docker run syntax to match the container', () => {
   ]);
   const flag = { what: 'flag', name: '-ip', key: 'registrator.ip', value: '10.0.0.1' } as const;
   expect(snippetOf(flag, plain)).toBe('registrator {\n  ip = "10.0.0.1"\n}');
-  expect([applyLine(plain), applyLine(composed)]).toEqual([undefined, 'docker compose up -d shop']);
+  expect([composeUpCommand(plain), composeUpCommand(composed)]).toEqual([undefined, 'docker compose up -d shop']);
 });

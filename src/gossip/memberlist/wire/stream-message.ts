@@ -116,14 +116,14 @@ export class StreamMessageReader {
   push(bytes: Uint8Array): StreamMessage | undefined {
     if (this.#plain !== undefined) return this.#plain.push(bytes);
     this.#head.push(bytes);
-    if (this.#labelPending && !this.#takeLabel()) return undefined;
-    if (this.#frameBytes === undefined && !this.#takeType()) return undefined;
+    if (this.#labelPending && !this.#readLabel()) return undefined;
+    if (this.#frameBytes === undefined && !this.#readType()) return undefined;
     if (this.#frameBytes !== undefined) return this.#openFrame();
     this.#plain = new PlainReader(0);
     return this.#plain.push(this.#head.take(this.#head.length));
   }
 
-  #takeLabel(): boolean {
+  #readLabel(): boolean {
     if (this.#head.length === 0) return false;
     const first = this.#head.peek(2);
     const labelled = first[0] === messageType.label;
@@ -137,7 +137,7 @@ export class StreamMessageReader {
   }
 
   /** Detects from the first byte whether the message is encrypted. Returns false if more bytes are needed. */
-  #takeType(): boolean {
+  #readType(): boolean {
     if (this.#head.length === 0) return false;
     const { keyring, verifyIncoming } = this.#security;
     if (this.#head.peek(1)[0] !== messageType.encrypt) {
@@ -161,12 +161,12 @@ export class StreamMessageReader {
     if (this.#head.length < frameBytes) return undefined;
     const frame = this.#head.take(frameBytes);
     const associated = Buffer.concat([frame.subarray(0, frameHeaderBytes), this.#security.label]);
-    return readWhole(decrypt(this.#security.keyring!, frame.subarray(frameHeaderBytes), associated), 0);
+    return parseComplete(decrypt(this.#security.keyring!, frame.subarray(frameHeaderBytes), associated), 0);
   }
 }
 
 /** Parses a message that is fully buffered. */
-function readWhole(bytes: Uint8Array, depth: number): StreamMessage {
+function parseComplete(bytes: Uint8Array, depth: number): StreamMessage {
   const message = bytes.length === 0 ? undefined : new PlainReader(depth).push(bytes);
   if (message === undefined) throw new FramingError('the message ends too early');
   return message;
@@ -200,7 +200,7 @@ class PlainReader {
         const value = this.#values.next();
         if (value === undefined) return undefined;
         if (this.#depth > 0) throw new FramingError('a compressed message inside a compressed one');
-        return readWhole(expandMessage(value, expandedBytesMax), this.#depth + 1);
+        return parseComplete(expandMessage(value, expandedBytesMax), this.#depth + 1);
       }
       case messageType.ping:
         return this.#single((value) => ({ type: 'ping', ping: decodeBody(ping, value) }));

@@ -1,15 +1,15 @@
-import { isPresent } from '../member-table.ts';
 /** Parses protocol version bytes and checks that the members of a merge are compatible. */
+import { isPresent } from '../member-table.ts';
 import type { MemberlistMember, VersionRange } from '../types.ts';
 
 /** The protocol versions of this implementation, which match memberlist 0.2 to 0.5. */
-export const ownProtocol: VersionRange = { min: 1, max: 5, current: 2 };
+export const localProtocol: VersionRange = { min: 1, max: 5, current: 2 };
 
 /**
  * The protocol version that introduced each feature. Features depend on the peer's maximum version, because every peer
  * reports 2 as its current version.
  */
-export const protocolStep = { streamPing: 3, nack: 4, crc: 5 } as const;
+export const featureVersion = { streamPing: 3, nack: 4, crc: 5 } as const;
 
 /** Version bytes on the wire: min, max, current of memberlist, then of the layer above. */
 export const versionBytesLength = 6;
@@ -27,7 +27,7 @@ export function sameVersions(a: MemberlistMember, b: MemberlistMember): boolean 
 }
 
 /** The version ranges that all members support. */
-interface Common {
+interface CommonVersions {
   protocolMin: number;
   protocolMax: number;
   delegateMin: number;
@@ -39,32 +39,32 @@ interface Common {
  * present members.
  * @returns The incompatibility, or null.
  */
-export function versionProblem(
+export function validateVersions(
   remote: readonly MemberlistMember[],
   local: Iterable<{ readonly member: MemberlistMember }>,
 ): string | null {
-  const common: Common = { protocolMin: 0, protocolMax: 255, delegateMin: 0, delegateMax: 255 };
+  const common: CommonVersions = { protocolMin: 0, protocolMax: 255, delegateMin: 0, delegateMax: 255 };
   for (const member of remote) if (member.state === 'alive') narrow(common, member);
   for (const { member } of local) if (isPresent(member)) narrow(common, member);
   for (const member of remote) {
-    const problem = misfit(common, member);
+    const problem = incompatibility(common, member);
     if (problem !== null) return problem;
   }
   for (const { member } of local) {
-    const problem = misfit(common, member);
+    const problem = incompatibility(common, member);
     if (problem !== null) return problem;
   }
   return null;
 }
 
-function narrow(common: Common, { protocol, delegate }: MemberlistMember): void {
+function narrow(common: CommonVersions, { protocol, delegate }: MemberlistMember): void {
   common.protocolMin = Math.max(common.protocolMin, protocol.min);
   common.protocolMax = Math.min(common.protocolMax, protocol.max);
   common.delegateMin = Math.max(common.delegateMin, delegate.min);
   common.delegateMax = Math.min(common.delegateMax, delegate.max);
 }
 
-function misfit(common: Common, { name, protocol, delegate }: MemberlistMember): string | null {
+function incompatibility(common: CommonVersions, { name, protocol, delegate }: MemberlistMember): string | null {
   if (protocol.current < common.protocolMin || protocol.current > common.protocolMax) {
     return (
       `Node '${name}' protocol version (${protocol.current}) is incompatible: ` +

@@ -3,24 +3,24 @@
  * because a blocking query may have waited for minutes. If ACLs are disabled, the handlers are not wrapped.
  */
 import type { CallName, CallReply, CallRequest } from '../../../model/index.ts';
-import { callKinds, waits } from '../../../rpc/index.ts';
+import { callKinds, isBlockingRequest } from '../../../rpc/index.ts';
 import type { StateStore } from '../../../state/index.ts';
 import type { Handler, Handlers } from '../../endpoint-context.ts';
 import type { Authorizer } from '../policy/authorizer.ts';
 import { type AclResolver, permissionDenied } from '../resolver.ts';
-import { type Caller, type Guard, guards, openCalls } from './guards.ts';
+import { type Caller, type Guard, guards, unguardedCalls } from './guards.ts';
 
 /** Wraps each handler in its guard. Returns `handlers` unchanged if ACLs are disabled. */
-export function enforced(
+export function enforceAcls(
   handlers: Handlers,
-  parts: { readonly resolver: AclResolver; readonly store: StateStore },
+  deps: { readonly resolver: AclResolver; readonly store: StateStore },
 ): Handlers {
-  if (!parts.resolver.enabled) return handlers;
-  const behind = <M extends CallName>(name: M): Handler<M> => {
+  if (!deps.resolver.enabled) return handlers;
+  const wrap = <M extends CallName>(name: M): Handler<M> => {
     const handler: Handler<M> = handlers[name];
-    return openCalls.has(name) ? handler : guarded(name, handler, parts);
+    return unguardedCalls.has(name) ? handler : guarded(name, handler, deps);
   };
-  const entries = (Object.keys(handlers) as CallName[]).map((name) => [name, behind(name)]);
+  const entries = (Object.keys(handlers) as CallName[]).map((name) => [name, wrap(name)]);
   return Object.fromEntries(entries) as Handlers;
 }
 
@@ -37,26 +37,26 @@ function guarded<M extends CallName>(
     resolver,
   });
   return async (request, signal) => {
-    if (guard.isOpen?.(request) === true) return await handler(request, signal);
-    let learning = resolver.learn(tokenOf(request));
-    if (learning !== undefined) await learning;
+    if (guard.isPublic?.(request) === true) return await handler(request, signal);
+    let prefetching = resolver.prefetch(tokenOf(request));
+    if (prefetching !== undefined) await prefetching;
     let caller = callerOf(request);
     const allowed = guard.allows?.(caller, request);
     // Nearly all guards are synchronous, and their calls skip the `await`.
     if ((typeof allowed === 'object' ? await allowed : allowed) === false) throw permissionDenied();
-    const reply = guard.instead?.(caller, request);
+    const reply = guard.substitute?.(caller, request);
     if (reply !== undefined) return reply;
-    const full: CallReply<M> = await handler(guard.rewrite?.(request) ?? request, signal);
-    const mayHaveWaited = waits(request) && callKinds[name] === 'read';
-    if (guard.narrow === undefined && !mayHaveWaited) return full;
-    learning = resolver.learn(tokenOf(request));
-    if (learning !== undefined) await learning;
+    const unfiltered: CallReply<M> = await handler(guard.rewrite?.(request) ?? request, signal);
+    const mayHaveWaited = isBlockingRequest(request) && callKinds[name] === 'read';
+    if (guard.filterResponse === undefined && !mayHaveWaited) return unfiltered;
+    prefetching = resolver.prefetch(tokenOf(request));
+    if (prefetching !== undefined) await prefetching;
     caller = callerOf(request);
     if (mayHaveWaited) {
       if ((await guard.allows?.(caller, request)) === false) throw permissionDenied();
-      const substitute = guard.instead?.(caller, request);
+      const substitute = guard.substitute?.(caller, request);
       if (substitute !== undefined) return substitute;
     }
-    return guard.narrow === undefined ? full : guard.narrow(caller, full, request);
+    return guard.filterResponse === undefined ? unfiltered : guard.filterResponse(caller, unfiltered, request);
   };
 }

@@ -34,7 +34,7 @@ export function filterAfterAcl(handlers: Handlers, resolver: AclResolver): Handl
     const filtered = async (...[request, signal]: Parameters<Handler<M>>): Promise<CallReply<M>> => {
       const { Filter = '', Token = '' } = request as { readonly Filter?: string; readonly Token?: string };
       // An unknown token is reported first, and an invalid expression before a blocking query waits.
-      await resolver.learn(Token);
+      await resolver.prefetch(Token);
       resolver.resolve(Token);
       const filter = filterOf(Filter, fields)!;
       const response = await handler({ ...request, Filter: '' }, signal);

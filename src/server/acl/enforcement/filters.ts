@@ -1,5 +1,5 @@
-import { selecting } from '../../../interfaces/index.ts';
 /** Predicates that decide which records a caller may read, one for each kind of record. */
+import { filterSliced } from '../../../interfaces/index.ts';
 import type { ByteString } from '../../../lib/index.ts';
 import {
   type CheckServiceNode,
@@ -17,44 +17,44 @@ import {
 } from '../../../model/index.ts';
 import type { Authorizer } from '../policy/authorizer.ts';
 
-export type Sees<T> = (authorizer: Authorizer) => (record: T) => boolean;
+export type ReadFilter<T> = (authorizer: Authorizer) => (record: T) => boolean;
 
-export const seesNode: Sees<{ readonly Node: string }> = (authorizer) => (record) =>
+export const canReadNode: ReadFilter<{ readonly Node: string }> = (authorizer) => (record) =>
   authorizer.may('node:read', record.Node);
 
-export const seesService: Sees<NodeService> = (authorizer) => (service) =>
+export const canReadService: ReadFilter<NodeService> = (authorizer) => (service) =>
   authorizer.may('service:read', service.Service);
 
-export const seesServiceNode: Sees<ServiceNode> = (authorizer) => (row) =>
+export const canReadServiceNode: ReadFilter<ServiceNode> = (authorizer) => (row) =>
   authorizer.may('node:read', row.Node) && authorizer.may('service:read', row.ServiceName);
 
-export const seesInstance: Sees<CheckServiceNode> = (authorizer) => (row) =>
+export const canReadInstance: ReadFilter<CheckServiceNode> = (authorizer) => (row) =>
   authorizer.may('node:read', row.Node.Node) && authorizer.may('service:read', row.Service.Service);
 
 /** A node check requires only read access to the node. */
-export const seesCheck: Sees<HealthCheck> = (authorizer) => (check) =>
+export const canReadCheck: ReadFilter<HealthCheck> = (authorizer) => (check) =>
   authorizer.may('node:read', check.Node) &&
   (check.ServiceName === '' || authorizer.may('service:read', check.ServiceName));
 
-export const seesEntry: Sees<DirEntry> = (authorizer) => (entry) => authorizer.may('key:read', entry.Key);
+export const canReadEntry: ReadFilter<DirEntry> = (authorizer) => (entry) => authorizer.may('key:read', entry.Key);
 
-export const seesKey: Sees<ByteString> = (authorizer) => (key) => authorizer.may('key:read', key);
+export const canReadKey: ReadFilter<ByteString> = (authorizer) => (key) => authorizer.may('key:read', key);
 
 /** Applies to a service that is linked to a gateway. */
-export const seesLink: Sees<GatewayService> =
+export const canReadGatewayService: ReadFilter<GatewayService> =
   (authorizer) =>
   ({ Service }) =>
     authorizer.may('service:read', Service.Name);
 
-export const seesSession: Sees<{ readonly Node: string }> = (authorizer) => (session) =>
+export const canReadSession: ReadFilter<{ readonly Node: string }> = (authorizer) => (session) =>
   authorizer.may('session:read', session.Node);
 
 /** Read access to either the source or the destination is sufficient. */
-export const seesIntention: Sees<Intention> = (authorizer) => (intention) =>
+export const canReadIntention: ReadFilter<Intention> = (authorizer) => (intention) =>
   authorizer.may('intention:read', intention.SourceName) || authorizer.may('intention:read', intention.DestinationName);
 
 /** Every token may read `proxy-defaults`, because it applies to all proxies. */
-export const seesConfigEntry: Sees<ConfigEntry> = (authorizer) => (entry) =>
+export const canReadConfigEntry: ReadFilter<ConfigEntry> = (authorizer) => (entry) =>
   entry.Kind === 'proxy-defaults' || authorizer.may('service:read', entry.Name);
 
 /** Returns the name that ACL rules are matched against, or null if the query's ID alone grants access. */
@@ -63,37 +63,37 @@ export function queryName({ Name, Template }: PreparedQuery): string | null {
 }
 
 /** Only tokens with `acl:write` may list unnamed queries, because a query's ID grants access to it. */
-export const seesQuery: Sees<PreparedQuery> = (authorizer) => (query) => {
+export const canReadQuery: ReadFilter<PreparedQuery> = (authorizer) => (query) => {
   if (authorizer.maySingle('acl:write')) return true;
   const name = queryName(query);
   return name !== null && authorizer.may('query:read', name);
 };
 
 /** Redacts the query's token unless the caller has `acl:write`. */
-export function withoutToken(authorizer: Authorizer, query: PreparedQuery): PreparedQuery {
+export function redactToken(authorizer: Authorizer, query: PreparedQuery): PreparedQuery {
   if (query.Token === '' || authorizer.maySingle('acl:write')) return query;
   return { ...query, Token: hiddenQueryToken };
 }
 
-export const seesTxnResult: Sees<TxnResult> = (authorizer) => (result) => {
-  if ('KV' in result) return seesEntry(authorizer)(result.KV);
-  if ('Node' in result) return seesNode(authorizer)(result.Node);
-  if ('Service' in result) return seesService(authorizer)(result.Service);
-  return seesCheck(authorizer)(result.Check);
+export const canReadTxnResult: ReadFilter<TxnResult> = (authorizer) => (result) => {
+  if ('KV' in result) return canReadEntry(authorizer)(result.KV);
+  if ('Node' in result) return canReadNode(authorizer)(result.Node);
+  if ('Service' in result) return canReadService(authorizer)(result.Service);
+  return canReadCheck(authorizer)(result.Check);
 };
 
 /** Filters a node dump down to the readable nodes and their readable services and checks. */
-export function* narrowingDump(
+export function* filterNodeDump(
   authorizer: Authorizer,
   dump: readonly NodeInfo[],
 ): Generator<void, readonly NodeInfo[]> {
   const visible: NodeInfo[] = [];
-  for (const info of yield* authorizer.keeping(dump, seesNode(authorizer))) {
+  for (const info of yield* authorizer.keeping(dump, canReadNode(authorizer))) {
     // These results are not cached: resizing a map with the lists of 100,000 nodes blocks the event loop for 40 ms.
-    const Services = yield* selecting(info.Services, seesService(authorizer));
-    const Checks = yield* selecting(info.Checks, seesCheck(authorizer));
-    const isWhole = Services.length === info.Services.length && Checks.length === info.Checks.length;
-    visible.push(isWhole ? info : { ...info, Services, Checks });
+    const Services = yield* filterSliced(info.Services, canReadService(authorizer));
+    const Checks = yield* filterSliced(info.Checks, canReadCheck(authorizer));
+    const isUnfiltered = Services.length === info.Services.length && Checks.length === info.Checks.length;
+    visible.push(isUnfiltered ? info : { ...info, Services, Checks });
     yield;
   }
   return visible;

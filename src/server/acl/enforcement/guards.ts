@@ -1,5 +1,5 @@
-import { inTurns, selecting } from '../../../interfaces/index.ts';
 /** Defines one guard per RPC method. A guard checks the caller's permissions and filters the response. */
+import { runSliced, filterSliced } from '../../../interfaces/index.ts';
 import { type ByteString } from '../../../lib/index.ts';
 import {
   type ByName,
@@ -15,29 +15,29 @@ import {
   type PreparedQuery,
   type TxnOp,
 } from '../../../model/index.ts';
-import { isUuid, namingKeys, type StateStore } from '../../../state/index.ts';
+import { isUuid, listKeyNames, type StateStore } from '../../../state/index.ts';
 import { parseLeafCsr } from '../../ca/csr.ts';
 import type { Authorizer } from '../policy/authorizer.ts';
 import { type AclResolver, permissionDenied } from '../resolver.ts';
 import { deniedCatalogOps, mayDeregister, mayRegister } from './catalog-guards.ts';
 import {
-  narrowingDump,
+  filterNodeDump,
   queryName,
-  type Sees,
-  seesCheck,
-  seesConfigEntry,
-  seesEntry,
-  seesInstance,
-  seesIntention,
-  seesKey,
-  seesLink,
-  seesNode,
-  seesQuery,
-  seesService,
-  seesServiceNode,
-  seesSession,
-  seesTxnResult,
-  withoutToken,
+  type ReadFilter,
+  canReadCheck,
+  canReadConfigEntry,
+  canReadEntry,
+  canReadInstance,
+  canReadIntention,
+  canReadKey,
+  canReadGatewayService,
+  canReadNode,
+  canReadQuery,
+  canReadService,
+  canReadServiceNode,
+  canReadSession,
+  canReadTxnResult,
+  redactToken,
 } from './filters.ts';
 
 /** The context in which a guard decides. */
@@ -49,18 +49,18 @@ export interface Caller {
 
 export interface Guard<M extends CallName> {
   /** Returns true if the request is public, in which case its token is not validated. */
-  readonly isOpen?: (request: CallRequest<M>) => boolean;
+  readonly isPublic?: (request: CallRequest<M>) => boolean;
   /**
    * Returns whether the call is allowed. If not, it fails with `Permission denied`.
    * @throws CallError to fail with a different message.
    */
   readonly allows?: (caller: Caller, request: CallRequest<M>) => boolean | Promise<boolean>;
   /** Returns a response to send instead of running the handler. */
-  readonly instead?: (caller: Caller, request: CallRequest<M>) => CallReply<M> | undefined;
+  readonly substitute?: (caller: Caller, request: CallRequest<M>) => CallReply<M> | undefined;
   /** Rewrites the request before the handler runs. */
   readonly rewrite?: (request: CallRequest<M>) => CallRequest<M>;
   /** Removes the records that the caller may not read from the response. */
-  readonly narrow?: (
+  readonly filterResponse?: (
     caller: Caller,
     reply: CallReply<M>,
     request: CallRequest<M>,
@@ -71,7 +71,7 @@ export interface Guard<M extends CallName> {
 export type Guards = { readonly [M in CallName]: Guard<M> };
 
 /** The guard of a method that is public or whose handler checks the token itself. */
-const open = {};
+const unguarded = {};
 
 const aclRead = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('acl:read') };
 const aclWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('acl:write') };
@@ -80,102 +80,108 @@ const operatorRead = { allows: ({ authorizer }: Caller): boolean => authorizer.m
 const operatorWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.maySingle('operator:write') };
 
 /** Returns the rows that the caller may read. A long list is filtered in time slices. */
-const seenBy = <T>({ authorizer, resolver }: Caller, rows: readonly T[], sees: Sees<T>) =>
-  inTurns(resolver.clock, authorizer.keeping(rows, sees(authorizer)));
+const readableRows = <T>({ authorizer, resolver }: Caller, rows: readonly T[], canRead: ReadFilter<T>) =>
+  runSliced(resolver.clock, authorizer.keeping(rows, canRead(authorizer)));
 
-const narrowChecks = async <R extends { readonly HealthChecks: readonly HealthCheck[] }>(
+const filterChecks = async <R extends { readonly HealthChecks: readonly HealthCheck[] }>(
   caller: Caller,
   reply: R,
-): Promise<R> => ({ ...reply, HealthChecks: await seenBy(caller, reply.HealthChecks, seesCheck) });
+): Promise<R> => ({ ...reply, HealthChecks: await readableRows(caller, reply.HealthChecks, canReadCheck) });
 
-const narrowDump = async <R extends { readonly Dump: readonly NodeInfo[] }>(
+const filterDump = async <R extends { readonly Dump: readonly NodeInfo[] }>(
   { authorizer, resolver }: Caller,
   reply: R,
-): Promise<R> => ({ ...reply, Dump: await inTurns(resolver.clock, narrowingDump(authorizer, reply.Dump)) });
+): Promise<R> => ({ ...reply, Dump: await runSliced(resolver.clock, filterNodeDump(authorizer, reply.Dump)) });
 
-const narrowSessions = async <R extends { readonly Sessions: readonly { readonly Node: string }[] | null }>(
+const filterSessions = async <R extends { readonly Sessions: readonly { readonly Node: string }[] | null }>(
   caller: Caller,
   reply: R,
 ): Promise<R> => ({
   ...reply,
-  Sessions: reply.Sessions === null ? null : await seenBy(caller, reply.Sessions, seesSession),
+  Sessions: reply.Sessions === null ? null : await readableRows(caller, reply.Sessions, canReadSession),
 });
 
 export const guards: Guards = {
-  'Status.Ping': open,
-  'Status.Leader': open,
-  'Status.Peers': open,
-  'Catalog.ListDatacenters': open,
+  'Status.Ping': unguarded,
+  'Status.Leader': unguarded,
+  'Status.Peers': unguarded,
+  'Catalog.ListDatacenters': unguarded,
   'Catalog.Register': { allows: mayRegister },
   'Catalog.Deregister': { allows: mayDeregister },
   'Catalog.ListNodes': {
-    narrow: async (caller, reply) => ({ ...reply, Nodes: await seenBy(caller, reply.Nodes, seesNode) }),
+    filterResponse: async (caller, reply) => ({
+      ...reply,
+      Nodes: await readableRows(caller, reply.Nodes, canReadNode),
+    }),
   },
   'Catalog.ListServices': {
-    narrow: async ({ authorizer, resolver }, reply) => {
-      const sees = ([name]: readonly [string, unknown]): boolean => authorizer.may('service:read', name);
-      return { ...reply, Services: await inTurns(resolver.clock, narrowingNames(reply.Services, sees)) };
+    filterResponse: async ({ authorizer, resolver }, reply) => {
+      const canRead = ([name]: readonly [string, unknown]): boolean => authorizer.may('service:read', name);
+      return { ...reply, Services: await runSliced(resolver.clock, filterMap(reply.Services, canRead)) };
     },
   },
   'Catalog.ServiceNodes': {
-    instead: ({ authorizer }, request) => {
+    substitute: ({ authorizer }, request) => {
       if (request.Connect !== true || authorizer.may('service:read', request.ServiceName)) return undefined;
       return { Index: 0, LastContact: 0, KnownLeader: true, ServiceNodes: [] };
     },
-    narrow: async (caller, reply) => ({
+    filterResponse: async (caller, reply) => ({
       ...reply,
-      ServiceNodes: await seenBy(caller, reply.ServiceNodes, seesServiceNode),
+      ServiceNodes: await readableRows(caller, reply.ServiceNodes, canReadServiceNode),
     }),
   },
   'Catalog.NodeServices': {
-    narrow: async ({ authorizer, resolver }, reply) => {
+    filterResponse: async ({ authorizer, resolver }, reply) => {
       const { NodeServices } = reply;
       if (NodeServices === null) return reply;
       if (!authorizer.may('node:read', NodeServices.Node.Node)) return { ...reply, NodeServices: null };
-      const sees = seesService(authorizer);
-      const Services = await inTurns(
+      const canRead = canReadService(authorizer);
+      const Services = await runSliced(
         resolver.clock,
-        narrowingNames(NodeServices.Services, ([, service]) => sees(service)),
+        filterMap(NodeServices.Services, ([, service]) => canRead(service)),
       );
       return { ...reply, NodeServices: { ...NodeServices, Services } };
     },
   },
   'Catalog.NodeServiceList': {
-    narrow: async (caller, reply) => {
+    filterResponse: async (caller, reply) => {
       const { authorizer } = caller;
       const { Node, Services } = reply.NodeServices;
       if (Node === null || Services === null) return reply;
       if (!authorizer.may('node:read', Node.Node)) return { ...reply, NodeServices: { Node: null, Services: null } };
-      return { ...reply, NodeServices: { Node, Services: await seenBy(caller, Services, seesService) } };
+      return { ...reply, NodeServices: { Node, Services: await readableRows(caller, Services, canReadService) } };
     },
   },
-  'Health.ChecksInState': { narrow: narrowChecks },
-  'Health.NodeChecks': { narrow: narrowChecks },
-  'Health.ServiceChecks': { narrow: narrowChecks },
+  'Health.ChecksInState': { filterResponse: filterChecks },
+  'Health.NodeChecks': { filterResponse: filterChecks },
+  'Health.ServiceChecks': { filterResponse: filterChecks },
   'Health.ServiceNodes': {
-    instead: ({ authorizer }, { Connect, Ingress, ServiceName }) => {
+    substitute: ({ authorizer }, { Connect, Ingress, ServiceName }) => {
       if ((Connect !== true && Ingress !== true) || authorizer.may('service:read', ServiceName)) return undefined;
       return { Index: 0, LastContact: 0, KnownLeader: true, Nodes: [] };
     },
-    narrow: async (caller, reply) => ({ ...reply, Nodes: await seenBy(caller, reply.Nodes, seesInstance) }),
+    filterResponse: async (caller, reply) => ({
+      ...reply,
+      Nodes: await readableRows(caller, reply.Nodes, canReadInstance),
+    }),
   },
   'KVS.Apply': { allows: ({ authorizer }, { Op, DirEnt }) => mayWriteKey(authorizer, Op, DirEnt.Key) },
   'KVS.Get': { allows: ({ authorizer }, { Key }) => authorizer.may('key:read', Key) },
   'KVS.List': {
     allows: (caller, { Key }) => mayListKeys(caller, Key),
-    narrow: async (caller, reply) => {
-      const kept = await seenBy(caller, reply.Entries ?? [], seesEntry);
-      return { ...reply, Entries: kept.length === 0 ? null : kept };
+    filterResponse: async (caller, reply) => {
+      const readableItems = await readableRows(caller, reply.Entries ?? [], canReadEntry);
+      return { ...reply, Entries: readableItems.length === 0 ? null : readableItems };
     },
   },
   'KVS.ListKeys': {
     allows: (caller, { Prefix }) => mayListKeys(caller, Prefix),
     // Permissions apply to full keys, so the keys are truncated at the separator after filtering.
     rewrite: (request) => ({ ...request, Seperator: '' }),
-    narrow: async (caller, reply, { Prefix, Seperator }) => {
-      const kept = await seenBy(caller, reply.Keys ?? [], seesKey);
-      if (!Seperator) return { ...reply, Keys: kept };
-      return { ...reply, Keys: await inTurns(caller.resolver.clock, namingKeys(kept, Prefix, Seperator)) };
+    filterResponse: async (caller, reply, { Prefix, Seperator }) => {
+      const readableItems = await readableRows(caller, reply.Keys ?? [], canReadKey);
+      if (!Seperator) return { ...reply, Keys: readableItems };
+      return { ...reply, Keys: await runSliced(caller.resolver.clock, listKeyNames(readableItems, Prefix, Seperator)) };
     },
   },
   'Session.Apply': {
@@ -187,9 +193,9 @@ export const guards: Guards = {
       return found === null || authorizer.mayIgnoringCase('session:write', found[0].Node);
     },
   },
-  'Session.Get': { narrow: narrowSessions },
-  'Session.List': { narrow: narrowSessions },
-  'Session.NodeSessions': { narrow: narrowSessions },
+  'Session.Get': { filterResponse: filterSessions },
+  'Session.List': { filterResponse: filterSessions },
+  'Session.NodeSessions': { filterResponse: filterSessions },
   'Session.Renew': {
     allows: ({ authorizer, store }, request) => {
       const id = request.SessionID || request.Session || '';
@@ -198,23 +204,26 @@ export const guards: Guards = {
     },
   },
   'Txn.Apply': {
-    instead: (caller, { Ops }) => {
+    substitute: (caller, { Ops }) => {
       const Errors = txnErrors(caller, Ops ?? []);
       return Errors.length === 0 ? undefined : { Results: null, Errors };
     },
-    narrow: narrowTxn,
+    filterResponse: filterTxnResults,
   },
   'Txn.Read': {
-    instead: (caller, { Ops }) => {
+    substitute: (caller, { Ops }) => {
       const Errors = txnErrors(caller, Ops ?? []);
       return Errors.length === 0 ? undefined : { Results: null, Errors, Index: 0, LastContact: 0, KnownLeader: true };
     },
-    narrow: narrowTxn,
+    filterResponse: filterTxnResults,
   },
   'Coordinate.Update': { allows: (caller, { Node }) => mayWriteOnNode(caller, 'node:write', Node) },
-  'Coordinate.ListDatacenters': open,
+  'Coordinate.ListDatacenters': unguarded,
   'Coordinate.ListNodes': {
-    narrow: async (caller, reply) => ({ ...reply, Coordinates: await seenBy(caller, reply.Coordinates, seesNode) }),
+    filterResponse: async (caller, reply) => ({
+      ...reply,
+      Coordinates: await readableRows(caller, reply.Coordinates, canReadNode),
+    }),
   },
   'Coordinate.Node': { allows: ({ authorizer }, { Node }) => authorizer.may('node:read', Node) },
   'PreparedQuery.Apply': {
@@ -228,40 +237,46 @@ export const guards: Guards = {
     },
   },
   'PreparedQuery.Get': {
-    narrow: ({ authorizer }, reply) => {
-      const Queries = reply.Queries.filter((query) => queryName(query) === null || seesQuery(authorizer)(query));
+    filterResponse: ({ authorizer }, reply) => {
+      const Queries = reply.Queries.filter((query) => queryName(query) === null || canReadQuery(authorizer)(query));
       if (Queries.length === 0) throw permissionDenied();
-      return { ...reply, Queries: Queries.map((query) => withoutToken(authorizer, query)) };
+      return { ...reply, Queries: Queries.map((query) => redactToken(authorizer, query)) };
     },
   },
   'PreparedQuery.List': {
-    narrow: async (caller, reply) => {
+    filterResponse: async (caller, reply) => {
       const { authorizer } = caller;
-      const kept = await seenBy(caller, reply.Queries, seesQuery);
-      const shown = kept.map((query) => withoutToken(authorizer, query));
-      return { ...reply, Queries: shown.every((query, i) => query === kept[i]) ? kept : shown };
+      const readableItems = await readableRows(caller, reply.Queries, canReadQuery);
+      const redacted = readableItems.map((query) => redactToken(authorizer, query));
+      return { ...reply, Queries: redacted.every((query, i) => query === readableItems[i]) ? readableItems : redacted };
     },
   },
   'PreparedQuery.Explain': {
-    narrow: ({ authorizer }, reply) => {
-      if (!seesQuery(authorizer)(reply.Query)) throw permissionDenied();
-      return { ...reply, Query: withoutToken(authorizer, reply.Query) };
+    filterResponse: ({ authorizer }, reply) => {
+      if (!canReadQuery(authorizer)(reply.Query)) throw permissionDenied();
+      return { ...reply, Query: redactToken(authorizer, reply.Query) };
     },
   },
   'PreparedQuery.Execute': {
-    narrow: async ({ authorizer, resolver, store }, reply, { QueryIDOrName, Agent }) => {
+    filterResponse: async ({ authorizer, resolver, store }, reply, { QueryIDOrName, Agent }) => {
       // If the query has its own token, the results are filtered with that token.
       const token = store.queries.resolve(QueryIDOrName, Agent.Segment ?? '')?.Token ?? '';
-      await resolver.learn(token);
-      const eyes = token === '' ? authorizer : (resolver.resolve(token) ?? authorizer);
-      return { ...reply, Nodes: await inTurns(resolver.clock, selecting(reply.Nodes, seesInstance(eyes))) };
+      await resolver.prefetch(token);
+      const queryAuthorizer = token === '' ? authorizer : (resolver.resolve(token) ?? authorizer);
+      return {
+        ...reply,
+        Nodes: await runSliced(resolver.clock, filterSliced(reply.Nodes, canReadInstance(queryAuthorizer))),
+      };
     },
   },
   'PreparedQuery.ExecuteRemote': {
-    narrow: async ({ authorizer, resolver }, reply, { Query }) => {
-      await resolver.learn(Query.Token);
-      const eyes = Query.Token === '' ? authorizer : (resolver.resolve(Query.Token) ?? authorizer);
-      return { ...reply, Nodes: await inTurns(resolver.clock, selecting(reply.Nodes, seesInstance(eyes))) };
+    filterResponse: async ({ authorizer, resolver }, reply, { Query }) => {
+      await resolver.prefetch(Query.Token);
+      const queryAuthorizer = Query.Token === '' ? authorizer : (resolver.resolve(Query.Token) ?? authorizer);
+      return {
+        ...reply,
+        Nodes: await runSliced(resolver.clock, filterSliced(reply.Nodes, canReadInstance(queryAuthorizer))),
+      };
     },
   },
   'Intention.Apply': {
@@ -275,14 +290,17 @@ export const guards: Guards = {
     },
   },
   'Intention.Get': {
-    narrow: ({ authorizer }, reply) => {
-      const Intentions = reply.Intentions.filter(seesIntention(authorizer));
+    filterResponse: ({ authorizer }, reply) => {
+      const Intentions = reply.Intentions.filter(canReadIntention(authorizer));
       if (reply.Intentions.length > 0 && Intentions.length === 0) throw permissionDenied();
       return { ...reply, Intentions };
     },
   },
   'Intention.List': {
-    narrow: async (caller, reply) => ({ ...reply, Intentions: await seenBy(caller, reply.Intentions, seesIntention) }),
+    filterResponse: async (caller, reply) => ({
+      ...reply,
+      Intentions: await readableRows(caller, reply.Intentions, canReadIntention),
+    }),
   },
   'Intention.Match': {
     allows: ({ authorizer }, { Match }) =>
@@ -298,23 +316,29 @@ export const guards: Guards = {
       Kind === 'proxy-defaults' || !isConfigEntryKind(Kind) || authorizer.may('service:read', Name),
   },
   'ConfigEntry.List': {
-    narrow: async (caller, reply) => ({ ...reply, Entries: await seenBy(caller, reply.Entries, seesConfigEntry) }),
+    filterResponse: async (caller, reply) => ({
+      ...reply,
+      Entries: await readableRows(caller, reply.Entries, canReadConfigEntry),
+    }),
   },
   'ConfigEntry.ListAll': {
-    narrow: async (caller, reply) => ({ ...reply, Entries: await seenBy(caller, reply.Entries, seesConfigEntry) }),
+    filterResponse: async (caller, reply) => ({
+      ...reply,
+      Entries: await readableRows(caller, reply.Entries, canReadConfigEntry),
+    }),
   },
   'ConfigEntry.ResolveServiceConfig': { allows: ({ authorizer }, { Name }) => authorizer.may('service:read', Name) },
   'FederationState.Apply': operatorWrite,
   'FederationState.Get': operatorRead,
   'FederationState.List': operatorRead,
   'FederationState.ListMeshGateways': {
-    narrow: async (caller, reply) => {
-      const seen = new Map<string, readonly CheckServiceNode[]>();
+    filterResponse: async (caller, reply) => {
+      const readable = new Map<string, readonly CheckServiceNode[]>();
       for (const [datacenter, all] of Object.entries(reply.DatacenterNodes)) {
-        const nodes = await seenBy(caller, all, seesInstance);
-        if (nodes.length > 0) seen.set(datacenter, nodes);
+        const nodes = await readableRows(caller, all, canReadInstance);
+        if (nodes.length > 0) readable.set(datacenter, nodes);
       }
-      return { ...reply, DatacenterNodes: Object.fromEntries(seen) };
+      return { ...reply, DatacenterNodes: Object.fromEntries(readable) };
     },
   },
   'Internal.KeyringOperation': {
@@ -328,20 +352,26 @@ export const guards: Guards = {
   },
   'Catalog.GatewayServices': {
     allows: ({ authorizer }, { ServiceName }) => authorizer.may('service:read', ServiceName),
-    narrow: async (caller, reply) => ({ ...reply, Services: await seenBy(caller, reply.Services, seesLink) }),
+    filterResponse: async (caller, reply) => ({
+      ...reply,
+      Services: await readableRows(caller, reply.Services, canReadGatewayService),
+    }),
   },
   'Internal.ServiceDump': {
-    narrow: async (caller, reply) => ({ ...reply, Nodes: await seenBy(caller, reply.Nodes, seesInstance) }),
+    filterResponse: async (caller, reply) => ({
+      ...reply,
+      Nodes: await readableRows(caller, reply.Nodes, canReadInstance),
+    }),
   },
   // A summary aggregates all instances and nodes. A caller that may not read all of them must request the individual
   // records.
   'Internal.Summary': {
     allows: ({ authorizer }) => authorizer.mayAll('service:read') && authorizer.mayAll('node:read'),
   },
-  'Internal.Copies': open,
+  'Internal.Copies': unguarded,
   'Internal.GatewayServiceDump': {
     allows: ({ authorizer }, { ServiceName }) => authorizer.may('service:read', ServiceName),
-    narrow: ({ authorizer }, reply) => ({
+    filterResponse: ({ authorizer }, reply) => ({
       ...reply,
       Dump: reply.Dump.filter(
         ({ Node, Service, GatewayService }) =>
@@ -358,7 +388,7 @@ export const guards: Guards = {
   'Operator.AutopilotGetConfiguration': operatorRead,
   'Operator.AutopilotSetConfiguration': operatorWrite,
   'Operator.ServerHealth': operatorRead,
-  'ConnectCA.Roots': open,
+  'ConnectCA.Roots': unguarded,
   'ConnectCA.ConfigurationGet': operatorWrite,
   'ConnectCA.ConfigurationSet': operatorWrite,
   'ConnectCA.Sign': {
@@ -371,18 +401,18 @@ export const guards: Guards = {
   },
   'DiscoveryChain.Get': { allows: ({ authorizer }, { Name }) => authorizer.may('service:read', Name) },
   'Internal.NodeInfo': {
-    narrow: narrowDump,
+    filterResponse: filterDump,
   },
   'Internal.NodeDump': {
-    narrow: narrowDump,
+    filterResponse: filterDump,
   },
   'Internal.EventFire': { allows: ({ authorizer }, { Name }) => authorizer.may('event:write', Name) },
-  'ACL.BootstrapTokens': open,
+  'ACL.BootstrapTokens': unguarded,
   'ACL.TokenRead': {
     // A caller that has a token's secret may read that token without any other permission.
-    isOpen: ({ TokenIDType }) => TokenIDType === 'secret',
+    isPublic: ({ TokenIDType }) => TokenIDType === 'secret',
     ...aclRead,
-    narrow: ({ authorizer }, reply) =>
+    filterResponse: ({ authorizer }, reply) =>
       reply.Token === null || authorizer.maySingle('acl:write')
         ? reply
         : { ...reply, Token: { ...reply.Token, SecretID: '<hidden>' }, Redacted: true },
@@ -407,18 +437,18 @@ export const guards: Guards = {
   'ACL.AuthMethodSet': aclWrite,
   'ACL.AuthMethodDelete': aclWrite,
   'ACL.AuthMethodList': aclRead,
-  'ACL.Login': open,
-  'ACL.Logout': open,
-  'ACL.Authorize': open,
-  'ACL.ReplicationStatus': open,
+  'ACL.Login': unguarded,
+  'ACL.Logout': unguarded,
+  'ACL.Authorize': unguarded,
+  'ACL.ReplicationStatus': unguarded,
   'ACL.Apply': aclWrite,
-  'ACL.Get': open,
+  'ACL.Get': unguarded,
   'ACL.List': aclWrite,
 };
 
 /** The methods that have no ACL check and accept unknown tokens. */
-export const openCalls: ReadonlySet<CallName> = new Set(
-  (Object.keys(guards) as CallName[]).filter((name) => guards[name] === open),
+export const unguardedCalls: ReadonlySet<CallName> = new Set(
+  (Object.keys(guards) as CallName[]).filter((name) => guards[name] === unguarded),
 );
 
 function mayWriteKey(authorizer: Authorizer, op: string, key: ByteString): boolean {
@@ -430,16 +460,13 @@ function mayListKeys({ authorizer, resolver }: Caller, prefix: ByteString): bool
 }
 
 /** Returns the map entries that satisfy the predicate, in their original order. */
-function* narrowingNames<T>(
-  all: ByName<T>,
-  sees: (entry: readonly [string, T]) => boolean,
-): Generator<void, ByName<T>> {
-  const seen = new Map<string, T>();
+function* filterMap<T>(all: ByName<T>, canRead: (entry: readonly [string, T]) => boolean): Generator<void, ByName<T>> {
+  const readable = new Map<string, T>();
   for (const entry of all) {
-    if (sees(entry)) seen.set(...entry);
+    if (canRead(entry)) readable.set(...entry);
     yield;
   }
-  return seen;
+  return readable;
 }
 
 function mayWriteConfigEntry(authorizer: Authorizer, entry: ConfigEntryBody): boolean {
@@ -485,7 +512,7 @@ function mayWriteOnNode({ authorizer, store }: Caller, right: 'node:write' | 'se
   return [node, store.node(node)?.Node ?? node].every((name) => authorizer.mayIgnoringCase(right, name));
 }
 
-function narrowTxn<R extends CallReply<'Txn.Apply'>>({ authorizer }: Caller, reply: R): R {
+function filterTxnResults<R extends CallReply<'Txn.Apply'>>({ authorizer }: Caller, reply: R): R {
   if (reply.Results === null) return reply;
-  return { ...reply, Results: reply.Results.filter(seesTxnResult(authorizer)) };
+  return { ...reply, Results: reply.Results.filter(canReadTxnResult(authorizer)) };
 }

@@ -107,27 +107,27 @@ function methodStub(method: ACLAuthMethod): ACLAuthMethodListStub {
   return { Name, Type, DisplayName, Description, CreateIndex, ModifyIndex };
 }
 
-async function validatedMethod(endpoint: AclEndpoint, wanted: ACLAuthMethod): Promise<ACLAuthMethod> {
+async function validatedMethod(endpoint: AclEndpoint, requested: ACLAuthMethod): Promise<ACLAuthMethod> {
   const { store } = endpoint;
-  requireName('Auth Method', wanted.Name);
-  const before = store.acl.authMethod(wanted.Name).result;
-  const method = { ...wanted, Type: wanted.Type || (before?.Type ?? '') };
+  requireName('Auth Method', requested.Name);
+  const before = store.acl.authMethod(requested.Name).result;
+  const method = { ...requested, Type: requested.Type || (before?.Type ?? '') };
   if (before !== null && method.Type !== before.Type) {
     throw new CallError('the Type field of an Auth Method is immutable');
   }
   if (!Object.hasOwn(validatorTypes, method.Type)) throw unknownType();
   const { MaxTokenTTL } = method;
-  const told = formatGoDuration(MaxTokenTTL);
+  const ttlText = formatGoDuration(MaxTokenTTL);
   if (MaxTokenTTL > tokenTtlNsMax) {
-    throw new CallError(`MaxTokenTTL ${told} cannot be more than ${formatGoDuration(tokenTtlNsMax)}`);
+    throw new CallError(`MaxTokenTTL ${ttlText} cannot be more than ${formatGoDuration(tokenTtlNsMax)}`);
   }
   if (MaxTokenTTL !== 0 && MaxTokenTTL < tokenTtlNsMin) {
-    throw new CallError(`MaxTokenTTL ${told} cannot be less than ${formatGoDuration(tokenTtlNsMin)}`);
+    throw new CallError(`MaxTokenTTL ${ttlText} cannot be less than ${formatGoDuration(tokenTtlNsMin)}`);
   }
   if (!['', 'local', 'global'].includes(method.TokenLocality)) {
     throw new CallError("Invalid Auth Method: TokenLocality should be one of 'local' or 'global'");
   }
-  if (method.TokenLocality === 'global' && !endpoint.primary.isHere) {
+  if (method.TokenLocality === 'global' && !endpoint.primary.isLocal) {
     throw new CallError("Invalid Auth Method: TokenLocality 'global' can only be used in the primary datacenter");
   }
   await validatorOf(endpoint, method).check();
@@ -179,13 +179,13 @@ export function bindingRuleHandlers(endpoint: AclEndpoint): Handlers<RuleCall> {
   };
 }
 
-function validatedRule(endpoint: AclEndpoint, wanted: ACLBindingRule): ACLBindingRule {
+function validatedRule(endpoint: AclEndpoint, requested: ACLBindingRule): ACLBindingRule {
   const { store, random } = endpoint;
-  let rule = { ...wanted, ID: wanted.ID || random.uuid() };
-  if (wanted.ID !== '') {
-    if (!isUuid(wanted.ID)) throw new CallError('Binding Rule ID invalid UUID');
-    const before = store.acl.bindingRule(wanted.ID).result;
-    if (before === null) throw new CallError(`cannot find binding rule ${wanted.ID}`);
+  let rule = { ...requested, ID: requested.ID || random.uuid() };
+  if (requested.ID !== '') {
+    if (!isUuid(requested.ID)) throw new CallError('Binding Rule ID invalid UUID');
+    const before = store.acl.bindingRule(requested.ID).result;
+    if (before === null) throw new CallError(`cannot find binding rule ${requested.ID}`);
     rule = { ...rule, AuthMethod: rule.AuthMethod || before.AuthMethod };
     if (before.AuthMethod !== rule.AuthMethod) {
       throw new CallError('the AuthMethod field of an Binding Rule is immutable');
@@ -274,7 +274,7 @@ export function loginHandlers(endpoint: AclEndpoint): Handlers<'ACL.Login' | 'AC
       if (token === undefined || resolver.isExpired(token)) throw tokenNotFound();
       if (token.AuthMethod === '') throw permissionDenied();
       // A global token comes from a login in the primary datacenter.
-      if (!token.Local && !primary.isHere) return await primary.call('ACL.Logout', request);
+      if (!token.Local && !primary.isLocal) return await primary.call('ACL.Logout', request);
       await log.propose({ type: 'ACLTokenDelete', request: { TokenIDs: [token.AccessorID] } });
       return true;
     },

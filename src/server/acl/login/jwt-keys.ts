@@ -21,7 +21,7 @@ const refetchMinMs = 5_000;
 const keysMax = 64;
 
 /** The dependencies for fetching keys. */
-export interface KeyFetching {
+export interface KeyFetchDeps {
   readonly clock: Clock;
   readonly http: HttpClient;
 }
@@ -36,32 +36,32 @@ export interface KeySource {
    * Returns the payload of a token (RFC 7515, compact form), or null if no trusted key has signed it.
    * @throws CallError
    */
-  verified(token: string, algorithms: readonly JwtAlgorithm[]): Promise<Uint8Array | null>;
+  verify(token: string, algorithms: readonly JwtAlgorithm[]): Promise<Uint8Array | null>;
 }
 
-export function keySource(origin: KeyOrigin, fetching: KeyFetching): KeySource {
+export function keySource(origin: KeyOrigin, deps: KeyFetchDeps): KeySource {
   if (origin.kind === 'keys') {
     return {
       check: () => Promise.resolve(),
-      verified: async (token, algorithms) => payloadOf(token, await namelessKeys(origin.keys), algorithms),
+      verify: async (token, algorithms) => payloadOf(token, await staticKeySet(origin.keys), algorithms),
     };
   }
-  const get = (url: string): Promise<string> => fetchText(url, origin.ca, fetching);
+  const get = (url: string): Promise<string> => fetchText(url, origin.ca, deps);
   const find = origin.kind === 'jwks' ? () => Promise.resolve(origin.url) : () => discover(origin.url, get);
-  const fetched = new FetchedKeys(fetching.clock, async () => fetchKeys(await find(), get));
+  const fetched = new KeySetCache(deps.clock, async () => fetchKeys(await find(), get));
   return {
     check: async () => {
-      if (origin.kind === 'jwks') await named('JWKSURL', () => fetchKeys(origin.url, get));
-      else await named('OIDCDiscoveryURL', () => discover(origin.url, get));
+      if (origin.kind === 'jwks') await checkSetting('JWKSURL', () => fetchKeys(origin.url, get));
+      else await checkSetting('OIDCDiscoveryURL', () => discover(origin.url, get));
     },
-    verified: async (token, algorithms) =>
+    verify: async (token, algorithms) =>
       (await payloadOf(token, await fetched.get(false), algorithms)) ??
       (await payloadOf(token, await fetched.get(true), algorithms)),
   };
 }
 
 /** Builds a key set that ignores the token's key ID, because configured keys have no IDs. */
-async function namelessKeys(keys: readonly KeyObject[]): Promise<CompactVerifyGetKey> {
+async function staticKeySet(keys: readonly KeyObject[]): Promise<CompactVerifyGetKey> {
   const { createLocalJWKSet } = await import('jose');
   const set = createLocalJWKSet({ keys: keys.map((key) => key.export({ format: 'jwk' }) as JWK) });
   return ({ alg }) => set({ alg });
@@ -92,7 +92,7 @@ async function payloadOf(
   }
 }
 
-async function named<T>(setting: string, work: () => Promise<T>): Promise<T> {
+async function checkSetting<T>(setting: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -101,13 +101,13 @@ async function named<T>(setting: string, work: () => Promise<T>): Promise<T> {
   }
 }
 
-class FetchedKeys {
+class KeySetCache {
   readonly #clock: Clock;
   readonly #fetch: () => Promise<CompactVerifyGetKey>;
   #keys: CompactVerifyGetKey | null = null;
   #fetchedMs = 0;
   /** The fetch in flight, which concurrent callers share. */
-  #underWay: Promise<CompactVerifyGetKey> | null = null;
+  #inFlight: Promise<CompactVerifyGetKey> | null = null;
 
   constructor(clock: Clock, fetch: () => Promise<CompactVerifyGetKey>) {
     this.#clock = clock;
@@ -117,16 +117,16 @@ class FetchedKeys {
   get(refetch: boolean): Promise<CompactVerifyGetKey> {
     const ageMs = this.#clock.monotonicMs() - this.#fetchedMs;
     if (this.#keys !== null && ageMs < (refetch ? refetchMinMs : keysMaxAgeMs)) return Promise.resolve(this.#keys);
-    this.#underWay ??= this.#fetch()
+    this.#inFlight ??= this.#fetch()
       .then((keys) => {
         this.#keys = keys;
         this.#fetchedMs = this.#clock.monotonicMs();
         return keys;
       })
       .finally(() => {
-        this.#underWay = null;
+        this.#inFlight = null;
       });
-    return this.#underWay;
+    return this.#inFlight;
   }
 }
 
@@ -139,7 +139,7 @@ async function fetchKeys(url: string, get: (url: string) => Promise<string>): Pr
       throw new CallError(`fetching keys oidc: get keys failed: ${error.message} ${error.body}`);
     throw new CallError(`fetching keys oidc: get keys failed ${(error as Error).message}`, { cause: error });
   }
-  const { keys } = parsed(text, 'fetching keys oidc: failed to decode keys');
+  const { keys } = parseJsonObject(text, 'fetching keys oidc: failed to decode keys');
   const given = (Array.isArray(keys) ? (keys as unknown[]) : []).filter(
     (key) => typeof key === 'object' && key !== null && !Array.isArray(key),
   );
@@ -156,12 +156,12 @@ async function discover(issuer: string, get: (url: string) => Promise<string>): 
     if (error instanceof StatusError) throw new CallError(`${error.message}: ${error.body}`);
     throw new CallError((error as Error).message, { cause: error });
   }
-  const found = parsed(text, 'oidc: failed to decode provider discovery object');
+  const found = parseJsonObject(text, 'oidc: failed to decode provider discovery object');
   if (found['issuer'] !== issuer) {
-    const told = typeof found['issuer'] === 'string' ? found['issuer'] : '';
+    const actualIssuer = typeof found['issuer'] === 'string' ? found['issuer'] : '';
     throw new CallError(
       `oidc: issuer did not match the issuer returned by provider, ` +
-        `expected ${JSON.stringify(issuer)} got ${JSON.stringify(told)}`,
+        `expected ${JSON.stringify(issuer)} got ${JSON.stringify(actualIssuer)}`,
     );
   }
   return typeof found['jwks_uri'] === 'string' ? found['jwks_uri'] : '';
@@ -177,15 +177,21 @@ class StatusError extends Error {
   }
 }
 
-async function fetchText(url: string, ca: string, { clock, http }: KeyFetching): Promise<string> {
+async function fetchText(url: string, ca: string, { clock, http }: KeyFetchDeps): Promise<string> {
   const scheme = /^([a-z][a-z\d+.-]*):/i.exec(url)?.[1]?.toLowerCase() ?? '';
-  const failed = (why: string): Error => new Error(`Get ${JSON.stringify(url)}: ${why}`);
+  const failed = (reason: string): Error => new Error(`Get ${JSON.stringify(url)}: ${reason}`);
   if (scheme !== 'http' && scheme !== 'https') throw failed(`unsupported protocol scheme ${JSON.stringify(scheme)}`);
   if (!URL.canParse(url)) throw failed('invalid URL');
-  const limit = new AbortController();
-  const timer = clock.after(fetchTimeoutMs, () => limit.abort(new Error('context deadline exceeded')));
+  const abortController = new AbortController();
+  const timer = clock.after(fetchTimeoutMs, () => abortController.abort(new Error('context deadline exceeded')));
   try {
-    const request = { method: 'GET', url, headers: {}, signal: limit.signal, ...(ca === '' ? {} : { ca }) } as const;
+    const request = {
+      method: 'GET',
+      url,
+      headers: {},
+      signal: abortController.signal,
+      ...(ca === '' ? {} : { ca }),
+    } as const;
     const { status, statusText, body } = await http(request).catch((error: unknown) => {
       throw failed((error as Error).message);
     });
@@ -196,7 +202,7 @@ async function fetchText(url: string, ca: string, { clock, http }: KeyFetching):
   }
 }
 
-function parsed(text: string, problem: string): Readonly<Record<string, unknown>> {
+function parseJsonObject(text: string, problem: string): Readonly<Record<string, unknown>> {
   try {
     const value = parseGoJson(Buffer.from(text));
     if (typeof value === 'object' && value !== null) return value as Readonly<Record<string, unknown>>;

@@ -72,7 +72,7 @@ type Name = (typeof names)[number];
 
 /** @throws CallError if the configuration is invalid. */
 export function readJwtSettings(config: Readonly<Record<string, unknown>> | null): JwtSettings {
-  const reader = new Reader(config ?? {});
+  const reader = new ConfigReader(config ?? {});
   const pems = reader.strings('JWTValidationPubKeys');
   const settings = {
     jwksUrl: reader.string('JWKSURL'),
@@ -107,10 +107,10 @@ export function readJwtSettings(config: Readonly<Record<string, unknown>> | null
     if (known === undefined) throw invalidMethod(`Invalid supported algorithm: ${name}`);
     return known;
   });
-  requireOneNameEach('ClaimMappings', rest.claims);
-  requireOneNameEach('ListClaimMappings', rest.listClaims);
-  requireAuthority('JWKSCACert', jwksCa);
-  requireAuthority('OIDCDiscoveryCACert', oidcCa);
+  requireUniqueTargets('ClaimMappings', rest.claims);
+  requireUniqueTargets('ListClaimMappings', rest.listClaims);
+  requireValidCa('JWKSCACert', jwksCa);
+  requireValidCa('OIDCDiscoveryCACert', oidcCa);
   const origin: KeyOrigin =
     jwksUrl !== ''
       ? { kind: 'jwks', url: jwksUrl, ca: jwksCa }
@@ -120,11 +120,11 @@ export function readJwtSettings(config: Readonly<Record<string, unknown>> | null
   return { ...rest, origin, algorithms };
 }
 
-export function invalidMethod(what: string): CallError {
-  return new CallError(`Invalid Auth Method: ${what}`);
+export function invalidMethod(reason: string): CallError {
+  return new CallError(`Invalid Auth Method: ${reason}`);
 }
 
-class Reader {
+class ConfigReader {
   readonly #given: ReadonlyMap<string, unknown>;
   readonly #problems: string[] = [];
 
@@ -193,14 +193,14 @@ class Reader {
   }
 }
 
-function requireOneNameEach(setting: Name, mappings: Readonly<Record<string, string>>): void {
+function requireUniqueTargets(setting: Name, mappings: Readonly<Record<string, string>>): void {
   const targets = Object.values(mappings);
-  const twice = targets.find((target, i) => targets.indexOf(target) < i);
-  if (twice !== undefined)
-    throw invalidMethod(`${setting} contains multiple mappings for key ${JSON.stringify(twice)}`);
+  const duplicate = targets.find((target, i) => targets.indexOf(target) < i);
+  if (duplicate !== undefined)
+    throw invalidMethod(`${setting} contains multiple mappings for key ${JSON.stringify(duplicate)}`);
 }
 
-function requireAuthority(setting: Name, pem: string): void {
+function requireValidCa(setting: Name, pem: string): void {
   if (pem === '') return;
   try {
     void new X509Certificate(pem);
@@ -210,8 +210,8 @@ function requireAuthority(setting: Name, pem: string): void {
 }
 
 function publicKey(pem: string, position: number): KeyObject {
-  const refuse = (why: string): CallError =>
-    invalidMethod(`error parsing public key JWTValidationPubKeys[${position}]: ${why}`);
+  const keyError = (reason: string): CallError =>
+    invalidMethod(`error parsing public key JWTValidationPubKeys[${position}]: ${reason}`);
   let key: KeyObject | undefined;
   try {
     key = createPublicKey(pem);
@@ -219,9 +219,9 @@ function publicKey(pem: string, position: number): KeyObject {
     // The error is reported below.
   }
   if (key === undefined || !['rsa', 'ec', 'ed25519'].includes(key.asymmetricKeyType ?? '')) {
-    throw refuse('data does not contain any valid RSA, ECDSA, or ED25519 public keys');
+    throw keyError('data does not contain any valid RSA, ECDSA, or ED25519 public keys');
   }
   const bits = key.asymmetricKeyDetails?.modulusLength ?? rsaBitsMin;
-  if (bits < rsaBitsMin) throw refuse(`an RSA key needs at least ${rsaBitsMin} bits, this one has ${bits}`);
+  if (bits < rsaBitsMin) throw keyError(`an RSA key needs at least ${rsaBitsMin} bits, this one has ${bits}`);
   return key;
 }

@@ -6,7 +6,7 @@
  */
 import { CallError } from '../../../model/index.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
-import { type KeyFetching, type KeySource, keySource } from './jwt-keys.ts';
+import { type KeyFetchDeps, type KeySource, keySource } from './jwt-keys.ts';
 import { type JwtAlgorithm, jwtAlgorithmNames, type JwtSettings, readJwtSettings } from './jwt-settings.ts';
 import { type Claims, claimsOf, parseSignedToken } from './signed-token.ts';
 
@@ -16,9 +16,9 @@ const providerNotBeforeLeewaySeconds = 60;
 const providerAlgorithms: readonly JwtAlgorithm[] = ['RS256'];
 
 /** @throws CallError if the configuration is invalid. */
-export function jwtValidator(config: Readonly<Record<string, unknown>> | null, fetching: KeyFetching): Validator {
+export function jwtValidator(config: Readonly<Record<string, unknown>> | null, deps: KeyFetchDeps): Validator {
   const settings = readJwtSettings(config);
-  const source = keySource(settings.origin, fetching);
+  const source = keySource(settings.origin, deps);
   return {
     fields: { value: 'string-map', list: 'strings-map' },
     variables: Object.values(settings.claims).map(variable),
@@ -40,7 +40,7 @@ async function verifiedClaims(
   if (bearer === '') throw new CallError('missing jwt');
   const { origin } = settings;
   const algorithms = settings.algorithms.length > 0 ? settings.algorithms : jwtAlgorithmNames;
-  const signedClaims = async (): Promise<Claims | null> => claimsOf(await source.verified(bearer, algorithms));
+  const signedClaims = async (): Promise<Claims | null> => claimsOf(await source.verify(bearer, algorithms));
   switch (origin.kind) {
     case 'keys': {
       parseSignedToken(bearer, 'error parsing token: ');
@@ -67,34 +67,36 @@ async function verifiedByProvider(
   provider: string,
   nowSeconds: number,
 ): Promise<Claims> {
-  const refuse = (what: string): CallError => new CallError(`error validating signature: ${what}`);
+  const validationError = (reason: string): CallError => new CallError(`error validating signature: ${reason}`);
   const token = parseSignedToken(bearer, 'error validating signature: oidc: malformed jwt: ');
   const claims = token.claims ?? {};
   const issuer = typeof claims['iss'] === 'string' ? claims['iss'] : '';
   if (issuer !== provider) {
-    throw refuse(
+    throw validationError(
       `oidc: id token issued by a different provider, expected ${JSON.stringify(provider)} got ${JSON.stringify(issuer)}`,
     );
   }
   const expires = typeof claims['exp'] === 'number' ? claims['exp'] : undefined;
   if (expires === undefined || expires < nowSeconds) {
-    throw refuse(`oidc: token is expired (Token Expiry: ${goTime(expires)})`);
+    throw validationError(`oidc: token is expired (Token Expiry: ${goTime(expires)})`);
   }
   const notBefore = claims['nbf'];
   if (typeof notBefore === 'number' && nowSeconds + providerNotBeforeLeewaySeconds < notBefore) {
-    throw refuse(`oidc: current time ${goTime(nowSeconds)} before the nbf (not before) time: ${goTime(notBefore)}`);
+    throw validationError(
+      `oidc: current time ${goTime(nowSeconds)} before the nbf (not before) time: ${goTime(notBefore)}`,
+    );
   }
   const allowed = settings.algorithms.length > 0 ? settings.algorithms : providerAlgorithms;
   const algorithm = typeof token.header['alg'] === 'string' ? token.header['alg'] : '';
   if (!(allowed as readonly string[]).includes(algorithm)) {
-    throw refuse(
+    throw validationError(
       `oidc: id token signed with unsupported algorithm, ` +
         `expected [${allowed.map((name) => JSON.stringify(name)).join(' ')}] got ${JSON.stringify(algorithm)}`,
     );
   }
-  const signed = claimsOf(await source.verified(bearer, allowed));
+  const signed = claimsOf(await source.verify(bearer, allowed));
   if (signed !== null) return signed;
-  throw refuse('failed to verify signature: failed to verify id token signature');
+  throw validationError('failed to verify signature: failed to verify id token signature');
 }
 
 function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number): void {
@@ -107,24 +109,25 @@ function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number):
   }
   if (expires === 0) expires = Math.max(issuedAt, notBefore) + settings.expirationLeewaySeconds;
   if (notBefore === 0) notBefore = issuedAt === 0 ? expires - settings.notBeforeLeewaySeconds : issuedAt;
-  const refuse = (what: string): CallError => new CallError(`error validating claims: ${what}`);
-  const invalid = (what: string): CallError => refuse(`square/go-jose/jwt: validation failed, ${what}`);
+  const validationError = (reason: string): CallError => new CallError(`error validating claims: ${reason}`);
+  const invalid = (reason: string): CallError => validationError(`square/go-jose/jwt: validation failed, ${reason}`);
   const { issuer, audiences, skewSeconds } = settings;
   if (issuer !== '' && claims['iss'] !== issuer) throw invalid('invalid issuer claim (iss)');
   if (nowSeconds + skewSeconds < notBefore) throw invalid('token not valid yet (nbf)');
   if (nowSeconds - skewSeconds > expires) throw invalid('token is expired (exp)');
   // The typo "validation field" is in Consul's message too.
   if (nowSeconds + skewSeconds < issuedAt) {
-    throw refuse('square/go-jose/jwt: validation field, token issued in the future (iat)');
+    throw validationError('square/go-jose/jwt: validation field, token issued in the future (iat)');
   }
   const audience = claims['aud'];
-  const told: readonly unknown[] = audience === undefined ? [] : Array.isArray(audience) ? audience : [audience];
+  const tokenAudiences: readonly unknown[] =
+    audience === undefined ? [] : Array.isArray(audience) ? audience : [audience];
   // OpenID providers set the audience to the requesting client, which is accepted if no audiences are bound.
-  if (audiences.length === 0 && told.length > 0 && settings.origin.kind !== 'oidc') {
-    throw refuse('audience claim found in JWT but no audiences are bound');
+  if (audiences.length === 0 && tokenAudiences.length > 0 && settings.origin.kind !== 'oidc') {
+    throw validationError('audience claim found in JWT but no audiences are bound');
   }
-  if (audiences.length > 0 && !audiences.some((bound) => told.includes(bound))) {
-    throw refuse('aud claim does not match any bound audience');
+  if (audiences.length > 0 && !audiences.some((bound) => tokenAudiences.includes(bound))) {
+    throw validationError('aud claim does not match any bound audience');
   }
 }
 
@@ -133,17 +136,17 @@ function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number):
  * empty.
  */
 function identityOf(settings: JwtSettings, claims: Claims): Identity {
-  const taken = <T>(mappings: Readonly<Record<string, string>>, read: (source: string, value: unknown) => T) =>
+  const mapClaims = <T>(mappings: Readonly<Record<string, string>>, read: (source: string, value: unknown) => T) =>
     Object.entries(mappings).flatMap(([source, target]): readonly [name: string, value: T][] => {
       const value = claimOf(claims, source);
       return value === undefined || value === null ? [] : [[target, read(source, value)]];
     });
-  const values = taken(settings.claims, (source, value) => {
+  const values = mapClaims(settings.claims, (source, value) => {
     const text = scalarText(value);
     if (text !== undefined) return text;
     throw new CallError(`error converting claim '${source}' to string from unknown type ${goType(value)}`);
   });
-  const lists = taken<readonly string[]>(settings.listClaims, (source, value) =>
+  const lists = mapClaims<readonly string[]>(settings.listClaims, (source, value) =>
     (Array.isArray(value) ? (value as unknown[]) : [value]).flatMap((item) => {
       const text = scalarText(item);
       // Empty strings are dropped, because they would satisfy the selector `is not empty`.
@@ -154,10 +157,10 @@ function identityOf(settings: JwtSettings, claims: Claims): Identity {
       );
     }),
   );
-  const nothing = Object.values(settings.claims).map((name): [name: string, value: string] => [name, '']);
+  const emptyValues = Object.values(settings.claims).map((name): [name: string, value: string] => [name, '']);
   return {
     selectable: { value: Object.fromEntries(values), list: Object.fromEntries(lists) },
-    variables: Object.fromEntries([...nothing, ...values].map(([name, value]) => [variable(name), value])),
+    variables: Object.fromEntries([...emptyValues, ...values].map(([name, value]) => [variable(name), value])),
   };
 }
 

@@ -12,7 +12,7 @@ import { invalidMethod } from './jwt-settings.ts';
 import { parseSignedToken } from './signed-token.ts';
 
 /** The timeout of a request to the Kubernetes API, in ms. */
-const answerTimeoutMs = 10_000;
+const requestTimeoutMs = 10_000;
 /** The service account annotation that overrides the account's name. */
 const nameAnnotation = 'consul.hashicorp.com/service-name';
 const settingNames = ['Host', 'CACert', 'ServiceAccountJWT'] as const;
@@ -28,7 +28,7 @@ interface KubernetesSettings {
 /** @throws CallError if the configuration is invalid. */
 export function kubernetesValidator(
   config: Readonly<Record<string, unknown>> | null,
-  parts: { readonly clock: Clock; readonly http: HttpClient },
+  deps: { readonly clock: Clock; readonly http: HttpClient },
 ): Validator {
   const settings = readSettings(config ?? {});
   return {
@@ -37,8 +37,8 @@ export function kubernetesValidator(
     check: () => Promise.resolve(),
     validate: async (bearer) => {
       parseSignedToken(bearer, 'failed to parse and validate JWT: ');
-      const account = await reviewed(settings, parts, bearer);
-      return identityOf({ ...account, name: await annotatedName(settings, parts, account) });
+      const account = await reviewToken(settings, deps, bearer);
+      return identityOf({ ...account, name: await annotatedName(settings, deps, account) });
     },
   };
 }
@@ -93,15 +93,15 @@ type Document = Readonly<Record<string, unknown>>;
  * Returns the token's service account, using a `TokenReview`.
  * @throws CallError
  */
-async function reviewed(
+async function reviewToken(
   settings: KubernetesSettings,
-  parts: { readonly clock: Clock; readonly http: HttpClient },
+  deps: { readonly clock: Clock; readonly http: HttpClient },
   token: string,
 ): Promise<Account> {
   const review = { kind: 'TokenReview', apiVersion: 'authentication.k8s.io/v1', spec: { token } };
-  const answer = await ask(settings, parts, 'POST', '/apis/authentication.k8s.io/v1/tokenreviews', review);
-  const status = objectOf(answer['status']);
-  const failed = (why: string): CallError => new CallError(`lookup failed: ${why}`);
+  const response = await callApi(settings, deps, 'POST', '/apis/authentication.k8s.io/v1/tokenreviews', review);
+  const status = objectOf(response['status']);
+  const failed = (reason: string): CallError => new CallError(`lookup failed: ${reason}`);
   const error = textOf(status['error']);
   if (error !== '') throw failed(error);
   if (status['authenticated'] !== true) throw failed('service account jwt not valid');
@@ -116,12 +116,12 @@ async function reviewed(
 /** @throws CallError */
 async function annotatedName(
   settings: KubernetesSettings,
-  parts: { readonly clock: Clock; readonly http: HttpClient },
+  deps: { readonly clock: Clock; readonly http: HttpClient },
   { namespace, name }: Account,
 ): Promise<string> {
   const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/serviceaccounts/${encodeURIComponent(name)}`;
   try {
-    const { metadata } = await ask(settings, parts, 'GET', path);
+    const { metadata } = await callApi(settings, deps, 'GET', path);
     return textOf(objectOf(objectOf(metadata)['annotations'])[nameAnnotation]) || name;
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
@@ -130,18 +130,18 @@ async function annotatedName(
 }
 
 /** @throws CallError with the API's error message, if the response has one. */
-async function ask(
+async function callApi(
   { host, ca, token }: KubernetesSettings,
   { clock, http }: { readonly clock: Clock; readonly http: HttpClient },
   method: 'GET' | 'POST',
   path: string,
   body?: object,
 ): Promise<Document> {
-  const limit = new AbortController();
-  const timer = clock.after(answerTimeoutMs, () => limit.abort(new Error('context deadline exceeded')));
+  const abortController = new AbortController();
+  const timer = clock.after(requestTimeoutMs, () => abortController.abort(new Error('context deadline exceeded')));
   const url = `${host}${path}`;
   try {
-    const { status, ...answer } = await http({
+    const { status, ...response } = await http({
       method,
       url,
       headers: {
@@ -151,20 +151,20 @@ async function ask(
       },
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       ca,
-      signal: limit.signal,
+      signal: abortController.signal,
     }).catch((error: unknown) => {
       const verb = method === 'GET' ? 'Get' : 'Post';
       throw new CallError(`${verb} ${JSON.stringify(url)}: ${(error as Error).message}`, { cause: error });
     });
-    const document = parsed(answer.body);
+    const document = parseDocument(response.body);
     if (status >= 200 && status <= 299) return document;
-    throw new CallError(textOf(document['message']) || `the API answered ${status} ${answer.statusText}`);
+    throw new CallError(textOf(document['message']) || `the API answered ${status} ${response.statusText}`);
   } finally {
     timer.cancel();
   }
 }
 
-function parsed(text: string): Document {
+function parseDocument(text: string): Document {
   try {
     return objectOf(parseGoJson(Buffer.from(text)));
   } catch (error) {

@@ -18,19 +18,19 @@ export interface SignedToken {
 }
 
 /**
- * @param before the prefix for error messages.
+ * @param errorPrefix the prefix for error messages.
  * @throws CallError
  */
-export function parseSignedToken(bearer: string, before: string): SignedToken {
+export function parseSignedToken(bearer: string, errorPrefix: string): SignedToken {
   const parts = bearer.length > bearerMax ? [] : bearer.split('.');
   if (parts.length !== 3) {
-    throw new CallError(`${before}square/go-jose: compact JWS format must have three parts`);
+    throw new CallError(`${errorPrefix}square/go-jose: compact JWS format must have three parts`);
   }
   const [head = '', body = '', signature = ''] = parts;
   const bytes = (part: string): Uint8Array => {
-    const odd = part.search(/[^\w-]/);
-    const end = odd >= 0 ? odd : part.length % 4 === 1 ? part.length - 1 : -1;
-    if (end >= 0) throw new CallError(`${before}illegal base64 data at input byte ${end}`);
+    const invalidAt = part.search(/[^\w-]/);
+    const end = invalidAt >= 0 ? invalidAt : part.length % 4 === 1 ? part.length - 1 : -1;
+    if (end >= 0) throw new CallError(`${errorPrefix}illegal base64 data at input byte ${end}`);
     return Buffer.from(part, 'base64url');
   };
   let header: unknown;
@@ -39,7 +39,7 @@ export function parseSignedToken(bearer: string, before: string): SignedToken {
     header = given.length === 0 ? {} : parseGoJson(given);
   } catch (error) {
     if (!(error instanceof GoJsonError)) throw error;
-    throw new CallError(`${before}${error.message}`);
+    throw new CallError(`${errorPrefix}${error.message}`);
   }
   const claims = bytes(body);
   bytes(signature);

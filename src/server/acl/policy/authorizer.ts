@@ -1,9 +1,9 @@
-import { selecting } from '../../../interfaces/index.ts';
 /**
  * Decides whether an action is allowed, based on the rules of all policies of a token. An exact match takes precedence,
  * then the longest prefix, then the default policy. If policies conflict on the same name or prefix, the order of
  * precedence is deny, write, list, read.
  */
+import { filterSliced } from '../../../interfaces/index.ts';
 import type { ByteString } from '../../../lib/index.ts';
 import type { Access, NamedResource, PolicyRules, SingleResource } from './rules.ts';
 
@@ -24,14 +24,14 @@ function stronger<T extends Access | undefined>(a: T, b: T): T {
 }
 
 /** Returns whether the granted access level includes the requested level. */
-function includes(given: Access, wanted: Access): boolean {
-  switch (wanted) {
+function includes(granted: Access, requested: Access): boolean {
+  switch (requested) {
     case 'write':
-      return given === 'write';
+      return granted === 'write';
     case 'list':
-      return given === 'list' || given === 'write';
+      return granted === 'list' || granted === 'write';
     case 'read':
-      return given !== 'deny';
+      return granted !== 'deny';
     case 'deny':
       return true;
   }
@@ -87,7 +87,7 @@ export class Authorizer {
   readonly #singles: Partial<Record<SingleResource, Access>> = {};
   readonly #default: boolean;
   /** Caches this authorizer's filtered lists, keyed by the unfiltered list (see {@link keeping}). */
-  readonly #kept = new WeakMap<readonly unknown[], readonly unknown[]>();
+  readonly #filterCache = new WeakMap<readonly unknown[], readonly unknown[]>();
 
   constructor(policies: readonly PolicyRules[], defaultPolicy: DefaultPolicy) {
     this.#default = defaultPolicy === 'allow';
@@ -106,10 +106,10 @@ export class Authorizer {
         this.#singles[resource] = stronger<Access>(this.#singles[resource] ?? access, access);
       }
     }
-    for (const [key, { given, access }] of intentions) {
+    for (const [key, { given: granted, access }] of intentions) {
       const kind = this.#rulesOf('intention');
       const map = key.startsWith('exact:') ? kind.exact : kind.prefixes;
-      map.set(key.slice(key.indexOf(':') + 1), given ?? (access === 'deny' ? 'deny' : 'read'));
+      map.set(key.slice(key.indexOf(':') + 1), granted ?? (access === 'deny' ? 'deny' : 'read'));
     }
     for (const rules of this.#kinds.values()) rules.seal();
   }
@@ -124,11 +124,11 @@ export class Authorizer {
   may(right: NameRight, name: string): boolean {
     const colon = right.indexOf(':');
     const kind = right.slice(0, colon) as RuleKind;
-    const wanted = right.slice(colon + 1) as Access;
+    const requested = right.slice(colon + 1) as Access;
     const rules = this.#kinds.get(kind);
-    if (kind === 'intention' && name === '*') return this.#mayWildcard(rules, wanted);
-    const given = rules?.find(name);
-    return given === undefined ? this.#default : includes(given, wanted);
+    if (kind === 'intention' && name === '*') return this.#mayWildcard(rules, requested);
+    const granted = rules?.find(name);
+    return granted === undefined ? this.#default : includes(granted, requested);
   }
 
   /**
@@ -137,19 +137,19 @@ export class Authorizer {
    */
   mayIgnoringCase(right: `${'node' | 'service' | 'session'}:${'read' | 'write'}`, name: string): boolean {
     if (!this.may(right, name)) return false;
-    const [kind, wanted] = right.split(':') as [RuleKind, Access];
-    const given = this.#kinds.get(kind)?.lowerCased.find(name.toLowerCase());
-    return given === undefined || includes(given, wanted);
+    const [kind, requested] = right.split(':') as [RuleKind, Access];
+    const granted = this.#kinds.get(kind)?.lowerCased.find(name.toLowerCase());
+    return granted === undefined || includes(granted, requested);
   }
 
   /** Reading a wildcard intention requires the permission on any service. Writing one requires it on all services. */
-  #mayWildcard(rules: NameRules | undefined, wanted: Access): boolean {
+  #mayWildcard(rules: NameRules | undefined, requested: Access): boolean {
     const all = rules === undefined ? [] : [...rules.exact.values(), ...rules.prefixes.values()];
-    if (wanted === 'read') {
-      if (all.some((access) => includes(access, wanted))) return true;
+    if (requested === 'read') {
+      if (all.some((access) => includes(access, requested))) return true;
       return this.#default && rules?.prefixes.get('') === undefined;
     }
-    if (!all.every((access) => includes(access, wanted))) return false;
+    if (!all.every((access) => includes(access, requested))) return false;
     return this.#default || rules?.prefixes.get('') !== undefined;
   }
 
@@ -157,9 +157,9 @@ export class Authorizer {
   maySingle(right: SingleRight): boolean {
     const colon = right.indexOf(':');
     const resource = right.slice(0, colon) as SingleResource;
-    const given = this.#singles[resource];
-    if (given === undefined) return this.#default && resource !== 'acl';
-    return includes(given, right.slice(colon + 1) as Access);
+    const granted = this.#singles[resource];
+    if (granted === undefined) return this.#default && resource !== 'acl';
+    return includes(granted, right.slice(colon + 1) as Access);
   }
 
   /** Returns whether every key under the prefix is writable, which a recursive delete requires. */
@@ -176,11 +176,11 @@ export class Authorizer {
   /** Returns whether `right` is granted on every name. */
   mayAll(right: NameRight): boolean {
     const colon = right.indexOf(':');
-    const wanted = right.slice(colon + 1) as Access;
+    const requested = right.slice(colon + 1) as Access;
     const rules = this.#kinds.get(right.slice(0, colon) as RuleKind);
     if (rules === undefined) return this.#default;
     const all = [...rules.exact.values(), ...rules.prefixes.values()];
-    return (this.#default || rules.prefixes.has('')) && all.every((access) => includes(access, wanted));
+    return (this.#default || rules.prefixes.has('')) && all.every((access) => includes(access, requested));
   }
 
   /** Returns whether `right` is granted on at least one name. */
@@ -189,8 +189,8 @@ export class Authorizer {
     const colon = right.indexOf(':');
     const rules = this.#kinds.get(right.slice(0, colon) as RuleKind);
     if (rules === undefined) return false;
-    const wanted = right.slice(colon + 1) as Access;
-    return [...rules.exact.values(), ...rules.prefixes.values()].some((access) => includes(access, wanted));
+    const requested = right.slice(colon + 1) as Access;
+    return [...rules.exact.values(), ...rules.prefixes.values()].some((access) => includes(access, requested));
   }
 
   /**
@@ -199,11 +199,11 @@ export class Authorizer {
    * always be passed with the same predicate. Yields after each row.
    */
   *keeping<T>(rows: readonly T[], visible: (row: T) => boolean): Generator<void, readonly T[]> {
-    const known = this.#kept.get(rows);
-    if (known !== undefined) return known as readonly T[];
-    const kept = yield* selecting(rows, visible);
-    const result = kept.length === rows.length ? rows : kept;
-    this.#kept.set(rows, result);
+    const cached = this.#filterCache.get(rows);
+    if (cached !== undefined) return cached as readonly T[];
+    const filtered = yield* filterSliced(rows, visible);
+    const result = filtered.length === rows.length ? rows : filtered;
+    this.#filterCache.set(rows, result);
     return result;
   }
 }

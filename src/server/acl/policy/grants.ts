@@ -22,7 +22,7 @@ import { templatedRules } from './templated-policies.ts';
 const authorizersMax = 1024;
 
 /** Looks up policies and roles. A deleted policy or role grants nothing. */
-export interface Grants {
+export interface GrantLookup {
   policy(id: string): ACLPolicy | null | undefined;
   role(id: string): ACLRole | null | undefined;
 }
@@ -33,7 +33,7 @@ export function policyIdsOf({ Policies, Type }: Pick<ACLToken, 'Policies' | 'Typ
   return Type === 'management' ? [...ids, globalManagementPolicyId] : ids;
 }
 
-export class Authorizers {
+export class AuthorizerCache {
   readonly #datacenter: string;
   readonly #defaultPolicy: DefaultPolicy;
   readonly #authorizers = new Map<string, Authorizer>();
@@ -50,18 +50,18 @@ export class Authorizers {
     this.#defaultPolicy = defaultPolicy;
   }
 
-  of(token: ACLToken, grants: Grants): Authorizer {
+  of(token: ACLToken, grants: GrantLookup): Authorizer {
     const policies = new Map<string, ACLPolicy>();
     const services = new Map<string, ACLServiceIdentity>();
     const nodes = new Map<string, ACLNodeIdentity>();
     const addPolicy = (id: string): void => {
       const policy = grants.policy(id) ?? undefined;
-      if (policy !== undefined && this.#holdsHere(policy.Datacenters)) policies.set(policy.ID, policy);
+      if (policy !== undefined && this.#appliesLocally(policy.Datacenters)) policies.set(policy.ID, policy);
     };
     const templated = new Map<string, ACLTemplatedPolicy>();
     const add = ({ ServiceIdentities, NodeIdentities, TemplatedPolicies }: ACLGrants): void => {
       for (const identity of ServiceIdentities ?? []) {
-        if (this.#holdsHere(identity.Datacenters)) services.set(identity.ServiceName, identity);
+        if (this.#appliesLocally(identity.Datacenters)) services.set(identity.ServiceName, identity);
       }
       for (const identity of NodeIdentities ?? []) {
         if (identity.Datacenter === this.#datacenter) nodes.set(identity.NodeName, identity);
@@ -69,7 +69,7 @@ export class Authorizers {
       for (const policy of TemplatedPolicies ?? []) {
         const { TemplateID, TemplateName, TemplateVariables, Datacenters } = policy;
         const key = JSON.stringify([TemplateID, TemplateName, TemplateVariables?.Name ?? '']);
-        if (this.#holdsHere(Datacenters)) templated.set(key, policy);
+        if (this.#appliesLocally(Datacenters)) templated.set(key, policy);
       }
     };
     add(token);
@@ -88,8 +88,8 @@ export class Authorizers {
       [...templated.keys()],
       token.Rules,
     ]);
-    const known = this.#authorizers.get(key);
-    if (known !== undefined) return known;
+    const cached = this.#authorizers.get(key);
+    if (cached !== undefined) return cached;
     const rules = [
       ...[...policies.values()].map(({ Rules, Syntax }) => parseStoredRules(Rules, Syntax)),
       ...[...services.keys()].map(serviceIdentityRules),
@@ -107,7 +107,7 @@ export class Authorizers {
     return authorizer;
   }
 
-  #holdsHere(datacenters: readonly string[] | null): boolean {
+  #appliesLocally(datacenters: readonly string[] | null): boolean {
     return datacenters === null || datacenters.length === 0 || datacenters.includes(this.#datacenter);
   }
 }

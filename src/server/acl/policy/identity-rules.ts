@@ -8,9 +8,9 @@ export const rules = (names: readonly NameRule[], singles: PolicyRules['singles'
   names,
   singles,
 });
-export const all = (access: NameRule['access'], ...resources: readonly Resource[]): readonly NameRule[] =>
+export const wildcardRules = (access: NameRule['access'], ...resources: readonly Resource[]): readonly NameRule[] =>
   resources.map((resource) => ({ resource, match: 'prefix', name: '', access }));
-export const one = (access: NameRule['access'], resource: Resource, name: string): NameRule => ({
+export const exactRule = (access: NameRule['access'], resource: Resource, name: string): NameRule => ({
   resource,
   match: 'exact',
   name,
@@ -20,13 +20,13 @@ export const one = (access: NameRule['access'], resource: Resource, name: string
 /** Allows a service to register itself and its sidecar, and to discover other services. */
 export function serviceIdentityRules(service: string): PolicyRules {
   return rules([
-    one('write', 'service', service),
-    one('write', 'service', `${service}-sidecar-proxy`),
-    ...all('read', 'service', 'node'),
+    exactRule('write', 'service', service),
+    exactRule('write', 'service', `${service}-sidecar-proxy`),
+    ...wildcardRules('read', 'service', 'node'),
   ]);
 }
 
 /** Allows an agent to update its node and to read services. */
 export function nodeIdentityRules(node: string): PolicyRules {
-  return rules([one('write', 'node', node), ...all('read', 'service')]);
+  return rules([exactRule('write', 'node', node), ...wildcardRules('read', 'service')]);
 }

@@ -66,7 +66,7 @@ function rulesOf(document: Fields, syntax: number): PolicyRules {
   for (const resource of namedResources) {
     for (const match of legacy ? (['exact'] as const) : (['exact', 'prefix'] as const)) {
       const block = match === 'exact' ? resource : `${resource}_prefix`;
-      for (const [name, fields] of valuesOf(document, block).flatMap((value) => labelled(block, value))) {
+      for (const [name, fields] of valuesOf(document, block).flatMap((value) => labelledBlocks(block, value))) {
         names.push(nameRule(resource, legacy ? 'prefix' : match, block, name, fields));
       }
     }
@@ -76,7 +76,7 @@ function rulesOf(document: Fields, syntax: number): PolicyRules {
     const value = valueOf(document, resource);
     if (value === undefined || value === '') continue;
     const access = accessOf(value, false);
-    if (access === undefined) throw new CallError(`Invalid ${resource} policy: ${shown(value)}`);
+    if (access === undefined) throw new CallError(`Invalid ${resource} policy: ${formatValue(value)}`);
     singles[resource] = access;
   }
   return { names, singles };
@@ -91,19 +91,19 @@ function nameRule(
 ): NameRule {
   const access = accessOf(valueOf(fields, 'policy'), resource === 'key');
   if (access === undefined)
-    throw new CallError(`Invalid ${block} policy: ${shown(valueOf(fields, 'policy'))} for "${name}"`);
+    throw new CallError(`Invalid ${block} policy: ${formatValue(valueOf(fields, 'policy'))} for "${name}"`);
   const rule: NameRule = { resource, match, name: resource === 'key' ? byteStringFromUtf8(name) : name, access };
   const given = valueOf(fields, 'intentions');
   if (resource !== 'service' || given === undefined || given === '') return rule;
   const intentions = accessOf(given, false);
   if (intentions === undefined)
-    throw new CallError(`Invalid ${block} intentions policy: ${shown(given)} for "${name}"`);
+    throw new CallError(`Invalid ${block} intentions policy: ${formatValue(given)} for "${name}"`);
   return { ...rule, intentions };
 }
 
 function parseText(text: string, restIgnored: boolean): Fields {
   try {
-    return parseHclOrJson(text, { restIgnored }) as Fields;
+    return parseHclOrJson(text, { ignoreTrailingText: restIgnored }) as Fields;
   } catch (error) {
     if (error instanceof GoJsonError) {
       throw new CallError(`Failed to parse ACL rules: ${error.message} (line ${error.line}, column ${error.column})`, {
@@ -129,7 +129,7 @@ const valueOf = (fields: Fields, word: string): unknown => valuesOf(fields, word
  * Returns the blocks of one type with their labels. Each nesting level is a list in HCL, and an object or a list in
  * JSON.
  */
-function labelled(block: string, value: unknown): (readonly [string, Fields])[] {
+function labelledBlocks(block: string, value: unknown): (readonly [string, Fields])[] {
   return objectsOf(block, value).flatMap((group) =>
     Object.entries(group).flatMap(([label, inner]) =>
       objectsOf(block, inner).map((fields): readonly [string, Fields] => [label, fields]),
@@ -154,7 +154,7 @@ function accessOf(value: unknown, mayList: boolean): Access | undefined {
   return access === 'list' && mayList ? access : undefined;
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   return value === undefined ? '""' : JSON.stringify(value);
 }
 
@@ -168,10 +168,10 @@ export function translateRules(text: string): string {
   const parts: string[] = [];
   for (const written of Object.keys(document)) {
     const key = written.toLowerCase();
-    if ((singleResources as readonly string[]).includes(key)) parts.push(`${key} = ${shown(document[written])}`);
+    if ((singleResources as readonly string[]).includes(key)) parts.push(`${key} = ${formatValue(document[written])}`);
     if (!(namedResources as readonly string[]).includes(key)) continue;
-    for (const [name, fields] of labelled(key, document[written])) {
-      const lines = Object.entries(fields).map(([field, value]) => `  ${field} = ${shown(value)}\n`);
+    for (const [name, fields] of labelledBlocks(key, document[written])) {
+      const lines = Object.entries(fields).map(([field, value]) => `  ${field} = ${formatValue(value)}\n`);
       parts.push(`${key}_prefix ${JSON.stringify(name)} {\n${lines.join('')}}`);
     }
   }

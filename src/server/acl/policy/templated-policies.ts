@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { type ACLPolicy, type ACLTemplatedPolicy, CallError, emptyPolicy } from '../../../model/index.ts';
 import { isServiceIdentityName } from '../name-validation.ts';
-import { all, nodeIdentityRules, one, rules, serviceIdentityRules } from './identity-rules.ts';
+import { wildcardRules, nodeIdentityRules, exactRule, rules, serviceIdentityRules } from './identity-rules.ts';
 import type { PolicyRules } from './rules.ts';
 
 /** A template as it is displayed to users. */
@@ -45,14 +45,15 @@ const templates: readonly Template[] = [
     name: 'builtin/dns',
     description: 'Answer DNS: read nodes, services and prepared queries',
     needsName: false,
-    rules: () => rules(all('read', 'node', 'service', 'query')),
+    rules: () => rules(wildcardRules('read', 'node', 'service', 'query')),
   },
   {
     id: templateId(6),
     name: 'builtin/nomad-server',
     description: 'What a server of Nomad needs',
     needsName: false,
-    rules: () => rules([...all('read', 'agent', 'node'), ...all('write', 'service')], { acl: 'write' }),
+    rules: () =>
+      rules([...wildcardRules('read', 'agent', 'node'), ...wildcardRules('write', 'service')], { acl: 'write' }),
   },
   {
     id: templateId(8),
@@ -60,7 +61,7 @@ const templates: readonly Template[] = [
     description: 'Register an API gateway, and find services',
     needsName: true,
     // Consul's template also grants read access to `mesh`, a resource that Portolan does not have.
-    rules: (name) => rules([...all('read', 'node', 'service'), one('write', 'service', name)]),
+    rules: (name) => rules([...wildcardRules('read', 'node', 'service'), exactRule('write', 'service', name)]),
   },
   {
     id: templateId(9),
@@ -70,9 +71,11 @@ const templates: readonly Template[] = [
     // Some Consul versions pass a name, which restricts the rules to that agent and node.
     rules: (name) =>
       rules([
-        ...(name === '' ? all('read', 'agent', 'node') : [one('read', 'agent', name), one('write', 'node', name)]),
-        ...all('write', 'service'),
-        ...all('read', 'key'),
+        ...(name === ''
+          ? wildcardRules('read', 'agent', 'node')
+          : [exactRule('read', 'agent', name), exactRule('write', 'node', name)]),
+        ...wildcardRules('write', 'service'),
+        ...wildcardRules('read', 'key'),
       ]),
   },
 ];

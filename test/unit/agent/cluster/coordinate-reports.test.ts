@@ -11,21 +11,21 @@ interface Report {
 }
 
 /** The servers' error, or undefined if they accept the update. */
-let refusal: string | undefined;
+let rejection: string | undefined;
 beforeEach(() => {
-  refusal = 'No cluster leader';
+  rejection = 'No cluster leader';
 });
 
 function setUp(
   members: number,
-  chance: number,
+  jitter: number,
 ): { clock: VirtualClock; reports: Report[]; sender: CoordinateReports; lines: string[] } {
   const clock = new VirtualClock();
   const reports: Report[] = [];
   const caller: NamedCaller = {
     call: (_method, request) => {
       reports.push({ atMs: clock.monotonicMs(), request });
-      return refusal === undefined ? Promise.resolve(undefined as never) : Promise.reject(new CallError(refusal));
+      return rejection === undefined ? Promise.resolve(undefined as never) : Promise.reject(new CallError(rejection));
     },
   };
   const { logger, lines } = recordingLogger();
@@ -38,7 +38,7 @@ function setUp(
     coordinate: () => unmeasuredCoordinate,
     memberCount: () => members,
     clock,
-    random: { next: () => chance, uuid: () => '', bytes: () => new Uint8Array() },
+    random: { next: () => jitter, uuid: () => '', bytes: () => new Uint8Array() },
     logger,
   });
   sender.start();
@@ -50,8 +50,8 @@ test.each([
   [1, 0.5, 22_500],
   [960, 0, 15_000],
   [6400, 0, 100_000],
-])('with %i members and jitter %d, an update is sent every %i ms', async (members, chance, intervalMs) => {
-  const { clock, reports, sender } = setUp(members, chance);
+])('with %i members and jitter %d, an update is sent every %i ms', async (members, jitter, intervalMs) => {
+  const { clock, reports, sender } = setUp(members, jitter);
   const startMs = clock.monotonicMs();
   await clock.advance(3 * intervalMs);
   sender.stop();
@@ -69,12 +69,12 @@ test('after a failed update, the next one is sent with the current token', async
 test('an ACL denial is logged once, and again after an update has succeeded in between', async () => {
   const { clock, lines } = setUp(1, 0);
   const blocked = 'WARN Coordinate update blocked by ACLs accessorID=its-accessor';
-  refusal = 'rpc error making call: Permission denied';
+  rejection = 'rpc error making call: Permission denied';
   await clock.advance(150_000);
   expect(lines).toEqual([blocked]);
-  refusal = undefined;
+  rejection = undefined;
   await clock.advance(30_000);
-  refusal = 'ACL not found';
+  rejection = 'ACL not found';
   await clock.advance(30_000);
   expect(lines).toEqual([blocked, blocked]);
 });

@@ -17,14 +17,14 @@ async function open(byte: number | null) {
   const opened = await openPoolKeyring({ pool: 'lan', encrypt, files, logger });
   return { lines, opened, keys: opened?.keyring.keys.map(([first]) => first) };
 }
-const kept = (): unknown => JSON.parse(files.files.get('serf/local.keyring') ?? 'null');
+const storedKeys = (): unknown => JSON.parse(files.files.get('serf/local.keyring') ?? 'null');
 
 test('a corrected key replaces an unconfirmed one', async () => {
   await open(1);
-  expect(kept()).toEqual([base64(1)]);
+  expect(storedKeys()).toEqual([base64(1)]);
   const { keys, lines } = await open(2);
   expect(keys).toEqual([2]);
-  expect(kept()).toEqual([base64(2)]);
+  expect(storedKeys()).toEqual([base64(2)]);
   expect(lines.join()).not.toContain('WARN');
   expect((await open(3)).keys).toEqual([3]);
 });

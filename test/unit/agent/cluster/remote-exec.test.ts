@@ -11,7 +11,7 @@ import { singleServer } from '../../server/single.ts';
 type Options = Parameters<ProcessRunner['run']>[1];
 
 /** A fake process whose output and exit the test controls. */
-class Program implements ProcessRunner {
+class FakeProcess implements ProcessRunner {
   argv: readonly string[] = [];
   options: Options | undefined;
   #end: ((result: ProcessResult) => void) | undefined;
@@ -25,7 +25,7 @@ class Program implements ProcessRunner {
     });
   }
 
-  say(text: string): void {
+  print(text: string): void {
     this.options!.onOutput!(Buffer.from(text));
   }
 
@@ -38,7 +38,7 @@ class Program implements ProcessRunner {
 const target = { Datacenter: 'dc1' };
 let server: Server;
 let clock: VirtualClock;
-let program: Program;
+let program: FakeProcess;
 let session: string;
 let running: Promise<void> | undefined;
 let stored: string[];
@@ -52,7 +52,7 @@ beforeEach(async () => {
     Op: 'create',
     Session: { Node: 'asker', Name: 'Remote Exec', Behavior: 'delete', Checks: [], LockDelay: 0, TTL: '', ID: '' },
   });
-  program = new Program();
+  program = new FakeProcess();
   stored = [];
 });
 afterEach(() => server.stop());
@@ -105,7 +105,7 @@ test('a job is acknowledged, and its output and exit code are written', async ()
   await begin({ Command: 'echo hello', Wait: 2e9 });
   expect(program.argv).toEqual(['/bin/sh', '-c', 'echo hello']);
   expect(await written()).toEqual({ ack: '' });
-  program.say('hello\n');
+  program.print('hello\n');
   program.end({ exitCode: 3 });
   await clock.advance(1);
   await running;
@@ -126,7 +126,7 @@ test('arguments run without a shell, and a script is stored, run by the shell an
 
 test('full output chunks are written at once, and the remainder after 500 ms without output', async () => {
   await begin({ Command: 'x', Wait: 60e9 });
-  program.say('a'.repeat(5000));
+  program.print('a'.repeat(5000));
   await clock.advance(1);
   expect(await written()).toEqual({ ack: '', 'out/00000': 'a'.repeat(4096) });
   await clock.advance(500);
@@ -161,21 +161,24 @@ test('nothing runs if remote execution is disabled, the job is missing or the se
   await remoteExec().handle({ ID: 'e', Payload: Buffer.from(JSON.stringify({ Prefix: 'no', Session: session })) });
   await remoteExec().handle({ ID: 'e', Payload: Buffer.from('no JSON') });
   expect(program.argv).toEqual([]);
-  const gone = '00000000-0000-0000-0000-000000000000';
+  const missingSession = '00000000-0000-0000-0000-000000000000';
   const Value = Buffer.from('{"Command":"x"}');
   await server.caller.call('KVS.Apply', {
     ...target,
     Op: 'set',
-    DirEnt: { Key: byteStringFromUtf8(`_rexec/${gone}/job`), Value },
+    DirEnt: { Key: byteStringFromUtf8(`_rexec/${missingSession}/job`), Value },
   });
-  await remoteExec().handle({ ID: 'e', Payload: Buffer.from(JSON.stringify({ Prefix: '_rexec', Session: gone })) });
+  await remoteExec().handle({
+    ID: 'e',
+    Payload: Buffer.from(JSON.stringify({ Prefix: '_rexec', Session: missingSession })),
+  });
   expect(program.argv).toEqual([]);
 });
 
 test('the command is killed when the session is destroyed', async () => {
   await begin({ Command: 'x', Wait: 60e9 });
   await server.caller.call('Session.Apply', { ...target, Op: 'destroy', Session: { ID: session } });
-  program.say('a'.repeat(4096));
+  program.print('a'.repeat(4096));
   await clock.advance(1);
   await running;
   expect(program.options!.signal!.aborted).toBe(true);
@@ -184,7 +187,7 @@ test('the command is killed when the session is destroyed', async () => {
 
 test('a command that overflows the output buffer is killed', async () => {
   await begin({ Command: 'yes', Wait: 60e9 });
-  for (let i = 0; i < 5; i++) program.say('y'.repeat(1024 * 1024));
+  for (let i = 0; i < 5; i++) program.print('y'.repeat(1024 * 1024));
   expect(program.options!.signal!.aborted).toBe(true);
   await running;
   expect((await written()).exit).toBe('255');

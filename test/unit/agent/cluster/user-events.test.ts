@@ -62,20 +62,24 @@ describe('filters', () => {
     [{ ServiceFilter: 'web', TagFilter: 'red' }, false],
     [{ ServiceFilter: 'db', TagFilter: 'blue' }, false],
     [{ NodeFilter: 'b$', ServiceFilter: 'web' }, false],
-  ])('%j', async (filters, isForUs) => {
+  ])('%j', async (filters, matches) => {
     await fire(filters);
-    expect(events.events.length).toBe(isForUs ? 1 : 0);
+    expect(events.events.length).toBe(matches ? 1 : 0);
   });
 });
 
 test('the latest events are stored, and listeners are notified until they unsubscribe', async () => {
-  let told = 0;
-  const stop = events.onEvent(() => told++);
+  let notifications = 0;
+  const stop = events.onEvent(() => notifications++);
   for (let i = 0; i <= userEventsMax; i++) await fire({ Name: `e${i}` });
   stop();
-  expect([events.events.length, events.events[0]?.Name, told]).toEqual([userEventsMax, 'e1', userEventsMax + 1]);
+  expect([events.events.length, events.events[0]?.Name, notifications]).toEqual([
+    userEventsMax,
+    'e1',
+    userEventsMax + 1,
+  ]);
   await fire();
-  expect(told).toBe(userEventsMax + 1);
+  expect(notifications).toBe(userEventsMax + 1);
 });
 
 test.each([
@@ -121,7 +125,7 @@ describe('firing is rejected for', () => {
 });
 
 test('a remote execution event is passed to its handler and is not stored', async () => {
-  const asked: string[] = [];
+  const jobs: string[] = [];
   const { server } = singleServer({
     broadcastEvent: (name, payload) => own.receive({ name, payload, lTime: ++lTime }),
   });
@@ -132,9 +136,9 @@ test('a remote execution event is passed to its handler and is not stored', asyn
     caller: server.caller,
     random: new SeededRandom(1),
     logger: silent,
-    onRemoteExec: ({ Payload }) => asked.push(Buffer.from(Payload!).toString()),
+    onRemoteExec: ({ Payload }) => jobs.push(Buffer.from(Payload!).toString()),
   });
   await own.fire({ ...none, Name: '_rexec', Payload: Buffer.from('job') }, target);
   await own.fire({ ...none, Name: '_rexec', NodeFilter: 'other', Payload: Buffer.from('not ours') }, target);
-  expect([asked, own.events]).toEqual([['job'], []]);
+  expect([jobs, own.events]).toEqual([['job'], []]);
 });

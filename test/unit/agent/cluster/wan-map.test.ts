@@ -5,7 +5,10 @@ import { type Coordinate, type Member, memberStatus, unmeasuredCoordinate } from
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 
 /** Returns a coordinate at this distance, in seconds. */
-const away = (seconds: number): Coordinate => ({ ...unmeasuredCoordinate, Vec: [seconds, 0, 0, 0, 0, 0, 0, 0] });
+const coordinateAt = (seconds: number): Coordinate => ({
+  ...unmeasuredCoordinate,
+  Vec: [seconds, 0, 0, 0, 0, 0, 0, 0],
+});
 const { alive, failed, left } = memberStatus;
 
 /** Builds the map of a server in datacenter `here` from each server's name, distance and status. */
@@ -17,10 +20,10 @@ function mapOf(servers: readonly (readonly [name: string, seconds: number | unde
     Tags: { role: 'consul', dc: Name.split('.')[1]!, port: '8300', vsn: '2', build: '1.8.7:' },
   }));
   const pool = {
-    coordinate: away(0),
+    coordinate: coordinateAt(0),
     cachedCoordinate: (name: string) => {
       const seconds = servers.find(([each]) => each === name)?.[1];
-      return seconds === undefined ? undefined : away(seconds);
+      return seconds === undefined ? undefined : coordinateAt(seconds);
     },
     members: () => members as unknown as readonly Member[],
   };

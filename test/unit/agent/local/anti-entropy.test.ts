@@ -33,22 +33,22 @@ class FakeServers implements NamedCaller {
   readonly calls: string[] = [];
   readonly requests: unknown[] = [];
   /** Returns the error for a call, or undefined to serve it. */
-  refuse: (method: CallName, request: Readonly<Record<string, unknown>>) => string | undefined = () => undefined;
+  reject: (method: CallName, request: Readonly<Record<string, unknown>>) => string | undefined = () => undefined;
   /** Runs after a call has taken effect and before it returns. */
-  beforeAnswer: (method: CallName) => Promise<void> = async () => undefined;
+  beforeResponse: (method: CallName) => Promise<void> = async () => undefined;
 
   async call<M extends CallName>(method: M, request: CallRequest<M>): Promise<CallReply<M>> {
     this.calls.push(method);
     this.requests.push(request);
     if (this.down) throw new CallError('No cluster leader');
-    const refusal = this.refuse(method, request as Readonly<Record<string, unknown>>);
-    if (refusal !== undefined) throw new CallError(refusal);
-    const answer = this.#answer(method, request) as CallReply<M>;
-    await this.beforeAnswer(method);
-    return answer;
+    const rejection = this.reject(method, request as Readonly<Record<string, unknown>>);
+    if (rejection !== undefined) throw new CallError(rejection);
+    const response = this.#respond(method, request) as CallReply<M>;
+    await this.beforeResponse(method);
+    return response;
   }
 
-  #answer(method: CallName, request: unknown): unknown {
+  #respond(method: CallName, request: unknown): unknown {
     const meta = { Index: 1, LastContact: 0, KnownLeader: true };
     switch (method) {
       case 'Catalog.Register': {
@@ -94,7 +94,7 @@ const identity = {
   Meta: {},
 };
 
-function setUp(checkUpdateIntervalMs = 0, parts: Partial<ConstructorParameters<typeof AntiEntropy>[0]> = {}) {
+function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParameters<typeof AntiEntropy>[0]> = {}) {
   const clock = new VirtualClock();
   const random = new SeededRandom(1);
   const servers = new FakeServers();
@@ -114,7 +114,7 @@ function setUp(checkUpdateIntervalMs = 0, parts: Partial<ConstructorParameters<t
     random,
     logger,
     memberCount: () => 1,
-    ...parts,
+    ...overrides,
   });
   holder.antiEntropy = antiEntropy;
   const addService = (id: string, port = 80, token = ''): void => {
@@ -224,7 +224,7 @@ describe('anti-entropy', () => {
 
   test('a check is never sent before its service, whenever the service is registered', async () => {
     // The number of microtasks before the late registration varies, so that it hits every stage of a round.
-    for (let turns = 0; turns < 20; turns++) {
+    for (let microtasks = 0; microtasks < 20; microtasks++) {
       const { clock, servers, antiEntropy, addService, state } = setUp();
       antiEntropy.start();
       addService('web-1');
@@ -233,7 +233,7 @@ describe('anti-entropy', () => {
       state.updateCheck('service:web-1', 'passing', '');
       addService('web-3');
       const sent = antiEntropy.syncChanges();
-      for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+      for (let microtask = 0; microtask < microtasks; microtask++) await Promise.resolve();
       addService('late');
       await Promise.all([sent, antiEntropy.syncChanges()]);
       expect([...servers.checks.keys()].sort()).toEqual([
@@ -248,18 +248,18 @@ describe('anti-entropy', () => {
 
   test('services are sent concurrently, but with at most one call in flight for each', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
-    const underWay: string[] = [];
+    const inFlight: string[] = [];
     let most = 0;
     servers.call = async (method, request) => {
       const { Service, Checks } = request as Partial<CallRequest<'Catalog.Register'>>;
       const id = Service?.ID ?? Checks?.[0]?.ServiceID;
       if (id !== undefined) {
-        expect(underWay).not.toContain(id);
-        underWay.push(id);
-        most = Math.max(most, underWay.length);
+        expect(inFlight).not.toContain(id);
+        inFlight.push(id);
+        most = Math.max(most, inFlight.length);
       }
       await sleep(clock, 10);
-      if (id !== undefined) underWay.splice(underWay.indexOf(id), 1);
+      if (id !== undefined) inFlight.splice(inFlight.indexOf(id), 1);
       return FakeServers.prototype.call.call(servers, method, request) as never;
     };
     for (let i = 0; i < 100; i++) addService(`web-${i}`);
@@ -291,7 +291,7 @@ describe('anti-entropy', () => {
   test('a rate-limited agent sends one item at a time', async () => {
     const { clock, servers, antiEntropy, addService } = setUp(0, { isLimited: () => true });
     for (let i = 0; i < 10; i++) addService(`web-${i}`);
-    servers.beforeAnswer = () => sleep(clock, 10);
+    servers.beforeResponse = () => sleep(clock, 10);
     antiEntropy.start();
     await clock.advance(30 + 45);
     expect(servers.services.size).toBe(6);
@@ -391,7 +391,7 @@ describe('anti-entropy', () => {
     antiEntropy.start();
     await clock.advance(1);
     let release = (): void => undefined;
-    servers.beforeAnswer = (method) =>
+    servers.beforeResponse = (method) =>
       method === 'Catalog.NodeServiceList' ? new Promise((resolve) => (release = resolve)) : Promise.resolve();
     antiEntropy.serversChanged();
     await clock.advance(3_000);
@@ -414,12 +414,12 @@ describe('anti-entropy', () => {
     antiEntropy.start();
     await clock.advance(1);
     let release = (): void => undefined;
-    servers.beforeAnswer = () => new Promise((resolve) => (release = resolve));
+    servers.beforeResponse = () => new Promise((resolve) => (release = resolve));
     addService('web-1', 80);
     await clock.advance(1);
     addService('web-1', 81);
     state.updateCheck('service:web-1', 'passing', '');
-    servers.beforeAnswer = () => Promise.resolve();
+    servers.beforeResponse = () => Promise.resolve();
     release();
     await clock.advance(1);
     expect(servers.services.get('web-1')).toMatchObject({ Port: 81 });
@@ -428,7 +428,7 @@ describe('anti-entropy', () => {
 
   test('a rejected item does not block others, is logged once and is retried by each full sync', async () => {
     const { clock, servers, antiEntropy, addService, lines } = setUp();
-    servers.refuse = (_, { Service }) =>
+    servers.reject = (_, { Service }) =>
       (Service as NodeService | undefined)?.ID === 'bad' ? 'rpc error making call: Invalid service address' : undefined;
     addService('bad');
     addService('good');
@@ -444,7 +444,7 @@ describe('anti-entropy', () => {
     await clock.advance(600_000);
     expect(tries()).toBeGreaterThan(4);
     // The same error now arrives through a follower.
-    servers.refuse = (_, { Service }) =>
+    servers.reject = (_, { Service }) =>
       (Service as NodeService | undefined)?.ID === 'bad'
         ? 'rpc error making call: rpc error making call: Invalid service address'
         : undefined;
@@ -452,7 +452,7 @@ describe('anti-entropy', () => {
     expect(lines.filter((line) => line.startsWith('WARN'))).toEqual([
       'WARN Service registration failed. service=bad error=CallError: rpc error making call: Invalid service address',
     ]);
-    servers.refuse = () => undefined;
+    servers.reject = () => undefined;
     await clock.advance(130_000);
     expect([...servers.services.keys()].toSorted()).toEqual(['bad', 'good', 'other']);
     expect(lines).toContain('INFO Synced service service=bad');
@@ -461,7 +461,7 @@ describe('anti-entropy', () => {
   test('an ACL denial is logged once with the accessor ID, and again after a success in between', async () => {
     const acl = { user: () => '', files: () => '', agent: () => '', accessorOf: async () => 'the accessor' };
     const { clock, servers, antiEntropy, addService, lines } = setUp(0, { acl });
-    servers.refuse = (method) =>
+    servers.reject = (method) =>
       method === 'Catalog.Register' ? 'rpc error making call: Permission denied' : undefined;
     addService('web-1');
     antiEntropy.start();
@@ -470,10 +470,10 @@ describe('anti-entropy', () => {
       'WARN Node info update blocked by ACLs node=n1 accessorID=the accessor',
       'WARN Service registration blocked by ACLs service=web-1 accessorID=the accessor',
     ]);
-    servers.refuse = () => undefined;
+    servers.reject = () => undefined;
     await clock.advance(130_000);
     expect([...servers.services.keys()]).toEqual(['web-1']);
-    servers.refuse = () => 'ACL not found';
+    servers.reject = () => 'ACL not found';
     addService('web-1');
     await clock.advance(1);
     expect(lines.at(-1)).toBe('WARN Service registration blocked by ACLs service=web-1 accessorID=the accessor');
@@ -487,9 +487,9 @@ describe('anti-entropy', () => {
       accessorOf: async () => 'the accessor',
     };
     const { clock, servers, state, antiEntropy, addService } = setUp(0, { acl });
-    let rights: readonly string[] = ['own', 'user'];
-    servers.refuse = (method, { Token }) =>
-      method === 'Catalog.Deregister' && !rights.includes(Token as string) ? 'Permission denied' : undefined;
+    let allowedTokens: readonly string[] = ['own', 'user'];
+    servers.reject = (method, { Token }) =>
+      method === 'Catalog.Deregister' && !allowedTokens.includes(Token as string) ? 'Permission denied' : undefined;
     antiEntropy.start();
     const node = { check: checkRegistration('n1', undefined, { id: 'node', ttlMs: 1 }).check, definition: undefined };
     const addAll = async (): Promise<void> => {
@@ -517,15 +517,15 @@ describe('anti-entropy', () => {
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
     // The first attempt is rejected, and the retry still has the token.
     await addAll();
-    rights = [];
+    allowedTokens = [];
     await removeAll();
     expect(servers.services.size).toBe(2);
-    rights = ['own', 'user'];
+    allowedTokens = ['own', 'user'];
     await clock.advance(130_000);
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
     // The token was deleted, so the agent token is used, which may write the node.
     await addAll();
-    rights = ['agent'];
+    allowedTokens = ['agent'];
     await removeAll();
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
     expect([state.removedServices.size, state.removedChecks.size]).toEqual([0, 0]);
@@ -533,7 +533,7 @@ describe('anti-entropy', () => {
 
   test('nothing is registered while another node has the same name', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
-    servers.refuse = (method) =>
+    servers.reject = (method) =>
       method === 'Catalog.Register' ? 'failed inserting node: Error while renaming Node ID: …' : undefined;
     addService('web-1');
     antiEntropy.start();
@@ -549,7 +549,7 @@ describe('anti-entropy', () => {
     antiEntropy.start();
     await clock.advance(1);
     servers.services.clear();
-    servers.refuse = (method, { Service }) =>
+    servers.reject = (method, { Service }) =>
       method === 'Catalog.Register' && Service === undefined && !servers.services.has('web-1')
         ? 'failed inserting check: Missing service registration on node "n1"'
         : undefined;
@@ -596,34 +596,34 @@ describe('anti-entropy', () => {
     const settled = (id: string) => {
       const seen = { done: false };
       addService(id);
-      void antiEntropy.settled().then(() => (seen.done = true));
+      void antiEntropy.waitForSync().then(() => (seen.done = true));
       return seen;
     };
     let release = (): void => undefined;
-    servers.beforeAnswer = () => new Promise((resolve) => (release = resolve));
-    const heard = settled('web-1');
+    servers.beforeResponse = () => new Promise((resolve) => (release = resolve));
+    const acknowledged = settled('web-1');
     await clock.advance(1_000);
-    expect(heard.done).toBe(false);
+    expect(acknowledged.done).toBe(false);
     release();
     await clock.advance(0);
-    expect(heard.done).toBe(true);
+    expect(acknowledged.done).toBe(true);
 
-    const unheard = settled('web-2');
+    const unacknowledged = settled('web-2');
     await clock.advance(1_999);
-    expect(unheard.done).toBe(false);
+    expect(unacknowledged.done).toBe(false);
     await clock.advance(1);
-    expect(unheard.done).toBe(true);
+    expect(unacknowledged.done).toBe(true);
 
     servers.down = true;
     release();
-    servers.beforeAnswer = async () => undefined;
+    servers.beforeResponse = async () => undefined;
     settled('web-3');
     await clock.advance(0);
     servers.down = false;
-    servers.beforeAnswer = () => new Promise(() => undefined);
-    const gone = settled('web-4');
+    servers.beforeResponse = () => new Promise(() => undefined);
+    const duringOutage = settled('web-4');
     await clock.advance(0);
-    expect(gone.done).toBe(true);
+    expect(duringOutage.done).toBe(true);
   });
 
   test('nothing is sent or logged after stop', async () => {
@@ -649,39 +649,43 @@ describe('anti-entropy', () => {
       fc.record({ act: fc.constant('servers changed' as const) }),
       fc.record({ act: fc.constant('wait' as const), ms: fc.integer({ min: 0, max: 5_000 }) }),
     );
-    const fate = fc.constantFrom('served', 'served', 'slow', 'refused', 'lost');
+    const outcome = fc.constantFrom('served', 'served', 'slow', 'refused', 'lost');
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 30 }), fc.array(fate, { maxLength: 40 }), async (steps, fates) => {
-        const { clock, servers, state, antiEntropy, addService } = setUp();
-        const left = [...fates];
-        servers.refuse = () => (left[0] === 'refused' ? (left.shift(), 'No cluster leader') : undefined);
-        servers.beforeAnswer = async () => {
-          const next = left.shift();
-          if (next === 'slow') await new Promise<void>((resolve) => clock.after(2_000, resolve));
-          // The call took effect, but its response is lost.
-          if (next === 'lost') throw new Error('rpc error making call: EOF');
-        };
-        antiEntropy.start();
-        for (const each of steps) {
-          if (each.act === 'set') addService(each.id, each.port);
-          else if (each.act === 'remove') state.removeService(each.id);
-          else if (each.act === 'status') state.updateCheck(`service:${each.id}`, each.status, '');
-          else if (each.act === 'forge') {
-            servers.services.set(each.id, serviceRecord({ id: each.id, name: 'web', port: each.port }));
-          } else if (each.act === 'lose') servers.services.delete(each.id);
-          else if (each.act === 'servers changed') antiEntropy.serversChanged();
-          else await clock.advance(each.ms);
-        }
-        await clock.advance(600_000);
-        const view = (services: Iterable<NodeService>, checks: Iterable<HealthCheck>): unknown => [
-          [...services].map(({ ID, Port }) => `${ID} ${Port}`).toSorted(),
-          [...checks].map(({ CheckID, Status }) => `${CheckID} ${Status}`).toSorted(),
-        ];
-        expect(view(servers.services.values(), servers.checks.values())).toEqual(
-          view(state.serviceRecords.values(), state.checkRecords.values()),
-        );
-        antiEntropy.stop();
-      }),
+      fc.asyncProperty(
+        fc.array(step, { maxLength: 30 }),
+        fc.array(outcome, { maxLength: 40 }),
+        async (steps, outcomes) => {
+          const { clock, servers, state, antiEntropy, addService } = setUp();
+          const left = [...outcomes];
+          servers.reject = () => (left[0] === 'refused' ? (left.shift(), 'No cluster leader') : undefined);
+          servers.beforeResponse = async () => {
+            const next = left.shift();
+            if (next === 'slow') await new Promise<void>((resolve) => clock.after(2_000, resolve));
+            // The call took effect, but its response is lost.
+            if (next === 'lost') throw new Error('rpc error making call: EOF');
+          };
+          antiEntropy.start();
+          for (const each of steps) {
+            if (each.act === 'set') addService(each.id, each.port);
+            else if (each.act === 'remove') state.removeService(each.id);
+            else if (each.act === 'status') state.updateCheck(`service:${each.id}`, each.status, '');
+            else if (each.act === 'forge') {
+              servers.services.set(each.id, serviceRecord({ id: each.id, name: 'web', port: each.port }));
+            } else if (each.act === 'lose') servers.services.delete(each.id);
+            else if (each.act === 'servers changed') antiEntropy.serversChanged();
+            else await clock.advance(each.ms);
+          }
+          await clock.advance(600_000);
+          const view = (services: Iterable<NodeService>, checks: Iterable<HealthCheck>): unknown => [
+            [...services].map(({ ID, Port }) => `${ID} ${Port}`).toSorted(),
+            [...checks].map(({ CheckID, Status }) => `${CheckID} ${Status}`).toSorted(),
+          ];
+          expect(view(servers.services.values(), servers.checks.values())).toEqual(
+            view(state.serviceRecords.values(), state.checkRecords.values()),
+          );
+          antiEntropy.stop();
+        },
+      ),
       { numRuns: 200 },
     );
   });
@@ -724,15 +728,15 @@ describe('with servers of newer Consul versions', () => {
   test.each([
     'rate limit exceeded, try again later or against a different server',
     'rate limit exceeded for operation that can only be performed by the leader, try again later',
-  ])('a registration that is rejected with "%s" is retried soon', async (refusal) => {
+  ])('a registration that is rejected with "%s" is retried soon', async (rejection) => {
     const { clock, servers, antiEntropy, addService } = setUp();
     antiEntropy.start();
     await clock.advance(1);
-    servers.refuse = (method) => (method === 'Catalog.Register' ? `rpc error making call: ${refusal}` : undefined);
+    servers.reject = (method) => (method === 'Catalog.Register' ? `rpc error making call: ${rejection}` : undefined);
     addService('web-1');
     await clock.advance(1);
     expect(servers.services.size).toBe(0);
-    servers.refuse = () => undefined;
+    servers.reject = () => undefined;
     await clock.advance(6_000);
     expect([...servers.services.keys()]).toEqual(['web-1']);
   });
@@ -772,7 +776,7 @@ describe('with servers of newer Consul versions', () => {
   ])('with a server of build %s, the node metadata includes consul-version: %s', async (build, isSent) => {
     const holder: { antiEntropy?: AntiEntropy } = {};
     const meta = new NodeMeta({
-      given: () => ({ rack: 'a' }),
+      configured: () => ({ rack: 'a' }),
       version: '1.8.7',
       onChange: () => holder.antiEntropy?.nodeInfoChanged(),
     });
@@ -797,7 +801,7 @@ describe('with servers of newer Consul versions', () => {
 describe('one item that cannot be synced', () => {
   test('does not delay the others when its failure looks like an outage', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp(0, { isLimited: () => true });
-    servers.refuse = (_, { Service }) =>
+    servers.reject = (_, { Service }) =>
       (Service as NodeService | undefined)?.ID === 'bad' ? 'No cluster leader' : undefined;
     antiEntropy.start();
     addService('bad');
@@ -806,7 +810,7 @@ describe('one item that cannot be synced', () => {
     state.updateCheck('service:good', 'warning', 'slow');
     await antiEntropy.syncChanges();
     expect(servers.checks.get('service:good')?.Status).toBe('warning');
-    servers.refuse = () => undefined;
+    servers.reject = () => undefined;
     await clock.advance(31_000);
     expect(servers.services.has('bad')).toBe(true);
   });
@@ -816,7 +820,7 @@ describe('one item that cannot be synced', () => {
     antiEntropy.start();
     addService('web-1');
     await clock.advance(1);
-    servers.refuse = (_, { Service }) => (Service === undefined ? undefined : 'invalid service');
+    servers.reject = (_, { Service }) => (Service === undefined ? undefined : 'invalid service');
     addService('web-1', 81);
     state.updateCheck('service:web-1', 'warning', 'slow');
     await antiEntropy.syncChanges();

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { serviceRecord } from '../../../../src/agent/local/definitions.ts';
-import { registrationAdvice } from '../../../../src/agent/local/registration-warnings.ts';
+import { registrationWarnings } from '../../../../src/agent/local/registration-warnings.ts';
 import type { ServiceDefinition } from '../../../../src/model/index.ts';
 
-const told = (definition: Partial<ServiceDefinition>, before?: Partial<ServiceDefinition>): string[] =>
-  registrationAdvice(
+const warnings = (definition: Partial<ServiceDefinition>, before?: Partial<ServiceDefinition>): string[] =>
+  registrationWarnings(
     serviceRecord({ name: 'web', ...definition }),
     before === undefined ? undefined : serviceRecord({ name: 'web', ...before }),
   ).map(({ message, fields }) => `${message}: ${JSON.stringify(fields)}`);
@@ -20,7 +20,7 @@ describe('warnings for a service that cannot be discovered or reached', () => {
     [{ address: 'host:80' }, /^Service address will not be found/],
     [{ taggedAddresses: { wan: { Address: 'http://x', Port: 1 } } }, /^Service tagged address wan will not be found/],
   ])('%j causes a warning', (definition, text) => {
-    expect(told(definition)).toEqual([expect.stringMatching(text)]);
+    expect(warnings(definition)).toEqual([expect.stringMatching(text)]);
   });
 
   test.each([
@@ -31,12 +31,12 @@ describe('warnings for a service that cannot be discovered or reached', () => {
     { address: 'db.example.com' },
     { address: '/run/app.sock' },
   ])('%j causes no warning', (definition) => {
-    expect(told(definition)).toEqual([]);
+    expect(warnings(definition)).toEqual([]);
   });
 
   test('a warning is produced only when the problem is new', () => {
     const odd = { tags: [' green'], port: 70_000 };
-    expect(told(odd, odd)).toEqual([]);
-    expect(told({ ...odd, port: 70_001 }, odd)).toHaveLength(1);
+    expect(warnings(odd, odd)).toEqual([]);
+    expect(warnings({ ...odd, port: 70_001 }, odd)).toHaveLength(1);
   });
 });

@@ -58,7 +58,7 @@ function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: fal
     processRunner: noProcesses,
     docker: () => undefined,
     aliasSource: createAliasSource({ state, caller, datacenter: 'dc1', clock }),
-    onStatus: (id, status, output) => holder.registry?.checkSays(id, status, output),
+    onStatus: (id, status, output) => holder.registry?.onCheckResult(id, status, output),
   });
   const antiEntropy = new AntiEntropy({
     state,
@@ -124,11 +124,11 @@ describe('the registry', () => {
   });
 
   test('a change does not read the records of other services and checks', async () => {
-    let looks = 0;
+    let reads = 0;
     const counted = <T extends object>(record: T): T =>
       new Proxy(record, {
         get(target, field): unknown {
-          looks++;
+          reads++;
           return Reflect.get(target, field);
         },
       });
@@ -140,12 +140,12 @@ describe('the registry', () => {
       agent.state.setCheck({ check: counted(check!.check), definition: undefined, token: '', origin: 'api' });
     }
     await agent.registry.registerService({ name: 'last' }, api);
-    expect(looks).toBeGreaterThan(100);
-    looks = 0;
+    expect(reads).toBeGreaterThan(100);
+    reads = 0;
     await agent.registry.registerService({ name: 'api', port: 81, connect: { sidecarService: {} } }, api);
     await agent.registry.updateTtlCheck('service:web', 'passing', 'well');
     await agent.registry.deregisterService('web');
-    expect(looks).toBe(0);
+    expect(reads).toBe(0);
   });
 
   test('several checks without IDs are numbered by position', async () => {
@@ -189,7 +189,7 @@ describe('the registry', () => {
       expect(statuses(agent).map(([status]) => status)).toEqual(['passing', 'passing', 'passing']);
       for (const id of ['own', 'node', 'filed']) {
         if ('ttlMs' in kind) await agent.registry.updateTtlCheck(id, 'critical', 'dead');
-        else agent.registry.checkSays(id, 'critical', 'dead');
+        else agent.registry.onCheckResult(id, 'critical', 'dead');
       }
       const dead = Array.from({ length: 3 }, () => ['critical', 'dead']);
       await registerAll(agent);
@@ -317,8 +317,8 @@ describe('the registry', () => {
       { ...api, token: 'secret' },
     );
     await agent.registry.updateTtlCheck('t', 'passing', 'fine');
-    agent.registry.checkSays('h', 'passing', 'ok');
-    agent.registry.checkSays('ill', 'critical', 'refused');
+    agent.registry.onCheckResult('h', 'passing', 'ok');
+    agent.registry.onCheckResult('ill', 'critical', 'refused');
     await agent.registry.setServiceMaintenance('web', true, 'upgrade', '');
     const next = build(clock, files);
     await next.server.start();
@@ -349,8 +349,8 @@ describe('the registry', () => {
     // The clock drains pending microtasks before it advances.
     const real = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
     const now = real.monotonicMs.bind(real);
-    let looks = 0;
-    vi.spyOn(real, 'monotonicMs').mockImplementation(() => now() + looks++);
+    let reads = 0;
+    vi.spyOn(real, 'monotonicMs').mockImplementation(() => now() + reads++);
     const { registry, state } = build(real, files);
     const seen = new Set<number>();
     let isDone = false;
@@ -360,9 +360,9 @@ describe('the registry', () => {
     };
     others();
     const services = Array.from({ length: 200 }, (_, at) => ({ name: `s${at}` }));
-    const exchanged = registry.replaceFileDefinitions(services, []).then(() => (isDone = true));
+    const replaced = registry.replaceFileDefinitions(services, []).then(() => (isDone = true));
     await real.advanceUntil(() => isDone, 60_000);
-    await exchanged;
+    await replaced;
     expect(seen.size).toBeGreaterThan(20);
   });
 
@@ -370,9 +370,9 @@ describe('the registry', () => {
     const busy = new BusyClock();
     const { registry } = build(busy, new MemoryFiles());
     for (let at = 0; at < 2_000; at++) await registry.registerService({ name: `s${at}` }, api);
-    const before = busy.turns;
+    const before = busy.yields;
     await registry.replaceFileDefinitions([], []);
-    expect(busy.turns - before).toBeGreaterThan(2);
+    expect(busy.yields - before).toBeGreaterThan(2);
   });
 
   test('a reload without changes keeps all check statuses and the checks from the API', async () => {

@@ -26,11 +26,14 @@ test('records container, service and check events in order, with the container n
   const timeline = new Timeline(new VirtualClock());
   const web = service('h:shop:80', ofContainer);
   // Compose renames the container it replaces.
-  timeline.hearEngine(engineEvent('die', { name: '0123456789ab_shop', image: 'web:1', exitCode: '3' }));
-  timeline.hearEngine(engineEvent('start', { name: 'shop', image: 'web:2' }));
-  timeline.hearEngine(engineEvent('exec_start: true', { name: 'shop' }));
-  timeline.hearLocal({ kind: 'registered', service: web }, () => web);
-  timeline.hearLocal({ kind: 'turned', check: check('critical', '503'), before: check('passing', '200') }, () => web);
+  timeline.recordEngineEvent(engineEvent('die', { name: '0123456789ab_shop', image: 'web:1', exitCode: '3' }));
+  timeline.recordEngineEvent(engineEvent('start', { name: 'shop', image: 'web:2' }));
+  timeline.recordEngineEvent(engineEvent('exec_start: true', { name: 'shop' }));
+  timeline.recordLocalEvent({ kind: 'registered', service: web }, () => web);
+  timeline.recordLocalEvent(
+    { kind: 'turned', check: check('critical', '503'), before: check('passing', '200') },
+    () => web,
+  );
   const all = { since: 0, container: '' };
   expect(timeline.read(all).map(({ kind, container }) => [kind, container])).toEqual([
     ['ended', 'shop'],
@@ -54,7 +57,7 @@ test('keeps the last 2,000 events and counts all', async () => {
   const before = timeline.index;
   for (let id = 1; id <= 2_500; id++) {
     await clock.advance(1);
-    timeline.hearLocal({ kind: 'registered', service: service(`s${id}`) }, () => undefined);
+    timeline.recordLocalEvent({ kind: 'registered', service: service(`s${id}`) }, () => undefined);
   }
   const kept = timeline.read({ since: 0, container: '' });
   expect([kept.length, kept[0]!.serviceId, kept.at(-1)!.serviceId]).toEqual([2_000, 's501', 's2500']);
@@ -65,7 +68,7 @@ test('keeps the last 2,000 events and counts all', async () => {
 test('wakes a waiter on the next event', async () => {
   const timeline = new Timeline(new VirtualClock());
   const changed = timeline.changed(timeline.index, new AbortController().signal);
-  timeline.hearLocal({ kind: 'gone', service: service('s') }, () => undefined);
+  timeline.recordLocalEvent({ kind: 'gone', service: service('s') }, () => undefined);
   await changed;
   await expect(timeline.changed(timeline.index, AbortSignal.abort(new Error('left')))).rejects.toThrow('left');
 });

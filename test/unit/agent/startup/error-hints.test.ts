@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { startAdvice } from '../../../../src/agent/startup/error-hints.ts';
+import { startupErrorHint } from '../../../../src/agent/startup/error-hints.ts';
 import { loadConfig } from '../../../../src/config/index.ts';
 
 const host = { hostname: 'box', interfaces: [] };
@@ -11,14 +11,14 @@ test.each([
   ['listen udp [::1]:8301: bind: address already in use', /port 8301, .* -serf-lan-port$/],
   ['listen udp 0.0.0.0:53: bind: permission denied', /CAP_NET_BIND_SERVICE.* -dns-port$/],
 ])('"%s" gets a hint', (message, advice) => {
-  expect(startAdvice(new Error(message), config)).toMatch(advice);
+  expect(startupErrorHint(new Error(message), config)).toMatch(advice);
 });
 
 test('an unwritable directory gets a hint about -data-dir', () => {
   const error = Object.assign(new Error("EACCES: permission denied, mkdir '/x'"), { code: 'EACCES', path: '/x' });
-  expect(startAdvice(error, config)).toContain('-data-dir');
+  expect(startupErrorHint(error, config)).toContain('-data-dir');
 });
 
 test('other errors get no hint', () => {
-  expect(startAdvice(new Error('Failed to join 10.0.0.1'), config)).toBeUndefined();
+  expect(startupErrorHint(new Error('Failed to join 10.0.0.1'), config)).toBeUndefined();
 });

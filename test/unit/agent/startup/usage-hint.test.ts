@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
-import { whereToLook } from '../../../../src/agent/startup/usage-hint.ts';
+import { usageHint } from '../../../../src/agent/startup/usage-hint.ts';
 import { loadConfig } from '../../../../src/config/index.ts';
 
-const look = (settings: object, ...served: string[]): string | undefined => {
+const hintFor = (settings: object, ...served: string[]): string | undefined => {
   const files = [{ path: 'c.json', text: JSON.stringify(settings), format: 'json' }] as const;
   const host = { hostname: 'box', interfaces: [] };
-  return whereToLook(loadConfig({ flags: { dev: true }, files, host }).config, served);
+  return usageHint(loadConfig({ flags: { dev: true }, files, host }).config, served);
 };
 
 test.each<[string, object, string[], string | undefined]>([
@@ -32,5 +32,5 @@ test.each<[string, object, string[], string | undefined]>([
   ],
   ['no HTTP listener', { ports: { http: -1 } }, [], undefined],
 ])('the usage hint with %s', (_, settings, served, expected) => {
-  expect(look(settings, ...served)).toBe(expected === undefined ? undefined : `    What runs here: ${expected}`);
+  expect(hintFor(settings, ...served)).toBe(expected === undefined ? undefined : `    What runs here: ${expected}`);
 });

@@ -88,7 +88,7 @@ describe('features of newer servers', () => {
       },
     });
     const made = await agent.run(['acl', 'token', 'create', '-templated-policy=builtin/service', '-var=name:web']);
-    expect(JSON.parse(agent.asked[0]!.body)).toMatchObject({ TemplatedPolicies });
+    expect(JSON.parse(agent.requests[0]!.body)).toMatchObject({ TemplatedPolicies });
     expect(made.stdout).toContain('Templated Policies:\n   builtin/service (name: web, Datacenters: all)');
     expect((await agent.run(['acl', 'token', 'create', '-policy-name=p', '-var=name:web'])).stderr).toContain(
       '-var belongs to -templated-policy',
@@ -99,25 +99,25 @@ describe('features of newer servers', () => {
     const path = `/v1/acl/role/${role.ID}`;
     agent = await fakeAgent({ [`GET ${path}`]: { json: role }, [`PUT ${path}`]: { json: role } });
     await agent.run(['acl', 'role', 'update', `-id=${role.ID}`, '-description=new']);
-    expect(JSON.parse(agent.asked[1]!.body)).toMatchObject({ Description: 'new', TemplatedPolicies });
+    expect(JSON.parse(agent.requests[1]!.body)).toMatchObject({ Description: 'new', TemplatedPolicies });
   });
 
   test("-expanded prints a token's policies and roles", async () => {
     const token = { ...index, AccessorID: id('1'), Description: '', Local: false, CreateTime: '' };
-    const behind = {
+    const expanded = {
       ExpandedPolicies: [{ ...index, ID: id('3'), Name: 'p', Description: '', Rules: 'acl = "read"' }],
       ExpandedRoles: [role],
       AgentACLDefaultPolicy: 'deny',
       ResolvedByAgent: 'n1',
     };
-    agent = await fakeAgent({ 'GET /v1/acl/token/self': { json: { ...token, ...behind } } });
+    agent = await fakeAgent({ 'GET /v1/acl/token/self': { json: { ...token, ...expanded } } });
     const { stdout } = await agent.run(['acl', 'token', 'read', '-self', '-expanded']);
     for (const text of ['Role r\n', 'Policy p\n', 'acl = "read"', 'Where no rule holds: deny (at agent n1)']) {
       expect(stdout).toContain(text);
     }
-    expect(agent.asked[0]!.url).toContain('expanded');
+    expect(agent.requests[0]!.url).toContain('expanded');
     const json = await agent.run(['acl', 'token', 'read', '-self', '-expanded', '-format=json']);
-    expect(JSON.parse(json.stdout)).toMatchObject(behind);
+    expect(JSON.parse(json.stdout)).toMatchObject(expanded);
   });
 
   test('templated policies can be listed, read and previewed', async () => {
@@ -132,7 +132,7 @@ describe('features of newer servers', () => {
     expect((await agent.run([...words, 'read', '-name=builtin/node'])).stdout).toMatch(/-var=name:NAME\nRules:\nnode/);
     const tried = await agent.run([...words, 'preview', '-name=builtin/node', '-var=name:a']);
     expect(tried.stdout).toContain('Rules:\nrules');
-    expect(agent.asked.at(-1)!.body).toBe('{"name":"a"}');
+    expect(agent.requests.at(-1)!.body).toBe('{"name":"a"}');
   });
 });
 
@@ -191,7 +191,7 @@ describe('against an agent', () => {
     });
     const words = ['acl', 'token', 'update', '-id=2222', '-policy-name=q', '-merge-policies', '-role-name=r'];
     expect((await agent.run(words)).exit).toBe(0);
-    expect(JSON.parse(agent.asked.at(-1)!.body)).toMatchObject({
+    expect(JSON.parse(agent.requests.at(-1)!.body)).toMatchObject({
       Description: 'old',
       Policies: [{ ID: id('4'), Name: 'p' }, { Name: 'q' }],
       Roles: [{ Name: 'r' }],
@@ -203,8 +203,8 @@ describe('against an agent', () => {
   test("a token's TTL is sent in nanoseconds and an auth method's TTL as a string", async () => {
     agent = await fakeAgent({});
     await agent.run(['acl', 'token', 'create', '-policy-name=p', '-expires-ttl=90m']);
-    expect(JSON.parse(agent.asked[0]!.body)).toMatchObject({ ExpirationTTL: 5_400_000_000_000 });
+    expect(JSON.parse(agent.requests[0]!.body)).toMatchObject({ ExpirationTTL: 5_400_000_000_000 });
     await agent.run(['acl', 'auth-method', 'create', '-name=j', '-type=jwt', '-max-token-ttl=90m', '-config={"a":1}']);
-    expect(JSON.parse(agent.asked[1]!.body)).toMatchObject({ MaxTokenTTL: '1h30m0s', Config: { a: 1 } });
+    expect(JSON.parse(agent.requests[1]!.body)).toMatchObject({ MaxTokenTTL: '1h30m0s', Config: { a: 1 } });
   });
 });

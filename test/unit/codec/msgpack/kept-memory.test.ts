@@ -16,12 +16,12 @@ const measurements = 5;
 function bytesOf<T>(shape: Shape<T, T>, value: T): number {
   const bytes = encodeShape(shape, value);
   const measured = Array.from({ length: measurements }, () => {
-    const kept = Array.from({ length: count }, () => decodeShape(shape, bytes));
+    const retained = Array.from({ length: count }, () => decodeShape(shape, bytes));
     collect();
-    const withThem = process.memoryUsage().heapUsed;
-    kept.fill(shape.zero);
+    const heapBefore = process.memoryUsage().heapUsed;
+    retained.fill(shape.zero);
     collect();
-    return (withThem - process.memoryUsage().heapUsed) / count;
+    return (heapBefore - process.memoryUsage().heapUsed) / count;
   });
   return measured.toSorted((x, y) => x - y)[Math.floor(measurements / 2)]!;
 }

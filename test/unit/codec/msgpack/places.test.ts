@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeShape, MsgpackError, shapes } from '../../../../src/codec/msgpack/index.ts';
 
 const { any, list, map, str, struct, wrapped } = shapes;
-const wide = struct(Object.fromEntries(Array.from({ length: 20 }, (_, at) => [`Field${at}`, str])));
+const largeStruct = struct(Object.fromEntries(Array.from({ length: 20 }, (_, at) => [`Field${at}`, str])));
 
 /** Encodes a list that repeats one byte `count` times. */
 function many(count: number, byte: number): Buffer {
@@ -24,15 +24,15 @@ function raw(bytes: Uint8Array): Buffer {
 describe('a million values in a megabyte are rejected', () => {
   const million = 1_000_000;
   test.each([
-    ['empty records', list(wide), many(million, 0x80)],
-    ['nil records', list(wide), many(million, 0xc0)],
+    ['empty records', list(largeStruct), many(million, 0x80)],
+    ['nil records', list(largeStruct), many(million, 0xc0)],
     ['empty lists', list(list(str)), many(million, 0x90)],
     ['empty maps', list(map(str)), many(million, 0x80)],
     ['empty lists without a schema', any, many(million, 0x90)],
     ['empty maps in a wrapped value', wrapped(list(map(str))), raw(many(million, 0x80))],
     [
       'records in many wrapped lists',
-      list(wrapped(list(wide))),
+      list(wrapped(list(largeStruct))),
       Buffer.concat([Buffer.from('dd00000010', 'hex'), ...Array.from({ length: 16 }, () => raw(many(20_000, 0x80)))]),
     ],
   ])('%s', (_, shape, bytes) => {
@@ -42,6 +42,6 @@ describe('a million values in a megabyte are rejected', () => {
 });
 
 test('a short message may have sparse records, and a long one may have a million strings', () => {
-  expect(decodeShape(list(wide), many(40_000, 0x80))).toHaveLength(40_000);
+  expect(decodeShape(list(largeStruct), many(40_000, 0x80))).toHaveLength(40_000);
   expect(decodeShape(list(str), many(1_000_000, 0xa0))).toHaveLength(1_000_000);
 });

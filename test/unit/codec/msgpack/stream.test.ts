@@ -58,8 +58,8 @@ describe('a stream', () => {
       fc.property(fc.array(fc.integer({ min: 1, max: 700 }), { minLength: 1 }), (sizes) => {
         const stream = new MsgpackStream(1_000_000);
         const seen: Uint8Array[] = [];
-        for (let at = 0, turn = 0; at < all.length; turn++) {
-          const size = sizes[turn % sizes.length]!;
+        for (let at = 0, round = 0; at < all.length; round++) {
+          const size = sizes[round % sizes.length]!;
           stream.push(all.subarray(at, at + size));
           at += size;
           for (let value = stream.next(); value !== undefined; value = stream.next()) seen.push(value);
@@ -77,21 +77,21 @@ describe('a stream', () => {
     (size) => {
       const long = Buffer.from(encodeMsgpack(Array.from({ length: 600 }, (_, at) => `${at}`.repeat(2000))));
       const all = Buffer.concat([long, long]);
-      for (const isLookedAtOnce of [true, false]) {
+      for (const pollsEachChunk of [true, false]) {
         const stream = new MsgpackStream(long.length);
         const seen: (readonly Uint8Array[])[] = [];
-        const look = (): void => {
-          const inParts = seen.length === 0 ? stream.nextInParts() : undefined;
-          if (inParts !== undefined) seen.push(inParts);
+        const poll = (): void => {
+          const asChunks = seen.length === 0 ? stream.nextChunks() : undefined;
+          if (asChunks !== undefined) seen.push(asChunks);
           const whole = seen.length === 1 ? stream.next() : undefined;
           if (whole !== undefined) seen.push([whole]);
         };
         for (let at = 0; at < all.length; at += size) {
           stream.push(all.subarray(at, at + size));
-          if (isLookedAtOnce) look();
+          if (pollsEachChunk) poll();
         }
-        look();
-        expect(seen.map((parts) => Buffer.concat(parts).equals(long))).toEqual([true, true]);
+        poll();
+        expect(seen.map((chunks) => Buffer.concat(chunks).equals(long))).toEqual([true, true]);
         expect(stream.bufferedBytes).toBe(0);
       }
     },
@@ -100,15 +100,15 @@ describe('a stream', () => {
   test('does not copy a long value into one growing buffer', () => {
     const stream = new MsgpackStream(10_000_000);
     stream.push(Buffer.from(encodeMsgpack(Array.from({ length: 600 }, () => 'x'.repeat(9000)))));
-    expect(stream.nextInParts()).toHaveLength(1);
+    expect(stream.nextChunks()).toHaveLength(1);
     const long = Buffer.from(encodeMsgpack(Array.from({ length: 600 }, () => 'x'.repeat(9000))));
     for (let at = 0; at < long.length; at += 65_536) {
       stream.push(long.subarray(at, at + 65_536));
-      if (at + 65_536 < long.length) expect(stream.nextInParts()).toBeUndefined();
+      if (at + 65_536 < long.length) expect(stream.nextChunks()).toBeUndefined();
     }
-    const parts = stream.nextInParts()!;
-    expect(parts.length).toBeGreaterThan(4);
-    expect(Math.max(...parts.map((part) => part.buffer.byteLength))).toBeLessThan(1_200_000);
+    const chunks = stream.nextChunks()!;
+    expect(chunks.length).toBeGreaterThan(4);
+    expect(Math.max(...chunks.map((chunk) => chunk.buffer.byteLength))).toBeLessThan(1_200_000);
   });
 
   test('returns the remaining bytes for a caller that switches to another format', () => {

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { HclError, parseHcl, parseHclOrJson, TextPlaces } from '../../../../src/codec/index.ts';
+import { HclError, parseHcl, parseHclOrJson, SourcePositions } from '../../../../src/codec/index.ts';
 
 describe('parseHcl', () => {
   test.each([
@@ -61,7 +61,7 @@ describe('parseHcl', () => {
     ['a = 1\n}', 'At 2:1: unexpected token: RBRACE'],
     [String.raw`a = "\q"`, 'At 1:6: illegal char escape'],
   ])('%j: %s', (text, message) => {
-    expect(() => parseHcl(text)).toThrow(new HclError(message.replace(/^At \d+:\d+: /, ''), ...place(message)));
+    expect(() => parseHcl(text)).toThrow(new HclError(message.replace(/^At \d+:\d+: /, ''), ...positionOf(message)));
   });
 
   test('JSON is parsed as in HCL 1, with duplicate keys merged and trailing commas allowed', () => {
@@ -70,22 +70,22 @@ describe('parseHcl', () => {
   });
 
   test('every value has a position, including after CRLF and in merged lists', () => {
-    const places = new TextPlaces();
-    const object = parseHcl('a = 1\r\nt = ["x"]\r\n  t = [\r\n "yy"]\r\na = 02', places);
-    expect(places.of(object, 'a')).toEqual({ line: 5, column: 5 });
-    expect(places.written(object, 'a')).toBe('02');
-    expect(places.of(object['t'] as object, 0)).toEqual({ line: 2, column: 6 });
-    expect(places.of(object['t'] as object, 1)).toEqual({ line: 4, column: 2 });
-    expect(places.repeated).toEqual([{ key: 'a', first: { line: 1, column: 5 }, last: { line: 5, column: 5 } }]);
+    const positions = new SourcePositions();
+    const object = parseHcl('a = 1\r\nt = ["x"]\r\n  t = [\r\n "yy"]\r\na = 02', positions);
+    expect(positions.of(object, 'a')).toEqual({ line: 5, column: 5 });
+    expect(positions.sourceText(object, 'a')).toBe('02');
+    expect(positions.of(object['t'] as object, 0)).toEqual({ line: 2, column: 6 });
+    expect(positions.of(object['t'] as object, 1)).toEqual({ line: 4, column: 2 });
+    expect(positions.repeated).toEqual([{ key: 'a', first: { line: 1, column: 5 }, last: { line: 5, column: 5 } }]);
   });
 
   test('each key of a large object has a position, and a duplicate key has its last one', () => {
-    const places = new TextPlaces();
+    const positions = new SourcePositions();
     const lines = Array.from({ length: 100 }, (_, i) => `k${i} = ${i}`);
-    const object = parseHcl([...lines, 'k7 = 8', ...lines.map((line) => `x${line}`)].join('\n'), places);
-    expect(places.repeated).toEqual([{ key: 'k7', first: { line: 8, column: 6 }, last: { line: 101, column: 6 } }]);
-    expect(['k0', 'k7', 'k99', 'xk99'].map((key) => places.of(object, key)?.line)).toEqual([1, 101, 100, 201]);
-    expect(places.of(object, 'k100')).toBeUndefined();
+    const object = parseHcl([...lines, 'k7 = 8', ...lines.map((line) => `x${line}`)].join('\n'), positions);
+    expect(positions.repeated).toEqual([{ key: 'k7', first: { line: 8, column: 6 }, last: { line: 101, column: 6 } }]);
+    expect(['k0', 'k7', 'k99', 'xk99'].map((key) => positions.of(object, key)?.line)).toEqual([1, 101, 100, 201]);
+    expect(positions.of(object, 'k100')).toBeUndefined();
   });
 
   test('__proto__ and constructor are ordinary keys', () => {
@@ -100,16 +100,16 @@ describe('parseHcl', () => {
   );
 
   test('any input either parses or throws an HclError', () => {
-    const piece = fc.constantFrom(
+    const token = fc.constantFrom(
       ...'a b = { } [ ] , . + - "x" " 1 0x 1.5 true <<E <<-E E # // /* */ \\ ${'.split(' '),
       ' ',
       '\n',
       '"x\\',
     );
     fc.assert(
-      fc.property(fc.array(piece, { maxLength: 25 }), (pieces) => {
+      fc.property(fc.array(token, { maxLength: 25 }), (tokens) => {
         try {
-          parseHcl(pieces.join(''));
+          parseHcl(tokens.join(''));
         } catch (error) {
           expect(error).toBeInstanceOf(HclError);
         }
@@ -134,7 +134,7 @@ describe('parseHcl', () => {
   });
 });
 
-function place(message: string): [number, number] {
+function positionOf(message: string): [number, number] {
   const [, line, column] = /^At (\d+):(\d+): /.exec(message)!;
   return [Number(line), Number(column)];
 }

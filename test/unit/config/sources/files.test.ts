@@ -96,8 +96,8 @@ describe('a long YAML list, which is composed incrementally,', () => {
     ['port: 1\n    port: 2', 'Map keys must be unique (line 332, column 5)'],
     ['prot: 1', 'invalid config key services[109].prot'],
     ['port: 1\n   id: x', '(line 332, column'],
-  ])('reports errors at the correct position: %s', (entry, place) => {
-    expect(problemOf('a.yaml', list({ 109: entry }))).toContain(place);
+  ])('reports errors at the correct position: %s', (entry, position) => {
+    expect(problemOf('a.yaml', list({ 109: entry }))).toContain(position);
   });
 });
 

@@ -70,12 +70,12 @@ describe('a forwarded response', () => {
   });
 
   test('keeps a question that dns-packet cannot write', () => {
-    const asked = Buffer.from(encode({ type: 'query', id: 7, questions: [{ type: 'A', name: 'a.b.example' }] }));
+    const request = Buffer.from(encode({ type: 'query', id: 7, questions: [{ type: 'A', name: 'a.b.example' }] }));
     // The labels `a` and `b` become `a.b`.
-    asked.write('\x03a.b', 12, 'latin1');
-    const answer = Buffer.from(asked);
+    request.write('\x03a.b', 12, 'latin1');
+    const answer = Buffer.from(request);
     answer[2]! |= 0x80;
-    expect(forwarded(answer, queryOf(asked), false)).toBe(answer);
+    expect(forwarded(answer, queryOf(request), false)).toBe(answer);
   });
 
   test('is unchanged if it is truncated within a record', () => {

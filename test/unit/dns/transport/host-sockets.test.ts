@@ -3,7 +3,7 @@
 import { createSocket, type SocketOptions } from 'node:dgram';
 import { once } from 'node:events';
 import { afterEach, expect, test } from 'vitest';
-import { readAskedLoopback } from '../../../../src/dns/transport/host-addresses.ts';
+import { parseConnectedLoopback } from '../../../../src/dns/transport/host-addresses.ts';
 import { type Listener, listenUdp } from '../../../../src/dns/transport/udp-listener.ts';
 import { SystemClock } from '../../../../src/platform/system-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
@@ -22,14 +22,14 @@ async function listen(host: string, port = 0): Promise<Listener> {
     logger: silentLogger,
     metrics: silentMetrics,
     respond: (packet) => Promise.resolve(packet),
-    memory: () => ({ remembered: () => undefined, countRemembered: () => {} }),
+    cache: () => ({ cached: () => undefined, countCached: () => {} }),
   });
   closing.push(() => listener.close());
   return listener;
 }
 
 /** Queries over a connected socket as resolvers do, so the kernel drops responses from any other address. */
-async function ask(address: string, port: number): Promise<string> {
+async function query(address: string, port: number): Promise<string> {
   const socket = createSocket(address.includes(':') ? 'udp6' : 'udp4');
   closing.push(() => socket.close());
   socket.connect(port, address);
@@ -42,13 +42,13 @@ async function ask(address: string, port: number): Promise<string> {
 test.runIf(process.platform === 'linux')('every loopback address responds to its first query', async () => {
   const { port } = await listen('0.0.0.0');
   for (const address of ['127.0.0.1', '127.0.0.2', '127.0.1.1', '127.0.0.2']) {
-    expect(await ask(address, port)).toBe('question');
+    expect(await query(address, port)).toBe('question');
   }
 });
 
 test.runIf(hasIpv6)('a listener on :: responds at ::1', async () => {
   const { port } = await listen('::');
-  expect(await ask('::1', port)).toBe('question');
+  expect(await query('::1', port)).toBe('question');
 });
 
 test('binding fails if another socket has the port, even one that allows sharing', async () => {
@@ -69,5 +69,5 @@ test('/proc/net/udp is parsed into the loopback addresses that clients are conne
  1904: 0100007F:C351 ${word}:0035 ${rest}
  1905: 01004D0A:C352 01004D0A:2198 ${rest}
 `;
-  expect([...readAskedLoopback(table, 8600)]).toEqual([[50_000, '127.0.0.2']]);
+  expect([...parseConnectedLoopback(table, 8600)]).toEqual([[50_000, '127.0.0.2']]);
 });

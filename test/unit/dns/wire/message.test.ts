@@ -50,9 +50,9 @@ describe('parsing a packet', () => {
 
   test('header counts may exceed the records present, and trailing bytes are dropped', () => {
     const message = Buffer.concat([header(0, [1, 0, 0, 0]), question]);
-    const promising = receive(Buffer.concat([header(0, [1, 1, 1, 2]), question]));
+    const overcounted = receive(Buffer.concat([header(0, [1, 1, 1, 2]), question]));
     const longer = receive(Buffer.concat([message, Buffer.from('junk')]));
-    expect(promising.kind).toBe('query');
+    expect(overcounted.kind).toBe('query');
     if (longer.kind !== 'query') throw new Error(`it is ${longer.kind}`);
     expect(longer.query.packet).toEqual(message);
   });
@@ -125,12 +125,12 @@ describe('encoding', () => {
   });
 
   test('messageSize returns the encoded size, or Infinity above the limit', () => {
-    const asked = { name: owner, type: recordType.ANY, class: 1 };
+    const queried = { name: owner, type: recordType.ANY, class: 1 };
     const sections = { answer: records, authority: [], additional: [] };
     for (const compress of [true, false]) {
       const { length } = write(compress);
-      expect(messageSize(asked, sections, compress, length)).toBe(length);
-      expect(messageSize(asked, sections, compress, length - 1)).toBe(Infinity);
+      expect(messageSize(queried, sections, compress, length)).toBe(length);
+      expect(messageSize(queried, sections, compress, length - 1)).toBe(Infinity);
     }
   });
 
@@ -159,12 +159,12 @@ describe('encoding', () => {
     );
     const section = fc.array(record, { maxLength: 20 });
     fc.assert(
-      fc.property(text, section, section, section, fc.boolean(), (asked, answer, authority, additional, compress) => {
+      fc.property(text, section, section, section, fc.boolean(), (queried, answer, authority, additional, compress) => {
         const written = (all: readonly (readonly [ResourceRecord, Answer])[]): ResourceRecord[] => all.map(([r]) => r);
         const sections = { answer: written(answer), authority: written(authority), additional: written(additional) };
-        const question = { name: parseName(asked), type: 1, class: 1 };
+        const question = { name: parseName(queried), type: 1, class: 1 };
         const decoded = packet.decode(writeMessage(9, 0x8180, question, sections, { compress }));
-        expect(decoded.questions).toEqual([{ name: asked, type: 'A', class: 'IN' }]);
+        expect(decoded.questions).toEqual([{ name: queried, type: 'A', class: 'IN' }]);
         const read = [decoded.answers, decoded.authorities, decoded.additionals];
         for (const [i, all] of [answer, authority, additional].entries()) {
           expect(read[i]).toMatchObject(all.map(([, r]) => r));
@@ -176,8 +176,8 @@ describe('encoding', () => {
 
   test('a message longer than 65535 bytes is rejected', () => {
     const answer = Array.from({ length: 5000 }, () => addressRecord(null, 0, Uint8Array.of(1, 2, 3, 4)));
-    const asked = { name: owner, type: 1, class: 1 };
-    expect(() => writeMessage(1, 0, asked, { answer, authority: [], additional: [] }, { compress: true })).toThrow(
+    const queried = { name: owner, type: 1, class: 1 };
+    expect(() => writeMessage(1, 0, queried, { answer, authority: [], additional: [] }, { compress: true })).toThrow(
       'longer than 65535',
     );
   });

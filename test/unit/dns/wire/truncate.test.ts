@@ -8,7 +8,7 @@ import { addressRecord, cnameRecord, metaRecords, srvRecord } from '../../../../
 import {
   type LimitedQuestion,
   limitSections,
-  recordsThatMatter,
+  usefulRecordsMax,
   type Transport,
 } from '../../../../src/dns/wire/truncate.ts';
 
@@ -73,21 +73,21 @@ describe('limits', () => {
   ])(
     'over %s, for type %i and EDNS size %s, records beyond usefulRecordsMax do not change the result',
     (transport, type, udpSize) => {
-      const made = type === recordType.SRV ? services : addresses;
+      const build = type === recordType.SRV ? services : addresses;
       const limited = (count: number): MutableSections => {
-        const sections = made(count);
+        const sections = build(count);
         expect(limitSections(transport, question(type, udpSize), sections, plain)).toBe(true);
         return sections;
       };
-      expect(limited(recordsThatMatter(transport, question(type, udpSize), 3))).toEqual(limited(6000));
+      expect(limited(usefulRecordsMax(transport, question(type, udpSize), 3))).toEqual(limited(6000));
     },
   );
 
   test('one record is kept even if it is too long', () => {
     const sections = services(4);
-    const wide = parseName(Array.from({ length: 4 }, () => 'w'.repeat(60)).join('.'));
-    sections.answer = sections.answer.map(() => srvRecord(0, 1, 1, wide));
-    sections.additional = [addressRecord(wide, 0, Uint8Array.of(1, 1, 1, 1))];
+    const longName = parseName(Array.from({ length: 4 }, () => 'w'.repeat(60)).join('.'));
+    sections.answer = sections.answer.map(() => srvRecord(0, 1, 1, longName));
+    sections.additional = [addressRecord(longName, 0, Uint8Array.of(1, 1, 1, 1))];
     expect(limitSections('udp', question(recordType.SRV), sections, plain)).toBe(true);
     expect(sections.answer).toHaveLength(1);
   });
@@ -139,16 +139,16 @@ describe('limits', () => {
         fc.constantFrom<Transport>('udp', 'tcp'),
         (count, meta, udpSize, udpAnswerLimit, disableCompression, transport) => {
           const sections = services(count, meta);
-          const asked = question(recordType.SRV, udpSize ?? undefined);
+          const srvQuestion = question(recordType.SRV, udpSize ?? undefined);
           const before = sections.answer;
           const additional = sections.additional;
-          const trimmed = limitSections(transport, asked, sections, { udpAnswerLimit, disableCompression });
+          const trimmed = limitSections(transport, srvQuestion, sections, { udpAnswerLimit, disableCompression });
           expect(sections.answer).toEqual(before.slice(0, sections.answer.length));
           if (!trimmed && sections.answer.length === before.length) {
             expect([additional.length, count]).toContain(sections.additional.length);
           }
           const limit = transport === 'tcp' ? 65_523 : Math.max(512, udpSize ?? 0) - 7;
-          const size = messageSize(asked, sections, !disableCompression, 65_535);
+          const size = messageSize(srvQuestion, sections, !disableCompression, 65_535);
           if (sections.answer.length > 1) expect(size).toBeLessThanOrEqual(limit);
         },
       ),

@@ -35,9 +35,9 @@ describe('the host address does not depend on container bridges', () => {
       '10.1.2.3',
     ],
     ['a bridge that has the default route', [address('br0', '198.51.100.10/24')], 'br0', '198.51.100.10'],
-  ])('on a host with %s', (_title, own, defaultInterface, expected) => {
+  ])('on a host with %s', (_title, hostInterfaces, defaultInterface, expected) => {
     for (const bridges of bridgeSets) {
-      const facts = hostWith([...bridges, ...own], defaultInterface);
+      const facts = hostWith([...bridges, ...hostInterfaces], defaultInterface);
       expect(decideHostAddress(facts, hostSettings)).toMatchObject({ ipv4: expected, reach: 'everyone' });
       expect(decideAdvertise(facts, nodeSettings).address).toBe(expected);
     }
@@ -46,9 +46,9 @@ describe('the host address does not depend on container bridges', () => {
   test.each([
     ['only IPv6', [address('eth0', '2a01:db8::5/64')], { ipv6: '2a01:db8::5' }],
     ['two addresses', [address('eth0', '10.1.2.3/24'), address('eth1', '10.9.9.9/24')], { source: 'none' }],
-  ])('on a host with %s and no IPv4 default route', (_title, own, expected) => {
+  ])('on a host with %s and no IPv4 default route', (_title, hostInterfaces, expected) => {
     for (const bridges of bridgeSets) {
-      expect(decideHostAddress(hostWith([...bridges, ...own], null), hostSettings)).toMatchObject(expected);
+      expect(decideHostAddress(hostWith([...bridges, ...hostInterfaces], null), hostSettings)).toMatchObject(expected);
     }
   });
 });

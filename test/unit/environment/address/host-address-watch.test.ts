@@ -24,29 +24,29 @@ const unknown: HostAddressDecision = { ...missing, missing: { reason: 'rootless'
 async function setUp(first: HostAddressDecision = found('10.0.0.1')) {
   const clock = new VirtualClock();
   const { logger, lines } = recordingLogger();
-  const answers: { next: HostAddressDecision | Error } = { next: first };
+  const results: { next: HostAddressDecision | Error } = { next: first };
   let changes = 0;
-  let looks = 0;
+  let refreshes = 0;
   const watch = new HostAddressWatch({
     first,
     decide: async () => {
-      looks++;
-      if (answers.next instanceof Error) throw answers.next;
-      return answers.next;
+      refreshes++;
+      if (results.next instanceof Error) throw results.next;
+      return results.next;
     },
     clock,
     logger,
   });
   await watch.start(() => changes++, { isNeeded: true });
-  return { clock, lines, answers, watch, changes: () => changes, looks: () => looks };
+  return { clock, lines, answers: results, watch, changes: () => changes, refreshes: () => refreshes };
 }
 
 describe('HostAddressWatch', () => {
   test('reports a changed address once and logs the old and new address', async () => {
-    const { clock, lines, answers, watch, changes } = await setUp();
+    const { clock, lines, answers: results, watch, changes } = await setUp();
     await clock.advance(60_000);
     expect(changes()).toBe(0);
-    answers.next = found('10.0.0.2');
+    results.next = found('10.0.0.2');
     await clock.advance(90_000);
     expect(watch.current.ipv4).toBe('10.0.0.2');
     expect(changes()).toBe(1);
@@ -54,61 +54,61 @@ describe('HostAddressWatch', () => {
   });
 
   test.each([[missing], [new Error('no interface')]])('keeps the address if a refresh yields %s', async (next) => {
-    const { clock, answers, watch, changes } = await setUp();
-    answers.next = next;
+    const { clock, answers: results, watch, changes } = await setUp();
+    results.next = next;
     await clock.advance(90_000);
     expect(watch.current.ipv4).toBe('10.0.0.1');
     expect(changes()).toBe(0);
-    answers.next = found('10.0.0.3');
+    results.next = found('10.0.0.3');
     await clock.advance(30_000);
     expect(watch.current.ipv4).toBe('10.0.0.3');
   });
 
   test('finds the address within seconds if the engine starts after the agent', async () => {
-    const { clock, lines, answers, watch, changes } = await setUp(missing);
+    const { clock, lines, answers: results, watch, changes } = await setUp(missing);
     expect(lines).toEqual([]);
-    answers.next = found('172.18.0.1', { reach: 'this-host' });
+    results.next = found('172.18.0.1', { reach: 'this-host' });
     await clock.advance(3_000);
     expect(watch.current.ipv4).toBe('172.18.0.1');
     expect(changes()).toBe(1);
   });
 
   test('backs off while the engine is unreachable and refreshes immediately when it connects', async () => {
-    const { clock, answers, watch, looks } = await setUp(missing);
+    const { clock, answers: results, watch, refreshes } = await setUp(missing);
     await clock.advance(600_000);
-    expect(looks()).toBeLessThan(25);
-    answers.next = found('172.18.0.1', { reach: 'this-host' });
-    watch.engineAnswers();
+    expect(refreshes()).toBeLessThan(25);
+    results.next = found('172.18.0.1', { reach: 'this-host' });
+    watch.onEngineConnected();
     await clock.advance(1);
     expect(watch.current.ipv4).toBe('172.18.0.1');
   });
 
   test('refreshes every few seconds if the engine responds but provides no address', async () => {
-    const { clock, answers, looks } = await setUp(missing);
-    answers.next = unknown;
+    const { clock, answers: results, refreshes } = await setUp(missing);
+    results.next = unknown;
     await clock.advance(300_000);
-    expect(looks()).toBeGreaterThan(90);
+    expect(refreshes()).toBeGreaterThan(90);
   });
 
   test('warns once about a missing address after the engine has responded', async () => {
-    const { clock, lines, answers } = await setUp(missing);
-    answers.next = unknown;
+    const { clock, lines, answers: results } = await setUp(missing);
+    results.next = unknown;
     await clock.advance(60_000);
     expect(lines).toEqual([expect.stringMatching(/WARN.*published ports are not registered: rootless.*set it/i)]);
   });
 
   test('does not fall back to the bridge gateway after one failed metadata request', async () => {
-    const { clock, answers, watch } = await setUp(found('10.6.6.6', { source: 'cloud metadata' }));
+    const { clock, answers: results, watch } = await setUp(found('10.6.6.6', { source: 'cloud metadata' }));
     const silent = { source: 'cloud metadata', verdict: 'absent', address: null, detail: 'no answer' } as const;
-    answers.next = found('172.17.0.1', { source: 'gateway of network bridge', reach: 'this-host', rungs: [silent] });
+    results.next = found('172.17.0.1', { source: 'gateway of network bridge', reach: 'this-host', rungs: [silent] });
     await clock.advance(30_000);
     expect(watch.current.ipv4).toBe('10.6.6.6');
   });
 
   test('does not refresh after stop()', async () => {
-    const { clock, answers, watch, changes } = await setUp();
+    const { clock, answers: results, watch, changes } = await setUp();
     watch.stop();
-    answers.next = found('10.0.0.2');
+    results.next = found('10.0.0.2');
     await clock.advance(600_000);
     expect(changes()).toBe(0);
     expect(clock.pendingTimers).toBe(0);

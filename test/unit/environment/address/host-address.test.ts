@@ -220,13 +220,18 @@ describe('the host address', () => {
   });
 
   test("is never an address of the agent's own container", () => {
-    const own = '172.17.0.2';
-    const some = fc.constantFrom(own, '10.6.6.6', '127.0.0.1', '0.0.0.0');
-    const worlds = fc.constantFrom(bridge, compose, onNetwork('macvlan', '192.168.1.1'), onNetwork('overlay', ''));
+    const containerAddress = '172.17.0.2';
+    const some = fc.constantFrom(containerAddress, '10.6.6.6', '127.0.0.1', '0.0.0.0');
+    const environments = fc.constantFrom(
+      bridge,
+      compose,
+      onNetwork('macvlan', '192.168.1.1'),
+      onNetwork('overlay', ''),
+    );
     fc.assert(
-      fc.property(worlds, some, some, (facts, advertiseAddr, bindAddr) => {
+      fc.property(environments, some, some, (facts, advertiseAddr, bindAddr) => {
         const { ipv4, missing } = decideHostAddress(facts, { ...open, advertiseAddr, bindAddr });
-        expect(ipv4).not.toBe(own);
+        expect(ipv4).not.toBe(containerAddress);
         expect(ipv4 === undefined).toBe(missing !== undefined);
       }),
     );

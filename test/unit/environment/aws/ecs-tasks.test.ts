@@ -9,34 +9,36 @@ const task = (networks: unknown): string =>
 const { signal } = new AbortController();
 
 /** Runs a lookup against the given response for each host. Other hosts refuse the connection. */
-async function ask(answers: Readonly<Record<string, string>>, hosts: readonly string[] = []) {
-  const asked: string[] = [];
+async function lookUp(responses: Readonly<Record<string, string>>, hosts: readonly string[] = []) {
+  const requested: string[] = [];
   const http: HttpRequest = ({ url }) => {
-    asked.push(url);
-    const body = answers[new URL(url).hostname];
+    requested.push(url);
+    const body = responses[new URL(url).hostname];
     if (body === undefined) return Promise.reject(new Error('connect ECONNREFUSED'));
     return Promise.resolve({ status: 200, headers: {}, body });
   };
   const address = await ecsTaskAddresses({ clock: new VirtualClock(), http }, () => hosts)(id, signal);
-  return { address, asked };
+  return { address, asked: requested };
 }
 
 test('returns the address of the container’s task', async () => {
   const networks = [{ NetworkMode: 'awsvpc', IPv4Addresses: ['10.0.4.6'], IPv6Addresses: ['2001:db8::6'] }];
-  const { address, asked } = await ask({ '127.0.0.1': task(networks) }, ['192.0.2.1']);
+  const { address, asked: requested } = await lookUp({ '127.0.0.1': task(networks) }, ['192.0.2.1']);
   expect(address).toEqual({ ipv4: '10.0.4.6', ipv6: '2001:db8::6' });
-  expect(asked).toEqual([`http://127.0.0.1:51678/v1/tasks?dockerid=${id}`]);
+  expect(requested).toEqual([`http://127.0.0.1:51678/v1/tasks?dockerid=${id}`]);
 });
 
 test('falls back to the host’s address if loopback refuses the connection', async () => {
-  const { address, asked } = await ask({ '192.0.2.1': task([{ IPv4Addresses: ['10.0.4.6'] }]) }, ['192.0.2.1']);
+  const { address, asked: requested } = await lookUp({ '192.0.2.1': task([{ IPv4Addresses: ['10.0.4.6'] }]) }, [
+    '192.0.2.1',
+  ]);
   expect(address).toEqual({ ipv4: '10.0.4.6' });
-  expect(asked).toHaveLength(2);
+  expect(requested).toHaveLength(2);
 });
 
 test.each(['{}', 'not json', task(undefined), task([{ NetworkMode: 'awsvpc' }])])(
   'returns undefined for the response %s',
   async (body) => {
-    expect((await ask({ '127.0.0.1': body })).address).toBeUndefined();
+    expect((await lookUp({ '127.0.0.1': body })).address).toBeUndefined();
   },
 );

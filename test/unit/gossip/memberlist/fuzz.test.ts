@@ -69,8 +69,10 @@ test.each([
     const messages = corpus('udp');
     for (let round = 0; round < rounds; round++) {
       const bytes = mutate(random, messages);
-      const isOpen = keyring === undefined || random.integer(4) === 0;
-      const packet = isOpen ? bytes : encrypt(random.integer(8) === 0 ? 0 : 1, key, random.bytes(12), bytes, noBytes);
+      const isPlaintext = keyring === undefined || random.integer(4) === 0;
+      const packet = isPlaintext
+        ? bytes
+        : encrypt(random.integer(8) === 0 ? 0 : 1, key, random.bytes(12), bytes, noBytes);
       socket.send(packet, { address: member.address, port });
       if (round % 16 === 0) pool.clock.advanceSync(2);
     }
@@ -91,7 +93,7 @@ test.each([
     const messages = corpus('tcp');
     const security = { keyring, verifyIncoming: true, verifyOutgoing: true, label: noBytes };
     let complete = 0;
-    let refused = 0;
+    let rejected = 0;
     for (let round = 0; round < rounds / 4; round++) {
       const bytes = mutate(random, messages);
       let stream = bytes;
@@ -114,11 +116,11 @@ test.each([
         expect(error).toBeInstanceOf(Error);
         expect(error).not.toBeInstanceOf(TypeError);
         expect(error).not.toBeInstanceOf(RangeError);
-        refused++;
+        rejected++;
       }
     }
     expect(complete).toBeGreaterThan(0);
-    expect(refused).toBeGreaterThan(0);
+    expect(rejected).toBeGreaterThan(0);
   },
   limitMs,
 );

@@ -16,7 +16,7 @@ import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { Pool, port } from './support.ts';
 
 const plain: Security = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, label: new Uint8Array() };
-const secret: Security = { ...plain, keyring: new Keyring([new Uint8Array(32).fill(1)]) };
+const encrypted: Security = { ...plain, keyring: new Keyring([new Uint8Array(32).fill(1)]) };
 const nackOf = (SeqNo: number): Uint8Array => encodeMessage(messageType.nack, nack, { SeqNo });
 
 function open(packet: Uint8Array, security = plain): { readonly types: number[]; readonly problems: string[] } {
@@ -77,21 +77,21 @@ describe('a packet', () => {
 
   test('is encrypted if there is a keyring, unless verification is disabled', () => {
     const options = { compress: true, crc: true, random: new SeededRandom(1) };
-    const sealed = sealPackets([nackOf(1)], secret, options)[0]!;
-    expect(open(sealed, secret).types).toEqual([11]);
-    expect(open(nackOf(1), secret).problems[0]).toMatch(/^refused/);
-    expect(open(nackOf(1), { ...secret, verifyIncoming: false }).types).toEqual([11]);
-    expect(sealPackets([nackOf(1)], { ...secret, verifyOutgoing: false }, { ...options, crc: false })).toEqual([
+    const sealed = sealPackets([nackOf(1)], encrypted, options)[0]!;
+    expect(open(sealed, encrypted).types).toEqual([11]);
+    expect(open(nackOf(1), encrypted).problems[0]).toMatch(/^refused/);
+    expect(open(nackOf(1), { ...encrypted, verifyIncoming: false }).types).toEqual([11]);
+    expect(sealPackets([nackOf(1)], { ...encrypted, verifyOutgoing: false }, { ...options, crc: false })).toEqual([
       nackOf(1),
     ]);
     const broken = Buffer.from(sealed);
     broken[20]! ^= 1;
-    expect(open(broken, secret).problems).toEqual(['refused: No installed keys could decrypt the message']);
+    expect(open(broken, encrypted).problems).toEqual(['refused: No installed keys could decrypt the message']);
   });
 
   test('reserves space for encryption and the label', () => {
     expect(packetBudget(1_400, plain, 0)).toBe(1_398);
-    expect(packetBudget(1_400, secret, 100)).toBe(1_269);
+    expect(packetBudget(1_400, encrypted, 100)).toBe(1_269);
     expect(packetBudget(1_400, { ...plain, label: Buffer.from('blue') }, 0)).toBe(1_392);
   });
 });
@@ -113,7 +113,7 @@ describe('a stream', () => {
   });
 
   test('with an oversized frame is rejected immediately', () => {
-    expect(() => read(Uint8Array.of(messageType.encrypt, 0xff, 0, 0, 0), secret)).toThrow('larger than limit');
+    expect(() => read(Uint8Array.of(messageType.encrypt, 0xff, 0, 0, 0), encrypted)).toThrow('larger than limit');
   });
 
   test('with an oversized value is rejected before the value arrives', () => {
@@ -158,7 +158,7 @@ describe('a member under heavy load', () => {
       for (let i = 0; i < 20; i++) socket.send(junk, { address: a!.address, port });
       await pool.clock.advance(10);
     }
-    expect(pool.agrees()).toBe(true);
+    expect(pool.isConverged()).toBe(true);
     for (const { log } of pool.members) expect(log.filter((line) => line.includes('suspect'))).toEqual([]);
   });
 });

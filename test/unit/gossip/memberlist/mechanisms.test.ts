@@ -18,9 +18,9 @@ import {
 } from '../../../../src/gossip/memberlist/index.ts';
 import { MemberRecord, MemberTable } from '../../../../src/gossip/memberlist/member-table.ts';
 import { Suspicion, suspicionTimes } from '../../../../src/gossip/memberlist/suspicion.ts';
-import { afterPatiently } from '../../../../src/gossip/memberlist/timers.ts';
+import { afterWithStallGrace } from '../../../../src/gossip/memberlist/timers.ts';
 import { addressBytesOf, addressTextOf, parseJoinAddress } from '../../../../src/gossip/memberlist/wire/address.ts';
-import { versionProblem } from '../../../../src/gossip/memberlist/wire/versions.ts';
+import { validateVersions } from '../../../../src/gossip/memberlist/wire/versions.ts';
 import { SimNetwork } from '../../../helpers/sim/network.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -256,9 +256,9 @@ test('a late timer waits for queued packets, and a punctual timer does not', () 
   const clock = new VirtualClock();
   const host = new SimNetwork({ clock, random: new SeededRandom(1) }).host('10.0.0.1');
   const firedMs: number[] = [];
-  afterPatiently(host.clock, 1_000, () => firedMs.push(clock.monotonicMs()));
+  afterWithStallGrace(host.clock, 1_000, () => firedMs.push(clock.monotonicMs()));
   clock.advanceSync(1_500);
-  afterPatiently(host.clock, 1_000, () => firedMs.push(clock.monotonicMs()));
+  afterWithStallGrace(host.clock, 1_000, () => firedMs.push(clock.monotonicMs()));
   host.stall();
   clock.advanceSync(3_000);
   host.resume();
@@ -272,17 +272,17 @@ describe('the member table', () => {
     for (let i = 0; i < count; i++) table.add(new MemberRecord(memberOf(`m${i}`), 0));
     return table;
   };
-  const anyone = (): boolean => true;
-  const nobody = (): boolean => false;
+  const matchAll = (): boolean => true;
+  const matchNone = (): boolean => false;
 
   test('probes every member once per round, even with random selections in between', () => {
     const table = tableOf(50);
     for (let round = 0; round < 3; round++) {
-      const asked = Array.from({ length: 50 }, () => {
-        table.choose(3, anyone);
-        return table.nextToProbe(anyone, nobody)!.name;
+      const probed = Array.from({ length: 50 }, () => {
+        table.choose(3, matchAll);
+        return table.nextToProbe(matchAll, matchNone)!.name;
       });
-      expect(new Set(asked).size).toBe(50);
+      expect(new Set(probed).size).toBe(50);
     }
   });
 
@@ -303,15 +303,15 @@ describe('the member table', () => {
     const table = tableOf(5);
     table.replace(table.get('m2')!, memberOf('m2', 'dead'));
     expect([table.size, table.present]).toEqual([5, 4]);
-    table.nextToProbe(anyone, ({ member }) => member.state === 'dead');
-    for (let i = 0; i < 5; i++) table.nextToProbe(anyone, ({ member }) => member.state === 'dead');
+    table.nextToProbe(matchAll, ({ member }) => member.state === 'dead');
+    for (let i = 0; i < 5; i++) table.nextToProbe(matchAll, ({ member }) => member.state === 'dead');
     expect([table.size, table.present, table.get('m2')]).toEqual([4, 4, undefined]);
-    expect(new Set(table.choose(9, anyone)).size).toBe(4);
+    expect(new Set(table.choose(9, matchAll)).size).toBe(4);
   });
 
   test('returns undefined when there is no member to probe', () => {
-    expect(tableOf(0).nextToProbe(anyone, nobody)).toBeUndefined();
-    expect(tableOf(5).nextToProbe(nobody, nobody)).toBeUndefined();
+    expect(tableOf(0).nextToProbe(matchAll, matchNone)).toBeUndefined();
+    expect(tableOf(5).nextToProbe(matchNone, matchNone)).toBeUndefined();
   });
 });
 
@@ -365,19 +365,25 @@ describe('the handoff queue', () => {
 
 describe('versions', () => {
   const record = (member: MemberlistMember): { readonly member: MemberlistMember } => ({ member });
-  const spoken = (name: string, current: number, state: MemberlistMember['state'] = 'alive'): MemberlistMember => ({
+  const withVersion = (
+    name: string,
+    current: number,
+    state: MemberlistMember['state'] = 'alive',
+  ): MemberlistMember => ({
     ...memberOf(name, state),
     delegate: { min: 2, max: 5, current },
   });
 
   test("are compatible if all present members support each record's current version", () => {
-    expect(versionProblem([spoken('a', 4)], [record(spoken('b', 5))])).toBeNull();
+    expect(validateVersions([withVersion('a', 4)], [record(withVersion('b', 5))])).toBeNull();
   });
 
   test('of dead members are checked but do not narrow the supported range', () => {
     const narrow = { ...memberOf('b', 'dead'), delegate: { min: 4, max: 4, current: 4 } };
-    expect(versionProblem([spoken('a', 5)], [record(narrow)])).toBeNull();
-    expect(versionProblem([spoken('a', 5)], [record(spoken('old', 9, 'left'))])).toContain("Node 'old' delegate");
+    expect(validateVersions([withVersion('a', 5)], [record(narrow)])).toBeNull();
+    expect(validateVersions([withVersion('a', 5)], [record(withVersion('old', 9, 'left'))])).toContain(
+      "Node 'old' delegate",
+    );
   });
 });
 

@@ -18,7 +18,7 @@ const seed = 7;
 const key = (byte: number): Uint8Array => new Uint8Array(16).fill(byte);
 
 /** Returns a function that sends raw packets to a member from a separate address. */
-async function intruder(pool: Pool, address = '10.9.9.9'): Promise<(to: PoolMember, packet: Uint8Array) => void> {
+async function rawSender(pool: Pool, address = '10.9.9.9'): Promise<(to: PoolMember, packet: Uint8Array) => void> {
   const socket = await pool.network.host(address).datagrams.bind({ address, port }, () => {});
   return (to, packet) => socket.send(packet, { address: to.address, port });
 }
@@ -46,7 +46,7 @@ test('a single member sets no timers and starts them when a peer joins', async (
   expect(pool.clock.pendingTimers).toBe(0);
   await pool.join(b, a);
   await pool.clock.advance(2_000);
-  expect(pool.agrees()).toBe(true);
+  expect(pool.isConverged()).toBe(true);
   // Probing has started, so the failure is detected. After the dead member is removed, the timers stop again.
   b.host.stall();
   await pool.clock.advance(15_000);
@@ -64,7 +64,7 @@ describe('joining', () => {
     expect(await pool.join(b, a)).toEqual({ joined: 1, errors: [] });
     expect(await pool.join(c, b)).toEqual({ joined: 1, errors: [] });
     await pool.clock.advance(2_000);
-    expect(pool.agrees()).toBe(true);
+    expect(pool.isConverged()).toBe(true);
     expect(a.events.toSorted()).toEqual(['join a', 'join b', 'join c']);
     expect(c.memberlist.numRecords).toBe(3);
   });
@@ -127,9 +127,9 @@ describe('joining', () => {
   test('ignores members outside the allowed networks', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { allowedNetworks: ['10.0.0.0/24'] });
-    const send = await intruder(pool);
+    const send = await rawSender(pool);
     send(a, aliveOf('x', 1, { Addr: Uint8Array.of(10, 0, 0, 77) }));
-    const send2 = await intruder(pool, '10.0.0.99');
+    const send2 = await rawSender(pool, '10.0.0.99');
     send2(a, aliveOf('y', 1));
     send2(a, aliveOf('z', 1, { Addr: Uint8Array.of(10, 0, 0, 78) }));
     await pool.clock.advance(100);
@@ -147,7 +147,7 @@ describe('leaving', () => {
     expect([stateOf(a, 'm2'), stateOf(b, 'm2'), stateOf(c, 'm2')]).toEqual(['left', 'left', 'left']);
     expect(a.events.at(-1)).toBe('left m2');
     // An alive message cannot bring it back into the pool.
-    const send = await intruder(pool);
+    const send = await rawSender(pool);
     send(c, aliveOf('m2', 99, { Addr: Uint8Array.of(10, 0, 0, 3) }));
     await pool.clock.advance(1_000);
     expect(stateOf(c, 'm2')).toBe('left');
@@ -170,10 +170,10 @@ describe('leaving', () => {
     await pool.settle(c.memberlist.leave(5_000));
     await c.memberlist.shutdown();
     await pool.clock.advance(1_000);
-    const back = await pool.add('m2');
-    await pool.join(back, a);
+    const restarted = await pool.add('m2');
+    await pool.join(restarted, a);
     await pool.clock.advance(2_000);
-    expect(a.memberlist.member('m2')).toMatchObject({ state: 'alive', address: back.address });
+    expect(a.memberlist.member('m2')).toMatchObject({ state: 'alive', address: restarted.address });
     expect(a.events.slice(-2)).toEqual(['left m2', 'join m2']);
   });
 
@@ -211,8 +211,8 @@ describe('failure detection', () => {
     c.host.crash();
     await pool.clock.advance(60_000);
     expect(a.memberlist.numRecords).toBe(2);
-    const back = await pool.add('m2');
-    await pool.join(back, a);
+    const restarted = await pool.add('m2');
+    await pool.join(restarted, a);
     await pool.clock.advance(2_000);
     expect(stateOf(a, 'm2')).toBe('alive');
   });
@@ -222,10 +222,10 @@ describe('failure detection', () => {
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
     await pool.clock.advanceUntil(() => stateOf(a, 'm2') === 'dead', 60_000);
-    const back = await pool.add('m2', {}, c.address);
-    await pool.join(back, a);
+    const restarted = await pool.add('m2', {}, c.address);
+    await pool.join(restarted, a);
     await pool.clock.advanceUntil(() => stateOf(a, 'm2') === 'alive', 5_000);
-    expect(back.memberlist.localMember.incarnation).toBeGreaterThan(1);
+    expect(restarted.memberlist.localMember.incarnation).toBeGreaterThan(1);
     expect(a.events.slice(-2)).toEqual(['dead m2', 'join m2']);
   });
 
@@ -234,14 +234,14 @@ describe('failure detection', () => {
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
     await pool.clock.advanceUntil(() => stateOf(a, 'm2') === 'dead', 60_000);
-    const thief = await pool.add('m2');
-    await pool.join(thief, a);
+    const claimant = await pool.add('m2');
+    await pool.join(claimant, a);
     expect(stateOf(a, 'm2')).toBe('dead');
     expect(a.events.at(-1)).toBe('conflict m2');
     await pool.clock.advance(10_000);
-    await pool.join(thief, a);
+    await pool.join(claimant, a);
     await pool.clock.advance(1_000);
-    expect(a.memberlist.member('m2')).toMatchObject({ state: 'alive', address: thief.address });
+    expect(a.memberlist.member('m2')).toMatchObject({ state: 'alive', address: claimant.address });
   });
 
   test('tolerates a single failed link through indirect probes', async () => {
@@ -250,7 +250,7 @@ describe('failure detection', () => {
     pool.network.block(a.address, b.address);
     pool.network.block(b.address, a.address);
     await pool.clock.advance(60_000);
-    expect(pool.agrees()).toBe(true);
+    expect(pool.isConverged()).toBe(true);
     expect(a.log.join('\n')).not.toContain('suspecting');
   });
 
@@ -261,7 +261,7 @@ describe('failure detection', () => {
     pool.network.setLink(a.address, b.address, dead);
     pool.network.setLink(b.address, a.address, dead);
     await pool.clock.advance(30_000);
-    expect(pool.agrees()).toBe(true);
+    expect(pool.isConverged()).toBe(true);
     expect(a.log.join('\n')).toContain('packets got no answer');
   });
 
@@ -271,7 +271,7 @@ describe('failure detection', () => {
     const [a, b] = members as [PoolMember, PoolMember];
     // Isolate `a`, so that it receives only the messages sent below.
     for (const { address } of members.slice(1)) pool.network.block(address, a.address);
-    const send = await intruder(pool);
+    const send = await rawSender(pool);
     const accuse = (From: string, Incarnation: number): void =>
       send(a, encodeMessage(messageType.suspect, suspect, { Node: b.name, Incarnation, From }));
     accuse('m2', 1);
@@ -295,7 +295,7 @@ describe('failure detection', () => {
     await pool.clock.advance(3_000);
     slow.host.resume();
     await pool.clock.advance(30_000);
-    expect(pool.agrees()).toBe(true);
+    expect(pool.isConverged()).toBe(true);
     for (const { events } of members) expect(events.filter((event) => event.startsWith('dead'))).toEqual([]);
   });
 });
@@ -310,7 +310,7 @@ describe('messages about the local node', () => {
   ])('of type %s are refuted with a higher incarnation', async (_, accuse) => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(2)) as [PoolMember, PoolMember];
-    const send = await intruder(pool);
+    const send = await rawSender(pool);
     send(a, accuse('m0'));
     await pool.clock.advance(1_000);
     expect(a.memberlist.localMember).toMatchObject({ state: 'alive', incarnation: 51 });
@@ -320,7 +320,7 @@ describe('messages about the local node', () => {
   test('get a rate-limited direct refutation, even when they are outdated', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
-    const told: number[] = [];
+    const receivedIncarnations: number[] = [];
     const address = '10.9.9.9';
     const security = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, label: new Uint8Array() };
     const socket = await pool.network.host(address).datagrams.bind({ address, port }, (packet) =>
@@ -328,7 +328,7 @@ describe('messages about the local node', () => {
         packet,
         security,
         (type, body) => {
-          if (type === messageType.alive) told.push(decodeBody(alive, body).Incarnation);
+          if (type === messageType.alive) receivedIncarnations.push(decodeBody(alive, body).Incarnation);
         },
         () => {},
       ),
@@ -336,33 +336,33 @@ describe('messages about the local node', () => {
     const send = (packet: Uint8Array): void => socket.send(packet, { address: a.address, port });
     let incarnation = 1;
     /** Announces the accuser as alive, because it does not respond to pings, and waits for gossip to settle. */
-    const introduce = async (): Promise<void> => {
+    const announceAccuser = async (): Promise<void> => {
       send(aliveOf('x', incarnation++, { Addr: Uint8Array.of(10, 9, 9, 9) }));
       await pool.clock.advance(2_500);
     };
-    await introduce();
+    await announceAccuser();
     const accusation = (From: string): Uint8Array =>
       encodeMessage(messageType.suspect, suspect, { Node: 'a', Incarnation: 1, From });
     /** Sends the packets and returns the incarnations that the accuser receives within 5 ms. */
-    const heard = async (packets: readonly Uint8Array[]): Promise<readonly number[]> => {
-      told.length = 0;
+    const refutationsOf = async (packets: readonly Uint8Array[]): Promise<readonly number[]> => {
+      receivedIncarnations.length = 0;
       for (const packet of packets) send(packet);
       await pool.clock.advance(5);
-      return [...told];
+      return [...receivedIncarnations];
     };
-    expect(await heard([accusation('x')])).toEqual([2]);
-    await introduce();
-    expect(await heard([accusation('x')])).toEqual([2]);
-    expect(await heard([accusation('stranger'), accusation('a')])).toEqual([]);
-    await introduce();
-    expect((await heard(Array.from({ length: 100 }, () => accusation('x')))).length).toBe(8);
+    expect(await refutationsOf([accusation('x')])).toEqual([2]);
+    await announceAccuser();
+    expect(await refutationsOf([accusation('x')])).toEqual([2]);
+    expect(await refutationsOf([accusation('stranger'), accusation('a')])).toEqual([]);
+    await announceAccuser();
+    expect((await refutationsOf(Array.from({ length: 100 }, () => accusation('x')))).length).toBe(8);
     expect(a.memberlist.localMember.incarnation).toBe(2);
   });
 
   test('of type alive are refuted if their metadata differs, but not if they are echoes', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
-    const send = await intruder(pool);
+    const send = await rawSender(pool);
     const Addr = a.memberlist.localMember.addressBytes;
     send(a, aliveOf('a', 1, { Addr }));
     await pool.clock.advance(10);
@@ -376,7 +376,7 @@ describe('messages about the local node', () => {
   test('are ignored if they use the maximum incarnation', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
-    const send = await intruder(pool);
+    const send = await rawSender(pool);
     send(a, encodeMessage(messageType.dead, dead, { Node: 'a', Incarnation: 0xffff_ffff, From: 'x' }));
     await pool.clock.advance(10);
     expect(a.memberlist.localMember).toMatchObject({ state: 'alive', incarnation: 1 });
@@ -454,7 +454,7 @@ describe('messages', () => {
     const sizes: number[] = [];
     const sink = pool.network.host('10.9.9.1');
     await sink.datagrams.bind({ address: '10.9.9.1', port }, (packet) => sizes.push(packet.length));
-    const send = await intruder(pool);
+    const send = await rawSender(pool);
     for (let i = 0; i < 300; i++) send(a, aliveOf(`node-${i}`, 1, { Meta: new Uint8Array(i) }));
     await pool.clock.advance(5_000);
     expect(sizes.length).toBeGreaterThan(10);
@@ -472,7 +472,7 @@ describe('encryption', () => {
     ];
     await pool.join(b, a);
     await pool.clock.advance(10_000);
-    expect(pool.agrees([a, b])).toBe(true);
+    expect(pool.isConverged([a, b])).toBe(true);
     const plain = await pool.add('plain');
     expect((await pool.join(plain, a)).errors[0]).toContain(
       'Remote state is encrypted and encryption is not configured',
@@ -494,7 +494,7 @@ describe('encryption', () => {
       }
       await pool.clock.advance(5_000);
     }
-    expect(pool.agrees()).toBe(true);
+    expect(pool.isConverged()).toBe(true);
     for (const { log } of members) expect(log.join('\n')).not.toMatch(/suspect/);
   });
 
@@ -504,7 +504,7 @@ describe('encryption', () => {
     const b = await pool.add('b', { keyring: new Keyring([key(1)]), verifyIncoming: false, verifyOutgoing: false });
     expect((await pool.join(b, a)).joined).toBe(1);
     await pool.clock.advance(10_000);
-    expect(pool.agrees()).toBe(true);
+    expect(pool.isConverged()).toBe(true);
   });
 });
 
@@ -513,7 +513,7 @@ test('a label keeps pools apart', async () => {
   const [a, b] = [await pool.add('a', { label: 'blue' }), await pool.add('b', { label: 'blue' })];
   expect((await pool.join(b, a)).joined).toBe(1);
   await pool.clock.advance(5_000);
-  expect(pool.agrees([a, b])).toBe(true);
+  expect(pool.isConverged([a, b])).toBe(true);
   const c = await pool.add('c');
   expect((await pool.join(c, a)).errors[0]).toContain('label');
   const d = await pool.add('d', { label: 'green', keyring: new Keyring([key(1)]) });
@@ -533,16 +533,16 @@ describe('unusual encodings are handled as in memberlist', () => {
   ) as readonly Partial<Vector>[];
   const recorded = vectors.filter((vector): vector is Vector => vector.hex !== undefined);
   /** Portolan is stricter here: it does not forward version bytes that would crash other members. */
-  const refusedHere = new Set(['vsn-nil']);
+  const rejectedByPortolan = new Set(['vsn-nil']);
 
   test.each(recorded.map((vector) => [vector.name, vector] as const))('%s', async (name, vector) => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
-    const send = await intruder(pool);
+    const send = await rawSender(pool);
     send(a, Buffer.from(vector.hex, 'hex'));
     await pool.clock.advance(100);
     const isAdded = a.memberlist.numRecords === 2;
-    expect(isAdded).toBe(vector.observed.result.startsWith('member added') && !refusedHere.has(name));
+    expect(isAdded).toBe(vector.observed.result.startsWith('member added') && !rejectedByPortolan.has(name));
   });
 });
 
@@ -554,7 +554,7 @@ describe('starting', () => {
     expect(b.events).toEqual(['join b', 'join a']);
     expect(b.memberlist.queuedBroadcasts).toBe(1);
     await pool.clock.advance(1_000);
-    expect(pool.agrees()).toBe(true);
+    expect(pool.isConverged()).toBe(true);
   });
 
   test('needs an address that peers can reach', async () => {

@@ -134,12 +134,12 @@ export class Pool {
       if (this.members.length > 1) await this.join(member, this.members[0]!);
     }
     // The check is quadratic in the pool size, so it runs every 100 ms rather than after every timer.
-    while (!this.agrees()) await this.clock.advance(100);
+    while (!this.isConverged()) await this.clock.advance(100);
     return this.members;
   }
 
   /** Whether every member sees exactly these (default: all) as alive. */
-  agrees(members: readonly PoolMember[] = this.members): boolean {
+  isConverged(members: readonly PoolMember[] = this.members): boolean {
     return members.every(({ memberlist }) => {
       if (memberlist.numAlive !== members.length) return false;
       return members.every(({ name }) => memberlist.member(name)?.state === 'alive');

@@ -55,7 +55,7 @@ const vectors = ['memberlist-udp', 'memberlist-tcp', 'encryption', 'label'].flat
       readFileSync(join(import.meta.dirname, `../../../fixtures/gossip/${name}.json`), 'utf8'),
     ) as readonly Vector[],
 );
-const of = (transport: 'udp' | 'tcp'): (readonly [string, Vector])[] =>
+const vectorsOf = (transport: 'udp' | 'tcp'): (readonly [string, Vector])[] =>
   vectors.filter((vector) => vector.transport === transport).map((vector) => [vector.name, vector] as const);
 
 const plain: Security = { keyring: undefined, verifyIncoming: true, verifyOutgoing: true, label: new Uint8Array() };
@@ -75,22 +75,22 @@ const shapesOf: Readonly<Record<number, Shape<unknown, never>>> = {
 };
 
 /** Decodes and re-encodes a message, down to the innermost field. */
-function again(message: Uint8Array): Uint8Array {
+function reencode(message: Uint8Array): Uint8Array {
   const type = message[0]!;
   const body = message.subarray(1);
-  if (type === messageType.compound) return makeCompound(splitCompound(body).parts.map(again));
+  if (type === messageType.compound) return makeCompound(splitCompound(body).parts.map(reencode));
   if (type === messageType.compress) {
-    const inner = again(expandMessage(body, limit));
+    const inner = reencode(expandMessage(body, limit));
     // The recordings contain LZW data both with and without a leading clear code. The content is the same.
     const compressed = compressMessage(inner);
     return hexOf(compressed) === hexOf(message) ? compressed : compressMessage(inner, { leadingClear: true });
   }
-  if (type === messageType.user || type === messageType.pushPull) return againStream(message);
+  if (type === messageType.user || type === messageType.pushPull) return reencodeStream(message);
   const shape = shapesOf[type]!;
   return encodeMessage(type, shape as Shape<unknown, unknown>, decodeBody(shape, body));
 }
 
-function againStream(message: Uint8Array): Uint8Array {
+function reencodeStream(message: Uint8Array): Uint8Array {
   const read = new StreamMessageReader(plain, { accepted: false }).push(message);
   if (read?.type === 'pushPull') {
     return encodePushPull(
@@ -114,7 +114,7 @@ function securityOf(vector: Vector): Security {
 }
 
 describe('packets', () => {
-  test.each(of('udp'))('%s', (_, vector) => {
+  test.each(vectorsOf('udp'))('%s', (_, vector) => {
     const security = securityOf(vector);
     const packet = bytesOf(vector.hex);
     let message = stripLabel(packet, security.label);
@@ -131,7 +131,7 @@ describe('packets', () => {
     }
     const checked = message[0] === messageType.crc ? checkCrc(message) : message;
     // A user message in a packet has no memberlist encoding. Its bytes belong to Serf.
-    const built = checked[0] === messageType.user ? checked : againPacket(checked);
+    const built = checked[0] === messageType.user ? checked : reencodePacket(checked);
     const framed = message[0] === messageType.crc ? addCrc(built) : built;
     expect(hexOf(framed)).toBe(hexOf(message));
     if (encryption === undefined) {
@@ -139,7 +139,7 @@ describe('packets', () => {
     }
   });
 
-  test.each(of('udp'))('%s is decoded without problems', (_, vector) => {
+  test.each(vectorsOf('udp'))('%s is decoded without problems', (_, vector) => {
     const problems: string[] = [];
     let count = 0;
     openPacket(
@@ -154,16 +154,16 @@ describe('packets', () => {
 });
 
 /** Like `reencode`, but leaves a user message in a packet unchanged. */
-function againPacket(message: Uint8Array): Uint8Array {
+function reencodePacket(message: Uint8Array): Uint8Array {
   const body = message.subarray(1);
   if (message[0] === messageType.user) return message;
-  if (message[0] === messageType.compound) return makeCompound(splitCompound(body).parts.map(againPacket));
+  if (message[0] === messageType.compound) return makeCompound(splitCompound(body).parts.map(reencodePacket));
   if (message[0] === messageType.compress) {
-    const inner = againPacket(expandMessage(body, limit));
+    const inner = reencodePacket(expandMessage(body, limit));
     const compressed = compressMessage(inner);
     return hexOf(compressed) === hexOf(message) ? compressed : compressMessage(inner, { leadingClear: true });
   }
-  return again(message);
+  return reencode(message);
 }
 
 describe('streams', () => {
@@ -171,7 +171,7 @@ describe('streams', () => {
   const labelOfPool = (vector: Vector): string | undefined =>
     vector.label ?? (vector.name.includes('label') ? 'blue' : undefined);
 
-  test.each(of('tcp'))('%s', (_, vector) => {
+  test.each(vectorsOf('tcp'))('%s', (_, vector) => {
     const label = labelOfPool(vector);
     const security = securityOf(label === undefined ? vector : { ...vector, label });
     const stream = bytesOf(vector.hex);
@@ -193,12 +193,12 @@ describe('streams', () => {
       message = plain;
     }
     // Newer memberlist versions encode some integers as signed, so only the decoded values are compared.
-    const meaning = (bytes: Uint8Array): unknown => new StreamMessageReader(plain, { accepted: false }).push(bytes);
-    if (vector.name.includes('signed-integers')) expect(meaning(again(message))).toEqual(meaning(message));
-    else expect(hexOf(again(message))).toBe(hexOf(message));
+    const decoded = (bytes: Uint8Array): unknown => new StreamMessageReader(plain, { accepted: false }).push(bytes);
+    if (vector.name.includes('signed-integers')) expect(decoded(reencode(message))).toEqual(decoded(message));
+    else expect(hexOf(reencode(message))).toBe(hexOf(message));
   });
 
-  test.each(of('tcp'))('%s is parsed identically for any chunk size', (_, vector) => {
+  test.each(vectorsOf('tcp'))('%s is parsed identically for any chunk size', (_, vector) => {
     const label = labelOfPool(vector);
     const security = securityOf(label === undefined ? vector : { ...vector, label });
     const stream = bytesOf(vector.hex);

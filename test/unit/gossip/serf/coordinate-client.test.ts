@@ -56,18 +56,18 @@ describe('a coordinate', () => {
   });
 
   test('uses the median of the last three measurements of a node', () => {
-    const stray = new CoordinateClient(new SeededRandom(1));
-    const calm = new CoordinateClient(new SeededRandom(1));
+    const withOutlier = new CoordinateClient(new SeededRandom(1));
+    const withoutOutlier = new CoordinateClient(new SeededRandom(1));
     const other = { ...unmeasuredCoordinate, Vec: [0.01, 0, 0, 0, 0, 0, 0, 0] };
     for (const [first, second] of [
       [0.02, 0.02],
       [0.02, 0.02],
       [9, 0.02],
     ] as const) {
-      stray.update('n', other, first);
-      calm.update('n', other, second);
+      withOutlier.update('n', other, first);
+      withoutOutlier.update('n', other, second);
     }
-    expect(stray.coordinate).toEqual(calm.coordinate);
+    expect(withOutlier.coordinate).toEqual(withoutOutlier.coordinate);
   });
 
   test('is reset on numeric overflow', () => {
@@ -108,8 +108,8 @@ describe('a coordinate', () => {
     }
     for (let a = 0; a < 6; a++) {
       for (let b = a + 1; b < 6; b++) {
-        const learnt = coordinateDistance(clients[a]!.coordinate, clients[b]!.coordinate);
-        expect(Math.abs(learnt - seconds(a, b)) / seconds(a, b)).toBeLessThan(0.25);
+        const estimated = coordinateDistance(clients[a]!.coordinate, clients[b]!.coordinate);
+        expect(Math.abs(estimated - seconds(a, b)) / seconds(a, b)).toBeLessThan(0.25);
       }
     }
   });

@@ -4,7 +4,7 @@ import { LamportClock } from '../../../../src/gossip/serf/lamport-clock.ts';
 test('a clock advances when it is incremented or witnesses a later time', () => {
   const clock = new LamportClock();
   expect(clock.time).toBe(1);
-  expect(clock.take()).toBe(1);
+  expect(clock.increment()).toBe(1);
   expect(clock.time).toBe(2);
   clock.witness(1);
   expect(clock.time).toBe(2);
@@ -17,6 +17,6 @@ test('a clock advances when it is incremented or witnesses a later time', () => 
 test('a clock saturates at the largest safe integer', () => {
   const clock = new LamportClock();
   clock.witness(Number.MAX_SAFE_INTEGER);
-  expect(clock.take()).toBe(Number.MAX_SAFE_INTEGER);
+  expect(clock.increment()).toBe(Number.MAX_SAFE_INTEGER);
   expect(clock.time).toBe(Number.MAX_SAFE_INTEGER);
 });

@@ -50,9 +50,9 @@ const leave = (lTime: number, of = 'a', prune = false): Intent => ({ type: 'leav
 describe('a member', () => {
   test('that becomes unreachable is failed', () => {
     const { events, table, status } = setUp();
-    table.gone(node('a'));
+    table.handleLeave(node('a'));
     expect(status()).toBe(memberStatus.failed);
-    table.gone(node('a'));
+    table.handleLeave(node('a'));
     expect(events).toEqual(['member-failed a']);
   });
 
@@ -60,14 +60,14 @@ describe('a member', () => {
     const { events, table, status } = setUp();
     expect(table.intent(leave(3))).toBe('spread');
     expect(status()).toBe(memberStatus.leaving);
-    table.gone(node('a'));
+    table.handleLeave(node('a'));
     expect(status()).toBe(memberStatus.left);
     expect(events).toEqual(['member-leave a']);
   });
 
   test('that failed is alive again when it rejoins', () => {
     const { events, table, status } = setUp();
-    table.gone(node('a'));
+    table.handleLeave(node('a'));
     table.joined(node('a', { role: 'db' }));
     expect(status()).toBe(memberStatus.alive);
     expect(table.member('a')!.Tags).toEqual({ role: 'db' });
@@ -76,7 +76,7 @@ describe('a member', () => {
 
   test('that failed becomes left on a leave intent', () => {
     const { events, table, status } = setUp();
-    table.gone(node('a'));
+    table.handleLeave(node('a'));
     table.intent(leave(1));
     expect(status()).toBe(memberStatus.left);
     expect(events).toEqual(['member-failed a', 'member-leave a']);
@@ -114,7 +114,7 @@ describe('a member', () => {
 
   test('changes its tags', () => {
     const { events, table } = setUp();
-    table.updated(node('a', { role: 'db' }));
+    table.handleUpdate(node('a', { role: 'db' }));
     expect(table.member('a')!.Tags).toEqual({ role: 'db' });
     expect(events).toEqual(['member-update a']);
   });
@@ -166,7 +166,7 @@ describe('this node', () => {
 describe('reaping', () => {
   test('removes a failed member after the reconnect timeout', () => {
     const { clock, events, table } = setUp();
-    table.gone(node('a'));
+    table.handleLeave(node('a'));
     clock.advanceSync(72 * hourMs);
     table.reap();
     expect(table.member('a')).toBeDefined();
@@ -179,7 +179,7 @@ describe('reaping', () => {
   test('removes a member that left after the tombstone timeout', () => {
     const { clock, events, table } = setUp();
     table.intent(leave(1));
-    table.gone(node('a'));
+    table.handleLeave(node('a'));
     clock.advanceSync(24 * hourMs + 1);
     table.reap();
     expect(events).toEqual(['member-leave a', 'member-reap a']);
@@ -188,7 +188,7 @@ describe('reaping', () => {
 
   test('removes a pruned failed member immediately', () => {
     const { events, table } = setUp();
-    table.gone(node('a'));
+    table.handleLeave(node('a'));
     table.intent(leave(1, 'a', true));
     expect(events).toEqual(['member-failed a', 'member-leave a', 'member-reap a']);
   });

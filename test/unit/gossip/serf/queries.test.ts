@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeShape } from '../../../../src/codec/index.ts';
 import { type Memberlist, type MemberlistMember, Keyring } from '../../../../src/gossip/memberlist/index.ts';
 import {
-  answerKeyQuery,
+  handleKeyQuery,
   formatKeyringFile,
   KeyManager,
   parseKeyringFile,
@@ -76,7 +76,7 @@ function setUp(others = 3) {
   return { clock, delivered, lamport: queries.lamport, queries, sent, spread };
 }
 
-const foreign = {
+const remoteQuery = {
   LTime: 5,
   ID: 77,
   Addr: Uint8Array.of(10, 0, 0, 9),
@@ -89,8 +89,8 @@ const foreign = {
   Name: 'uptime',
   Payload: bytes('p'),
 };
-const question = (changes: Partial<typeof foreign> | { readonly Filters: readonly Uint8Array[] }): Uint8Array =>
-  encodeMessage(messageType.query, query, { ...foreign, ...changes });
+const queryMessage = (changes: Partial<typeof remoteQuery> | { readonly Filters: readonly Uint8Array[] }): Uint8Array =>
+  encodeMessage(messageType.query, query, { ...remoteQuery, ...changes });
 const response = (fields: {
   LTime: number;
   ID: number;
@@ -102,7 +102,7 @@ const response = (fields: {
 describe('a local query', () => {
   test('is broadcast and also delivered locally', async () => {
     const { clock, delivered, lamport, queries, spread } = setUp();
-    const handle = queries.ask('uptime', bytes('q'), { wantsAcks: true });
+    const handle = queries.send('uptime', bytes('q'), { wantsAcks: true });
     expect(lamport.time).toBe(handle.lTime + 1);
     expect(decodeShape(query, spread()[0]!.subarray(1))).toMatchObject({ Name: 'uptime', Flags: 1, Timeout: 3.2e9 });
     delivered[0]!.respond(bytes('mine'));
@@ -114,24 +114,24 @@ describe('a local query', () => {
   test('accepts one ack and one response per member until its deadline', async () => {
     const { clock, queries } = setUp();
     const seen: string[] = [];
-    const handle = queries.ask('uptime', bytes(''), {
+    const handle = queries.send('uptime', bytes(''), {
       onAck: (from) => seen.push(`ack ${from}`),
       onResponse: ({ from }) => seen.push(from),
     });
     const { lTime: LTime, id: ID } = handle;
-    queries.takeResponse(response({ LTime, ID, From: 'n0', Payload: bytes('1') }));
-    queries.takeResponse(response({ LTime, ID, From: 'n0', Payload: bytes('2') }));
-    queries.takeResponse(response({ LTime, ID, From: 'n0', Flags: 1 }));
-    queries.takeResponse(response({ LTime, ID, From: 'n0', Flags: 1 }));
-    queries.takeResponse(response({ LTime, ID: ID + 1, From: 'n1' }));
-    queries.takeResponse(response({ LTime: LTime + 1, ID, From: 'n1' }));
+    queries.handleResponse(response({ LTime, ID, From: 'n0', Payload: bytes('1') }));
+    queries.handleResponse(response({ LTime, ID, From: 'n0', Payload: bytes('2') }));
+    queries.handleResponse(response({ LTime, ID, From: 'n0', Flags: 1 }));
+    queries.handleResponse(response({ LTime, ID, From: 'n0', Flags: 1 }));
+    queries.handleResponse(response({ LTime, ID: ID + 1, From: 'n1' }));
+    queries.handleResponse(response({ LTime: LTime + 1, ID, From: 'n1' }));
     let isFinished = false;
     void handle.finished.then(() => (isFinished = true));
     await clock.advance(3199);
     expect(isFinished).toBe(false);
     await clock.advance(1);
     expect(isFinished).toBe(true);
-    queries.takeResponse(response({ LTime, ID, From: 'n2' }));
+    queries.handleResponse(response({ LTime, ID, From: 'n2' }));
     expect(seen).toEqual(['n0', 'ack n0']);
     expect(handle.responses.map(({ payload }) => text(payload))).toEqual(['1']);
     expect(clock.pendingTimers).toBe(0);
@@ -139,10 +139,10 @@ describe('a local query', () => {
 
   test('is rejected if it exceeds a limit', () => {
     const { queries } = setUp();
-    expect(() => queries.ask('q', new Uint8Array(1024))).toThrow('query exceeds limit of 1024 bytes');
-    expect(() => queries.ask('q', bytes(''), { relayFactor: 256 })).toThrow('a relay factor is 0 to 255, got 256');
-    for (let i = 0; i < 1024; i++) queries.ask('q', bytes(''));
-    expect(() => queries.ask('q', bytes(''))).toThrow('1024 queries wait for answers already');
+    expect(() => queries.send('q', new Uint8Array(1024))).toThrow('query exceeds limit of 1024 bytes');
+    expect(() => queries.send('q', bytes(''), { relayFactor: 256 })).toThrow('a relay factor is 0 to 255, got 256');
+    for (let i = 0; i < 1024; i++) queries.send('q', bytes(''));
+    expect(() => queries.send('q', bytes(''))).toThrow('1024 queries wait for answers already');
     queries.stop();
   });
 });
@@ -150,31 +150,31 @@ describe('a local query', () => {
 describe('a remote query', () => {
   test('is delivered once and rebroadcast once', () => {
     const { delivered, lamport, queries, spread } = setUp();
-    queries.take(question({}));
-    queries.take(question({}));
-    queries.take(question({ ID: 78 }));
-    expect(spread()).toEqual([question({ ID: 78 }), question({})]);
+    queries.handle(queryMessage({}));
+    queries.handle(queryMessage({}));
+    queries.handle(queryMessage({ ID: 78 }));
+    expect(spread()).toEqual([queryMessage({ ID: 78 }), queryMessage({})]);
     expect(delivered.map(({ id }) => id)).toEqual([77, 78]);
     expect(lamport.time).toBe(6);
   });
 
   test('gets one direct response before its deadline', () => {
     const { clock, delivered, queries, sent } = setUp();
-    queries.take(question({}));
+    queries.handle(queryMessage({}));
     const [received] = delivered as [ReceivedQuery];
     expect(() => received.respond(new Uint8Array(1024))).toThrow('response exceeds limit of 1024 bytes');
     received.respond(bytes('yes'));
     expect(sent[0]!.to).toEqual({ address: '10.0.0.9', port: 7946 });
     expect(decodeShape(queryResponse, sent[0]!.message.subarray(1))).toMatchObject({ From: 'self', LTime: 5, ID: 77 });
     expect(() => received.respond(bytes('again'))).toThrow('response already sent');
-    queries.take(question({ ID: 78 }));
+    queries.handle(queryMessage({ ID: 78 }));
     clock.advanceSync(3001);
     expect(() => delivered[1]!.respond(bytes('late'))).toThrow('response is past the deadline');
   });
 
   test('is acknowledged on request, directly and through relays', () => {
     const { queries, sent } = setUp();
-    queries.take(question({ Flags: 1, RelayFactor: 2 }));
+    queries.handle(queryMessage({ Flags: 1, RelayFactor: 2 }));
     expect(sent.length).toBe(3);
     const [direct, ...relayed] = sent.map(({ message }) => message);
     expect(decodeShape(queryResponse, direct!.subarray(1))).toMatchObject({ Flags: 1, Payload: null });
@@ -191,7 +191,7 @@ describe('a remote query', () => {
 
   test('is not relayed in a pool that is too small', () => {
     const { queries, sent } = setUp(1);
-    queries.take(question({ Flags: 1, RelayFactor: 2 }));
+    queries.handle(queryMessage({ Flags: 1, RelayFactor: 2 }));
     expect(sent.length).toBe(1);
   });
 
@@ -218,17 +218,17 @@ describe('a remote query', () => {
     ['the local name and a tag that does not match', [nodesFilter('self'), tagFilter('role', 'x')], false],
     ['an invalid expression', [tagFilter('role', '(')], false],
     ['an unknown type', [Uint8Array.of(9, 0x90)], false],
-  ])('with a filter of %s', (_, Filters, isMeant) => {
+  ])('with a filter of %s', (_, Filters, matches) => {
     const { delivered, queries, sent, spread } = setUp();
-    queries.take(question({ Filters, ...{ Flags: 1 } }));
+    queries.handle(queryMessage({ Filters, ...{ Flags: 1 } }));
     expect(spread().length).toBe(1);
-    expect(delivered.length).toBe(isMeant ? 1 : 0);
-    expect(sent.length).toBe(isMeant ? 1 : 0);
+    expect(delivered.length).toBe(matches ? 1 : 0);
+    expect(sent.length).toBe(matches ? 1 : 0);
   });
 
   test('with the noBroadcast flag is not rebroadcast', () => {
     const { delivered, queries, spread } = setUp();
-    queries.take(question({ Flags: 2 }));
+    queries.handle(queryMessage({ Flags: 2 }));
     expect(spread()).toEqual([]);
     expect(delivered.length).toBe(1);
   });
@@ -240,7 +240,7 @@ test('a relayed response is forwarded unchanged', () => {
     '82a8446573744164647283a24950a47f000001a4506f7274cd1f0aa45a6f6e65a0a8446573744e616d65a1780512',
     'hex',
   );
-  queries.takeRelay(relay);
+  queries.handleRelay(relay);
   expect(sent).toEqual([{ to: { address: '127.0.0.1', port: 7946 }, message: relay.subarray(-2) }]);
 });
 
@@ -255,9 +255,9 @@ describe('a key query', () => {
   ) {
     const { clock, delivered, queries } = setUp(0);
     const keys = new KeyManager({
-      ask: (name, payload, parameters) => {
-        const handle = queries.ask(name, payload, parameters);
-        void answerKeyQuery(delivered.pop()!, { keyring, save, logger: silentLogger });
+      query: (name, payload, parameters) => {
+        const handle = queries.send(name, payload, parameters);
+        void handleKeyQuery(delivered.pop()!, { keyring, save, logger: silentLogger });
         return handle;
       },
       numNodes: () => 1,

@@ -1,41 +1,41 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { RecentMessages, recentTimes } from '../../../../src/gossip/serf/recent-messages.ts';
+import { RecentMessages, recentBufferSize } from '../../../../src/gossip/serf/recent-messages.ts';
 
 const ring = (): RecentMessages<string> => new RecentMessages((a, b) => a === b);
 
 describe('the buffer of recent messages', () => {
   test('accepts each message of a Lamport time once', () => {
     const recent = ring();
-    expect(recent.take(5, 'a', 6)).toBe(true);
-    expect(recent.take(5, 'a', 6)).toBe(false);
-    expect(recent.take(5, 'b', 6)).toBe(true);
+    expect(recent.add(5, 'a', 6)).toBe(true);
+    expect(recent.add(5, 'a', 6)).toBe(false);
+    expect(recent.add(5, 'b', 6)).toBe(true);
   });
 
   test('reuses a slot for a later time', () => {
     const recent = ring();
-    recent.take(5, 'a', 6);
-    expect(recent.take(5 + recentTimes, 'b', 5 + recentTimes)).toBe(true);
-    expect(recent.slots[5]).toEqual({ lTime: 5 + recentTimes, messages: ['b'] });
+    recent.add(5, 'a', 6);
+    expect(recent.add(5 + recentBufferSize, 'b', 5 + recentBufferSize)).toBe(true);
+    expect(recent.slots[5]).toEqual({ lTime: 5 + recentBufferSize, messages: ['b'] });
   });
 
   test('drops messages older than the buffer', () => {
     const recent = ring();
-    expect(recent.take(10, 'a', 10 + recentTimes)).toBe(true);
-    expect(recent.take(9, 'a', 10 + recentTimes)).toBe(false);
+    expect(recent.add(10, 'a', 10 + recentBufferSize)).toBe(true);
+    expect(recent.add(9, 'a', 10 + recentBufferSize)).toBe(false);
   });
 
   test('drops messages before the ignore threshold', () => {
     const recent = ring();
     recent.ignoreBefore(7);
     recent.ignoreBefore(3);
-    expect(recent.take(6, 'a', 8)).toBe(false);
-    expect(recent.take(7, 'a', 8)).toBe(true);
+    expect(recent.add(6, 'a', 8)).toBe(false);
+    expect(recent.add(7, 'a', 8)).toBe(true);
   });
 
   test('limits the number of messages per time', () => {
     const recent = ring();
-    for (let i = 0; i < 1000; i++) recent.take(5, `${i}`, 6);
+    for (let i = 0; i < 1000; i++) recent.add(5, `${i}`, 6);
     expect(recent.slots[5]!.messages.length).toBe(256);
   });
 
@@ -48,7 +48,7 @@ describe('the buffer of recent messages', () => {
         let clockTime = 1;
         for (const [lTime, text] of [...messages, ...messages]) {
           clockTime = Math.max(clockTime, lTime + 1);
-          if (!recent.take(lTime, text, clockTime)) continue;
+          if (!recent.add(lTime, text, clockTime)) continue;
           const id = `${lTime} ${text}`;
           // An old message looks new only if another time has reused its slot in the meantime. Serf behaves the same
           // way.

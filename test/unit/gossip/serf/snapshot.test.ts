@@ -72,10 +72,10 @@ describe('writing a snapshot', () => {
     const { clock, file, snapshot, setMemberTime } = setUp();
     snapshot.memberAlive('a', '10.0.0.1:7946');
     snapshot.memberAlive('b', '10.0.0.2:7946');
-    snapshot.memberGone('b');
-    snapshot.sawEvent(4);
-    snapshot.sawEvent(4);
-    snapshot.sawQuery(2);
+    snapshot.memberNotAlive('b');
+    snapshot.recordEvent(4);
+    snapshot.recordEvent(4);
+    snapshot.recordQuery(2);
     setMemberTime(6);
     clock.advanceSync(499);
     expect(file.text).not.toContain('\nclock:');
@@ -93,8 +93,8 @@ describe('writing a snapshot', () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('a', '10.0.0.1:1');
     await snapshot.leave();
-    snapshot.memberGone('a');
-    snapshot.sawEvent(3);
+    snapshot.memberNotAlive('a');
+    snapshot.recordEvent(3);
     expect(file.text).toBe('alive: a 10.0.0.1:1\nleave\nevent-clock: 3\n');
     file.crash();
     expect(file.text).toBe('alive: a 10.0.0.1:1\nleave\n');
@@ -103,7 +103,7 @@ describe('writing a snapshot', () => {
   test('prevents line injection through a member name', () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('evil\nleave', '10.0.0.1:1');
-    snapshot.memberGone('evil\nleave');
+    snapshot.memberNotAlive('evil\nleave');
     expect(file.text).toBe('');
   });
 
@@ -113,8 +113,8 @@ describe('writing a snapshot', () => {
     let largest = 0;
     for (let i = 0; i < 20_000; i++) {
       snapshot.memberAlive(`n${i % 10}`, '10.0.0.1:7946');
-      snapshot.memberGone(`n${i % 10}`);
-      snapshot.sawEvent(i);
+      snapshot.memberNotAlive(`n${i % 10}`);
+      snapshot.recordEvent(i);
       largest = Math.max(largest, file.text.length);
     }
     expect(largest).toBeLessThanOrEqual(128 * 1024);
@@ -125,7 +125,7 @@ describe('writing a snapshot', () => {
     const { file, snapshot } = setUp({ rejoinAfterLeave });
     snapshot.memberAlive('a', '10.0.0.1:1');
     await snapshot.leave();
-    for (let i = 1; i < 20_000; i++) snapshot.sawEvent(i);
+    for (let i = 1; i < 20_000; i++) snapshot.recordEvent(i);
     expect(Object.keys(replay(file.text, rejoinAfterLeave).alive)).toEqual(rejoinAfterLeave ? ['a'] : []);
   });
 

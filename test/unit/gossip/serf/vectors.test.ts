@@ -124,9 +124,9 @@ describe('recorded messages', () => {
 
   test.each(vectors.map((vector) => [vector.name, vector] as const))('%s', (_, vector) => {
     const messages = userMessages(vector).flatMap(roundTrip);
-    const wanted = described(vector.decoded);
-    expect(messages.map(({ serfType }) => serfType)).toEqual(wanted.map(({ serfType }) => serfType));
-    for (const [i, { serfType, fields }] of wanted.entries()) {
+    const expected = described(vector.decoded);
+    expect(messages.map(({ serfType }) => serfType)).toEqual(expected.map(({ serfType }) => serfType));
+    for (const [i, { serfType, fields }] of expected.entries()) {
       if (fields !== undefined && serfType !== messageType.keyRequest) expect(messages[i]!.fields).toEqual(fields);
     }
   });

@@ -1,40 +1,40 @@
 // Tests the coalescing of identical blocking queries.
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Validity } from '../../../../src/lib/index.ts';
+import { CacheGeneration } from '../../../../src/lib/index.ts';
 import type { QueryOptions } from '../../../../src/model/index.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
-import { Client, questionOf } from '../client.ts';
+import { Client, getRequestText } from '../client.ts';
 import { type Harness, listen, stopAll } from '../harness.ts';
 
 interface Waiting {
   readonly waitMs: number;
-  answer(index: number): void;
+  respond(index: number): void;
   fail(): void;
 }
 
-const question = '/v1/kv/a?raw&index=5&wait=10s';
-let leads: boolean;
+const blockingPath = '/v1/kv/a?raw&index=5&wait=10s';
+let isLeader: boolean;
 /** The current index of the state. */
 let current: number;
 /** The length to which each response body is padded. */
 let padding: number;
-let validity: Validity;
+let cacheGeneration: CacheGeneration;
 /** The RPCs that are currently blocked. */
 let waiting: Waiting[];
 let harness: Harness;
 const clients: Client[] = [];
 
 beforeEach(async () => {
-  leads = true;
+  isLeader = true;
   current = 5;
   padding = 0;
   waiting = [];
-  validity = new Validity({ isOn: () => true, answersReads: () => leads });
+  cacheGeneration = new CacheGeneration({ isEnabled: () => true, canServeReads: () => isLeader });
   harness = await listen(
     {
       'KVS.Get': ({ MinQueryIndex = 0, MaxQueryTime = 0 }: QueryOptions, signal?: AbortSignal) =>
         new Promise((resolve, reject) => {
-          const answer = (Index: number): void =>
+          const response = (Index: number): void =>
             resolve({
               Index,
               LastContact: 0,
@@ -50,9 +50,13 @@ beforeEach(async () => {
                 },
               ],
             });
-          if (MinQueryIndex < current) return answer(current);
+          if (MinQueryIndex < current) return response(current);
           if (signal?.aborted === true) return reject(signal.reason as Error);
-          const one = { waitMs: MaxQueryTime / 1e6, answer, fail: () => reject(new Error('No cluster leader')) };
+          const one = {
+            waitMs: MaxQueryTime / 1e6,
+            respond: response,
+            fail: () => reject(new Error('No cluster leader')),
+          };
           waiting.push(one);
           signal?.addEventListener('abort', () => {
             waiting = waiting.filter((other) => other !== one);
@@ -63,7 +67,7 @@ beforeEach(async () => {
     {},
     {},
     undefined,
-    validity,
+    cacheGeneration,
   );
 });
 afterEach(async () => {
@@ -71,7 +75,7 @@ afterEach(async () => {
   await stopAll();
 });
 
-const askedTimes = (count: number): Promise<unknown> =>
+const waitForRpcs = (count: number): Promise<unknown> =>
   waitUntil(
     () => `${count} blocked RPCs; there are ${waiting.length}`,
     () => waiting.length === count,
@@ -79,53 +83,55 @@ const askedTimes = (count: number): Promise<unknown> =>
 const settled = async (): Promise<void> => {
   for (let turns = 0; turns < 5; turns++) await new Promise((resolve) => setTimeout(resolve, 2));
 };
-const bodyOf = (answer: string): string => answer.split('\r\n\r\n')[1]!;
+const bodyOf = (response: string): string => response.split('\r\n\r\n')[1]!;
 
 /** Returns clients that have sent the same blocking query. The first one is the flight's leader. */
 async function blocked(count: number): Promise<readonly Client[]> {
-  const asking = Array.from({ length: count }, () => new Client(harness));
-  clients.push(...asking);
-  await Promise.all(asking.map((client) => client.warmUp()));
-  const [first, ...others] = asking;
+  const requester = Array.from({ length: count }, () => new Client(harness));
+  clients.push(...requester);
+  await Promise.all(requester.map((client) => client.warmUp()));
+  const [first, ...others] = requester;
   const before = waiting.length;
-  first!.send(questionOf(question));
-  await askedTimes(before + 1);
-  for (const client of others) client.send(questionOf(question));
+  first!.send(getRequestText(blockingPath));
+  await waitForRpcs(before + 1);
+  for (const client of others) client.send(getRequestText(blockingPath));
   await settled();
   expect(waiting).toHaveLength(before + 1);
-  return asking;
+  return requester;
 }
 
 test('identical queries make one RPC and get the same bytes', async () => {
-  const asking = await blocked(5);
+  const requester = await blocked(5);
   expect(waiting).toHaveLength(1);
-  waiting[0]!.answer(6);
-  const answers = await Promise.all(asking.map((client) => client.answer()));
-  expect(answers.map(bodyOf)).toEqual(Array.from({ length: 5 }, () => 'of 6'));
+  waiting[0]!.respond(6);
+  const responses = await Promise.all(requester.map((client) => client.nextResponse()));
+  expect(responses.map(bodyOf)).toEqual(Array.from({ length: 5 }, () => 'of 6'));
   expect(harness.counts).toEqual({ 'rpc.query': 4 });
-  expect(new Set(answers.map((answer) => answer.replace(/Date: .*/, ''))).size).toBe(1);
+  expect(new Set(responses.map((response) => response.replace(/Date: .*/, ''))).size).toBe(1);
   // The connections remain usable.
-  expect(await Promise.all(asking.map(async (client) => bodyOf(await client.ask('/v1/kv/a?raw'))))).toContain('of 5');
+  expect(await Promise.all(requester.map(async (client) => bodyOf(await client.get('/v1/kv/a?raw'))))).toContain(
+    'of 5',
+  );
 });
 
 test('a large response is built per client, because writing it to all at once would block the event loop', async () => {
   padding = 1024 * 1024;
-  const asking = await blocked(3);
+  const requester = await blocked(3);
   current = 6;
-  waiting[0]!.answer(6);
-  const answers = await Promise.all(asking.map((client) => client.answer()));
-  expect(answers.map((answer) => bodyOf(answer).trimEnd())).toEqual(['of 6', 'of 6', 'of 6']);
+  waiting[0]!.respond(6);
+  const responses = await Promise.all(requester.map((client) => client.nextResponse()));
+  expect(responses.map((response) => bodyOf(response).trimEnd())).toEqual(['of 6', 'of 6', 'of 6']);
   const blocking = harness.calls.filter(({ request }) => 'MinQueryIndex' in request && request.MinQueryIndex === 5);
   expect(blocking).toHaveLength(3);
 });
 
 test('a query that arrives after the response makes a new RPC', async () => {
   const [first, second] = await blocked(2);
-  validity.clusterChanged();
-  waiting.splice(0)[0]!.answer(6);
-  await Promise.all([first!.answer(), second!.answer()]);
-  first!.send(questionOf(question));
-  await askedTimes(1);
+  cacheGeneration.clusterChanged();
+  waiting.splice(0)[0]!.respond(6);
+  await Promise.all([first!.nextResponse(), second!.nextResponse()]);
+  first!.send(getRequestText(blockingPath));
+  await waitForRpcs(1);
 });
 
 test('a query that arrives after a write does not get a response from before the write', async () => {
@@ -134,23 +140,23 @@ test('a query that arrives after a write does not get a response from before the
   clients.push(second);
   await second.warmUp();
   // The first client's response may already have been computed.
-  validity.clusterChanged();
-  second.send(questionOf(question));
-  await askedTimes(2);
-  waiting[0]!.answer(6);
-  expect(bodyOf(await first!.answer())).toBe('of 6');
-  waiting[1]!.answer(7);
-  expect(bodyOf(await second.answer())).toBe('of 7');
+  cacheGeneration.clusterChanged();
+  second.send(getRequestText(blockingPath));
+  await waitForRpcs(2);
+  waiting[0]!.respond(6);
+  expect(bodyOf(await first!.nextResponse())).toBe('of 6');
+  waiting[1]!.respond(7);
+  expect(bodyOf(await second.nextResponse())).toBe('of 7');
 });
 
 test('queries that arrive after a write are coalesced with each other', async () => {
   const [before] = await blocked(1);
-  validity.clusterChanged();
+  cacheGeneration.clusterChanged();
   const after = await blocked(3);
-  waiting[1]!.answer(7);
-  for (const client of after) expect(bodyOf(await client.answer())).toBe('of 7');
-  waiting[0]!.answer(6);
-  expect(bodyOf(await before!.answer())).toBe('of 6');
+  waiting[1]!.respond(7);
+  for (const client of after) expect(bodyOf(await client.nextResponse())).toBe('of 7');
+  waiting[0]!.respond(6);
+  expect(bodyOf(await before!.nextResponse())).toBe('of 6');
 });
 
 test('a waiter whose leader times out does not join a newer flight', async () => {
@@ -159,29 +165,29 @@ test('a waiter whose leader times out does not join a newer flight', async () =>
   const left = new Client(harness);
   clients.push(left);
   await left.warmUp();
-  left.send(questionOf(question));
+  left.send(getRequestText(blockingPath));
   await settled();
-  validity.clusterChanged();
+  cacheGeneration.clusterChanged();
   await harness.clock.advance(2_000);
   const [last] = await blocked(1);
   await harness.clock.advance(5_000);
-  waiting.shift()!.answer(5);
-  expect(bodyOf(await first!.answer())).toBe('of 5');
-  await askedTimes(2);
+  waiting.shift()!.respond(5);
+  expect(bodyOf(await first!.nextResponse())).toBe('of 5');
+  await waitForRpcs(2);
   expect(waiting.map(({ waitMs }) => waitMs)).toEqual([10_000, 3_000]);
-  waiting[1]!.answer(5);
-  expect([bodyOf(await left.answer()), last!.received]).toEqual(['of 5', '']);
+  waiting[1]!.respond(5);
+  expect([bodyOf(await left.nextResponse()), last!.received]).toEqual(['of 5', '']);
 });
 
 test('other waiters are unaffected when a waiter or the leader disconnects', async () => {
-  const [asked, next, leaves, stays] = await blocked(4);
+  const [leader, next, leaves, stays] = await blocked(4);
   leaves!.close();
   await harness.clock.advance(4_000);
-  asked!.close();
+  leader!.close();
   await waitUntil('the next waiter to become the leader', () => waiting[0]?.waitMs === 6_000);
   expect(waiting).toHaveLength(1);
-  waiting[0]!.answer(7);
-  expect([bodyOf(await next!.answer()), bodyOf(await stays!.answer())]).toEqual(['of 7', 'of 7']);
+  waiting[0]!.respond(7);
+  expect([bodyOf(await next!.nextResponse()), bodyOf(await stays!.nextResponse())]).toEqual(['of 7', 'of 7']);
 });
 
 test('a waiter gets no timeout response before its own wait time expires', async () => {
@@ -191,20 +197,20 @@ test('a waiter gets no timeout response before its own wait time expires', async
     [new Client(harness), new Client(harness)].map(async (client) => {
       clients.push(client);
       await client.warmUp();
-      client.send(questionOf(question));
+      client.send(getRequestText(blockingPath));
       return client;
     }),
   );
   await settled();
   expect(waiting.map(({ waitMs }) => waitMs)).toEqual([10_000]);
   await harness.clock.advance(7_000);
-  waiting.splice(0)[0]!.answer(5);
-  expect(bodyOf(await early!.answer())).toBe('of 5');
-  await askedTimes(1);
+  waiting.splice(0)[0]!.respond(5);
+  expect(bodyOf(await early!.nextResponse())).toBe('of 5');
+  await waitForRpcs(1);
   expect([waiting[0]!.waitMs, late.map(({ received }) => received)]).toEqual([3_000, ['', '']]);
   await harness.clock.advance(3_000);
-  waiting[0]!.answer(5);
-  for (const client of late) expect(bodyOf(await client.answer())).toBe('of 5');
+  waiting[0]!.respond(5);
+  for (const client of late) expect(bodyOf(await client.nextResponse())).toBe('of 5');
 });
 
 test("a lower index is delivered to all waiters immediately, even after the leader's wait time", async () => {
@@ -213,36 +219,36 @@ test("a lower index is delivered to all waiters immediately, even after the lead
   const late = new Client(harness);
   clients.push(late);
   await late.warmUp();
-  late.send(questionOf(question));
+  late.send(getRequestText(blockingPath));
   await settled();
   await harness.clock.advance(7_000);
-  waiting.splice(0)[0]!.answer(2);
-  for (const client of [early!, late]) expect(bodyOf(await client.answer())).toBe('of 2');
+  waiting.splice(0)[0]!.respond(2);
+  for (const client of [early!, late]) expect(bodyOf(await client.nextResponse())).toBe('of 2');
   expect(waiting).toEqual([]);
 });
 
 test('an error is delivered to all waiters', async () => {
-  const asking = await blocked(3);
+  const requester = await blocked(3);
   waiting[0]!.fail();
-  for (const client of asking) expect(await client.answer()).toMatch(/^HTTP\/1\.1 500 [^]*No cluster leader$/);
+  for (const client of requester) expect(await client.nextResponse()).toMatch(/^HTTP\/1\.1 500 [^]*No cluster leader$/);
 });
 
 test('a request that a waiter pipelines is handled in order', async () => {
-  const [, talks] = await blocked(2);
-  talks!.send(questionOf('/v1/kv/a?raw'));
-  await askedTimes(2);
+  const [, pipeliner] = await blocked(2);
+  pipeliner!.send(getRequestText('/v1/kv/a?raw'));
+  await waitForRpcs(2);
   await settled();
-  expect(talks!.received).toBe('');
-  for (const one of waiting) one.answer(8);
-  expect([bodyOf(await talks!.answer()), bodyOf(await talks!.answer())]).toEqual(['of 8', 'of 5']);
+  expect(pipeliner!.received).toBe('');
+  for (const one of waiting) one.respond(8);
+  expect([bodyOf(await pipeliner!.nextResponse()), bodyOf(await pipeliner!.nextResponse())]).toEqual(['of 8', 'of 5']);
 });
 
 test('a waiter that half-closes its connection stops waiting', async () => {
   const [first, half] = await blocked(2);
   half!.socket.end();
   await waitUntil('the connection to be closed', () => half!.isClosed);
-  waiting[0]!.answer(6);
-  expect([bodyOf(await first!.answer()), half!.received]).toEqual(['of 6', '']);
+  waiting[0]!.respond(6);
+  expect([bodyOf(await first!.nextResponse()), half!.received]).toEqual(['of 6', '']);
 });
 
 test('a waiter that half-closes right after its request gets an immediately available response', async () => {
@@ -250,26 +256,26 @@ test('a waiter that half-closes right after its request gets an immediately avai
   // The leader is about to be woken by this change.
   current = 6;
   half!.socket.end();
-  expect(bodyOf(await half!.answer())).toBe('of 6');
-  waiting[0]!.answer(6);
-  expect(bodyOf(await first!.answer())).toBe('of 6');
+  expect(bodyOf(await half!.nextResponse())).toBe('of 6');
+  waiting[0]!.respond(6);
+  expect(bodyOf(await first!.nextResponse())).toBe('of 6');
 });
 
 test('stopping the server closes all waiting connections', async () => {
-  const asking = await blocked(4);
+  const requester = await blocked(4);
   void harness.server.stop();
-  await waitUntil('all connections to be closed', () => asking.every(({ isClosed }) => isClosed));
-  expect(asking.map(({ received }) => received)).toEqual(['', '', '', '']);
+  await waitUntil('all connections to be closed', () => requester.every(({ isClosed }) => isClosed));
+  expect(requester.map(({ received }) => received)).toEqual(['', '', '', '']);
 });
 
 test('a server that is not the Raft leader does not coalesce queries', async () => {
-  const asking = await blocked(1);
-  leads = false;
+  const requester = await blocked(1);
+  isLeader = false;
   const other = new Client(harness);
   clients.push(other);
   await other.warmUp();
-  other.send(questionOf(question));
-  await askedTimes(2);
-  for (const one of waiting) one.answer(6);
-  for (const client of [...asking, other]) expect(bodyOf(await client.answer())).toBe('of 6');
+  other.send(getRequestText(blockingPath));
+  await waitForRpcs(2);
+  for (const one of waiting) one.respond(6);
+  for (const client of [...requester, other]) expect(bodyOf(await client.nextResponse())).toBe('of 6');
 });

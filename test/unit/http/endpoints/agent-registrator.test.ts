@@ -1,10 +1,10 @@
 // Tests `/v1/agent/registrator`: settings, per-container results and blocking.
 import { afterEach, expect, test } from 'vitest';
-import type { AgentAcl, RegistratorDoor } from '../../../../src/http/index.ts';
+import type { AgentAcl, RegistratorApi } from '../../../../src/http/index.ts';
 import { EngineError } from '../../../../src/interfaces/index.ts';
 import type { Registrator } from '../../../../src/registrator/index.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
-import { type Reply, start, stopAll } from '../harness.ts';
+import { type TestResponse, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);
 
@@ -36,14 +36,14 @@ function registrator(endpoint: string, names: readonly string[]) {
   return { self, rise, fail: (error: EngineError) => (state.error = error) };
 }
 
-function door(...engines: readonly Registrator[]): RegistratorDoor {
+function registratorApi(...engines: readonly Registrator[]): RegistratorApi {
   const hostAddress = () => ({ ipv4: '172.18.0.1', source: 'gateway of network shop', reach: 'this-host' as const });
-  return { settings: { internal: true } as RegistratorDoor['settings'], hostAddress, engines };
+  return { settings: { internal: true } as RegistratorApi['settings'], hostAddress, engines };
 }
 
 test("returns the settings, the host address and every engine's containers, or one container by name", async () => {
   const [docker, podman] = [registrator('unix:///docker', ['web']), registrator('unix:///podman', ['db'])];
-  const { get } = await start({}, {}, { registrator: door(docker.self, podman.self) });
+  const { get } = await start({}, {}, { registrator: registratorApi(docker.self, podman.self) });
   const all = await get('/v1/agent/registrator');
   expect(all.status).toBe(200);
   expect(JSON.parse(all.body)).toMatchObject({
@@ -62,7 +62,7 @@ test("returns the settings, the host address and every engine's containers, or o
 test('an unreachable engine does not hide the others', async () => {
   const [docker, podman] = [registrator('unix:///docker', ['web']), registrator('unix:///podman', ['db'])];
   docker.fail(new EngineError('no Docker engine at unix:///docker', undefined));
-  const { get } = await start({}, {}, { registrator: door(docker.self, podman.self) });
+  const { get } = await start({}, {}, { registrator: registratorApi(docker.self, podman.self) });
   expect(JSON.parse((await get('/v1/agent/registrator')).body).engines).toMatchObject([
     { containers: [], error: 'no Docker engine at unix:///docker' },
     { containers: [{ name: 'db' }] },
@@ -71,25 +71,25 @@ test('an unreachable engine does not hide the others', async () => {
 
 test('a request with the current index blocks until an engine changes or the wait time expires', async () => {
   const [docker, podman] = [registrator('unix:///docker', ['web']), registrator('unix:///podman', ['db'])];
-  const { get, clock } = await start({}, {}, { registrator: door(docker.self, podman.self) });
+  const { get, clock } = await start({}, {}, { registrator: registratorApi(docker.self, podman.self) });
   const index = (await get('/v1/agent/registrator')).headers['X-Consul-Index'];
   const other = await get('/v1/agent/registrator?index=1');
   expect([index, other.headers['X-Consul-Index']]).toEqual(['6', '6']);
 
-  let answered = false;
-  const wait = async (path: string): Promise<{ readonly answer: Promise<Reply> }> => {
+  let isDone = false;
+  const wait = async (path: string): Promise<{ readonly answer: Promise<TestResponse> }> => {
     const timers = clock.pendingTimers;
-    answered = false;
-    const answer = get(path).finally(() => (answered = true));
+    isDone = false;
+    const response = get(path).finally(() => (isDone = true));
     // The request arrives in real time. Once it blocks, only the virtual clock can time it out.
     await waitUntil('the request to wait', () => clock.pendingTimers > timers);
-    return { answer };
+    return { answer: response };
   };
-  const news = await wait(`/v1/agent/registrator?index=${index}&wait=60s`);
+  const changed = await wait(`/v1/agent/registrator?index=${index}&wait=60s`);
   await clock.advance(10_000);
-  expect(answered).toBe(false);
+  expect(isDone).toBe(false);
   podman.rise();
-  expect((await news.answer).headers['X-Consul-Index']).toBe('7');
+  expect((await changed.answer).headers['X-Consul-Index']).toBe('7');
 
   const quiet = await wait('/v1/agent/registrator?index=7&wait=5s');
   await clock.advance(6_000);
@@ -103,7 +103,11 @@ test('requires agent:read', async () => {
     defaultToken: () => '',
     resolve: async () => ({ may: (right: string) => allowed.has(right), maySingle: () => false }),
   } as unknown as AgentAcl;
-  const { get } = await start({}, {}, { acl, registrator: door(registrator('unix:///docker', ['web']).self) });
+  const { get } = await start(
+    {},
+    {},
+    { acl, registrator: registratorApi(registrator('unix:///docker', ['web']).self) },
+  );
   for (const path of ['/v1/agent/registrator', '/v1/agent/registrator/web']) {
     expect((await get(path)).status).toBe(403);
     allowed.add('agent:read');

@@ -48,7 +48,7 @@ const anonymous = { token: '', authorizer: null };
 
 describe('registration', () => {
   test('decodes a definition with any letter case, aliases, and durations as text or nanoseconds', async () => {
-    const { put, asked } = await start();
+    const { put, agentCalls } = await start();
     const got = await put('/v1/agent/service/register?replace-existing-checks=true&token=t', {
       nAmE: 'web',
       tagged_addresses: { lan: { address: '10.0.0.1', PORT: 1 } },
@@ -62,7 +62,7 @@ describe('registration', () => {
       Connect: { sidecar_service: { proxy: { upstreams: [{ destination_name: 'db', local_bind_port: 5 }] } } },
     });
     expect([got.status, got.body]).toEqual([200, '']);
-    expect(asked).toEqual([
+    expect(agentCalls).toEqual([
       [
         'registerService',
         {
@@ -107,9 +107,9 @@ describe('registration', () => {
     ['{"Name":"x","Checks":[{}]}', 'Invalid check: TTL must be > 0 for TTL checks'],
     ['{"Name":"x","Address":"::"}', 'Invalid service address'],
   ])('the body %j is rejected', async (body, message) => {
-    const { put, asked } = await start();
+    const { put, agentCalls } = await start();
     expect(await put('/v1/agent/service/register', body)).toMatchObject({ status: 400, body: message });
-    expect(asked).toEqual([]);
+    expect(agentCalls).toEqual([]);
   });
 
   test.each([
@@ -126,9 +126,9 @@ describe('registration', () => {
   });
 
   test('a standalone check is identified by ID, and trailing text is ignored', async () => {
-    const { put, asked } = await start();
+    const { put, agentCalls } = await start();
     await put('/v1/agent/check/register', '{"ID":"i","Name":"n","Args":["true"],"Interval":"10s"} and so on');
-    expect(asked).toEqual([
+    expect(agentCalls).toEqual([
       ['registerCheck', { id: 'i', name: 'n', scriptArgs: ['true'], intervalMs: 10_000 }, anonymous],
     ]);
     expect(await put('/v1/agent/check/register', { TTL: '1s' })).toMatchObject({
@@ -157,10 +157,10 @@ describe('updates', () => {
     ['/v1/agent/leave', '', ['leave']],
     ['/v1/agent/reload', '', ['reload']],
   ])('PUT %s', async (path, body, expected) => {
-    const { put, asked } = await start();
+    const { put, agentCalls } = await start();
     const got = await put(path, body);
     expect([got.status, got.body, got.headers['Content-Type']]).toEqual([200, '', undefined]);
-    expect(asked).toEqual([expected]);
+    expect(agentCalls).toEqual([expected]);
   });
 
   test.each([
@@ -171,9 +171,9 @@ describe('updates', () => {
     ['/v1/agent/maintenance?enable=maybe', 400, 'Invalid value for enable: "maybe"'],
     ['/v1/agent/token/default', 401, 'ACL support disabled'],
   ])('PUT %s is rejected', async (path, status, body) => {
-    const { put, asked } = await start();
+    const { put, agentCalls } = await start();
     expect(await put(path)).toMatchObject({ status, body });
-    expect(asked).toEqual([]);
+    expect(agentCalls).toEqual([]);
   });
 
   test('an unknown check status is rejected', async () => {
@@ -185,14 +185,14 @@ describe('updates', () => {
   });
 
   test('the token parameter takes precedence over the header, and the header over a bearer token', async () => {
-    const { send, asked } = await start();
+    const { send, agentCalls } = await start();
     const body = '{"Name":"c","TTL":"1s"}';
     const bearer = { Authorization: 'bEaReR  b rest' };
     await send('PUT', '/v1/agent/check/register', { body, headers: bearer });
     await send('PUT', '/v1/agent/check/register', { body, headers: { ...bearer, 'X-Consul-Token': 'h' } });
     await send('PUT', '/v1/agent/check/register?token=q', { body, headers: { ...bearer, 'X-Consul-Token': 'h' } });
     await send('PUT', '/v1/agent/check/register', { body, headers: { Authorization: 'Basic b' } });
-    expect(asked.map(([, , options]) => options)).toEqual([
+    expect(agentCalls.map(([, , options]) => options)).toEqual([
       { token: 'b', authorizer: null },
       { token: 'h', authorizer: null },
       { token: 'q', authorizer: null },
@@ -272,34 +272,34 @@ describe('reads', () => {
       const harness = await start();
       withService(harness);
       const hash = (await harness.get('/v1/agent/service/web-1')).headers['X-Consul-Contenthash']!;
-      const answer = harness.get(`/v1/agent/service/web-1?hash=${hash}&wait=10s`);
+      const response = harness.get(`/v1/agent/service/web-1?hash=${hash}&wait=10s`);
       await expect.poll(() => harness.clock.pendingTimers).toBe(1);
-      return { harness, hash, answer };
+      return { harness, hash, answer: response };
     }
 
     test('until the service changes', async () => {
-      const { harness, hash, answer } = await waiting();
+      const { harness, hash, answer: response } = await waiting();
       harness.changed();
       expect(harness.clock.pendingTimers).toBe(1);
       harness.services.set('web-1', service({ Port: 81 }));
       harness.changed();
-      expect((await answer).headers['X-Consul-Contenthash']).not.toBe(hash);
+      expect((await response).headers['X-Consul-Contenthash']).not.toBe(hash);
       expect(harness.clock.pendingTimers).toBe(0);
     });
 
     test('until the service is deregistered', async () => {
-      const { harness, answer } = await waiting();
+      const { harness, answer: response } = await waiting();
       harness.services.clear();
       harness.changed();
-      expect(await answer).toMatchObject({ status: 404, body: 'unknown service ID: web-1' });
+      expect(await response).toMatchObject({ status: 404, body: 'unknown service ID: web-1' });
     });
 
     test('for at most the wait time plus 1/16', async () => {
-      const { harness, hash, answer } = await waiting();
+      const { harness, hash, answer: response } = await waiting();
       await harness.clock.advance(9_999);
       expect(harness.clock.pendingTimers).toBe(1);
       await harness.clock.advance(10_000 / 16 + 1);
-      expect((await answer).headers['X-Consul-Contenthash']).toBe(hash);
+      expect((await response).headers['X-Consul-Contenthash']).toBe(hash);
     });
   });
 
@@ -366,8 +366,8 @@ describe('reads', () => {
       {},
       {},
       {
-        monitor: (asked, onLine) => {
-          options = asked;
+        monitor: (given, onLine) => {
+          options = given;
           const timer = setImmediate(() => onLine('a line'));
           return () => clearImmediate(timer);
         },
@@ -412,8 +412,8 @@ describe('health of a local service', () => {
     for (const path of ['id/web-1', 'name/web']) {
       const plain = await harness.get(`/v1/agent/health/service/${path}?format=text`);
       expect([plain.status, plain.body, plain.headers['Content-Type']]).toEqual([status, word, 'text/plain']);
-      const asked = await harness.get(`/v1/agent/health/service/${path}`, { Accept: 'text/plain' });
-      expect(asked.body).toBe(word);
+      const accepted = await harness.get(`/v1/agent/health/service/${path}`, { Accept: 'text/plain' });
+      expect(accepted.body).toBe(word);
     }
     const got = await harness.get('/v1/agent/health/service/id/web-1');
     expect([got.status, got.headers['X-Consul-Reason']]).toEqual([status, word]);

@@ -33,10 +33,10 @@ test('reports the leader and replication status of each datacenter', async () =>
     },
     'ACL.ReplicationStatus': () => ({ ...acl, LastSuccess: '2026-03-01T11:58:00Z', LastError: '2026-03-01T11:59:00Z' }),
   });
-  const answer = get(path, { 'x-consul-token': 'secret' });
+  const response = get(path, { 'x-consul-token': 'secret' });
   await waitUntil('only the unresponsive datacenter to be pending', () => clock.pendingTimers === 1);
   await clock.advance(2_000);
-  const { status, body } = await answer;
+  const { status, body } = await response;
   expect(status).toBe(200);
   const well = { Leader: 'b', Servers: 2, Healthy: 1, Error: '' };
   const none = { Primary: false, Leader: '', Servers: 0, Healthy: 0, Copies: null };

@@ -2,10 +2,10 @@
 // the same records.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { CallName } from '../../../../src/model/index.ts';
-import { type Single, singleServer } from '../../server/single.ts';
+import { type SingleServer, singleServer } from '../../server/single.ts';
 import { type FakeReply, type Harness, start, stopAll } from '../harness.ts';
 
-let single: Single;
+let single: SingleServer;
 let http: Harness;
 beforeEach(async () => {
   single = singleServer();
@@ -70,9 +70,9 @@ describe('intentions by source and destination', () => {
 
   test.each(['', '?source=web', '?source=web&destination='])('both names are required: "%s"', async (query) => {
     for (const method of ['GET', 'PUT', 'DELETE']) {
-      const answer = await http.send(method, `/v1/connect/intentions/exact${query}`, { body: '{}' });
-      expect(answer.status).toBe(500);
-      expect(answer.body).toMatch(/^required query parameter '(?:source|destination)' not set$/);
+      const response = await http.send(method, `/v1/connect/intentions/exact${query}`, { body: '{}' });
+      expect(response.status).toBe(500);
+      expect(response.body).toMatch(/^required query parameter '(?:source|destination)' not set$/);
     }
   });
 });
@@ -172,14 +172,14 @@ describe('intentions as service-intentions config entries', () => {
     [{ Sources: [{ Name: 'a', Peer: 'east', Action: 'deny' }] }, 'invalid config key "Sources[0].Peer"'],
   ])('%j is rejected and changes nothing', async (wrong, problem) => {
     await http.put('/v1/config', entry);
-    const answer = await http.put('/v1/config', { ...entry, ...wrong });
-    expect(answer).toMatchObject({ status: 400, body: expect.stringContaining(problem) as string });
+    const response = await http.put('/v1/config', { ...entry, ...wrong });
+    expect(response).toMatchObject({ status: 400, body: expect.stringContaining(problem) as string });
     expect(stored()).toEqual(['web allow db', '* deny db']);
   });
 
   test('CAS is rejected because an entry has no single index', async () => {
-    const answer = await http.put('/v1/config?cas=0', entry);
-    expect(answer).toMatchObject({ status: 400, body: expect.stringContaining('"cas" is not possible') as string });
+    const response = await http.put('/v1/config?cas=0', entry);
+    expect(response).toMatchObject({ status: 400, body: expect.stringContaining('"cas" is not possible') as string });
     expect(stored()).toEqual([]);
   });
 });
@@ -187,9 +187,9 @@ describe('intentions as service-intentions config entries', () => {
 test.each(['mesh', 'exported-services', 'jwt-provider'])(
   'the kind %s is rejected, and the log explains why',
   async (Kind) => {
-    const answer = await http.put('/v1/config', { Kind, Name: 'x' });
+    const response = await http.put('/v1/config', { Kind, Name: 'x' });
     const refusal = `invalid config entry kind: ${Kind}`;
-    expect(answer).toMatchObject({ status: 400, body: `Bad request: Request decoding failed: ${refusal}` });
+    expect(response).toMatchObject({ status: 400, body: `Bad request: Request decoding failed: ${refusal}` });
     expect(http.lines.join()).toMatch(new RegExp(`${refusal} \\(.+; only newer versions of Consul`));
   },
 );

@@ -28,7 +28,7 @@ const lists: readonly (readonly [path: string, CallName, field: string, record: 
 ];
 
 describe.each([false, true])('time-sliced encoding equals single-pass encoding (pretty: %s)', (pretty) => {
-  async function expectInTurns(
+  async function expectTimeSliced(
     path: string,
     replies: object,
     agent: object = { acl: { enabled: true, defaultToken: () => '' } },
@@ -39,19 +39,19 @@ describe.each([false, true])('time-sliced encoding equals single-pass encoding (
     expect(status, body.slice(0, 200)).toBe(200);
     expect(body.match(/name-\d+/g)).toEqual(names);
     expect(body).toBe(encodeGoJson(JSON.parse(body), { pretty }));
-    expect(clock.turns).toBeGreaterThan(3);
+    expect(clock.yields).toBeGreaterThan(3);
   }
 
   test.each(lists)('%s', (path, method, field, record) =>
-    expectInTurns(path, { [method]: () => ({ ...meta, DNS: { TTL: '' }, [field]: names.map(record) }) }),
+    expectTimeSliced(path, { [method]: () => ({ ...meta, DNS: { TTL: '' }, [field]: names.map(record) }) }),
   );
 
   test('config/service-intentions', () => {
     const ends = { SourceNS: 'default', SourceName: 'web', DestinationNS: 'default' };
     const Intentions = names.toReversed().map((DestinationName) => ({ ...ends, DestinationName, Meta: null }));
-    return expectInTurns('config/service-intentions', { 'Intention.List': () => ({ ...meta, Intentions }) });
+    return expectTimeSliced('config/service-intentions', { 'Intention.List': () => ({ ...meta, Intentions }) });
   });
 
   test('agent/members', () =>
-    expectInTurns('agent/members', {}, { members: () => names.map((Name) => ({ Name, Tags: {} })) }));
+    expectTimeSliced('agent/members', {}, { members: () => names.map((Name) => ({ Name, Tags: {} })) }));
 });

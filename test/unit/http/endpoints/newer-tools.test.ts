@@ -1,13 +1,13 @@
 // Tests endpoints that Consul 1.8.7 lacks against the responses that newer versions document.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { emptyPolicy, emptyRole, emptyToken, type CallName } from '../../../../src/model/index.ts';
-import { type Single, singleServer } from '../../server/single.ts';
+import { type SingleServer, singleServer } from '../../server/single.ts';
 import { type FakeReply, type Harness, start, stopAll } from '../harness.ts';
 
 const master = '5ec2e7a0-0000-4000-8000-00000000dead';
 const asMaster = { 'X-Consul-Token': master };
 
-let single: Single;
+let single: SingleServer;
 let http: Harness;
 beforeEach(async () => {
   single = singleServer({ acl: { enabled: true, defaultPolicy: 'deny', keyListPolicy: false, masterToken: master } });
@@ -29,7 +29,7 @@ beforeEach(async () => {
     defaultAllows: false,
     defaultToken: () => '',
     resolve: async (token: string) => single.server.resolveToken(token),
-    setToken: async (...given: readonly string[]) => void http.asked.push(['setToken', ...given]),
+    setToken: async (...given: readonly string[]) => void http.agentCalls.push(['setToken', ...given]),
   };
   const replies = Object.fromEntries(names.map((name) => [name, reply(name)]));
   http = await start(replies, {}, { acl });
@@ -37,9 +37,9 @@ beforeEach(async () => {
 afterEach(stopAll);
 
 const read = async (path: string, headers = asMaster): Promise<unknown> => {
-  const answer = await http.get(path, headers);
-  expect(answer.status).toBe(200);
-  return JSON.parse(answer.body);
+  const response = await http.get(path, headers);
+  expect(response.status).toBe(200);
+  return JSON.parse(response.body);
 };
 
 async function register(node: string, Service: string, parts: object = {}): Promise<void> {
@@ -107,8 +107,8 @@ describe('requests from a current Go client', () => {
 
   test('unsupported failover targets are rejected instead of ignored', async () => {
     const { send, calls } = await start();
-    const answer = await send('POST', '/v1/query', { body: JSON.stringify(query([{ Datacenter: 'dc2' }])) });
-    expect([answer.status, answer.body]).toEqual([400, expect.stringContaining('Targets')]);
+    const response = await send('POST', '/v1/query', { body: JSON.stringify(query([{ Datacenter: 'dc2' }])) });
+    expect([response.status, response.body]).toEqual([400, expect.stringContaining('Targets')]);
     expect(calls).toEqual([]);
   });
 });
@@ -192,11 +192,11 @@ test('the autopilot state lists the servers by ID', async () => {
 test.each([
   ['', {}],
   ['?id=s2', { ID: 's2' }],
-])('leadership is transferred%s', async (query, asked) => {
+])('leadership is transferred%s', async (query, fields) => {
   http = await start({ 'Operator.TransferLeader': () => ({ Success: true }) });
-  const answer = await http.send('POST', `/v1/operator/raft/transfer-leader${query}`);
-  expect(answer).toMatchObject({ status: 200, body: '{"Success":true}' });
-  expect(http.calls.map(({ request }) => request)).toEqual([{ Datacenter: 'dc1', ...asked }]);
+  const response = await http.send('POST', `/v1/operator/raft/transfer-leader${query}`);
+  expect(response).toMatchObject({ status: 200, body: '{"Success":true}' });
+  expect(http.calls.map(({ request }) => request)).toEqual([{ Datacenter: 'dc1', ...fields }]);
 });
 
 test('an expanded token includes its policies and roles', async () => {
@@ -229,9 +229,9 @@ test.each([
   ['dns', 'dns'],
   ['config_file_service_registration', 'config_file_service_registration'],
 ])('the agent token %s can be set', async (name, known) => {
-  const answer = await http.send('PUT', `/v1/agent/token/${name}`, { headers: asMaster, body: '{"Token":"t"}' });
-  expect(answer.status).toBe(200);
-  expect(http.asked).toEqual([['setToken', known, 't']]);
+  const response = await http.send('PUT', `/v1/agent/token/${name}`, { headers: asMaster, body: '{"Token":"t"}' });
+  expect(response.status).toBe(200);
+  expect(http.agentCalls).toEqual([['setToken', known, 't']]);
 });
 
 describe('templated policies', () => {
@@ -267,9 +267,9 @@ describe('templated policies', () => {
   ] as const)(
     'the preview of %s can be stored and grants the expected permissions',
     async (name, body, right, about) => {
-      const answer = await preview(name, body);
-      expect(answer.status).toBe(200);
-      const policy = JSON.parse(answer.body) as { readonly Name: string; readonly Rules: string };
+      const response = await preview(name, body);
+      expect(response.status).toBe(200);
+      const policy = JSON.parse(response.body) as { readonly Name: string; readonly Rules: string };
       expect(policy.Name).toMatch(/^synthetic-policy-[0-9a-f]{32}$/);
       const Policy = { ...emptyPolicy, Name: 'kept', Rules: policy.Rules };
       const { ID } = await single.call('ACL.PolicySet', { Token: master, Policy });
@@ -286,8 +286,8 @@ describe('templated policies', () => {
     ['builtin/service', '{}', 'Bad request: Invalid name "" for builtin/service'],
     ['builtin/service', JSON.stringify({ name: 'a" { policy = "write" } acl = "write' }), 'Bad request: Invalid name'],
   ])('the preview of %s with %s is rejected', async (name, body, reason) => {
-    const answer = await preview(name, body);
-    expect([answer.status, answer.body]).toEqual([400, expect.stringContaining(reason)]);
+    const response = await preview(name, body);
+    expect([response.status, response.body]).toEqual([400, expect.stringContaining(reason)]);
   });
 
   test('require acl:read', async () => {

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { AgentDoor } from '../../../../src/http/index.ts';
+import type { AgentApi } from '../../../../src/http/index.ts';
 import { start, stopAll } from '../harness.ts';
 
 let directory: string;
@@ -112,7 +112,7 @@ describe('profiles', () => {
 
   test('require a permission if ACLs are enabled, even with enable_debug', async () => {
     const acl = { enabled: true, defaultToken: () => '', resolve: () => Promise.resolve({ maySingle: () => false }) };
-    const { get } = await start({}, { enableDebug: true }, { acl } as unknown as Partial<AgentDoor>);
+    const { get } = await start({}, { enableDebug: true }, { acl } as unknown as Partial<AgentApi>);
     expect(await get('/debug/pprof/cmdline')).toMatchObject({ status: 403, body: '' });
   });
 

@@ -1,6 +1,6 @@
 // Tests `/v1/internal/ui/summary` with the summary RPC and with the fallback to readable records.
 import { afterEach, expect, test, vi } from 'vitest';
-import type { AgentAcl, RegistratorDoor, SummaryView } from '../../../../src/http/index.ts';
+import type { AgentAcl, RegistratorApi, SummaryView } from '../../../../src/http/index.ts';
 import { CallError } from '../../../../src/model/index.ts';
 import type { Registrator } from '../../../../src/registrator/index.ts';
 import { service } from '../../state/helpers.ts';
@@ -23,10 +23,10 @@ test("returns the servers' summary as compact JSON with its index", async () => 
 
 test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])(
   'falls back to the records after the error %s',
-  async (refusal) => {
+  async (message) => {
     const { get, calls } = await start({
       'Internal.Summary': () => {
-        throw new CallError(refusal);
+        throw new CallError(message);
       },
       'Internal.NodeDump': () => ({
         ...meta,
@@ -47,7 +47,7 @@ test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])(
 test("lists this host's containers for the local datacenter if the token has agent:read", async () => {
   const names = ['work', 'shop'];
   const engine = { index: 1, containerNames: () => names } as unknown as Registrator;
-  const registrator = { engines: [engine] } as unknown as RegistratorDoor;
+  const registrator = { engines: [engine] } as unknown as RegistratorApi;
   const may = vi.fn<(right: string) => boolean>(() => true);
   const acl = { enabled: true, defaultToken: () => '', resolve: async () => ({ may }) } as unknown as AgentAcl;
   const lists = { Services: [], Nodes: [] };

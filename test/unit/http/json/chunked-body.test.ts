@@ -3,10 +3,10 @@ import { randomBytes } from 'node:crypto';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { encodeGoJson } from '../../../../src/codec/index.ts';
-import { joinPieces } from '../../../../src/http/json/chunked-body.ts';
+import { joinChunks } from '../../../../src/http/json/chunked-body.ts';
 import { ListEncoder, MapEncoder } from '../../../../src/http/json/encoders.ts';
 import { agentSelfBody } from '../../../../src/http/json/nested-lists.ts';
-import { ClientGone } from '../../../../src/http/request.ts';
+import { ClientDisconnectedError } from '../../../../src/http/request.ts';
 import { Body } from '../../../../src/http/response.ts';
 import { OrderedMap } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
@@ -15,17 +15,17 @@ describe('a body of 100,000 records', () => {
   test('yields to the event loop repeatedly', async () => {
     const clock = new BusyClock();
     const pieces = Array.from({ length: 100_000 }, (_, at) => `${at % 10}`);
-    const { bytes } = await joinPieces(pieces, clock);
-    expect(clock.turns).toBeGreaterThan(100);
+    const { bytes } = await joinChunks(pieces, clock);
+    expect(clock.yields).toBeGreaterThan(100);
     expect(Buffer.from(bytes).toString()).toBe('0123456789'.repeat(10_000));
   });
 
   test('is never concatenated into one buffer, even when compressed', async () => {
     // Random data compresses poorly.
     const texts = Array.from({ length: 64 }, () => randomBytes(5e4).toString('hex'));
-    const body = await joinPieces(texts, new BusyClock());
+    const body = await joinChunks(texts, new BusyClock());
     const compressed = await body.gzipped();
-    for (const { pieces, length } of [body, compressed]) {
+    for (const { chunks: pieces, length } of [body, compressed]) {
       expect(pieces.length).toBeGreaterThan(10);
       expect(pieces.reduce((sum, piece) => sum + piece.length, 0)).toBe(length);
     }
@@ -36,8 +36,8 @@ describe('a body of 100,000 records', () => {
   });
 
   test('is a single chunk if it fits in one write', async () => {
-    const body = await joinPieces(['a'.repeat(3e5), 'b'], new BusyClock());
-    expect(body.pieces).toHaveLength(1);
+    const body = await joinChunks(['a'.repeat(3e5), 'b'], new BusyClock());
+    expect(body.chunks).toHaveLength(1);
     expect(Buffer.from(body.bytes).toString()).toBe(`${'a'.repeat(3e5)}b`);
   });
 });
@@ -50,7 +50,7 @@ describe('/v1/agent/self with thousands of definitions', () => {
   test.each([false, true])('is time-sliced and equals single-pass encoding (pretty: %s)', async (pretty) => {
     const clock = new BusyClock();
     const { bytes } = await agentSelfBody(self as never, { pretty, clock });
-    expect(clock.turns).toBeGreaterThan(3);
+    expect(clock.yields).toBeGreaterThan(3);
     const expected = encodeGoJson({ ...self, Member: { ...Member, Tags: { a: '2', b: '1' } } }, { pretty });
     expect(Buffer.from(bytes).toString()).toBe(expected);
   });
@@ -109,6 +109,6 @@ test('encoding an unshared body stops when the client disconnects', async () => 
   const plan = { pretty: false, clock: new BusyClock(), abandoned: false };
   const body = encoder.bodyOf(records, plan, () => true);
   plan.abandoned = true;
-  await expect(body).rejects.toThrow(ClientGone);
+  await expect(body).rejects.toThrow(ClientDisconnectedError);
   expect(encoded).toBeLessThan(1_000);
 });

@@ -9,7 +9,7 @@ import {
   nodeInfoBody,
   nodeServiceListBody,
   nodeServicesBody,
-  ServiceLineEncoder,
+  ServiceRowEncoder,
 } from '../../../../src/http/json/nested-lists.ts';
 import { nodeInfoView, nodeView, serviceView } from '../../../../src/http/json/record-view.ts';
 import type { Body } from '../../../../src/http/response.ts';
@@ -123,10 +123,10 @@ test.each(layouts)(
       { Name: 'b', Kind: 'x', Nodes: null, InstanceCount: 0 },
     ];
     const busy = new BusyClock();
-    expect(await textOf(new ServiceLineEncoder().body(list, { ...layout, clock: busy }))).toBe(
+    expect(await textOf(new ServiceRowEncoder().body(list, { ...layout, clock: busy }))).toBe(
       encodeGoJson(list, layout),
     );
-    expect(busy.turns).toBeGreaterThan(4);
+    expect(busy.yields).toBeGreaterThan(4);
   },
 );
 
@@ -137,7 +137,7 @@ test.each([true, false])('a record is encoded once only if caching is enabled: %
       made++;
       return view(row);
     },
-    { areKept },
+    { isCached: areKept },
   );
   const row = { name: 'x' };
   for (const map of [new Map([['a', row]]), new Map([['a', row]])]) {

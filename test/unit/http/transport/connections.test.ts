@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { pipelinedMax } from '../../../../src/http/transport/pipelining.ts';
-import { pieceMsMax } from '../../../../src/interfaces/index.ts';
+import { sliceMsMax } from '../../../../src/interfaces/index.ts';
 import { CallError, type KVSRequest } from '../../../../src/model/index.ts';
 import type { Snapshots } from '../../../../src/server/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
@@ -32,12 +32,12 @@ describe('pipelined requests', () => {
     const harness = await listen({ 'Status.Leader': () => new Promise((resolve) => waiting.push(resolve)) });
     return { harness, waiting };
   }
-  const ask = 'GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n';
+  const leaderRequest = 'GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n';
 
   test('are handled one at a time, in order', async () => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
-    socket.write(ask.repeat(3));
+    socket.write(leaderRequest.repeat(3));
     for (let turn = 1; turn <= 3; turn++) {
       await waitUntil(
         () => `request ${turn}`,
@@ -61,7 +61,7 @@ describe('pipelined requests', () => {
     const { harness, waiting } = await blocked();
     const { socket } = open(harness);
     const closed = once(socket, 'close');
-    socket.write(ask.repeat(count));
+    socket.write(leaderRequest.repeat(count));
     await waitUntil(
       () => 'the first request',
       () => waiting.length === 1,
@@ -80,10 +80,10 @@ describe('pipelined requests', () => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
     const closed = once(socket, 'close');
-    socket.write(ask);
+    socket.write(leaderRequest);
     await waitUntil('the first request', () => waiting.length === 1);
     socket.write(refused);
-    socket.write(ask);
+    socket.write(leaderRequest);
     await new Promise((resolve) => setTimeout(resolve, 20));
     expect(read()).toBe('');
     waiting[0]!('the leader');
@@ -102,9 +102,9 @@ describe('pipelined requests', () => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
     const body = 'x'.repeat(300_000);
-    socket.write(ask);
+    socket.write(leaderRequest);
     socket.write(`PUT /v1/status/leader HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
-    socket.write(ask);
+    socket.write(leaderRequest);
     await waitUntil(
       () => 'the first request',
       () => waiting.length === 1,
@@ -129,7 +129,7 @@ describe('pipelined requests', () => {
     });
     const { socket, read } = open(harness);
     const closed = once(socket, 'close');
-    socket.end(ask.repeat(5));
+    socket.end(leaderRequest.repeat(5));
     await closed;
     expect([...read().matchAll(/leader (\d)/g)].map(([, turn]) => turn)).toEqual(['1', '2', '3', '4', '5']);
   });
@@ -148,7 +148,7 @@ describe('pipelined requests', () => {
     });
     const { socket, read } = open(harness);
     const closed = once(socket, 'close');
-    socket.end(`${ask}GET /v1/catalog/nodes?index=1 HTTP/1.1\r\nHost: x\r\n\r\n${ask}`);
+    socket.end(`${leaderRequest}GET /v1/catalog/nodes?index=1 HTTP/1.1\r\nHost: x\r\n\r\n${leaderRequest}`);
     await closed;
     expect(read().match(/HTTP\/1\.1 200/g)).toHaveLength(1);
     expect(waiting).toBe(1);
@@ -274,15 +274,15 @@ test("a connection over the client's limit gets a 429, and the client is logged 
 
 test('a large body is written completely and in time slices', async () => {
   // Each clock read ends a time slice.
-  const clock = new BusyClock(pieceMsMax);
+  const clock = new BusyClock(sliceMsMax);
   const Value = Buffer.alloc(16 * 1024 * 1024, 'portolan');
   const entry = { LockIndex: 0, Key: 'k', Flags: 0n, Value, Session: '', CreateIndex: 1, ModifyIndex: 1 };
   const replies = { 'KVS.Get': () => ({ Index: 1, LastContact: 0, KnownLeader: true, Entries: [entry] }) };
   const listener = { kind: 'tcp', host: '127.0.0.1', port: 0 } as const;
   const { get } = await start(replies, {}, {}, [listener], undefined, undefined, clock);
-  const before = clock.turns;
+  const before = clock.yields;
   const { headers, bytes } = await get('/v1/kv/k?raw');
   expect(headers['Content-Length']).toBe(String(Value.length));
   expect(bytes.equals(Value)).toBe(true);
-  expect(Value.length / (clock.turns - before)).toBeLessThanOrEqual(1024 * 1024);
+  expect(Value.length / (clock.yields - before)).toBeLessThanOrEqual(1024 * 1024);
 });

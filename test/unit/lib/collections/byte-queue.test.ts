@@ -4,9 +4,9 @@ import { ByteQueue, PeerBudget } from '../../../../src/lib/index.ts';
 
 describe('a byte queue', () => {
   test('returns the pushed bytes in order, for any chunk sizes', () => {
-    const piece = fc.oneof(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 4_000, max: 5_000 }));
+    const chunkSize = fc.oneof(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 4_000, max: 5_000 }));
     const step = fc.oneof(
-      piece.map((bytes) => ({ push: bytes })),
+      chunkSize.map((bytes) => ({ push: bytes })),
       fc.constant('shift' as const),
     );
     fc.assert(
@@ -33,9 +33,9 @@ describe('a byte queue', () => {
   test('coalesces small chunks', () => {
     const queue = new ByteQueue();
     for (let at = 0; at < 100_000; at++) queue.push(Uint8Array.of(at & 0xff));
-    let pieces = 0;
-    while (queue.shift() !== undefined) pieces++;
-    expect(pieces).toBeLessThan(10);
+    let chunks = 0;
+    while (queue.shift() !== undefined) chunks++;
+    expect(chunks).toBeLessThan(10);
   });
 
   test('returns unshifted bytes first', () => {
@@ -63,7 +63,7 @@ describe('a peer budget', () => {
     expect(budget.change('b', 1)).toBe(true);
     expect(budget.change('a', 1)).toBe(false);
     expect(budget.change('a', -101)).toBe(true);
-    expect(budget.held('a')).toBe(0);
+    expect(budget.usage('a')).toBe(0);
     expect(budget.change('a', 100)).toBe(true);
   });
 });

@@ -1,15 +1,15 @@
 import { expect, test, vi } from 'vitest';
-import { WideMap, WideSet } from '../../../../src/lib/index.ts';
+import { ShardedMap, ShardedSet } from '../../../../src/lib/index.ts';
 
 test('ShardedMap finds all entries in any lookup order and keeps its shards small', () => {
   const records = Array.from({ length: 100_000 }, (_, at) => ({ at }));
-  const map = new WideMap<object, object>();
+  const map = new ShardedMap<object, object>();
   const spy = vi.spyOn(Map.prototype, 'set');
   for (const record of records) map.add(record, [record.at]);
-  const parts = new Set(spy.mock.contexts as readonly Map<unknown, unknown>[]);
+  const shards = new Set(spy.mock.contexts as readonly Map<unknown, unknown>[]);
   spy.mockRestore();
-  expect(parts.size).toBeGreaterThan(1);
-  expect(Math.max(...[...parts].map(({ size }) => size))).toBeLessThan(40_000);
+  expect(shards.size).toBeGreaterThan(1);
+  expect(Math.max(...[...shards].map(({ size }) => size))).toBeLessThan(40_000);
   const found = (all: typeof records) => all.every((record) => (map.get(record) as number[])[0] === record.at);
   expect(found(records)).toBe(true);
   expect(found(records.toReversed())).toBe(true);
@@ -18,7 +18,7 @@ test('ShardedMap finds all entries in any lookup order and keeps its shards smal
 });
 
 test('ShardedSet counts a key once, even if it is added again after its shard is full', () => {
-  const set = new WideSet<string>();
+  const set = new ShardedSet<string>();
   for (let at = 0; at < 150_000; at++) set.add(`name-${at % 70_000}`);
   expect(set.size).toBe(70_000);
   expect(['name-0', 'name-69999', 'name-70000'].map((name) => set.has(name))).toEqual([true, true, false]);

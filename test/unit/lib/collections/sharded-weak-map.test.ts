@@ -1,6 +1,6 @@
 /** Tests that ShardedWeakMap spreads its keys over many small maps. */
 import { expect, test, vi } from 'vitest';
-import { numberOfName, WideWeakMap } from '../../../../src/lib/index.ts';
+import { hashName, ShardedWeakMap } from '../../../../src/lib/index.ts';
 
 test('ShardedWeakMap finds all entries and keeps its shards small', () => {
   const sizes = new Map<object, number>();
@@ -9,13 +9,13 @@ test('ShardedWeakMap finds all entries and keeps its shards small', () => {
     return this;
   });
   const records = Array.from({ length: 64_000 }, (_, at) => ({ name: `service-${at}` }));
-  const counted = new WideWeakMap<object, string>();
-  for (const record of records) counted.set(record, numberOfName(record.name), record.name);
+  const counted = new ShardedWeakMap<object, string>();
+  for (const record of records) counted.set(record, hashName(record.name), record.name);
   set.mockRestore();
   expect(Math.max(...sizes.values())).toBeLessThan(2000);
 
-  const map = new WideWeakMap<object, string>();
-  for (const record of records) map.set(record, numberOfName(record.name), record.name);
-  expect(records.every((record) => map.get(record, numberOfName(record.name)) === record.name)).toBe(true);
+  const map = new ShardedWeakMap<object, string>();
+  for (const record of records) map.set(record, hashName(record.name), record.name);
+  expect(records.every((record) => map.get(record, hashName(record.name)) === record.name)).toBe(true);
   expect(map.get({}, 1)).toBeUndefined();
 });

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { sorting } from '../../../../src/lib/index.ts';
+import { sortSliced } from '../../../../src/lib/index.ts';
 
 test('the time-sliced sort is stable and matches toSorted', () => {
   const items = fc.array(fc.nat(50), { maxLength: 3000, size: 'max' });
@@ -8,7 +8,7 @@ test('the time-sliced sort is stable and matches toSorted', () => {
     fc.property(items, (values) => {
       const rows = values.map((value, at) => ({ value, at }));
       const byValue = (a: { value: number }, b: { value: number }): number => a.value - b.value;
-      const work = sorting(rows, byValue);
+      const work = sortSliced(rows, byValue);
       let step = work.next();
       let steps = 0;
       for (; step.done !== true; step = work.next()) steps++;

@@ -1,13 +1,13 @@
 // Compares decoded msgpack by path.
 
 /** Yields the paths at which two values differ. With `sparse`, fields that only `b` has are ignored. */
-export function* differing(a: unknown, b: unknown, path = '', sparse = false): Generator<string> {
+export function* differingPaths(a: unknown, b: unknown, path = '', sparse = false): Generator<string> {
   if (a instanceof Uint8Array && b instanceof Uint8Array) {
     if (Buffer.compare(a, b) !== 0) yield path;
   } else if (isContainer(a) && isContainer(b) && Array.isArray(a) === Array.isArray(b)) {
     for (const key of new Set([...Object.keys(a), ...Object.keys(b)])) {
       if (sparse && !(key in a)) continue;
-      yield* differing(a[key], b[key], path === '' ? key : `${path}.${key}`, sparse);
+      yield* differingPaths(a[key], b[key], path === '' ? key : `${path}.${key}`, sparse);
     }
   } else if (!Object.is(a, b)) yield path;
 }

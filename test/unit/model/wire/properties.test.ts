@@ -47,15 +47,15 @@ const messages: readonly Message[] = readdirSync(folder).flatMap((file) => {
 });
 
 /** Drops each field for which `keep` returns false, and reverses the order of the rest. */
-function thinned(value: MsgpackValue, keep: () => boolean): MsgpackValue {
-  if (Array.isArray(value)) return value.map((item) => thinned(item, keep));
+function dropAndReorderFields(value: MsgpackValue, keep: () => boolean): MsgpackValue {
+  if (Array.isArray(value)) return value.map((item) => dropAndReorderFields(item, keep));
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
   const kept = Object.entries(value).filter(() => keep());
-  return Object.fromEntries(kept.toReversed().map(([key, item]) => [key, thinned(item, keep)]));
+  return Object.fromEntries(kept.toReversed().map(([key, item]) => [key, dropAndReorderFields(item, keep)]));
 }
 
 /** Decodes a message, encodes it and decodes it again. */
-function again({ shape, bytes }: Message): { readonly once: unknown; readonly twice: unknown } {
+function roundTrip({ shape, bytes }: Message): { readonly once: unknown; readonly twice: unknown } {
   const once = decodeShape(shape, bytes);
   return { once, twice: decodeShape(shape, encodeShape(shape, once)) };
 }
@@ -66,8 +66,8 @@ describe('every shape', () => {
       property(constantFrom(...messages), array(boolean(), { minLength: 1, maxLength: 40 }), (message, choices) => {
         let at = 0;
         const keep = (): boolean => choices[at++ % choices.length]!;
-        const bytes = encodeMsgpack(thinned(decodeMsgpack(message.bytes), keep));
-        const { once, twice } = again({ shape: message.shape, bytes });
+        const bytes = encodeMsgpack(dropAndReorderFields(decodeMsgpack(message.bytes), keep));
+        const { once, twice } = roundTrip({ shape: message.shape, bytes });
         expect(twice).toEqual(once);
       }),
       { numRuns: 2000 },
@@ -80,7 +80,7 @@ describe('every shape', () => {
     (method) => {
       const { request, reply } = shapes[method]!;
       for (const shape of [request, reply]) {
-        const { once, twice } = again({ shape, bytes: Uint8Array.of(0xc0) });
+        const { once, twice } = roundTrip({ shape, bytes: Uint8Array.of(0xc0) });
         expect(once).toEqual(shape.zero);
         expect(twice).toEqual(once);
       }

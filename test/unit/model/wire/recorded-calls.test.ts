@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { decodeMsgpack, decodeShape, encodeShape, type Shape } from '../../../../src/codec/index.ts';
 import { callShapes, serverCallShapes } from '../../../../src/model/wire/index.ts';
-import { differing } from './differing.ts';
+import { differingPaths } from './differing.ts';
 
 interface Recorded {
   readonly method?: string;
@@ -53,23 +53,23 @@ describe('recorded calls', () => {
   });
 
   test.each(recorded)('$title: request', ({ method, request_body_hex: hex, sparse }) => {
-    sameAgain(method!, shapes.get(method!)!.request, hex!, sparse);
+    expectRoundTrip(method!, shapes.get(method!)!.request, hex!, sparse);
   });
 
-  const answered = recorded.filter(
+  const succeeded = recorded.filter(
     ({ response_body_hex: hex, response_header: header }) => hex && (header?.Error ?? '') === '',
   );
-  test.each(answered)('$title: reply', ({ method, response_body_hex: hex }) => {
-    sameAgain(method!, shapes.get(method!)!.reply, hex!, false);
+  test.each(succeeded)('$title: reply', ({ method, response_body_hex: hex }) => {
+    expectRoundTrip(method!, shapes.get(method!)!.reply, hex!, false);
   });
 });
 
-function sameAgain(method: string, shape: Shape<unknown>, hex: string, sparse: boolean): void {
+function expectRoundTrip(method: string, shape: Shape<unknown>, hex: string, sparse: boolean): void {
   const value = decodeShape(shape, Buffer.from(hex, 'hex'));
-  const again = encodeShape(shape, value);
-  if (Buffer.from(again).toString('hex') === hex) return;
-  const differences = [...differing(decodeMsgpack(Buffer.from(hex, 'hex')), decodeMsgpack(again), '', sparse)].filter(
-    (path) => !exceptions.some(([methods, paths]) => methods.test(method) && paths.test(path)),
-  );
+  const reencoded = encodeShape(shape, value);
+  if (Buffer.from(reencoded).toString('hex') === hex) return;
+  const differences = [
+    ...differingPaths(decodeMsgpack(Buffer.from(hex, 'hex')), decodeMsgpack(reencoded), '', sparse),
+  ].filter((path) => !exceptions.some(([methods, paths]) => methods.test(method) && paths.test(path)));
   expect(differences).toEqual([]);
 }

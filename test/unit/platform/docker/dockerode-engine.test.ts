@@ -9,8 +9,8 @@ import { inspect } from 'node:util';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { EngineError, type EngineEvent } from '../../../../src/interfaces/index.ts';
 import {
-  acceptedMs,
-  connectionAdvice,
+  subscribeGraceMs,
+  connectionErrorMessage,
   DockerodeEngine,
   engineRequestTimeoutMs,
 } from '../../../../src/platform/docker/dockerode-engine.ts';
@@ -23,17 +23,17 @@ let dir: string;
 let server: Server;
 let clock: VirtualClock;
 let requests: string[];
-let answer: (request: IncomingMessage, response: ServerResponse) => void;
+let handleRequest: (request: IncomingMessage, response: ServerResponse) => void;
 
 beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), 'portolan-engine-unit-'));
   clock = new VirtualClock({ drain: () => new Promise((resolve) => void setImmediate(resolve)) });
   requests = [];
-  answer = (_request, response) => response.writeHead(404).end('{"message":"page not found"}');
+  handleRequest = (_request, response) => response.writeHead(404).end('{"message":"page not found"}');
   server = createServer((request, response) => {
     requests.push(`${request.method} ${request.url}`);
     if (request.url === '/version') response.end('{"ApiVersion":"1.41"}');
-    else answer(request, response);
+    else handleRequest(request, response);
   });
   await new Promise<void>((resolve) => void server.listen(join(dir, 'docker.sock'), resolve));
 });
@@ -60,7 +60,7 @@ const json = (response: ServerResponse, status: number, body: unknown): void => 
 
 describe('requests', () => {
   test('negotiate the API version once and use the engine’s if it is older', async () => {
-    answer = (_request, response) => json(response, 200, []);
+    handleRequest = (_request, response) => json(response, 200, []);
     const docker = engine();
     await Promise.all([docker.listContainers({ all: true }), docker.listContainers({ all: false })]);
     expect(requests.sort()).toEqual([
@@ -71,15 +71,15 @@ describe('requests', () => {
   });
 
   test('escape the ID', async () => {
-    answer = (_request, response) => json(response, 200, { Id: 'x' });
+    handleRequest = (_request, response) => json(response, 200, { Id: 'x' });
     await engine().inspectContainer('a/b c');
     expect(requests).toContain('GET /v1.41/containers/a%2Fb%20c/json');
   });
 
   test('turn an error response into an EngineError with its status and message', async () => {
-    answer = (_request, response) => json(response, 404, { message: 'No such container: x' });
+    handleRequest = (_request, response) => json(response, 404, { message: 'No such container: x' });
     await expect(engine().inspectContainer('x')).rejects.toEqual(new EngineError('No such container: x', 404));
-    answer = (_request, response) => response.writeHead(500).end('plain text');
+    handleRequest = (_request, response) => response.writeHead(500).end('plain text');
     await expect(engine().info()).rejects.toMatchObject({
       statusCode: 500,
       message: expect.stringContaining('plain text'),
@@ -87,7 +87,7 @@ describe('requests', () => {
   });
 
   test('time out if the engine does not respond', async () => {
-    answer = () => undefined;
+    handleRequest = () => undefined;
     const docker = engine();
     let error: unknown;
     void docker.info().catch((reason: unknown) => {
@@ -102,7 +102,7 @@ describe('requests', () => {
   });
 
   test('fail by their timeout if the connection breaks during the response', async () => {
-    answer = (_request, response) => {
+    handleRequest = (_request, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('{"half');
       setImmediate(() => response.destroy());
     };
@@ -118,7 +118,7 @@ describe('requests', () => {
   });
 
   test('reject with the reason of an abort', async () => {
-    answer = () => undefined;
+    handleRequest = () => undefined;
     const abort = new AbortController();
     const running = engine().info(abort.signal);
     abort.abort(new Error('no longer wanted'));
@@ -134,7 +134,7 @@ test('concurrent execs in 30 containers all run, and no request formats the open
   };
   Object.defineProperty(Socket.prototype, inspect.custom, { configurable: true, value: count });
   try {
-    answer = (request, response) => {
+    handleRequest = (request, response) => {
       if (request.method === 'HEAD') response.end();
       else if (request.url!.endsWith('/start')) setImmediate(() => response.end());
       else json(response, request.method === 'POST' ? 201 : 200, { Id: 'x', Running: false, ExitCode: 0 });
@@ -160,9 +160,9 @@ test('TCP requests use the base path of DOCKER_HOST, load no certificates and av
   vi.stubEnv('DOCKER_HOST', `tcp://${address}/proxy`);
   vi.stubEnv('DOCKER_CERT_PATH', '/no/such/folder');
   try {
-    const parts = { clock, random: new SeededRandom(1), logger: recordingLogger().logger };
+    const deps = { clock, random: new SeededRandom(1), logger: recordingLogger().logger };
     const docker = new DockerodeEngine({
-      ...parts,
+      ...deps,
       endpoint: engineEndpoint(process.env),
       metrics: recordingMetrics().metrics,
     });
@@ -197,7 +197,7 @@ describe('events', () => {
     '{"Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{}},"time":1,"timeNano":1000000000000000001}';
 
   test('are requested with filters and since, and are delivered in order until the stream ends', async () => {
-    answer = (_request, response) => {
+    handleRequest = (_request, response) => {
       response.writeHead(200).write(event.slice(0, 20));
       setImmediate(() => response.end(`${event.slice(20)}\n${event}\n`));
     };
@@ -214,7 +214,7 @@ describe('events', () => {
 
   test('reject if the connection breaks or the signal aborts', async () => {
     let open: ServerResponse | undefined;
-    answer = (_request, response) => {
+    handleRequest = (_request, response) => {
       response.writeHead(200).write(`${event}\n`);
       open = response;
     };
@@ -236,14 +236,14 @@ test('onOpen is called after a delay if the engine sends its headers only with t
   let opened = 0;
   const events: EngineEvent[] = [];
   let respond = (): void => undefined;
-  answer = (_request, response) => {
+  handleRequest = (_request, response) => {
     respond = () =>
       void response.end('{"Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{}},"time":1}\n');
   };
   const handlers = { onOpen: () => void opened++, onEvent: (event: EngineEvent) => void events.push(event) };
   const ended = engine().events({ types: [], events: [] }, handlers, new AbortController().signal);
   while (requests.length < 2) await new Promise((resolve) => setImmediate(resolve));
-  await clock.advance(acceptedMs);
+  await clock.advance(subscribeGraceMs);
   expect(opened).toBe(1);
   await clock.advance(24 * 3_600_000);
   respond();
@@ -273,7 +273,7 @@ describe('connection errors', () => {
 
   test('name the required group if permission is denied', () => {
     const endpoint = engineEndpoint({ DOCKER_HOST: `unix://${dir}/docker.sock` });
-    const advice = connectionAdvice(endpoint, 'EACCES', 'connect EACCES');
+    const advice = connectionErrorMessage(endpoint, 'EACCES', 'connect EACCES');
     expect(advice).toMatch(/^permission denied at unix:.*--group-add \d+ /);
   });
 
@@ -282,6 +282,6 @@ describe('connection errors', () => {
     ['SELF_SIGNED_CERT_IN_CHAIN', 'self-signed certificate', 'See DOCKER_TLS_VERIFY'],
     ['EPIPE', 'write EPIPE', 'failed: write EPIPE'],
   ])('explain %s over TCP', (code, message, advice) => {
-    expect(connectionAdvice(engineEndpoint({ DOCKER_HOST: 'tcp://h' }), code, message)).toContain(advice);
+    expect(connectionErrorMessage(engineEndpoint({ DOCKER_HOST: 'tcp://h' }), code, message)).toContain(advice);
   });
 });

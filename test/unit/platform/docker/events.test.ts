@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { EventLines, parseEvent } from '../../../../src/platform/docker/events.ts';
+import { EventStreamParser, parseEvent } from '../../../../src/platform/docker/events.ts';
 
 const line = (timeNano: string, name = 'web'): string =>
   `{"status":"start","id":"abc","Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{"name":${JSON.stringify(name)}}},"scope":"local","time":1795168321,"timeNano":${timeNano}}`;
@@ -12,7 +12,7 @@ describe('the event stream', () => {
     const all = Buffer.from(nanos.map((nano) => `${line(nano, 'wéb ☃')}\n`).join(''));
     fc.assert(
       fc.property(fc.array(fc.nat(all.length)), (cuts) => {
-        const lines = new EventLines();
+        const lines = new EventStreamParser();
         const bounds = [0, ...cuts.toSorted((a, b) => a - b), all.length];
         const events = bounds.slice(1).flatMap((end, index) => lines.push(all.subarray(bounds[index], end)));
         expect(events.map(({ timeNano }) => timeNano)).toEqual(nanos);
@@ -48,7 +48,7 @@ describe('the event stream', () => {
   });
 
   test('rejects a line that exceeds the length limit', () => {
-    const lines = new EventLines();
+    const lines = new EventStreamParser();
     expect(() => {
       for (let i = 0; i < 6; i++) lines.push(Buffer.alloc(1 << 20, 0x20));
     }).toThrow('longer than');

@@ -16,7 +16,7 @@ interface Inspected {
 }
 
 const running: Inspected = { Running: true, ExitCode: null, Pid: 77 };
-const gone: Inspected = { Running: false, ExitCode: 137, Pid: 77 };
+const exited: Inspected = { Running: false, ExitCode: 137, Pid: 77 };
 
 let clock: VirtualClock;
 let steps: string[];
@@ -25,7 +25,7 @@ let exec: DockerExec;
 /** The successive inspect responses for the command. The last one repeats. */
 let inspects: Inspected[];
 /** The exit code of the kill script, or the HTTP status with which its exec creation fails. */
-let killer: { exitCode?: number; refused?: number };
+let killer: { exitCode?: number; errorStatus?: number };
 let streams: PassThrough[];
 
 const frame = (stream: number, text: string): Buffer => {
@@ -51,7 +51,7 @@ beforeEach(() => {
         const kills9 = Cmd[0] === '/bin/sh';
         steps.push(kills9 ? 'kill' : 'create');
         if (!kills9) expect(Env.at(-1)).toMatch(/^PORTOLAN_EXEC=[0-9a-f-]{36}$/);
-        else if (killer.refused !== undefined) throw new EngineError('is paused', killer.refused);
+        else if (killer.errorStatus !== undefined) throw new EngineError('is paused', killer.errorStatus);
         const Id = `exec${++created}`;
         if (kills9) kills.add(Id);
         return { Id };
@@ -86,7 +86,7 @@ const options = { argv: ['probe'], timeoutMs: 1000, outputBytesMax: 4096 };
 
 describe('a timed-out command', () => {
   test('is killed only after the engine has started it', async () => {
-    inspects = [{ ...running, Pid: 0 }, { Running: false, ExitCode: null, Pid: 0 }, running, gone];
+    inspects = [{ ...running, Pid: 0 }, { Running: false, ExitCode: null, Pid: 0 }, running, exited];
     const result = exec.run('web', options);
     await clock.advance(5000);
     expect(await result).toMatchObject({ timedOut: true, ended: { gone: true } });
@@ -108,7 +108,7 @@ describe('a timed-out command', () => {
   });
 
   test('that could not be killed is killed once, before the next run in its container', async () => {
-    killer = { refused: 409 };
+    killer = { errorStatus: 409 };
     const first = exec.run('web', options);
     await clock.advance(10_000);
     expect((await first).ended).toMatchObject({ gone: false, by: expect.stringContaining('paused or stopped') });

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ConfigError } from '../../../../src/config/index.ts';
-import { atOnce } from '../../../../src/interfaces/index.ts';
-import { readingConfigFiles } from '../../../../src/platform/fs/config-files.ts';
+import { runSync } from '../../../../src/interfaces/index.ts';
+import { readConfigFilesSliced } from '../../../../src/platform/fs/config-files.ts';
 
 describe('files and folders', () => {
   let dir = '';
@@ -22,7 +22,7 @@ describe('files and folders', () => {
   });
 
   test('a directory yields its configuration files in name order, and warnings for other files', () => {
-    const { files, warnings } = atOnce(readingConfigFiles([join(dir, 'b.json'), dir]));
+    const { files, warnings } = runSync(readConfigFilesSliced([join(dir, 'b.json'), dir]));
     expect(files.map(({ path, format }) => `${path.slice(dir.length + 1)} ${format}`)).toEqual([
       'b.json json',
       'a.hcl hcl',
@@ -35,13 +35,13 @@ describe('files and folders', () => {
   });
 
   test('an explicit format applies to every file', () => {
-    expect(atOnce(readingConfigFiles([join(dir, 'c.txt')], 'hcl')).files).toEqual([
+    expect(runSync(readConfigFilesSliced([join(dir, 'c.txt')], 'hcl')).files).toEqual([
       { path: join(dir, 'c.txt'), text: 'x', format: 'hcl' },
     ]);
   });
 
   test('a missing path is an error', () => {
-    expect(() => atOnce(readingConfigFiles(['nope.json']))).toThrow(
+    expect(() => runSync(readConfigFilesSliced(['nope.json']))).toThrow(
       new ConfigError('config: Open failed on nope.json. open nope.json: no such file or directory'),
     );
   });

@@ -8,7 +8,7 @@ import { logFileParts } from '../../../../src/platform/log/file.ts';
 import { createLogger, type LoggerOptions, monitorLinesMax } from '../../../../src/platform/log/logger.ts';
 
 /** A clock whose time is set by hand. */
-function handClock(wallMs = Date.UTC(2026, 10, 20, 10, 14, 2, 104)) {
+function manualClock(wallMs = Date.UTC(2026, 10, 20, 10, 14, 2, 104)) {
   return {
     wall: wallMs,
     mono: 0,
@@ -17,10 +17,10 @@ function handClock(wallMs = Date.UTC(2026, 10, 20, 10, 14, 2, 104)) {
     after: () => ({ cancel() {} }),
   };
 }
-let clock = handClock();
+let clock = manualClock();
 
 function open(options: Partial<LoggerOptions> = {}) {
-  clock = handClock();
+  clock = manualClock();
   const written: string[] = [];
   const deferred: (() => void)[] = [];
   const log = createLogger({

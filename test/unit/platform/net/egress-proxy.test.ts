@@ -4,17 +4,17 @@ import { createServer } from 'node:https';
 import { type AddressInfo, connect } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { requestOverHttp } from '../../../../src/platform/environment-probes.ts';
-import { wayTo } from '../../../../src/platform/net/egress-proxy.ts';
+import { proxyAgentFor } from '../../../../src/platform/net/egress-proxy.ts';
 import { TestAuthority } from '../../../helpers/certificates.ts';
 
 const name = 'ec2.eu-north-1.example';
 const authority = await TestAuthority.create();
 const { cert, key } = await authority.issue(name);
 const server = createServer({ cert, key }, (_, response) => response.end('instances'));
-const asked: (string | undefined)[] = [];
+const tunnels: (string | undefined)[] = [];
 const proxy: Server = createProxy();
 proxy.on('connect', ({ url }, socket) => {
-  asked.push(url);
+  tunnels.push(url);
   const onward = connect((server.address() as AddressInfo).port, '127.0.0.1', () => {
     socket.write('HTTP/1.1 200 Connection established\r\n\r\n');
     onward.pipe(socket).pipe(onward);
@@ -26,18 +26,18 @@ beforeAll(async () => {
   for (const each of [server, proxy]) await new Promise<void>((done) => each.listen(0, '127.0.0.1', done));
   vi.stubEnv('HTTPS_PROXY', `http://127.0.0.1:${portOf(proxy)}`);
 });
-afterEach(() => asked.splice(0));
+afterEach(() => tunnels.splice(0));
 afterAll(() => {
   vi.unstubAllEnvs();
   for (const each of [server, proxy]) each.close();
 });
 
 test('an external HTTPS request uses the proxy and verifies the server’s certificate', async () => {
-  const ask = (ca: string) =>
+  const get = (ca: string) =>
     requestOverHttp({ method: 'GET', url: `https://${name}/`, headers: {}, ca, signal: AbortSignal.timeout(5_000) });
-  expect(await ask(authority.cert)).toMatchObject({ status: 200, body: 'instances' });
-  await expect(ask((await TestAuthority.create('another')).cert)).rejects.toThrow();
-  expect(asked).toEqual([`${name}:443`, `${name}:443`]);
+  expect(await get(authority.cert)).toMatchObject({ status: 200, body: 'instances' });
+  await expect(get((await TestAuthority.create('another')).cert)).rejects.toThrow();
+  expect(tunnels).toEqual([`${name}:443`, `${name}:443`]);
 });
 
 test.each([
@@ -50,12 +50,12 @@ test.each([
   'https://[::1]/',
   'http://neighbour:8200/',
 ])('%s bypasses the proxy', async (url) => {
-  expect(await wayTo(url)).toBe(false);
+  expect(await proxyAgentFor(url)).toBe(false);
 });
 
 test('hosts in NO_PROXY bypass the proxy', async () => {
   vi.stubEnv('NO_PROXY', `.example`);
-  expect(await wayTo(`https://${name}/`)).toBe(false);
+  expect(await proxyAgentFor(`https://${name}/`)).toBe(false);
   vi.stubEnv('NO_PROXY', '');
-  expect(await wayTo(`https://${name}/`)).not.toBe(false);
+  expect(await proxyAgentFor(`https://${name}/`)).not.toBe(false);
 });

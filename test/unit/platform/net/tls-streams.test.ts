@@ -8,7 +8,7 @@ import { waitUntil } from '../../../helpers/wait.ts';
 
 const network = new TcpNetwork();
 const authority = await TestAuthority.create();
-const stranger = await TestAuthority.create('another authority');
+const otherAuthority = await TestAuthority.create('another authority');
 const identity = async (name: string, from = authority): Promise<TlsIdentity> => ({
   ca: authority.cert,
   ...(await from.issue(name)),
@@ -24,7 +24,7 @@ afterEach(async () => {
 });
 
 /** Opens a TCP connection and runs the TLS handshake on both ends. */
-async function meet(options: {
+async function connectPair(options: {
   readonly client?: TlsIdentity;
   readonly clientCertificate?: 'required' | 'ignored';
   readonly serverName?: string | null;
@@ -44,7 +44,7 @@ async function meet(options: {
       serverName,
       timeoutMs,
       ...(verify === undefined ? {} : { verify }),
-      ...(endsInside === undefined ? {} : { endsInside }),
+      ...(endsInside === undefined ? {} : { sendCloseNotify: endsInside }),
       ...(alpn === undefined ? {} : { alpn: alpn.client }),
     }),
     tls.accept(await incoming, { clientCertificate, timeoutMs, ...(alpn === undefined ? {} : { alpn: alpn.server }) }),
@@ -59,9 +59,9 @@ function fulfilled(result: PromiseSettledResult<TlsStream>): TlsStream {
 }
 
 test('data flows in both directions, and each direction closes independently', async () => {
-  const sides = await meet({ serverName: 'server.dc1.consul' }).catch(() => undefined);
+  const ends = await connectPair({ serverName: 'server.dc1.consul' }).catch(() => undefined);
   // The test certificates have only a common name, so name verification can fail.
-  const { client, server } = sides?.client.status === 'fulfilled' ? sides : await meet({});
+  const { client, server } = ends?.client.status === 'fulfilled' ? ends : await connectPair({});
   const [a, b] = [fulfilled(client), fulfilled(server)];
   const [seenA, seenB] = [record(a), record(b)];
   const large = Buffer.alloc(3_000_000, 'x');
@@ -77,15 +77,15 @@ test('data flows in both directions, and each direction closes independently', a
 });
 
 test('back-pressure reaches the writer through TLS', async () => {
-  const { client, server } = await meet({});
+  const { client, server } = await connectPair({});
   const [a, b] = [fulfilled(client), fulfilled(server)];
   b.pause();
   const seenB: Recorder = record(b);
   const seenA = record(a);
   b.pause();
-  const piece = Buffer.alloc(1_000_000);
+  const chunk = Buffer.alloc(1_000_000);
   let written = 0;
-  while (a.write(piece) && written < 64) written++;
+  while (a.write(chunk) && written < 64) written++;
   expect(written).toBeLessThan(64);
   b.resume();
   await waitUntil('the drain event', () => seenA.drained > 0);
@@ -94,7 +94,7 @@ test('back-pressure reaches the writer through TLS', async () => {
 
 test('unread data is not lost when both directions have ended', async () => {
   for (const size of [10_000, 3_000_000]) {
-    const { client, server } = await meet({});
+    const { client, server } = await connectPair({});
     const [a, b] = [fulfilled(client), fulfilled(server)];
     const seenB = record(b);
     a.end();
@@ -111,7 +111,7 @@ test('unread data is not lost when both directions have ended', async () => {
 });
 
 test('a half-close of the underlying connection ends the peer’s input, and its response still arrives', async () => {
-  const { client, server } = await meet({ endsInside: false });
+  const { client, server } = await connectPair({ endsInside: false });
   const [a, b] = [fulfilled(client), fulfilled(server)];
   const [seenA, seenB] = [record(a), record(b)];
   const large = Buffer.alloc(3_000_000, 'x');
@@ -127,29 +127,31 @@ test('a half-close of the underlying connection ends the peer’s input, and its
 });
 
 test('a required client certificate is verified', async () => {
-  const none = await meet({ clientCertificate: 'required' });
+  const none = await connectPair({ clientCertificate: 'required' });
   expect(none.server.status).toBe('rejected');
-  const wrong = await meet({ clientCertificate: 'required', client: await identity('client', stranger) });
+  const wrong = await connectPair({ clientCertificate: 'required', client: await identity('client', otherAuthority) });
   expect(wrong.server.status).toBe('rejected');
-  const right = await meet({ clientCertificate: 'required', client: await identity('client') });
+  const right = await connectPair({ clientCertificate: 'required', client: await identity('client') });
   expect([right.client.status, right.server.status]).toEqual(['fulfilled', 'fulfilled']);
 });
 
 test('a server from another CA is rejected unless verification is disabled', async () => {
-  const client = { ...(await identity('client')), ca: stranger.cert };
-  expect((await meet({ client })).client.status).toBe('rejected');
-  expect((await meet({ client, verify: false })).client.status).toBe('fulfilled');
+  const client = { ...(await identity('client')), ca: otherAuthority.cert };
+  expect((await connectPair({ client })).client.status).toBe('rejected');
+  expect((await connectPair({ client, verify: false })).client.status).toBe('fulfilled');
 });
 
 test('a server with another name is rejected if the name is verified', async () => {
-  const { client } = await meet({ serverName: 'server.dc2.consul' });
+  const { client } = await connectPair({ serverName: 'server.dc2.consul' });
   expect(client.status).toBe('rejected');
 });
 
 test('both ends report the negotiated ALPN protocol', async () => {
-  const { client, server } = await meet({ alpn: { client: ['x', 'consul/raft'], server: ['consul/raft', 'y'] } });
+  const { client, server } = await connectPair({
+    alpn: { client: ['x', 'consul/raft'], server: ['consul/raft', 'y'] },
+  });
   expect([fulfilled(client).alpn, fulfilled(server).alpn]).toEqual(['consul/raft', 'consul/raft']);
-  const without = await meet({});
+  const without = await connectPair({});
   expect(fulfilled(without.client).alpn).toBeNull();
 });
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
-import { partOf } from '../../../helpers/part.ts';
+import { wrapChunk } from '../../../helpers/part.ts';
 
 let folder: string;
 
@@ -21,9 +21,9 @@ afterEach(() => {
 });
 
 test('a chunk can be loaded after an upgrade has removed its file', () => {
-  writeFileSync(join(folder, 'first-A.cjs'), partOf('exports.ask=()=>portolanLoadPart("later-A.cjs");'));
-  writeFileSync(join(folder, 'later-A.cjs'), partOf('exports.answer=42;'));
-  writeFileSync(join(folder, 'process-A.cjs'), partOf('exports.load=()=>portolanLoadPart("first-A.cjs");'));
+  writeFileSync(join(folder, 'first-A.cjs'), wrapChunk('exports.ask=()=>portolanLoadPart("later-A.cjs");'));
+  writeFileSync(join(folder, 'later-A.cjs'), wrapChunk('exports.answer=42;'));
+  writeFileSync(join(folder, 'process-A.cjs'), wrapChunk('exports.load=()=>portolanLoadPart("first-A.cjs");'));
   const process = loadPart(folder, 'process-A.cjs') as { load(): { ask(): unknown } };
   const first = process.load();
   rmSync(folder, { recursive: true });
@@ -34,6 +34,6 @@ test('a chunk can be loaded after an upgrade has removed its file', () => {
 test('a missing chunk fails on each attempt and loads once it exists', () => {
   expect(() => loadPart(folder, 'missing-A.cjs')).toThrow('ENOENT');
   expect(() => loadPart(folder, 'missing-A.cjs')).toThrow('ENOENT');
-  writeFileSync(join(folder, 'missing-A.cjs'), partOf('exports.answer=43;'));
+  writeFileSync(join(folder, 'missing-A.cjs'), wrapChunk('exports.answer=43;'));
   expect(loadPart(folder, 'missing-A.cjs')).toEqual({ answer: 43 });
 });

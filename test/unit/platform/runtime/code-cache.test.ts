@@ -14,12 +14,12 @@ import { join } from 'node:path';
 import { Script } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { keepCompiled, loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
-import { CodeCache, foldersOf } from '../../../../src/platform/runtime/code-cache.ts';
-import { partOf } from '../../../helpers/part.ts';
+import { CodeCache, cacheFoldersOf } from '../../../../src/platform/runtime/code-cache.ts';
+import { wrapChunk } from '../../../helpers/part.ts';
 
 const source = Buffer.from('(function answer() { return 42; })');
 const code = (): Buffer => new Script(source.toString()).createCachedData();
-const somebody = 12_345;
+const otherUser = 12_345;
 const isRoot = process.getuid?.() === 0;
 
 let program: string;
@@ -27,7 +27,7 @@ let cache: CodeCache;
 
 beforeEach(() => {
   program = mkdtempSync(join(tmpdir(), 'portolan-code-cache-'));
-  cache = new CodeCache(foldersOf(program, {}));
+  cache = new CodeCache(cacheFoldersOf(program, {}));
 });
 afterEach(() => rmSync(program, { recursive: true, force: true }));
 
@@ -77,13 +77,13 @@ describe('compiled code', () => {
     'is rejected if another user owns it, and the home cache is used for another user’s program',
     () => {
       cache.write('agent-AA.cjs', source, code);
-      chownSync(files()[0]!, somebody, somebody);
+      chownSync(files()[0]!, otherUser, otherUser);
       expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
-      chownSync(program, somebody, somebody);
-      expect(foldersOf(program, { HOME: program })).toMatchObject([{ isOurs: false, owner: somebody }]);
+      chownSync(program, otherUser, otherUser);
+      expect(cacheFoldersOf(program, { HOME: program })).toMatchObject([{ isOurs: false, owner: otherUser }]);
       const home = join(program, 'home');
       mkdirSync(home);
-      expect(foldersOf(program, { HOME: home })[1]).toMatchObject({
+      expect(cacheFoldersOf(program, { HOME: home })[1]).toMatchObject({
         isOurs: true,
         path: join(home, '.cache/portolan'),
       });
@@ -110,9 +110,9 @@ describe('compiled code', () => {
 test('a chunk runs once, has its file name, loads other chunks and is cached after start-up', () => {
   writeFileSync(
     join(program, 'one-1.cjs'),
-    partOf('exports.two = portolanLoadPart("two-2.cjs"); exports.file = __filename;'),
+    wrapChunk('exports.two = portolanLoadPart("two-2.cjs"); exports.file = __filename;'),
   );
-  writeFileSync(join(program, 'two-2.cjs'), partOf('module.exports = { path: require("node:path") };'));
+  writeFileSync(join(program, 'two-2.cjs'), wrapChunk('module.exports = { path: require("node:path") };'));
   const one = loadPart(program, 'one-1.cjs') as { two: unknown; file: string };
   expect(one.file).toBe(join(program, 'one-1.cjs'));
   expect(one.two).toHaveProperty('path.join');

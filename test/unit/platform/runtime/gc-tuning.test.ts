@@ -2,66 +2,66 @@ import { spawnSync } from 'node:child_process';
 import v8 from 'node:v8';
 import { afterEach, beforeEach, describe, expect, type MockInstance, test, vi } from 'vitest';
 import {
-  busyLooks,
-  busyShare,
-  calmLooks,
-  calmShare,
+  busySamples,
+  busyUtilization,
+  idleSamples,
+  idleUtilization,
   flagsOf,
-  followLoad,
+  startGcTuning,
   HeapPolicy,
   isGcTuningEnabled,
   mayYoungGrow,
-  refillMs,
-  thriftyBytesMax,
+  bulkLoadWindowMs,
+  lowMemoryBytesMax,
 } from '../../../../src/platform/runtime/gc-tuning.ts';
 
-const calm = calmShare / 2;
-const between = (calmShare + busyShare) / 2;
+const idle = idleUtilization / 2;
+const between = (idleUtilization + busyUtilization) / 2;
 
 function observe(policy: HeapPolicy, share: number, times: number): string {
-  for (let look = 0; look < times; look++) policy.observe(share);
+  for (let sample = 0; sample < times; sample++) policy.observe(share);
   return policy.modeWith(0);
 }
 
 test('the heap stays small until there is load', () => {
   const policy = new HeapPolicy();
-  expect(observe(policy, calm, 100)).toBe('small');
+  expect(observe(policy, idle, 100)).toBe('small');
   expect(observe(policy, between, 100)).toBe('small');
-  expect(observe(policy, 1, busyLooks - 1)).toBe('small');
+  expect(observe(policy, 1, busySamples - 1)).toBe('small');
   expect(observe(policy, between, 1)).toBe('small');
-  expect(observe(policy, busyShare, busyLooks)).toBe('fast');
+  expect(observe(policy, busyUtilization, busySamples)).toBe('fast');
 });
 
 test('the heap becomes small again only after a sustained idle period', () => {
   const policy = new HeapPolicy();
-  observe(policy, 1, busyLooks);
-  expect(observe(policy, calm, calmLooks - 1)).toBe('fast');
-  expect(observe(policy, calm, 1)).toBe('small');
+  observe(policy, 1, busySamples);
+  expect(observe(policy, idle, idleSamples - 1)).toBe('fast');
+  expect(observe(policy, idle, 1)).toBe('small');
 });
 
 test('moderate load keeps the mode and resets the idle count', () => {
   const policy = new HeapPolicy();
-  observe(policy, 1, busyLooks);
+  observe(policy, 1, busySamples);
   expect(observe(policy, between, 100)).toBe('fast');
-  expect(observe(policy, calm, calmLooks - 1)).toBe('fast');
+  expect(observe(policy, idle, idleSamples - 1)).toBe('fast');
   expect(observe(policy, between, 1)).toBe('fast');
-  expect(observe(policy, calm, calmLooks - 1)).toBe('fast');
-  expect(observe(policy, calm, 1)).toBe('small');
+  expect(observe(policy, idle, idleSamples - 1)).toBe('fast');
+  expect(observe(policy, idle, 1)).toBe('small');
 });
 
 test('a large heap never uses low-memory mode, because each major GC would be long', () => {
   const policy = new HeapPolicy();
-  observe(policy, calm, 100);
-  expect(policy.modeWith(thriftyBytesMax)).toBe('small');
-  expect(policy.modeWith(thriftyBytesMax + 1)).toBe('fast');
-  expect(policy.modeWith(thriftyBytesMax)).toBe('small');
+  observe(policy, idle, 100);
+  expect(policy.modeWith(lowMemoryBytesMax)).toBe('small');
+  expect(policy.modeWith(lowMemoryBytesMax + 1)).toBe('fast');
+  expect(policy.modeWith(lowMemoryBytesMax)).toBe('small');
 });
 
 test('the young generation grows with the used heap', () => {
   const mb = 1024 * 1024;
-  const growsTo = (heldMb: number): number => {
+  const growsTo = (usedMb: number): number => {
     let youngMb = 1;
-    while (youngMb < 128 && mayYoungGrow(youngMb * mb, heldMb * mb)) youngMb *= 2;
+    while (youngMb < 128 && mayYoungGrow(youngMb * mb, usedMb * mb)) youngMb *= 2;
     return youngMb;
   };
   expect([1, 20, 100, 300, 2_000].map(growsTo)).toEqual([16, 16, 16, 32, 32]);
@@ -76,13 +76,13 @@ test('buffers count towards the heap limit in fast mode, if V8 supports it', () 
 
 test('repeated major GCs end low-memory mode at once', () => {
   const policy = new HeapPolicy();
-  observe(policy, calm, 100);
-  policy.collected(0);
-  policy.collected(refillMs);
+  observe(policy, idle, 100);
+  policy.recordMajorGc(0);
+  policy.recordMajorGc(bulkLoadWindowMs);
   expect(policy.modeWith(0)).toBe('small');
-  policy.collected(refillMs * 1.5);
-  expect(observe(policy, calm, calmLooks - 1)).toBe('fast');
-  expect(observe(policy, calm, 1)).toBe('small');
+  policy.recordMajorGc(bulkLoadWindowMs * 1.5);
+  expect(observe(policy, idle, idleSamples - 1)).toBe('fast');
+  expect(observe(policy, idle, 1)).toBe('small');
 });
 
 test.each([
@@ -112,22 +112,22 @@ test.runIf(isTuned)('V8 stops growing the young generation when the flag is set 
 });
 
 describe('at run time', () => {
-  let given: MockInstance<typeof v8.setFlagsFromString>;
+  let setFlags: MockInstance<typeof v8.setFlagsFromString>;
   let collected: () => void;
 
   beforeEach(() => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-    given = vi.spyOn(v8, 'setFlagsFromString').mockReturnValue();
+    setFlags = vi.spyOn(v8, 'setFlagsFromString').mockReturnValue();
     vi.stubGlobal(
       'PerformanceObserver',
       class {
-        constructor(tell: (list: object) => void) {
-          collected = () => tell({ getEntries: () => [] });
+        constructor(notify: (list: object) => void) {
+          collected = () => notify({ getEntries: () => [] });
         }
         observe(): void {}
       },
     );
-    followLoad('little memory');
+    startGcTuning('little memory');
     vi.advanceTimersToNextTimer();
   });
   afterEach(() => {
@@ -137,7 +137,7 @@ describe('at run time', () => {
   });
 
   test.runIf(isTuned)('V8 accepts every flag, and the memory reducer is limited to one run', () => {
-    const flags = given.mock.calls.map(([flag]) => flag);
+    const flags = setFlags.mock.calls.map(([flag]) => flag);
     expect(flags).toContainEqual(expect.stringMatching(/^--(no-)?optimize-for-size$/));
     expect(flags).toContainEqual(expect.stringMatching(/^--memory-reducer-(single-gc|gc-count=1)$/));
     expect(spawnSync(process.execPath, [...flags, '--eval', '0'], { encoding: 'utf8' })).toMatchObject({
@@ -148,37 +148,37 @@ describe('at run time', () => {
 
   test('the goal of short pauses never enables low-memory mode', () => {
     vi.clearAllTimers();
-    given.mockClear();
-    followLoad('short pauses');
+    setFlags.mockClear();
+    startGcTuning('short pauses');
     vi.advanceTimersByTime(60_000);
-    const flags = given.mock.calls.map(([flag]) => flag);
+    const flags = setFlags.mock.calls.map(([flag]) => flag);
     expect(flags.filter((flag) => flag.endsWith('optimize-for-size'))).toEqual(['--no-optimize-for-size']);
   });
 
   test('the growth percentage stays constant while a fast heap grows', () => {
     vi.clearAllTimers();
-    given.mockClear();
+    setFlags.mockClear();
     const statistics = v8.getHeapStatistics();
-    const holding = vi.spyOn(v8, 'getHeapStatistics');
-    followLoad('short pauses');
-    for (const heldBytes of [1, thriftyBytesMax, thriftyBytesMax * 2, thriftyBytesMax * 20]) {
-      holding.mockReturnValue({ ...statistics, used_heap_size: heldBytes });
+    const heapStatistics = vi.spyOn(v8, 'getHeapStatistics');
+    startGcTuning('short pauses');
+    for (const usedBytes of [1, lowMemoryBytesMax, lowMemoryBytesMax * 2, lowMemoryBytesMax * 20]) {
+      heapStatistics.mockReturnValue({ ...statistics, used_heap_size: usedBytes });
       vi.advanceTimersToNextTimer();
     }
-    const flags = given.mock.calls.map(([flag]) => flag);
+    const flags = setFlags.mock.calls.map(([flag]) => flag);
     expect(flags.filter((flag) => flag.startsWith('--heap-growing-percent'))).toEqual(['--heap-growing-percent=100']);
   });
 
   test('the mode is evaluated on each collection, not only on each sample', () => {
     const statistics = v8.getHeapStatistics();
-    const holding = vi.spyOn(v8, 'getHeapStatistics');
-    const after = (heldBytes: number): string | undefined => {
-      holding.mockReturnValue({ ...statistics, used_heap_size: heldBytes });
+    const heapStatistics = vi.spyOn(v8, 'getHeapStatistics');
+    const after = (usedBytes: number): string | undefined => {
+      heapStatistics.mockReturnValue({ ...statistics, used_heap_size: usedBytes });
       collected();
-      return given.mock.calls.map(([flag]) => flag).findLast((flag) => flag.endsWith('optimize-for-size'));
+      return setFlags.mock.calls.map(([flag]) => flag).findLast((flag) => flag.endsWith('optimize-for-size'));
     };
     expect(after(1)).toBe('--optimize-for-size');
-    expect(after(thriftyBytesMax * 2)).toBe('--no-optimize-for-size');
+    expect(after(lowMemoryBytesMax * 2)).toBe('--no-optimize-for-size');
     expect(after(1)).toBe('--optimize-for-size');
   });
 });

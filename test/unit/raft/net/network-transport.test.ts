@@ -2,14 +2,14 @@ import { describe, expect, test } from 'vitest';
 import {
   NetworkTransport,
   protocolVersion,
-  type RaftAnswer,
+  type RaftReply,
   type RaftRequest,
   type SnapshotBody,
   UnsupportedRequest,
 } from '../../../../src/raft/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { type MemoryStream, record, streamPair } from '../../../helpers/stream-pair.ts';
-import { command, quiet } from '../support.ts';
+import { command, quietLogger } from '../support.ts';
 
 const peer = { id: 'b', address: '127.0.0.2:8300' };
 
@@ -60,40 +60,40 @@ function snapshot(size: number): RaftRequest {
   };
 }
 
-const appended = (lastLog: number): RaftAnswer => ({
+const appended = (lastLog: number): RaftReply => ({
   error: '',
   message: {
     rpc: 'appendEntries',
     response: { LastLog: lastLog, NoRetryBackoff: false, ProtocolVersion: protocolVersion, Success: true, Term: 3 },
   },
 });
-const voted: RaftAnswer = {
+const voted: RaftReply = {
   error: '',
   message: {
     rpc: 'requestVote',
     response: { Granted: true, Peers: null, ProtocolVersion: protocolVersion, Term: 3 },
   },
 };
-const installed: RaftAnswer = {
+const installed: RaftReply = {
   error: '',
   message: { rpc: 'installSnapshot', response: { ProtocolVersion: 0, Success: true, Term: 3 } },
 };
 
-async function* inPieces(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Array> {
+async function* inChunks(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
 }
 
-type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftAnswer>;
+type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>;
 
 /** Connects two transports in memory. Data is delivered in chunks of `chunkBytes`. */
-function connected(handler: Handler, pieceBytes = 7) {
+function connected(handler: Handler, chunkBytes = 7) {
   const clock = new VirtualClock();
-  const server = new NetworkTransport({ clock, logger: quiet, dial: () => Promise.reject(new Error('no')) });
+  const server = new NetworkTransport({ clock, logger: quietLogger, dial: () => Promise.reject(new Error('no')) });
   server.serve(handler);
   const dialled: MemoryStream[] = [];
   const client = new NetworkTransport({
     clock,
-    logger: quiet,
+    logger: quietLogger,
     dial: async () => {
       const { a, b } = streamPair();
       dialled.push(a);
@@ -105,7 +105,7 @@ function connected(handler: Handler, pieceBytes = 7) {
   const settle = async (): Promise<void> => {
     for (let still = 0; still < 20;) {
       await new Promise(setImmediate);
-      const moved = dialled.flatMap((a) => [a.step(pieceBytes), a.peer.step(pieceBytes)]).includes(true);
+      const moved = dialled.flatMap((a) => [a.step(chunkBytes), a.peer.step(chunkBytes)]).includes(true);
       still = moved ? 0 : still + 1;
     }
   };
@@ -114,9 +114,9 @@ function connected(handler: Handler, pieceBytes = 7) {
 
 describe('requests', () => {
   test('are handled concurrently and their responses are sent in order', async () => {
-    const waiting: ((answer: RaftAnswer) => void)[] = [];
+    const waiting: ((response: RaftReply) => void)[] = [];
     const { client, dialled, settle } = connected(() => new Promise((resolve) => waiting.push(resolve)));
-    const answers = [0, 1, 2].map((prev) => client.call(peer, append(prev)));
+    const responses = [0, 1, 2].map((prev) => client.call(peer, append(prev)));
     await settle();
     expect(waiting).toHaveLength(3);
     expect(dialled).toHaveLength(1);
@@ -125,7 +125,7 @@ describe('requests', () => {
     await settle();
     waiting[0]!(appended(0));
     await settle();
-    const lastLogs = (await Promise.all(answers)).map(({ response }) => 'LastLog' in response && response.LastLog);
+    const lastLogs = (await Promise.all(responses)).map(({ response }) => 'LastLog' in response && response.LastLog);
     expect(lastLogs).toEqual([0, 1, 2]);
   });
 
@@ -142,21 +142,21 @@ describe('requests', () => {
 
   test("with an unsupported protocol version get hashicorp/raft's error, and the connection stays open", async () => {
     const { client, dialled, settle } = connected(() => Promise.resolve(voted));
-    const refused = client.call(peer, vote(4, 1));
-    refused.catch(() => {});
-    const taken = client.call(peer, vote(4, 2));
+    const rejected = client.call(peer, vote(4, 1));
+    rejected.catch(() => {});
+    const accepted = client.call(peer, vote(4, 2));
     await settle();
-    await expect(refused).rejects.toThrow('operation not supported with current protocol version');
-    expect((await taken).response).toMatchObject({ Granted: true });
+    await expect(rejected).rejects.toThrow('operation not supported with current protocol version');
+    expect((await accepted).response).toMatchObject({ Granted: true });
     expect(dialled).toHaveLength(1);
   });
 
   test('that the peer does not support fail with UnsupportedRequest', async () => {
     const { client, settle } = connected(() => Promise.resolve({ ...voted, error: 'unexpected command' }));
-    const refused = client.call(peer, vote(1));
-    refused.catch(() => {});
+    const rejected = client.call(peer, vote(1));
+    rejected.catch(() => {});
     await settle();
-    await expect(refused).rejects.toThrow(UnsupportedRequest);
+    await expect(rejected).rejects.toThrow(UnsupportedRequest);
   });
 
   test('time out after ten seconds, and the next one dials again', async () => {
@@ -230,12 +230,12 @@ describe('a snapshot', () => {
   test('is transferred over a dedicated connection, which is then closed', async () => {
     const got: Uint8Array[] = [];
     const { client, dialled, settle } = connected(async (_, body) => {
-      for await (const piece of body!.pieces) got.push(piece);
+      for await (const chunk of body!.pieces) got.push(chunk);
       return installed;
     }, 4096);
-    const answer = client.call(peer, snapshot(state.length), { size: state.length, pieces: inPieces(state, 65_536) });
+    const response = client.call(peer, snapshot(state.length), { size: state.length, pieces: inChunks(state, 65_536) });
     await settle();
-    expect((await answer).response).toMatchObject({ Success: true });
+    expect((await response).response).toMatchObject({ Success: true });
     expect(Buffer.concat(got).equals(state)).toBe(true);
     expect(dialled.map(({ closed }) => closed)).toEqual([true]);
   });
@@ -261,18 +261,18 @@ describe('a snapshot', () => {
     let failure: Error | undefined;
     const { client, dialled, settle } = connected(async (_, body) => {
       try {
-        for await (const piece of body!.pieces) void piece;
+        for await (const chunk of body!.pieces) void chunk;
       } catch (error) {
         failure = error as Error;
       }
       return installed;
     }, 4096);
-    const answer = client.call(peer, snapshot(10), { size: 10, pieces: inPieces(Buffer.from('12345'), 5) });
-    answer.catch(() => {});
+    const response = client.call(peer, snapshot(10), { size: 10, pieces: inChunks(Buffer.from('12345'), 5) });
+    response.catch(() => {});
     await settle();
     dialled[0]!.destroy();
     await settle();
     expect(failure?.message).toBe('short read');
-    await expect(answer).rejects.toThrow('EOF');
+    await expect(response).rejects.toThrow('EOF');
   });
 });

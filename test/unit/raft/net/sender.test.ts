@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { RaftEvent } from '../../../../src/raft/core/actions.ts';
 import type { LogStore, RaftRequest, RaftResponse, SnapshotStore } from '../../../../src/raft/index.ts';
 import { Sender } from '../../../../src/raft/net/sender.ts';
-import { command, nobody, quiet } from '../support.ts';
+import { command, disconnectedTransport, quietLogger } from '../support.ts';
 
 test('a run of large entries is limited to a request size that a follower accepts', async () => {
   const Data = Buffer.alloc(20 * 1024 * 1024);
@@ -12,9 +12,15 @@ test('a run of large entries is limited to a request size that a follower accept
     if (message.rpc === 'appendEntries') sent.push(message.request.Entries?.length);
     return { rpc: 'appendEntries', response: { Success: true } } as RaftResponse;
   };
-  const event = await new Promise<RaftEvent>((tell) => {
+  const event = await new Promise<RaftEvent>((emit) => {
     const stores = { log: log as LogStore, snapshots: {} as SnapshotStore };
-    new Sender({ address: 'a:8300', ...stores, transport: { ...nobody, call }, logger: quiet, tell }).send(
+    new Sender({
+      address: 'a:8300',
+      ...stores,
+      transport: { ...disconnectedTransport, call },
+      logger: quietLogger,
+      emit,
+    }).send(
       1,
       { id: 'b', address: 'b:8300' },
       { rpc: 'appendEntries', heartbeat: false, term: 1, prev: { index: 10, term: 1 }, through: 20, commitIndex: 0 },

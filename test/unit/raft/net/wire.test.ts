@@ -6,14 +6,14 @@ import { MsgpackStream } from '../../../../src/codec/msgpack/index.ts';
 import { configurationOf } from '../../../../src/raft/configuration.ts';
 import { decodeConfiguration, encodeConfiguration } from '../../../../src/raft/index.ts';
 import {
-  decodeAnswer,
+  decodeReply,
   decodeRequest,
-  encodeAnswer,
+  encodeReply,
   encodeLogEntry,
   encodeRequest,
   type RaftRpc,
   rpcOfType,
-  versionRefusal,
+  validateProtocolVersion,
 } from '../../../../src/raft/net/wire.ts';
 
 interface Vector {
@@ -36,7 +36,7 @@ const fixture = (name: string): unknown =>
 const { vectors } = fixture('transport-rpc') as { vectors: readonly Vector[] };
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
-function cut(bytes: Uint8Array): Buffer[] {
+function splitValues(bytes: Uint8Array): Buffer[] {
   const stream = new MsgpackStream(1 << 20);
   stream.push(bytes);
   const values: Buffer[] = [];
@@ -57,7 +57,7 @@ describe('requests', () => {
     'round-trip byte for byte: %s',
     (_, { request_hex, rpc_type }) => {
       const bytes = hex(request_hex);
-      const [type, request] = cut(bytes);
+      const [type, request] = splitValues(bytes);
       expect(type![0]).toBe(rpc_type);
       const message = decodeRequest(rpcOfType(rpc_type)!, request!);
       expect(Buffer.from(encodeRequest(message)).toString('hex')).toBe(
@@ -69,7 +69,7 @@ describe('requests', () => {
   const decoded = served.flatMap((vector) => (vector.request ? [[vector.name, vector, vector.request] as const] : []));
 
   test.each(decoded)('are decoded as Consul decodes them: %s', (_, vector, fields) => {
-    const [, request] = cut(hex(vector.request_hex));
+    const [, request] = splitValues(hex(vector.request_hex));
     const message = decodeRequest(rpcOfType(vector.rpc_type)!, request!);
     for (const field of ['Term', 'LastLogIndex', 'PrevLogEntry', 'Size', 'Leader', 'Candidate', 'LeadershipTransfer']) {
       const expected = fields[field];
@@ -83,7 +83,7 @@ describe('requests', () => {
     (_, { rpc_type, request_hex }) => {
       // Portolan supports pre-vote, although Consul 1.8 does not.
       if (rpc_type === 4) return;
-      const [, request] = cut(hex(request_hex));
+      const [, request] = splitValues(hex(request_hex));
       expect(() => decodeRequest(rpcOfType(rpc_type)!, request!)).toThrow();
     },
   );
@@ -91,10 +91,10 @@ describe('requests', () => {
   test.each(served.map((vector) => [vector.name, vector] as const))(
     'pass or fail the version check as in Consul: %s',
     (_, vector) => {
-      const [, request] = cut(hex(vector.request_hex));
-      const refusal = versionRefusal(decodeRequest(rpcOfType(vector.rpc_type)!, request!));
+      const [, request] = splitValues(hex(vector.request_hex));
+      const versionError = validateProtocolVersion(decodeRequest(rpcOfType(vector.rpc_type)!, request!));
       const real = vector.reply_error ?? '';
-      expect(refusal ?? '').toBe(real.includes('protocol version') ? real : '');
+      expect(versionError ?? '').toBe(real.includes('protocol version') ? real : '');
     },
   );
 
@@ -102,29 +102,29 @@ describe('requests', () => {
     const vector = vectors.find(({ body_sha256 }) => body_sha256 !== undefined)!;
     const body = hex(vector.request_body_hex!);
     expect(createHash('sha256').update(body).digest('hex')).toBe(vector.body_sha256);
-    const message = decodeRequest('installSnapshot', cut(hex(vector.request_hex))[1]!);
+    const message = decodeRequest('installSnapshot', splitValues(hex(vector.request_hex))[1]!);
     expect(message.rpc === 'installSnapshot' && message.request.Size).toBe(body.length);
   });
 });
 
 describe('responses', () => {
-  const answered = served.filter(({ reply_hex }) => reply_hex);
+  const withReply = served.filter(({ reply_hex }) => reply_hex);
 
-  test.each(answered.map((vector) => [vector.name, vector] as const))('round-trip byte for byte: %s', (_, vector) => {
+  test.each(withReply.map((vector) => [vector.name, vector] as const))('round-trip byte for byte: %s', (_, vector) => {
     const rpc = rpcOfType(vector.rpc_type) as RaftRpc;
     const bytes = hex(vector.reply_hex!);
-    const [error, value] = cut(bytes);
+    const [error, value] = splitValues(bytes);
     if (vector.reply_error) {
-      expect(() => decodeAnswer(rpc, error!, value!)).toThrow(vector.reply_error);
+      expect(() => decodeReply(rpc, error!, value!)).toThrow(vector.reply_error);
       if (vector.reply === null) {
-        const again = encodeAnswer({ error: vector.reply_error, message: null });
-        expect(Buffer.from(again).toString('hex')).toBe(vector.reply_hex);
+        const reencoded = encodeReply({ error: vector.reply_error, message: null });
+        expect(Buffer.from(reencoded).toString('hex')).toBe(vector.reply_hex);
       }
       return;
     }
-    const message = decodeAnswer(rpc, error!, value!);
+    const message = decodeReply(rpc, error!, value!);
     expect(message.response).toEqual(vector.reply);
-    expect(Buffer.from(encodeAnswer({ error: '', message })).toString('hex')).toBe(vector.reply_hex);
+    expect(Buffer.from(encodeReply({ error: '', message })).toString('hex')).toBe(vector.reply_hex);
   });
 });
 

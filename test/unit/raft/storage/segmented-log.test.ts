@@ -10,7 +10,7 @@ import { type LogEntry, LogCompactedError, LogCorruptionError, SegmentedLog } fr
 import { FaultyDisk } from '../../../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { command, quiet } from '../support.ts';
+import { command, quietLogger } from '../support.ts';
 
 /** The size of the marker record that `close` writes. */
 const markBytes = 42;
@@ -31,12 +31,12 @@ function faultyDisk(seed = 1): FaultyDisk {
 }
 
 const open = (disk: Disk, segmentBytes = 512): Promise<SegmentedLog> =>
-  SegmentedLog.open({ disk, directory: 'log', logger: quiet, segmentBytes, cacheBytes: 1024 });
+  SegmentedLog.open({ disk, directory: 'log', logger: quietLogger, segmentBytes, cacheBytes: 1024 });
 
 const entries = (from: number, through: number, term = 1): LogEntry[] =>
   Array.from({ length: through - from + 1 }, (_, i) => command(from + i, `command ${from + i} of ${term}`, term));
 
-async function all(log: SegmentedLog): Promise<LogEntry[]> {
+async function readAll(log: SegmentedLog): Promise<LogEntry[]> {
   const found: LogEntry[] = [];
   for (let index = log.firstIndex; index > 0 && index <= log.lastIndex;) {
     const read = await log.read(index, log.lastIndex, 200);
@@ -51,7 +51,7 @@ const texts = (found: readonly LogEntry[]): string[] =>
 
 test('caches a few megabytes of recent entries and reads older ones from disk', async () => {
   const disk = realDisk();
-  const log = await SegmentedLog.open({ disk, directory: 'log', logger: quiet });
+  const log = await SegmentedLog.open({ disk, directory: 'log', logger: quietLogger });
   const large = 'x'.repeat(1024 * 1024);
   for (let index = 1; index <= 6; index++) await log.append([command(index, `${index} ${large}`)]);
   const opened = vi.spyOn(disk, 'open');
@@ -69,7 +69,7 @@ test('caches a few megabytes of recent entries and reads older ones from disk', 
 
 test('caches at most a few hundred entries, however small they are', async () => {
   const disk = realDisk();
-  const log = await SegmentedLog.open({ disk, directory: 'log', logger: quiet });
+  const log = await SegmentedLog.open({ disk, directory: 'log', logger: quietLogger });
   for (let index = 1; index <= 1_000; index += 100) await log.append(entries(index, index + 99));
   const opened = vi.spyOn(disk, 'open');
   expect(texts(await log.read(801, 1_000, Infinity))).toEqual(texts(entries(801, 1_000)));
@@ -96,16 +96,16 @@ describe.each([
     for (let at = 0; at < 100; at += 5) {
       await Promise.all(written.slice(at, at + 5).map((entry) => log.append([entry])));
     }
-    expect(texts(await all(log))).toEqual(texts(written));
+    expect(texts(await readAll(log))).toEqual(texts(written));
     await log.close();
     expect((await disk.list('log')).length).toBeGreaterThan(1);
-    const again = await open(disk);
-    expect([again.firstIndex, again.lastIndex]).toEqual([1, 100]);
-    expect(texts(await all(again))).toEqual(texts(written));
-    await again.append(entries(101, 110));
-    await again.close();
+    const reopened = await open(disk);
+    expect([reopened.firstIndex, reopened.lastIndex]).toEqual([1, 100]);
+    expect(texts(await readAll(reopened))).toEqual(texts(written));
+    await reopened.append(entries(101, 110));
+    await reopened.close();
     const third = await open(disk);
-    expect(texts(await all(third))).toEqual(texts([...written, ...entries(101, 110)]));
+    expect(texts(await readAll(third))).toEqual(texts([...written, ...entries(101, 110)]));
     await third.close();
   });
 
@@ -119,14 +119,14 @@ describe.each([
     ];
     await log.append(written);
     await log.close();
-    const again = await open(disk);
-    const found = (await again.read(1, 3, 1000)).map((entry) => ({
+    const reopened = await open(disk);
+    const found = (await reopened.read(1, 3, 1000)).map((entry) => ({
       ...entry,
       Data: entry.Data && Buffer.from(entry.Data),
       Extensions: entry.Extensions && Buffer.from(entry.Extensions),
     }));
     expect(found).toEqual(written);
-    await again.close();
+    await reopened.close();
   });
 
   test('the log can be truncated at any index and appended to', async () => {
@@ -137,12 +137,12 @@ describe.each([
       await log.truncateFrom(from);
       expect(log.lastIndex).toBe(from === 1 ? 0 : from - 1);
       await log.append(entries(from, from + 5, 2));
-      const wanted = [...entries(1, from - 1), ...entries(from, from + 5, 2)];
-      expect(texts(await all(log))).toEqual(texts(wanted));
+      const expected = [...entries(1, from - 1), ...entries(from, from + 5, 2)];
+      expect(texts(await readAll(log))).toEqual(texts(expected));
       await log.close();
-      const again = await open(disk);
-      expect(texts(await all(again))).toEqual(texts(wanted));
-      await again.close();
+      const reopened = await open(disk);
+      expect(texts(await readAll(reopened))).toEqual(texts(expected));
+      await reopened.close();
     }
   });
 
@@ -157,9 +157,9 @@ describe.each([
     await expect(log.read(1, 1, 100)).rejects.toThrow(LogCompactedError);
     expect((await log.read(41, 41, 100))[0]!.Index).toBe(41);
     await log.close();
-    const again = await open(disk);
-    expect(again.lastIndex).toBe(60);
-    await again.close();
+    const reopened = await open(disk);
+    expect(reopened.lastIndex).toBe(60);
+    await reopened.close();
   });
 
   test('the log can be reset to any index', async () => {
@@ -170,9 +170,9 @@ describe.each([
     expect([log.firstIndex, log.lastIndex]).toEqual([0, 0]);
     await log.append(entries(500, 510, 3));
     await log.close();
-    const again = await open(disk);
-    expect([again.firstIndex, again.lastIndex]).toEqual([500, 510]);
-    await again.close();
+    const reopened = await open(disk);
+    expect([reopened.firstIndex, reopened.lastIndex]).toEqual([500, 510]);
+    await reopened.close();
   });
 });
 
@@ -221,8 +221,12 @@ describe('preallocated space', () => {
     await log.append(entries(4, 5, 2));
     faulty.crash();
     const warn = vi.fn();
-    const again = await SegmentedLog.open({ disk: faulty.mount(), directory: 'log', logger: { ...quiet, warn } });
-    expect(texts(await all(again))).toEqual(texts([...entries(1, 3), ...entries(4, 5, 2)]));
+    const reopened = await SegmentedLog.open({
+      disk: faulty.mount(),
+      directory: 'log',
+      logger: { ...quietLogger, warn },
+    });
+    expect(texts(await readAll(reopened))).toEqual(texts([...entries(1, 3), ...entries(4, 5, 2)]));
     expect(warn).not.toHaveBeenCalled();
   });
 
@@ -258,10 +262,10 @@ describe('after a crash', () => {
           disk.crash();
           const reopening = open(disk.mount());
           await clock.advance(200);
-          const again = await reopening;
-          expect(again.lastIndex).toBeGreaterThanOrEqual(acknowledged);
-          expect(again.lastIndex).toBeLessThanOrEqual(sizes.length);
-          for (const [i, entry] of (await all(again)).entries()) expect(entry.Data).toHaveLength(sizes[i]!);
+          const reopened = await reopening;
+          expect(reopened.lastIndex).toBeGreaterThanOrEqual(acknowledged);
+          expect(reopened.lastIndex).toBeLessThanOrEqual(sizes.length);
+          for (const [i, entry] of (await readAll(reopened)).entries()) expect(entry.Data).toHaveLength(sizes[i]!);
         },
       ),
       { numRuns: 300 },
@@ -275,10 +279,10 @@ describe('after a crash', () => {
     const path = faulty.files()[0]!;
     const file = await faulty.mount().open(path, { create: false, durable: true });
     await file.write(Buffer.from('half of a record'), await file.size());
-    const again = await open(faulty.mount(), 1 << 20);
-    expect(again.lastIndex).toBe(5);
-    await again.append(entries(6, 7));
-    await again.close();
+    const reopened = await open(faulty.mount(), 1 << 20);
+    expect(reopened.lastIndex).toBe(5);
+    await reopened.append(entries(6, 7));
+    await reopened.close();
     expect((await open(faulty.mount(), 1 << 20)).lastIndex).toBe(7);
   });
 
@@ -292,10 +296,10 @@ describe('after a crash', () => {
     const file = await disk.open(next, { create: true, durable: true });
     await file.write(Buffer.from('porto'), 0);
     expect(next > last).toBe(true);
-    const again = await open(disk);
-    expect(again.lastIndex).toBe(20);
-    await again.append(entries(21, 22));
-    await again.close();
+    const reopened = await open(disk);
+    expect(reopened.lastIndex).toBe(20);
+    await reopened.append(entries(21, 22));
+    await reopened.close();
     expect((await open(faulty.mount())).lastIndex).toBe(22);
   });
 });
@@ -314,7 +318,7 @@ describe('corruption', () => {
       const size = await (await disk.open(path, { create: false })).size();
       const offset = random.integer(size);
       faulty.flipBit(path, offset, random.integer(8));
-      const opening = open(disk).then((found) => all(found).then(texts));
+      const opening = open(disk).then((found) => readAll(found).then(texts));
       // The final marker holds no entry, so damage to it loses nothing.
       if (path === paths.at(-1) && offset >= size - markBytes) expect(await opening).toEqual(texts(entries(1, 30)));
       else await expect(opening).rejects.toThrow(LogCorruptionError);
@@ -378,6 +382,6 @@ test.each(['truncateFrom', 'reset'] as const)('a read never returns entries that
   await first;
   expect(texts(await log.read(15, 16, Infinity))).toEqual(texts(entries(15, 16, 2)));
   await Promise.all(queued);
-  expect(texts(await all(log)).slice(-586)).toEqual(texts(entries(15, 600, 2)));
+  expect(texts(await readAll(log)).slice(-586)).toEqual(texts(entries(15, 600, 2)));
   await log.close();
 });

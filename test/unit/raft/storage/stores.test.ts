@@ -20,7 +20,7 @@ import {
 import { FaultyDisk } from '../../../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
-import { command, ListMachine, quiet } from '../support.ts';
+import { command, ListMachine, quietLogger } from '../support.ts';
 
 const archive = JSON.parse(
   readFileSync(new URL('../../../fixtures/raft/snapshot-archive.json', import.meta.url), 'utf8'),
@@ -36,13 +36,13 @@ const clock = new VirtualClock();
 const faulty = (seed = 1): FaultyDisk => new FaultyDisk({ clock, random: new SeededRandom(seed) });
 const configuration = { Servers: [{ Suffrage: suffrage.voter, ID: 'a', Address: '10.0.0.1:8300' }] };
 
-async function* pieces(...all: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+async function* streamOf(...all: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   yield* all;
 }
 
-async function gather(all: AsyncIterable<Uint8Array>): Promise<Buffer> {
+async function collect(all: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const found: Uint8Array[] = [];
-  for await (const piece of all) found.push(piece);
+  for await (const chunk of all) found.push(chunk);
   return Buffer.concat(found);
 }
 
@@ -81,8 +81,8 @@ describe('term and vote', () => {
     }));
     await Promise.all(states.map((each) => store.write(each)));
     disk.crash();
-    const again = await FileStableStore.open(disk.mount(), 'raft', 'vote');
-    expect(await again.read()).toEqual(states[2]);
+    const reopened = await FileStableStore.open(disk.mount(), 'raft', 'vote');
+    expect(await reopened.read()).toEqual(states[2]);
   });
 
   test('are at least as new as the last acknowledged write after any crash', async () => {
@@ -140,10 +140,10 @@ describe('snapshots on the disk', () => {
     const store = await open(disk);
     for (const index of [10, 30, 20]) await write(store, index, `state ${index}`);
     disk.crash();
-    const again = await open(disk);
-    const metas = await again.list();
+    const reopened = await open(disk);
+    const metas = await reopened.list();
     expect(metas.map(({ Index }) => Index)).toEqual([30, 20]);
-    expect((await gather(again.read(metas[0]!))).toString()).toBe('state 30');
+    expect((await collect(reopened.read(metas[0]!))).toString()).toBe('state 30');
     expect(metas[0]).toMatchObject({
       Version: 1,
       Term: 2,
@@ -160,8 +160,8 @@ describe('snapshots on the disk', () => {
     await sink.write(Buffer.alloc(2_000_000));
     expect(await store.list()).toEqual([]);
     expect(disk.files()).not.toEqual([]);
-    const again = await open(disk);
-    expect(await again.list()).toEqual([]);
+    const reopened = await open(disk);
+    expect(await reopened.list()).toEqual([]);
     expect(disk.files()).toEqual([]);
   });
 
@@ -170,7 +170,7 @@ describe('snapshots on the disk', () => {
     const store = await open(disk);
     const meta = await write(store, 10, 'the state');
     disk.flipBit(`snapshots/${meta.ID}/state.bin`, 4, 2);
-    await expect(gather(store.read(meta))).rejects.toThrow('is damaged: its CRC-64 is');
+    await expect(collect(store.read(meta))).rejects.toThrow('is damaged: its CRC-64 is');
   });
 
   test('use the same meta.json format as Consul', () => {
@@ -188,15 +188,15 @@ describe('archives', () => {
   const meta = parseSnapshotMeta(archive.members[0]!.text!);
 
   test('written by Consul can be read', async () => {
-    const content = await readArchive(pieces(tar.subarray(0, 700), tar.subarray(700)));
+    const content = await readArchive(streamOf(tar.subarray(0, 700), tar.subarray(700)));
     expect(content.meta).toEqual(meta);
     expect(Buffer.concat(content.state).equals(state)).toBe(true);
   });
 
   test("written by Portolan have the same members and contents as Consul's", async () => {
     const withCrc = parseSnapshotMeta(archive.on_disk[0]!.meta_json);
-    const written = await gather(writeArchive(withCrc, pieces(state.subarray(0, 9), state.subarray(9)), 0));
-    const content = await readArchive(pieces(written));
+    const written = await collect(writeArchive(withCrc, streamOf(state.subarray(0, 9), state.subarray(9)), 0));
+    const content = await readArchive(streamOf(written));
     expect(content.meta).toEqual(meta);
     expect(Buffer.concat(content.state).equals(state)).toBe(true);
     const sum = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
@@ -207,16 +207,16 @@ describe('archives', () => {
   test('that are corrupt, truncated or have unexpected members are rejected', async () => {
     const flipped = Buffer.from(tar);
     flipped[flipped.indexOf(state.subarray(0, 64)) + 20]! ^= 1;
-    await expect(readArchive(pieces(flipped))).rejects.toThrow('hash check failed for "state.bin"');
-    await expect(readArchive(pieces(tar.subarray(0, 3000)))).rejects.toThrow('unexpected EOF');
+    await expect(readArchive(streamOf(flipped))).rejects.toThrow('hash check failed for "state.bin"');
+    await expect(readArchive(streamOf(tar.subarray(0, 3000)))).rejects.toThrow('unexpected EOF');
     const { writeTar } = await import('../../../../src/codec/index.ts');
     const other = writeTar([{ name: 'evil.sh', content: Buffer.from('x'), mtime: 0 }]);
-    await expect(readArchive(pieces(other))).rejects.toThrow('unexpected file "evil.sh" in snapshot');
-    await expect(readArchive(pieces(Buffer.alloc(1024)))).rejects.toThrow('file missing for "meta.json"');
+    await expect(readArchive(streamOf(other))).rejects.toThrow('unexpected file "evil.sh" in snapshot');
+    await expect(readArchive(streamOf(Buffer.alloc(1024)))).rejects.toThrow('file missing for "meta.json"');
   });
 
   test('require a state of the size in meta.json', async () => {
-    await expect(gather(writeArchive(meta, pieces(Buffer.from('short')), 0))).rejects.toThrow('has 5 bytes');
+    await expect(collect(writeArchive(meta, streamOf(Buffer.from('short')), 0))).rejects.toThrow('has 5 bytes');
   });
 });
 
@@ -261,11 +261,11 @@ describe('peers.json', () => {
     const disk = faulty().mount();
     await readPeersFile(disk, 'raft');
     const stores = async () => ({
-      log: await SegmentedLog.open({ disk, directory: 'raft/log', logger: quiet }),
+      log: await SegmentedLog.open({ disk, directory: 'raft/log', logger: quietLogger }),
       stable: await FileStableStore.open(disk, 'raft', 'vote'),
       snapshots: await DirectorySnapshotStore.open({ disk, directory: 'raft/snapshots', clock }),
       stateMachine: new ListMachine(),
-      logger: quiet,
+      logger: quietLogger,
     });
     const first = await stores();
     await expect(recoverCluster(first, configuration, { disk, directory: 'raft' })).rejects.toThrow(
@@ -277,7 +277,7 @@ describe('peers.json', () => {
     await recoverCluster(second, configuration, { disk, directory: 'raft' });
     const [meta] = await second.snapshots.list();
     expect(meta).toMatchObject({ Index: 3, Term: 1, Configuration: configuration, ConfigurationIndex: 1 });
-    expect((await gather(second.snapshots.read(meta!))).toString()).toBe('["command 1","command 2","command 3"]');
+    expect((await collect(second.snapshots.read(meta!))).toString()).toBe('["command 1","command 2","command 3"]');
     expect(second.log.lastIndex).toBe(0);
   });
 });

@@ -2,36 +2,41 @@
 // format of gliderlabs/registrator with the mapping of the same containers.
 import { describe, expect, test } from 'vitest';
 import {
-  byCause,
-  causeOf,
+  groupByCause,
+  causeKey,
   compare,
   type Comparison,
-  type HeldService,
+  type RegisteredService,
   type RegistratorOptions,
   settingsOf,
 } from '../../../../src/registrator/index.ts';
-import { type Box, hostAddress, inspectOf, map, optionsOf } from '../support.ts';
+import { type ContainerSpec, hostAddress, inspectOf, map, optionsOf } from '../support.ts';
 
-const web: Box = { name: 'web1', image: 'acme/web:1', publish: { 80: ['8080'] } };
+const web: ContainerSpec = { name: 'web1', image: 'acme/web:1', publish: { 80: ['8080'] } };
 
 /** Builds a service without ownership metadata, as gliderlabs/registrator registers it. */
-function held(id: string, name: string, port: number, more: Partial<HeldService> = {}): HeldService {
+function registeredService(
+  id: string,
+  name: string,
+  port: number,
+  more: Partial<RegisteredService> = {},
+): RegisteredService {
   return { id, name, address: hostAddress, port, tags: [], meta: {}, checks: new Map(), ...more };
 }
 const check = (type: string) => ({ status: 'passing', output: '', type });
 
 function compared(
-  boxes: readonly Box[],
-  registered: readonly HeldService[],
+  specs: readonly ContainerSpec[],
+  registered: readonly RegisteredService[],
   options: Partial<RegistratorOptions> = {},
 ): Comparison {
   const settings = settingsOf(optionsOf(options), { id: 'ENGINE', name: 'reghost', podman: false });
-  const containers = boxes.map((box) => ({ inspect: inspectOf(box), mapping: map(box, options) }));
+  const containers = specs.map((spec) => ({ inspect: inspectOf(spec), mapping: map(spec, options) }));
   return compare({ settings, containers }, new Map(registered.map((each) => [each.id, each])));
 }
 
 /** Formats each difference as `what: registered -> portolan`, followed by its settings. */
-const told = ({ differences }: Comparison): string[][] =>
+const formatDifferences = ({ differences }: Comparison): string[][] =>
   differences.map(({ what, registered, portolan, set }) => [
     `${what}: ${registered || 'none'} -> ${portolan || 'none'}`,
     ...set.map(({ name, value = '' }) => `${name}=${value}`),
@@ -43,31 +48,31 @@ describe('no difference', () => {
     const result = compared(
       [web, several],
       [
-        held('reghost:web1:80', 'web', 8080),
-        held('reghost:db:80', 'two-80', 1080),
-        held('reghost:db:443', 'two-443', 1443),
-        held('reghost:db:53:udp', 'two-53', 53, { tags: ['udp'] }),
+        registeredService('reghost:web1:80', 'web', 8080),
+        registeredService('reghost:db:80', 'two-80', 1080),
+        registeredService('reghost:db:443', 'two-443', 1443),
+        registeredService('reghost:db:53:udp', 'two-53', 53, { tags: ['udp'] }),
       ],
     );
     expect(result).toEqual({ wanted: 4, same: 4, differences: [], others: [] });
   });
 
   test('for reordered tags, check variables in the metadata, or an agent that omits check types', () => {
-    const box = {
+    const spec = {
       ...web,
       env: ['SERVICE_TAGS=a,b', 'SERVICE_REGION=eu', 'SERVICE_CHECK_HTTP=/health', 'SERVICE_CHECK_INTERVAL=5s'],
     };
-    const registered = held('reghost:web1:80', 'web', 8080, {
+    const registered = registeredService('reghost:web1:80', 'web', 8080, {
       tags: ['b', 'a'],
       meta: { region: 'eu', check_http: '/health', check_interval: '5s' },
       checks: new Map([['service:reghost:web1:80', check('')]]),
     });
-    expect(compared([box], [registered]).differences).toEqual([]);
+    expect(compared([spec], [registered]).differences).toEqual([]);
   });
 
   test("for another Portolan registrator's ownership metadata and container state check", () => {
     const { definition } = map(web).services[0]!;
-    const registered = held('reghost:web1:80', 'web', 8080, {
+    const registered = registeredService('reghost:web1:80', 'web', 8080, {
       meta: { ...definition.meta },
       checks: new Map([['service:reghost:web1:80:container', check('ttl')]]),
     });
@@ -76,13 +81,13 @@ describe('no difference', () => {
 
   test('for services that no registrator created', () => {
     const others = [
-      held('postgres', 'postgres', 5432),
-      held('otherhost:gone:80', 'web', 80),
-      held('own:x', 'x', 1, {
+      registeredService('postgres', 'postgres', 5432),
+      registeredService('otherhost:gone:80', 'web', 80),
+      registeredService('own:x', 'x', 1, {
         meta: { 'portolan-engine': 'OTHER', 'portolan-container': 'c', 'portolan-port': '80/tcp' },
       }),
     ];
-    const result = compared([web], [held('reghost:web1:80', 'web', 8080), ...others]);
+    const result = compared([web], [registeredService('reghost:web1:80', 'web', 8080), ...others]);
     expect(result).toEqual({ wanted: 1, same: 1, differences: [], others });
   });
 });
@@ -90,8 +95,8 @@ describe('no difference', () => {
 describe('one difference, with the settings that preserve the current value', () => {
   const cases: readonly (readonly [
     title: string,
-    box: Box,
-    registered: Partial<HeldService>,
+    box: ContainerSpec,
+    registered: Partial<RegisteredService>,
     told: readonly (readonly string[])[],
     options?: Partial<RegistratorOptions>,
   ])[] = [
@@ -180,9 +185,9 @@ describe('one difference, with the settings that preserve the current value', ()
     ],
   ];
   test.each(cases.map(([title, ...rest]) => ({ title, rest })))('$title', ({ rest }) => {
-    const [box, registered, expected, options] = rest;
-    const result = compared([box], [held('reghost:web1:80', 'web', 8080, registered)], options);
-    expect(told(result)).toEqual(expected);
+    const [spec, registered, expected, options] = rest;
+    const result = compared([spec], [registeredService('reghost:web1:80', 'web', 8080, registered)], options);
+    expect(formatDifferences(result)).toEqual(expected);
     expect(result).toMatchObject({ wanted: 1, same: 0, others: [] });
     expect(result.differences[0]).toMatchObject({ service: 'reghost:web1:80', container: 'web1' });
   });
@@ -191,18 +196,21 @@ describe('one difference, with the settings that preserve the current value', ()
 describe('services that exist on only one side', () => {
   test('a container that gliderlabs/registrator missed is reported', () => {
     const result = compared([web], []);
-    expect(told(result)).toEqual([['service: none -> web at 10.99.0.10:8080', 'SERVICE_IGNORE=true']]);
+    expect(formatDifferences(result)).toEqual([['service: none -> web at 10.99.0.10:8080', 'SERVICE_IGNORE=true']]);
     expect(result.same).toBe(0);
   });
 
   test('-explicit is suggested if only named containers are registered', () => {
     const named = { name: 'named', publish: { 80: ['1'] }, labels: { SERVICE_NAME: 'shop' } };
-    const [difference] = told(compared([web, named], [held('reghost:named:80', 'shop', 1)]));
+    const [difference] = formatDifferences(compared([web, named], [registeredService('reghost:named:80', 'shop', 1)]));
     expect(difference).toEqual(['service: none -> web at 10.99.0.10:8080', '-explicit=true', 'SERVICE_IGNORE=true']);
   });
 
   test('a port that is published twice is reported if only the last binding is registered', () => {
-    const result = compared([{ ...web, publish: { 80: ['9001', '9002'] } }], [held('reghost:web1:80', 'web', 9002)]);
+    const result = compared(
+      [{ ...web, publish: { 80: ['9001', '9002'] } }],
+      [registeredService('reghost:web1:80', 'web', 9002)],
+    );
     expect(result.differences.map(({ because }) => because)).toEqual([
       'the port is published several times; registrator registers one of them',
       'the port is published several times; registrator registers one of them',
@@ -210,8 +218,8 @@ describe('services that exist on only one side', () => {
   });
 
   test('-cleanup is suggested for a stale service', () => {
-    const ghost = held('reghost:gone:80', 'web', 8081);
-    const registered = [held('reghost:web1:80', 'web', 8080), ghost];
+    const stale = registeredService('reghost:gone:80', 'web', 8081);
+    const registered = [registeredService('reghost:web1:80', 'web', 8080), stale];
     const [difference] = compared([web], registered).differences;
     expect(difference).toMatchObject({
       service: 'reghost:gone:80',
@@ -228,7 +236,7 @@ describe('services that exist on only one side', () => {
     const local = { ...web, publish: { 80: ['127.0.0.1:9000'] } };
     const [difference] = compared(
       [local],
-      [held('reghost:web1:80', 'web', 9000, { address: '127.0.0.1' })],
+      [registeredService('reghost:web1:80', 'web', 9000, { address: '127.0.0.1' })],
     ).differences;
     expect(difference).toMatchObject({
       container: 'web1',
@@ -238,7 +246,7 @@ describe('services that exist on only one side', () => {
   });
 
   test('the same service under another ID is one difference, not two', () => {
-    expect(told(compared([web], [held('front', 'web', 8080)]))).toEqual([
+    expect(formatDifferences(compared([web], [registeredService('front', 'web', 8080)]))).toEqual([
       ['id: front -> reghost:web1:80', 'SERVICE_ID=front'],
     ]);
   });
@@ -248,15 +256,21 @@ describe('causes', () => {
   const second = { name: 'web2', image: 'acme/web:1', publish: { 80: ['8082'] } };
 
   test('a different host name is one difference, and the services are still compared', () => {
-    const result = compared([web, second], [held('3f2a:web1:80', 'web', 8080), held('3f2a:web2:80', 'shop', 8082)]);
-    expect(told(result)).toEqual([
+    const result = compared(
+      [web, second],
+      [registeredService('3f2a:web1:80', 'web', 8080), registeredService('3f2a:web2:80', 'shop', 8082)],
+    );
+    expect(formatDifferences(result)).toEqual([
       ['host name: 3f2a -> reghost', '-hostname=3f2a'],
       ['name: shop -> web', 'SERVICE_NAME=shop'],
     ]);
   });
 
   test('a duplicate from a recreated registrator is reported', () => {
-    const result = compared([web], [held('reghost:web1:80', 'web', 8080), held('3f2a:web1:80', 'web', 8080)]);
+    const result = compared(
+      [web],
+      [registeredService('reghost:web1:80', 'web', 8080), registeredService('3f2a:web1:80', 'web', 8080)],
+    );
     expect(result.differences).toMatchObject([{ service: '3f2a:web1:80', because: expect.stringContaining('twice') }]);
   });
 
@@ -264,16 +278,16 @@ describe('causes', () => {
     const at = { address: '10.1.1.1', tags: ['all'] };
     const { differences } = compared(
       [web, second],
-      [held('reghost:web1:80', 'shop', 8080, at), held('reghost:web2:80', 'shop', 8082, at)],
+      [registeredService('reghost:web1:80', 'shop', 8080, at), registeredService('reghost:web2:80', 'shop', 8082, at)],
     );
     expect(
-      byCause(differences).map(({ what, services }) => [what, services.map(({ container }) => container)]),
+      groupByCause(differences).map(({ what, services }) => [what, services.map(({ container }) => container)]),
     ).toEqual([
       ['name', ['web1']],
       ['address', ['web1', 'web2']],
       ['tag', ['web1', 'web2']],
       ['name', ['web2']],
     ]);
-    expect(new Set(differences.map(causeOf)).size).toBe(4);
+    expect(new Set(differences.map(causeKey)).size).toBe(4);
   });
 });

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import type { DockerEngine, EngineEvent } from '../../../../src/interfaces/index.ts';
-import { EngineFeed } from '../../../../src/registrator/engine/event-stream.ts';
+import { EngineEventStream } from '../../../../src/registrator/engine/event-stream.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 test('a container exit is received from Podman 4.3, whose filter accepts only `died`', async () => {
-  const heard: string[] = [];
+  const received: string[] = [];
   const stop = new AbortController();
   const engine: Pick<DockerEngine, 'events'> = {
     async events({ events }, handlers) {
@@ -21,15 +21,15 @@ test('a container exit is received from Podman 4.3, whose filter accepts only `d
       stop.abort(new Error('seen enough'));
     },
   };
-  const feed = new EngineFeed(engine as DockerEngine, new VirtualClock(), new SeededRandom(1));
-  await feed.follow(
+  const stream = new EngineEventStream(engine as DockerEngine, new VirtualClock(), new SeededRandom(1));
+  await stream.follow(
     {
       prepare: () => Promise.resolve(),
-      opened: () => heard.push('opened'),
+      opened: () => received.push('opened'),
       lost: () => undefined,
-      event: ({ Action }) => heard.push(Action),
+      event: ({ Action }) => received.push(Action),
     },
     stop.signal,
   );
-  expect(heard).toEqual(['opened', 'die']);
+  expect(received).toEqual(['opened', 'die']);
 });

@@ -2,12 +2,12 @@
 import { describe, expect, test } from 'vitest';
 import { validateRegistratorOptions } from '../../../../src/registrator/index.ts';
 import { parseTemplate, TemplateError } from '../../../../src/registrator/labels/go-template.ts';
-import { documentOf, sampleDocument } from '../../../../src/registrator/labels/template-context.ts';
+import { templateDocumentOf, sampleDocument } from '../../../../src/registrator/labels/template-context.ts';
 import { inspectOf, optionsOf } from '../support.ts';
 
 const options = optionsOf({ envAllow: ['A'] });
 const sample = sampleDocument(options);
-const document = documentOf(
+const document = templateDocumentOf(
   inspectOf({
     name: 'web',
     image: 'reg:5000/team/app:v2',

@@ -1,22 +1,22 @@
 // Tests the checks that variables and labels define, including those that gliderlabs/registrator does not support.
 import { describe, expect, test } from 'vitest';
 import type { CheckDefinition } from '../../../../src/model/index.ts';
-import type { FedCheck, Mapping, RegistratorOptions } from '../../../../src/registrator/index.ts';
+import type { ManagedCheck, Mapping, RegistratorOptions } from '../../../../src/registrator/index.ts';
 import { needsShell, splitWords } from '../../../../src/registrator/labels/shell-words.ts';
 import { checkWords } from '../../../../src/registrator/mapping/checks.ts';
-import { type Box, idOf, map } from '../support.ts';
+import { type ContainerSpec, idOf, map } from '../support.ts';
 
 const publish = { '80': ['8080'] };
 const id = 'service:reghost:w1:80';
-function mapped(env: readonly string[], options: Partial<RegistratorOptions> = {}, box: Box = {}): Mapping {
-  return map({ publish, env: env.map((each) => `SERVICE_CHECK_${each}`), ...box }, options);
+function mapped(env: readonly string[], options: Partial<RegistratorOptions> = {}, spec: ContainerSpec = {}): Mapping {
+  return map({ publish, env: env.map((each) => `SERVICE_CHECK_${each}`), ...spec }, options);
 }
 function checks(
   env: readonly string[],
   options: Partial<RegistratorOptions> = {},
-  box: Box = {},
+  spec: ContainerSpec = {},
 ): readonly CheckDefinition[] {
-  return mapped(env, options, box).services[0]!.definition.checks!;
+  return mapped(env, options, spec).services[0]!.definition.checks!;
 }
 const at = '10.99.0.10:8080';
 const http = { id, intervalMs: 10_000, http: `http://${at}/path` };
@@ -94,7 +94,7 @@ describe('checks', () => {
   });
   test('if script checks are disabled, a warning check and a note explain why the check does not run', () => {
     const mapping = mapped(['SCRIPT=true']);
-    expect(mapping.services[0]?.fed).toEqual([
+    expect(mapping.services[0]?.managed).toEqual([
       { checkId: `${id}:note`, status: 'warning', output: expect.stringContaining('enable_script_checks') },
     ]);
     expect(mapping.services[0]?.definition.checks).toHaveLength(1);
@@ -105,15 +105,15 @@ describe('checks', () => {
     (bad) => {
       const mapping = mapped(['HTTP=/', bad]);
       expect(mapping.services[0]?.definition.checks).toMatchObject([{ id: `${id}:note`, status: 'critical' }]);
-      expect(mapping.services[0]?.fed[0]).toMatchObject({ status: 'critical' });
-      expect(mapping.services[0]?.fed[0]?.output).toContain('SERVICE_CHECK_');
+      expect(mapping.services[0]?.managed[0]).toMatchObject({ status: 'critical' });
+      expect(mapping.services[0]?.managed[0]?.output).toContain('SERVICE_CHECK_');
     },
   );
 });
 
 describe('the HEALTHCHECK mirror', () => {
-  const mirror = (box: Box, options: Partial<RegistratorOptions> = {}): string | undefined =>
-    map({ publish, ...box }, options).services[0]?.fed.map(({ status, output }) => `${status} ${output}`)[0];
+  const mirror = (spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): string | undefined =>
+    map({ publish, ...spec }, options).services[0]?.managed.map(({ status, output }) => `${status} ${output}`)[0];
 
   test('reflects the starting, healthy and unhealthy states with the last output', () => {
     expect(mirror({ health: 'starting' })).toContain('critical');
@@ -126,7 +126,7 @@ describe('the HEALTHCHECK mirror', () => {
     expect(mirror({ health: 'healthy', env: ['SERVICE_CHECK_HEALTH=false'] })).toBeUndefined();
   });
   test('reports a long wait for the first probe and how to keep the service discoverable meanwhile', () => {
-    const slow: Box = { health: 'starting', healthIntervalMs: 300_000 };
+    const slow: ContainerSpec = { health: 'starting', healthIntervalMs: 300_000 };
     expect(mirror(slow)).toContain('for the first time 5m0s after the start. SERVICE_CHECK_HEALTH_STARTING=passing');
     expect(mirror({ ...slow, env: ['SERVICE_CHECK_HEALTH_STARTING=passing'] })).toBe(
       'passing the HEALTHCHECK has not decided yet',
@@ -146,7 +146,7 @@ describe('the HEALTHCHECK mirror', () => {
     expect(definition('healthy')).toEqual(definition('unhealthy'));
   });
   test('ignores the "unhealthy" status of a paused container', () => {
-    expect(map({ publish, health: 'unhealthy', paused: true }).services[0]?.fed[0]?.status).toBeUndefined();
+    expect(map({ publish, health: 'unhealthy', paused: true }).services[0]?.managed[0]?.status).toBeUndefined();
   });
   test('can delay registration until the container is healthy', () => {
     expect(map({ publish, health: 'starting' }, { delayUntilHealthy: true }).services).toEqual([]);
@@ -156,13 +156,13 @@ describe('the HEALTHCHECK mirror', () => {
     expect(map({ publish }, { delayUntilHealthy: true }).services).toHaveLength(1);
   });
   test("truncates its output below the agent's output limit", () => {
-    const output = map({ publish, health: 'healthy', healthOutput: 'x'.repeat(4099) }).services[0]!.fed[0]!.output;
+    const output = map({ publish, health: 'healthy', healthOutput: 'x'.repeat(4099) }).services[0]!.managed[0]!.output;
     expect(output.length).toBeLessThan(4096);
   });
 });
 
 describe('unrecognized labels cause a warning check on the service', () => {
-  const fed = (...env: string[]): readonly FedCheck[] => map({ publish, env }).services[0]!.fed;
+  const managedChecks = (...env: string[]): readonly ManagedCheck[] => map({ publish, env }).services[0]!.managed;
   test.each([
     [['SERVICE_CHECK_HTPP=/health'], 'warning', 'no such check or option of one; did you mean SERVICE_CHECK_HTTP?'],
     [['SERVICE_80_CHECK_2_TPC=1'], 'warning', 'did you mean SERVICE_80_CHECK_2_TCP?'],
@@ -170,20 +170,22 @@ describe('unrecognized labels cause a warning check on the service', () => {
     [['SERVICE_TEMPLATE_TAG=x'], 'warning', 'write SERVICE_TEMPLATE_TAGS'],
     [['SERVICE_80_NAME_IGNORE=true'], 'warning', 'write SERVICE_80_NAME or SERVICE_80_IGNORE'],
   ] as const)('%j', (env, status, output) => {
-    expect(fed(...env)).toEqual([{ checkId: `${id}:labels`, status, output: expect.stringContaining(output) }]);
+    expect(managedChecks(...env)).toEqual([
+      { checkId: `${id}:labels`, status, output: expect.stringContaining(output) },
+    ]);
   });
   test('in the dotted namespace', () => {
     const { services, notes } = map({ publish, labels: { 'portolan.check.intervall': '5s' } });
-    expect(services[0]?.fed[0]?.output).toContain('did you mean portolan.check.interval?');
-    expect(notes).toEqual([services[0]?.fed[0]?.output]);
+    expect(services[0]?.managed[0]?.output).toContain('did you mean portolan.check.interval?');
+    expect(notes).toEqual([services[0]?.managed[0]?.output]);
   });
   test('an unknown check key does not make a healthy service critical', () => {
     const [service] = map({ publish, env: ['SERVICE_CHECK_HTPP=/'], health: 'healthy' }).services;
-    expect(service?.fed.map(({ status }) => status)).toEqual(['warning', 'passing']);
+    expect(service?.managed.map(({ status }) => status)).toEqual(['warning', 'passing']);
   });
   test('known keys and metadata cause no warning', () => {
     const env = checkWords.map((word) => `SERVICE_CHECK_3_${word.toUpperCase()}=1`);
-    const all = fed(...env, 'SERVICE_CHECK_HEADER_X_A=b', 'SERVICE_REGION=eu', 'SERVICE_TEMPLATE_META_A=b');
+    const all = managedChecks(...env, 'SERVICE_CHECK_HEADER_X_A=b', 'SERVICE_REGION=eu', 'SERVICE_TEMPLATE_META_A=b');
     expect(all.map(({ checkId }) => checkId)).not.toContain(`${id}:labels`);
   });
 });
@@ -264,17 +266,17 @@ describe('features that gliderlabs/registrator lacks', () => {
     expect(checks(['TCP=false', 'GRPC=0'])).toEqual([]);
   });
   test('UDP ports get TCP checks only from a port-specific variable', () => {
-    const udp: Box = { publish: { '53/udp': ['53'] } };
+    const udp: ContainerSpec = { publish: { '53/udp': ['53'] } };
     expect(checks(['TCP=1'], {}, udp)).toEqual([]);
     expect(map({ ...udp, env: ['SERVICE_53_CHECK_TCP=1'] }).services[0]?.definition.checks).toHaveLength(1);
   });
   test('a general check applies only to ports of its protocol', () => {
-    const dns: Box = { publish: { '53/udp': ['53'], '53/tcp': ['53'] } };
+    const dns: ContainerSpec = { publish: { '53/udp': ['53'], '53/tcp': ['53'] } };
     const { services } = map({ ...dns, env: ['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_UDP=1'] });
-    const asked = services.map(({ definition }) => definition.checks?.map(({ tcp, udp }) => ({ tcp, udp })));
-    expect(asked).toHaveLength(2);
-    expect(asked).toContainEqual([{ tcp: undefined, udp: '10.99.0.10:53' }]);
-    expect(asked).toContainEqual([{ tcp: '10.99.0.10:53', udp: undefined }]);
+    const targets = services.map(({ definition }) => definition.checks?.map(({ tcp, udp }) => ({ tcp, udp })));
+    expect(targets).toHaveLength(2);
+    expect(targets).toContainEqual([{ tcp: undefined, udp: '10.99.0.10:53' }]);
+    expect(targets).toContainEqual([{ tcp: '10.99.0.10:53', udp: undefined }]);
     const [service] = map({ publish, env: ['SERVICE_CHECK_UDP=1'] }).services;
     expect(service?.definition.checks).toEqual([]);
   });

@@ -9,19 +9,19 @@ import {
 } from '../../../../src/registrator/index.ts';
 import { splitTags } from '../../../../src/registrator/mapping/tags.ts';
 import { leftoverContainer, metaKeys } from '../../../../src/registrator/reconcile/ownership.ts';
-import { type Box, idOf, map, optionsOf } from '../support.ts';
+import { type ContainerSpec, idOf, map, optionsOf } from '../support.ts';
 
 const publish = { '80': ['8080'] };
 const both = { '80': ['8080'], '443': ['8443'] };
-const names = (box: Box, options: Partial<RegistratorOptions> = {}): string[] =>
-  map(box, options).services.map(({ definition }) => definition.name);
-const ids = (box: Box, options: Partial<RegistratorOptions> = {}): string[] =>
-  map(box, options).services.map(({ id }) => id);
+const names = (spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): string[] =>
+  map(spec, options).services.map(({ definition }) => definition.name);
+const ids = (spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): string[] =>
+  map(spec, options).services.map(({ id }) => id);
 /** Returns the metadata of the first service without the ownership keys. */
-function meta(box: Box, options: Partial<RegistratorOptions> = {}): Record<string, string> {
-  const own = new Set<string>(Object.values(metaKeys));
-  const all = map(box, options).services[0]?.definition.meta ?? {};
-  return Object.fromEntries(Object.entries(all).filter(([key]) => !own.has(key)));
+function meta(spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): Record<string, string> {
+  const ownershipKeys = new Set<string>(Object.values(metaKeys));
+  const all = map(spec, options).services[0]?.definition.meta ?? {};
+  return Object.fromEntries(Object.entries(all).filter(([key]) => !ownershipKeys.has(key)));
 }
 
 describe('reading the variables', () => {
@@ -48,8 +48,8 @@ describe('reading the variables', () => {
     expect(names({ publish, labels: { SERVICE_NAME: 'b', SERVICE_Name: 'a' } })).toEqual(['b']);
   });
   test('SERVICE_53_NAME applies to tcp and udp alike', () => {
-    const box = { publish: { '53/tcp': ['53'], '53/udp': ['53'] }, env: ['SERVICE_53_NAME=dns'] };
-    expect(names(box)).toEqual(['dns', 'dns']);
+    const spec = { publish: { '53/tcp': ['53'], '53/udp': ['53'] }, env: ['SERVICE_53_NAME=dns'] };
+    expect(names(spec)).toEqual(['dns', 'dns']);
   });
   test('an empty NAME counts as unset', () => {
     expect(names({ publish, env: ['SERVICE_NAME='] })).toEqual(['one']);
@@ -88,7 +88,7 @@ describe("metadata that exceeds Consul's limits is corrected or dropped, and the
   const many = Object.fromEntries(
     Array.from({ length: 80 }, (_, i) => [`SERVICE_K${String(i).padStart(2, '0')}`, 'v']),
   );
-  const rows: readonly (readonly [string, Box, Record<string, string>])[] = [
+  const rows: readonly (readonly [string, ContainerSpec, Record<string, string>])[] = [
     ['key characters outside A-Za-z0-9_-', { labels: { 'SERVICE_FOO.BAR': '1' } }, { foo_bar: '1' }],
     ['empty key', { env: ['SERVICE_=odd'] }, {}],
     ['key longer than 128', { env: [`SERVICE_${'K'.repeat(129)}=1`] }, {}],
@@ -96,11 +96,11 @@ describe("metadata that exceeds Consul's limits is corrected or dropped, and the
     ['key starting consul-', { env: ['SERVICE_CONSUL-X=1'] }, {}],
     ['a reserved ownership key', { env: ['SERVICE_PORTOLAN-CONTAINER=1'] }, {}],
   ];
-  test.each(rows)('%s', (_, box, expected) => {
-    const mapping = map({ publish, ...box });
+  test.each(rows)('%s', (_, spec, expected) => {
+    const mapping = map({ publish, ...spec });
     expect(mapping.services).toHaveLength(1);
     expect(mapping.notes).toHaveLength(1);
-    expect(meta({ publish, ...box })).toEqual(expected);
+    expect(meta({ publish, ...spec })).toEqual(expected);
   });
   test('more than 64 pairs', () => {
     const mapping = map({ publish, labels: many });
@@ -266,13 +266,13 @@ describe('features that gliderlabs/registrator lacks', () => {
     expect(odd.services[0]?.definition).not.toHaveProperty('token');
   });
   test("name patterns, label selectors, the agent's container and orchestration images filter containers", () => {
-    const box = { name: 'web-1', publish, labels: { team: 'a' } };
-    expect(names(box, { include: ['web-*'] })).toHaveLength(1);
-    expect(names(box, { include: ['db-*'] })).toEqual([]);
-    expect(names(box, { exclude: ['*-1'] })).toEqual([]);
-    expect(names(box, { labelSelector: ['team=a', '!hidden'] })).toHaveLength(1);
-    expect(names(box, { labelSelector: ['team=b'] })).toEqual([]);
-    expect(names(box, { ownContainerIds: [idOf('web-1').slice(0, 12)] })).toEqual([]);
+    const spec = { name: 'web-1', publish, labels: { team: 'a' } };
+    expect(names(spec, { include: ['web-*'] })).toHaveLength(1);
+    expect(names(spec, { include: ['db-*'] })).toEqual([]);
+    expect(names(spec, { exclude: ['*-1'] })).toEqual([]);
+    expect(names(spec, { labelSelector: ['team=a', '!hidden'] })).toHaveLength(1);
+    expect(names(spec, { labelSelector: ['team=b'] })).toEqual([]);
+    expect(names(spec, { ownContainerIds: [idOf('web-1').slice(0, 12)] })).toEqual([]);
     expect(names({ publish, image: 'amazon/amazon-ecs-agent:latest' })).toEqual([]);
   });
 });

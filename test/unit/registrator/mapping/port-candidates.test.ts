@@ -5,16 +5,16 @@ import type { NetworkInspect } from '../../../../src/interfaces/index.ts';
 import type { HostAddress, RegistratorOptions } from '../../../../src/registrator/index.ts';
 import { pairBindings } from '../../../../src/registrator/mapping/bindings.ts';
 import { containerPort, parsePorts } from '../../../../src/registrator/mapping/container-port.ts';
-import { type Box, hostAddress, map, places } from '../support.ts';
+import { type ContainerSpec, hostAddress, map, endpointsOf } from '../support.ts';
 
-const two: Box = { image: 'acme/two', expose: ['80', '443'] };
+const two: ContainerSpec = { image: 'acme/two', expose: ['80', '443'] };
 
 describe('which ports become services', () => {
   interface Row {
     readonly title: string;
-    readonly box: Box;
+    readonly spec: ContainerSpec;
     readonly options?: Partial<RegistratorOptions>;
-    readonly owner?: Box;
+    readonly owner?: ContainerSpec;
     readonly expected: readonly string[];
     readonly ids?: readonly string[];
     readonly tags?: readonly (readonly string[])[];
@@ -22,29 +22,29 @@ describe('which ports become services', () => {
   const rows: readonly Row[] = [
     {
       title: 'two published ports become two services with suffixed names',
-      box: { ...two, publish: { '80': ['8080'], '443': ['8443'] } },
+      spec: { ...two, publish: { '80': ['8080'], '443': ['8443'] } },
       expected: [`two-80 ${hostAddress}:8080`, `two-443 ${hostAddress}:8443`],
       ids: ['reghost:w1:80', 'reghost:w1:443'],
     },
     {
       title: 'one published port of two exposed ports becomes one service without a suffix',
-      box: { ...two, publish: { '80': ['8080'] } },
+      spec: { ...two, publish: { '80': ['8080'] } },
       expected: [`two ${hostAddress}:8080`],
     },
     {
       title: 'the name keeps its suffix if the other published port is ignored',
-      box: { ...two, publish: { '80': ['8080'], '443': ['8443'] }, env: ['SERVICE_443_IGNORE=1'] },
+      spec: { ...two, publish: { '80': ['8080'], '443': ['8443'] }, env: ['SERVICE_443_IGNORE=1'] },
       expected: [`two-80 ${hostAddress}:8080`],
     },
     {
       title: '-p 9001:80 -p 9002:80 becomes two services, while gliderlabs/registrator drops one binding',
-      box: { publish: { '80': ['9002', '9001'] } },
+      spec: { publish: { '80': ['9002', '9001'] } },
       expected: [`one ${hostAddress}:9001`, `one ${hostAddress}:9002`],
       ids: ['reghost:w1:80', 'reghost:w1:80:9002'],
     },
     {
       title: 'port range -p 7000-7003:7000-7003: four services range-7000 ... range-7003',
-      box: {
+      spec: {
         image: 'acme/range',
         publish: Object.fromEntries([7000, 7001, 7002, 7003].map((port) => [String(port), [String(port)]])),
       },
@@ -52,59 +52,59 @@ describe('which ports become services', () => {
     },
     {
       title: '53/tcp and 53/udp: same name udp-53, IDs ...:53 and ...:53:udp, tag udp on the second',
-      box: { image: 'acme/udp', publish: { '53/tcp': ['53'], '53/udp': ['53'] } },
+      spec: { image: 'acme/udp', publish: { '53/tcp': ['53'], '53/udp': ['53'] } },
       expected: [`udp-53 ${hostAddress}:53`, `udp-53 ${hostAddress}:53`],
       ids: ['reghost:w1:53', 'reghost:w1:53:udp'],
       tags: [[], ['udp']],
     },
     {
       title: '-P registers the random host ports',
-      box: { ...two, publish: { '80': ['32768'], '443': ['32769'] } },
+      spec: { ...two, publish: { '80': ['32768'], '443': ['32769'] } },
       expected: [`two-80 ${hostAddress}:32768`, `two-443 ${hostAddress}:32769`],
     },
     {
       title: 'host network, image EXPOSEs ports: registered with port = exposed number',
-      box: { ...two, mode: 'host' },
+      spec: { ...two, mode: 'host' },
       expected: [`two-80 ${hostAddress}:80`, `two-443 ${hostAddress}:443`],
     },
     {
       title: 'host network, -p 8443:443: port 443 is registered',
-      box: { mode: 'host', publish: { '443': ['8443'] } },
+      spec: { mode: 'host', publish: { '443': ['8443'] } },
       expected: [`one ${hostAddress}:443`],
     },
-    { title: 'host network, no EXPOSE, no -p: ignored', box: { mode: 'host' }, expected: [] },
+    { title: 'host network, no EXPOSE, no -p: ignored', spec: { mode: 'host' }, expected: [] },
     {
       title: 'network none with EXPOSE 80 is skipped, while gliderlabs/registrator registers an empty address',
-      box: { mode: 'none', expose: ['80'] },
+      spec: { mode: 'none', expose: ['80'] },
       expected: [],
     },
     {
       title: "container:<other>, own EXPOSE 80: the owner's published port",
-      box: { mode: 'container:abc', expose: ['80'] },
+      spec: { mode: 'container:abc', expose: ['80'] },
       owner: { name: 'owner', publish: { '80': ['8080'] } },
       expected: [`one ${hostAddress}:8080`],
     },
     {
       title: 'swarm ingress-mode task: ignored without -internal',
-      box: { expose: ['80'], mode: 'ingress', networks: { ingress: '10.0.0.5' }, runtime: { '80/tcp': null } },
+      spec: { expose: ['80'], mode: 'ingress', networks: { ingress: '10.0.0.5' }, runtime: { '80/tcp': null } },
       expected: [],
     },
     {
       title: 'swarm host-mode task works normally',
-      box: { publish: { '80': ['8086'] } },
+      spec: { publish: { '80': ['8086'] } },
       expected: [`one ${hostAddress}:8086`],
     },
   ];
-  test.each(rows)('$title', ({ box, options, owner, expected, ids, tags }) => {
-    const mapping = map(box, options, owner === undefined ? {} : { owner });
-    expect(places(mapping)).toEqual(expected);
+  test.each(rows)('$title', ({ spec, options, owner, expected, ids, tags }) => {
+    const mapping = map(spec, options, owner === undefined ? {} : { owner });
+    expect(endpointsOf(mapping)).toEqual(expected);
     if (ids !== undefined) expect(mapping.services.map(({ id }) => id)).toEqual(ids);
     if (tags !== undefined) expect(mapping.services.map(({ definition }) => definition.tags)).toEqual(tags);
     if (expected.length === 0) expect(mapping.skipped.length).toBeGreaterThan(0);
   });
 
   test('-internal: exposed-but-unpublished ports count', () => {
-    expect(places(map({ ...two, publish: { '80': ['8080'] } }, { internal: true }))).toEqual([
+    expect(endpointsOf(map({ ...two, publish: { '80': ['8080'] } }, { internal: true }))).toEqual([
       'two-80 172.17.0.2:80',
       'two-443 172.17.0.2:443',
     ]);
@@ -152,8 +152,8 @@ describe('which ports become services', () => {
 describe('address and port by network mode', () => {
   interface Row {
     readonly title: string;
-    readonly box: Box;
-    readonly owner?: Box;
+    readonly spec: ContainerSpec;
+    readonly owner?: ContainerSpec;
     /** The expected endpoint without options, with `-ip 1.2.3.4` and with `-internal`. Null means not registered. */
     readonly plain: string | null;
     readonly ip: string | null;
@@ -163,98 +163,98 @@ describe('address and port by network mode', () => {
   const rows: readonly Row[] = [
     {
       title: 'bridge, -p 8080:80',
-      box: { publish: { '80': ['8080'] } },
+      spec: { publish: { '80': ['8080'] } },
       plain: host(8080),
       ip: '1.2.3.4:8080',
       internal: '172.17.0.2:80',
     },
     {
       title: 'bridge, EXPOSE 80 only',
-      box: { expose: ['80'] },
+      spec: { expose: ['80'] },
       plain: null,
       ip: null,
       internal: '172.17.0.2:80',
     },
     {
       title: '-p 127.0.0.1:9000:80 (skipped unless loopback is allowed)',
-      box: { publish: { '80': ['127.0.0.1:9000'] } },
+      spec: { publish: { '80': ['127.0.0.1:9000'] } },
       plain: null,
       ip: null,
       internal: '172.17.0.2:80',
     },
     {
       title: '-p 10.99.0.10:9003:80',
-      box: { publish: { '80': ['10.99.0.11:9003'] } },
+      spec: { publish: { '80': ['10.99.0.11:9003'] } },
       plain: '10.99.0.11:9003',
       ip: '1.2.3.4:9003',
       internal: '172.17.0.2:80',
     },
     {
       title: '-p [2001:db8:99::10]:9004:80',
-      box: { publish: { '80': ['[2001:db8:99::10]:9004'] } },
+      spec: { publish: { '80': ['[2001:db8:99::10]:9004'] } },
       plain: '2001:db8:99::10:9004',
       ip: '1.2.3.4:9004',
       internal: '172.17.0.2:80',
     },
     {
       title: '-p [::]:8088:80 (never registered as ::, and unreachable over IPv4)',
-      box: { publish: { '80': ['[::]:8088'] } },
+      spec: { publish: { '80': ['[::]:8088'] } },
       plain: null,
       ip: '1.2.3.4:8088',
       internal: '172.17.0.2:80',
     },
     {
       title: 'user network n1, -p 8081:80 (advertised address)',
-      box: { mode: 'n1', publish: { '80': ['8081'] } },
+      spec: { mode: 'n1', publish: { '80': ['8081'] } },
       plain: host(8081),
       ip: '1.2.3.4:8081',
       internal: '172.18.0.2:80',
     },
     {
       title: 'user network by id, -p 8084:80',
-      box: { mode: 'n1-id', networks: { n1: '172.18.0.2' }, publish: { '80': ['8084'] } },
+      spec: { mode: 'n1-id', networks: { n1: '172.18.0.2' }, publish: { '80': ['8084'] } },
       plain: host(8084),
       ip: '1.2.3.4:8084',
       internal: '172.18.0.2:80',
     },
     {
       title: 'overlay, -p 8087:80',
-      box: { mode: 'ov', networks: { ov: '10.0.1.2' }, publish: { '80': ['8087'] } },
+      spec: { mode: 'ov', networks: { ov: '10.0.1.2' }, publish: { '80': ['8087'] } },
       plain: host(8087),
       ip: '1.2.3.4:8087',
       internal: '10.0.1.2:80',
     },
     {
       title: 'default bridge + n2 connected, -p 8083:80',
-      box: { networks: { n2: '172.19.0.2', bridge: '172.17.0.2' }, publish: { '80': ['8083'] } },
+      spec: { networks: { n2: '172.19.0.2', bridge: '172.17.0.2' }, publish: { '80': ['8083'] } },
       plain: host(8083),
       ip: '1.2.3.4:8083',
       internal: '172.17.0.2:80',
     },
     {
       title: 'n1 + n2 connected (the network mode names n2, never random)',
-      box: { mode: 'n2', networks: { n1: '172.18.0.2', n2: '172.19.0.2' }, publish: { '80': ['8083'] } },
+      spec: { mode: 'n2', networks: { n1: '172.18.0.2', n2: '172.19.0.2' }, publish: { '80': ['8083'] } },
       plain: host(8083),
       ip: '1.2.3.4:8083',
       internal: '172.19.0.2:80',
     },
     {
       title: 'host network, EXPOSE 80 (-internal: node address)',
-      box: { mode: 'host', expose: ['80'] },
+      spec: { mode: 'host', expose: ['80'] },
       plain: host(80),
       ip: '1.2.3.4:80',
       internal: host(80),
     },
     {
       title: 'network none, EXPOSE 80 (skipped)',
-      box: { mode: 'none', expose: ['80'] },
+      spec: { mode: 'none', expose: ['80'] },
       plain: null,
       ip: null,
       internal: null,
     },
     {
       title: "container: of a bridge container (the owner's publishing)",
-      box: { mode: 'container:abc', expose: ['80'] },
+      spec: { mode: 'container:abc', expose: ['80'] },
       owner: { name: 'owner', publish: { '80': ['8080'] } },
       plain: host(8080),
       ip: '1.2.3.4:8080',
@@ -262,7 +262,7 @@ describe('address and port by network mode', () => {
     },
     {
       title: 'container: of a user-network container',
-      box: { mode: 'container:abc', expose: ['80'] },
+      spec: { mode: 'container:abc', expose: ['80'] },
       owner: { name: 'owner', mode: 'n1', publish: { '80': ['8080'] } },
       plain: host(8080),
       ip: '1.2.3.4:8080',
@@ -270,43 +270,47 @@ describe('address and port by network mode', () => {
     },
     {
       title: 'swarm ingress task (its ingress address is not reachable by clients: skipped)',
-      box: { mode: 'ingress', networks: { ingress: '10.0.0.5' }, expose: ['80'], runtime: { '80/tcp': null } },
+      spec: { mode: 'ingress', networks: { ingress: '10.0.0.5' }, expose: ['80'], runtime: { '80/tcp': null } },
       plain: null,
       ip: null,
       internal: null,
     },
     {
       title: 'swarm host-mode task',
-      box: { mode: 'bridge', publish: { '80': ['8086'] } },
+      spec: { mode: 'bridge', publish: { '80': ['8086'] } },
       plain: host(8086),
       ip: '1.2.3.4:8086',
       internal: '172.17.0.2:80',
     },
     {
       title: 'macvlan 10.99.0.77, EXPOSE 80 (container address always)',
-      box: { mode: 'lan', networks: { lan: '10.99.0.77' }, expose: ['80'], runtime: {} },
+      spec: { mode: 'lan', networks: { lan: '10.99.0.77' }, expose: ['80'], runtime: {} },
       plain: '10.99.0.77:80',
       ip: '10.99.0.77:80',
       internal: '10.99.0.77:80',
     },
   ];
-  const place = (box: Box, options: Partial<RegistratorOptions>, owner: Box | undefined): string | null => {
-    const { services } = map(box, options, owner === undefined ? {} : { owner });
+  const endpointOf = (
+    spec: ContainerSpec,
+    options: Partial<RegistratorOptions>,
+    owner: ContainerSpec | undefined,
+  ): string | null => {
+    const { services } = map(spec, options, owner === undefined ? {} : { owner });
     expect(services.length).toBeLessThan(2);
     const definition = services[0]?.definition;
     return definition === undefined ? null : `${definition.address}:${definition.port}`;
   };
-  test.each(rows)('$title', ({ box, owner, plain, ip, internal }) => {
-    expect(place(box, {}, owner)).toBe(plain);
-    expect(place(box, { ip: '1.2.3.4' }, owner)).toBe(ip);
-    expect(place(box, { internal: true }, owner)).toBe(internal);
+  test.each(rows)('$title', ({ spec, owner, plain, ip, internal }) => {
+    expect(endpointOf(spec, {}, owner)).toBe(plain);
+    expect(endpointOf(spec, { ip: '1.2.3.4' }, owner)).toBe(ip);
+    expect(endpointOf(spec, { internal: true }, owner)).toBe(internal);
   });
 });
 
 describe('address selection', () => {
   test('a loopback binding is registered only on request, and a loopback host address never is', () => {
-    const box: Box = { publish: { '80': ['127.0.0.1:9000'] } };
-    expect(places(map(box, { loopback: true, ip: '1.2.3.4' }))).toEqual(['one 127.0.0.1:9000']);
+    const spec: ContainerSpec = { publish: { '80': ['127.0.0.1:9000'] } };
+    expect(endpointsOf(map(spec, { loopback: true, ip: '1.2.3.4' }))).toEqual(['one 127.0.0.1:9000']);
     const unknown = map({ publish: { '80': ['8080'] } }, { hostAddress: () => ({ ipv4: '127.0.0.1', source: 'x' }) });
     expect(unknown.services).toEqual([]);
     expect(unknown.skipped[0]?.hint).toBe('set -advertise (agent) or -ip');
@@ -315,18 +319,21 @@ describe('address selection', () => {
   test('SERVICE_IP and SERVICE_<port>_IP override -ip, and a wildcard address is ignored', () => {
     const publish = { '80': ['8080'], '81': ['8081'] };
     const env = ['SERVICE_IP=9.9.9.9', 'SERVICE_81_IP=8.8.8.8'];
-    expect(places(map({ publish, env }, { ip: '1.2.3.4' }))).toEqual(['one-80 9.9.9.9:8080', 'one-81 8.8.8.8:8081']);
+    expect(endpointsOf(map({ publish, env }, { ip: '1.2.3.4' }))).toEqual([
+      'one-80 9.9.9.9:8080',
+      'one-81 8.8.8.8:8081',
+    ]);
     const bad = map({ publish: { '80': ['8080'] }, env: ['SERVICE_IP=0.0.0.0'] });
-    expect(places(bad)).toEqual([`one ${hostAddress}:8080`]);
+    expect(endpointsOf(bad)).toEqual([`one ${hostAddress}:8080`]);
     expect(bad.notes.join()).toContain('env SERVICE_IP');
   });
 
   test('-useIpFromLabel takes the address from the label without its mask, and adds a note if the label is missing', () => {
     const publish = { '80': ['8080'] };
     const options = { useIpFromLabel: 'ip', ip: '1.2.3.4' };
-    expect(places(map({ publish, labels: { ip: '10.1.2.3/24' } }, options))).toEqual(['one 10.1.2.3:8080']);
+    expect(endpointsOf(map({ publish, labels: { ip: '10.1.2.3/24' } }, options))).toEqual(['one 10.1.2.3:8080']);
     const missing = map({ publish, env: ['ip=10.1.2.3'] }, options);
-    expect(places(missing)).toEqual(['one 1.2.3.4:8080']);
+    expect(endpointsOf(missing)).toEqual(['one 1.2.3.4:8080']);
     expect(missing.notes).toHaveLength(1);
   });
 
@@ -344,16 +351,16 @@ describe('address selection', () => {
 
   test('SERVICE_INTERNAL overrides the flag both ways', () => {
     const publish = { '80': ['8080'] };
-    expect(places(map({ publish, env: ['SERVICE_INTERNAL=true'] }))).toEqual(['one 172.17.0.2:80']);
-    expect(places(map({ publish, env: ['SERVICE_INTERNAL=false'] }, { internal: true }))).toEqual([
+    expect(endpointsOf(map({ publish, env: ['SERVICE_INTERNAL=true'] }))).toEqual(['one 172.17.0.2:80']);
+    expect(endpointsOf(map({ publish, env: ['SERVICE_INTERNAL=false'] }, { internal: true }))).toEqual([
       `one ${hostAddress}:8080`,
     ]);
   });
 
   test('a container waits for its network owner', () => {
-    const box: Box = { mode: 'container:abc', expose: ['80'] };
-    expect(map(box).skipped[0]?.reason).toContain('waits for the container abc');
-    expect(map(box, {}, { owner: { name: 'o', running: false } }).skipped[0]?.reason).toContain('is not running');
+    const spec: ContainerSpec = { mode: 'container:abc', expose: ['80'] };
+    expect(map(spec).skipped[0]?.reason).toContain('waits for the container abc');
+    expect(map(spec, {}, { owner: { name: 'o', running: false } }).skipped[0]?.reason).toContain('is not running');
   });
 
   test('the IPv4 and IPv6 bindings of a port form one service, even with different random ports', () => {
@@ -382,16 +389,16 @@ describe('address selection', () => {
   });
 
   test('on Podman, a port that is missing from the runtime map does not imply a LAN address', () => {
-    const box: Box = { mode: 'n1', expose: ['80'], runtime: {} };
-    expect(map(box, {}, { podman: true }).services).toEqual([]);
-    const podmanWild: Box = { expose: ['80'], runtime: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } };
-    expect(places(map(podmanWild, {}, { podman: true }))).toEqual([`one ${hostAddress}:8080`]);
+    const spec: ContainerSpec = { mode: 'n1', expose: ['80'], runtime: {} };
+    expect(map(spec, {}, { podman: true }).services).toEqual([]);
+    const podmanWild: ContainerSpec = { expose: ['80'], runtime: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } };
+    expect(endpointsOf(map(podmanWild, {}, { podman: true }))).toEqual([`one ${hostAddress}:8080`]);
   });
 
   test('services can be registered without a port', () => {
-    expect(places(map({ env: ['SERVICE_REGISTER=true'] }))).toEqual([`one ${hostAddress}:0`]);
-    expect(places(map({ env: ['SERVICE_PORT=0'] }))).toEqual([`one ${hostAddress}:0`]);
-    expect(places(map({ env: ['SERVICE_PORT=9100', 'SERVICE_NAME=m'] }, { internal: true }))).toEqual([
+    expect(endpointsOf(map({ env: ['SERVICE_REGISTER=true'] }))).toEqual([`one ${hostAddress}:0`]);
+    expect(endpointsOf(map({ env: ['SERVICE_PORT=0'] }))).toEqual([`one ${hostAddress}:0`]);
+    expect(endpointsOf(map({ env: ['SERVICE_PORT=9100', 'SERVICE_NAME=m'] }, { internal: true }))).toEqual([
       'm 172.17.0.2:9100',
     ]);
     expect(map({ env: ['SERVICE_REGISTER=false'] }).services).toEqual([]);
@@ -414,29 +421,33 @@ describe('port notations', () => {
     expect(parsePorts(text).every(({ protocol }) => protocol === 'tcp')).toBe(true);
   });
 
-  const compose = (expose: readonly string[], runtime: Box['runtime'], more: Partial<Box> = {}): Box => {
+  const compose = (
+    expose: readonly string[],
+    runtime: ContainerSpec['runtime'],
+    more: Partial<ContainerSpec> = {},
+  ): ContainerSpec => {
     return { exposeAsWritten: expose, runtime: runtime ?? {}, env: ['SERVICE_NAME=only'], ...more };
   };
 
   test('a Compose expose entry is one port, so the name has no suffix', () => {
-    const box = compose(['5433'], { '5433/tcp': null });
-    expect(places(map(box, { internal: true }))).toEqual(['only 172.17.0.2:5433']);
-    expect(map(box).skipped).toHaveLength(1);
+    const spec = compose(['5433'], { '5433/tcp': null });
+    expect(endpointsOf(map(spec, { internal: true }))).toEqual(['only 172.17.0.2:5433']);
+    expect(map(spec).skipped).toHaveLength(1);
   });
 
   test('a port that is both exposed and published is one service', () => {
-    const box = compose(['5432', '5432/tcp'], { '5432/tcp': [{ HostIp: '0.0.0.0', HostPort: '21200' }] });
-    expect(places(map(box))).toEqual([`only ${hostAddress}:21200`]);
-    expect(map(box).skipped).toEqual([]);
-    expect(places(map(box, { internal: true }))).toEqual(['only 172.17.0.2:5432']);
+    const spec = compose(['5432', '5432/tcp'], { '5432/tcp': [{ HostIp: '0.0.0.0', HostPort: '21200' }] });
+    expect(endpointsOf(map(spec))).toEqual([`only ${hostAddress}:21200`]);
+    expect(map(spec).skipped).toEqual([]);
+    expect(endpointsOf(map(spec, { internal: true }))).toEqual(['only 172.17.0.2:5432']);
   });
 
   test('expose and EXPOSE of the same port are one service on the host network', () => {
-    expect(places(map(compose(['8080', '8080/tcp'], {}, { mode: 'host' })))).toEqual([`only ${hostAddress}:8080`]);
+    expect(endpointsOf(map(compose(['8080', '8080/tcp'], {}, { mode: 'host' })))).toEqual([`only ${hostAddress}:8080`]);
   });
 
   test('a range is expanded even though the engine reports it as port 0', () => {
-    expect(places(map(compose(['7000-7002'], { '0/tcp': null }), { internal: true }))).toEqual([
+    expect(endpointsOf(map(compose(['7000-7002'], { '0/tcp': null }), { internal: true }))).toEqual([
       'only-7000 172.17.0.2:7000',
       'only-7001 172.17.0.2:7001',
       'only-7002 172.17.0.2:7002',
@@ -444,8 +455,8 @@ describe('port notations', () => {
   });
 
   test('ten thousand skipped ports are reported as one range', () => {
-    const box: Box = { exposeAsWritten: ['10000-19999/udp', '80/tcp'], runtime: { '0/udp': null } };
-    const { skipped } = map(box);
+    const spec: ContainerSpec = { exposeAsWritten: ['10000-19999/udp', '80/tcp'], runtime: { '0/udp': null } };
+    const { skipped } = map(spec);
     expect(skipped.map(({ port }) => port)).toEqual(['80/tcp', '10000-19999/udp']);
     expect(skipped[1]?.set).toMatchObject([
       { name: '10000-19999/udp', value: '10000-19999' },
@@ -453,31 +464,36 @@ describe('port notations', () => {
       { name: 'SERVICE_10000-19999_IGNORE' },
     ]);
     const env = [`${skipped[1]!.set[2]!.name}=yes`];
-    expect(map({ ...box, env }, { internal: true }).services).toHaveLength(1);
+    expect(map({ ...spec, env }, { internal: true }).services).toHaveLength(1);
   });
 
   test('with -p on the host network, only that port is registered, and its name keeps the suffix', () => {
-    const box: Box = { mode: 'host', expose: ['8080'], publish: { '21612': ['21612'] }, env: ['SERVICE_NAME=h'] };
-    const mapping = map(box);
-    expect(places(mapping)).toEqual([`h-21612 ${hostAddress}:21612`]);
+    const spec: ContainerSpec = {
+      mode: 'host',
+      expose: ['8080'],
+      publish: { '21612': ['21612'] },
+      env: ['SERVICE_NAME=h'],
+    };
+    const mapping = map(spec);
+    expect(endpointsOf(mapping)).toEqual([`h-21612 ${hostAddress}:21612`]);
     expect(mapping.skipped).toMatchObject([{ port: '8080/tcp', meant: true }]);
-    expect(places(map(box, { naming: 'when-needed' }))).toEqual([`h ${hostAddress}:21612`]);
+    expect(endpointsOf(map(spec, { naming: 'when-needed' }))).toEqual([`h ${hostAddress}:21612`]);
   });
 });
 
 describe('SERVICE_PORT', () => {
-  const owner: Box = { name: 'vpn', publish: { '9100': ['21606'], '9200': ['21607'] } };
-  const side: Box = { name: 'side', mode: 'container:vpn', env: ['SERVICE_PORT=9100'] };
+  const owner: ContainerSpec = { name: 'vpn', publish: { '9100': ['21606'], '9200': ['21607'] } };
+  const side: ContainerSpec = { name: 'side', mode: 'container:vpn', env: ['SERVICE_PORT=9100'] };
 
   test('a sidecar uses the port that its network owner publishes', () => {
     const mapping = map(side, {}, { owner });
-    expect(places(mapping)).toEqual([`one ${hostAddress}:21606`]);
+    expect(endpointsOf(mapping)).toEqual([`one ${hostAddress}:21606`]);
     expect(mapping.services[0]?.id).toBe('reghost:side:9100');
-    expect(places(map({ ...side, env: ['SERVICE_PORT=9100,9200/tcp'] }, {}, { owner }))).toEqual([
+    expect(endpointsOf(map({ ...side, env: ['SERVICE_PORT=9100,9200/tcp'] }, {}, { owner }))).toEqual([
       `one-9100 ${hostAddress}:21606`,
       `one-9200 ${hostAddress}:21607`,
     ]);
-    expect(places(map(side, { internal: true }, { owner }))).toEqual(['one 172.17.0.2:9100']);
+    expect(endpointsOf(map(side, { internal: true }, { owner }))).toEqual(['one 172.17.0.2:9100']);
   });
 
   test('a sidecar with an unpublished port gets a hint to publish it on the network owner', () => {
@@ -507,14 +523,14 @@ describe('SERVICE_PORT', () => {
 
   test('an unpublished port is registered if SERVICE_IP provides an address', () => {
     const env = ['SERVICE_PORT=9100', 'SERVICE_IP=192.0.2.7'];
-    expect(places(map({ env }))).toEqual(['one 192.0.2.7:9100']);
-    expect(places(map({ env, expose: ['80'] }))).toEqual(['one 192.0.2.7:9100']);
-    expect(places(map({ env, mode: 'none' }))).toEqual(['one 192.0.2.7:9100']);
+    expect(endpointsOf(map({ env }))).toEqual(['one 192.0.2.7:9100']);
+    expect(endpointsOf(map({ env, expose: ['80'] }))).toEqual(['one 192.0.2.7:9100']);
+    expect(endpointsOf(map({ env, mode: 'none' }))).toEqual(['one 192.0.2.7:9100']);
   });
 
   test('it overrides EXPOSE on the host network', () => {
     const mapping = map({ mode: 'host', expose: ['8080'], env: ['SERVICE_PORT=21303'] });
-    expect(places(mapping)).toEqual([`one ${hostAddress}:21303`]);
+    expect(endpointsOf(mapping)).toEqual([`one ${hostAddress}:21303`]);
     expect(mapping.skipped).toMatchObject([
       {
         port: '8080/tcp',
@@ -523,24 +539,24 @@ describe('SERVICE_PORT', () => {
       },
     ]);
     const named = { mode: 'host', expose: ['80', '443'], env: ['SERVICE_PORT=8080', 'SERVICE_443_NAME=tls'] };
-    expect(places(map(named))).toEqual([`tls ${hostAddress}:443`, `one-8080 ${hostAddress}:8080`]);
+    expect(endpointsOf(map(named))).toEqual([`tls ${hostAddress}:443`, `one-8080 ${hostAddress}:8080`]);
   });
 
   test('a label selects one of several exposed ports, but an environment variable does not', () => {
-    const box: Box = { mode: 'host', expose: ['80', '443'] };
-    expect(places(map({ ...box, labels: { SERVICE_PORT: '443' } }))).toEqual([`one-443 ${hostAddress}:443`]);
-    expect(places(map({ ...box, env: ['SERVICE_PORT=443'] }))).toHaveLength(2);
+    const spec: ContainerSpec = { mode: 'host', expose: ['80', '443'] };
+    expect(endpointsOf(map({ ...spec, labels: { SERVICE_PORT: '443' } }))).toEqual([`one-443 ${hostAddress}:443`]);
+    expect(endpointsOf(map({ ...spec, env: ['SERVICE_PORT=443'] }))).toHaveLength(2);
   });
 
   test('with -internal or a shared network, a label overrides EXPOSE and an environment variable does not', () => {
-    const joined: Box = { mode: 'container:vpn', expose: ['9200'] };
-    for (const [box, options, at] of [
+    const joined: ContainerSpec = { mode: 'container:vpn', expose: ['9200'] };
+    for (const [spec, options, at] of [
       [{ expose: ['80'] }, { internal: true }, ['one 172.17.0.2:9100', 'one 172.17.0.2:80']],
       [joined, {}, [`one ${hostAddress}:21606`, `one ${hostAddress}:21607`]],
     ] as const) {
-      expect(places(map({ ...box, labels: { SERVICE_PORT: '9100' } }, options, { owner }))).toEqual([at[0]]);
-      const byVariable = map({ ...box, env: ['SERVICE_PORT=9100'] }, options, { owner });
-      expect(places(byVariable)).toEqual([at[1]]);
+      expect(endpointsOf(map({ ...spec, labels: { SERVICE_PORT: '9100' } }, options, { owner }))).toEqual([at[0]]);
+      const byVariable = map({ ...spec, env: ['SERVICE_PORT=9100'] }, options, { owner });
+      expect(endpointsOf(byVariable)).toEqual([at[1]]);
       expect(byVariable.notes).toEqual([expect.stringContaining('9100/tcp needs a label SERVICE_PORT')]);
     }
   });
@@ -549,10 +565,10 @@ describe('SERVICE_PORT', () => {
     const publish = { '80': ['8080'] };
     for (const port of ['80', '8080']) expect(map({ publish, env: [`SERVICE_PORT=${port}`] }).notes).toEqual([]);
     const mapping = map({ publish, env: ['SERVICE_PORT=9100'] });
-    expect(places(mapping)).toEqual([`one ${hostAddress}:8080`]);
+    expect(endpointsOf(mapping)).toEqual([`one ${hostAddress}:8080`]);
     expect(mapping.notes).toEqual(['env SERVICE_PORT: 9100/tcp is not published; registered is what is (80/tcp)']);
     expect(map({ publish, env: ['SERVICE_PORT=http'] }).notes[0]).toContain('"http" is no port');
-    expect(places(map({ publish, mode: 'host', env: ['SERVICE_PORT=9100'] }))).toEqual([`one ${hostAddress}:80`]);
+    expect(endpointsOf(map({ publish, mode: 'host', env: ['SERVICE_PORT=9100'] }))).toEqual([`one ${hostAddress}:80`]);
   });
 });
 
@@ -560,27 +576,27 @@ describe('only reachable addresses are registered', () => {
   const network = (kind: NetworkInspect): { networks: ReadonlyMap<string, NetworkInspect> } => ({
     networks: new Map([['net', kind]]),
   });
-  const box: Box = { mode: 'net', expose: ['5432'], runtime: {} };
+  const spec: ContainerSpec = { mode: 'net', expose: ['5432'], runtime: {} };
 
   test.each([{ Driver: 'bridge' }, { Driver: 'overlay' }])(
     'a port on an internal network is skipped: %j',
     ({ Driver }) => {
       const internal = network({ Driver, Internal: true });
-      const mapping = map(box, {}, internal);
+      const mapping = map(spec, {}, internal);
       expect(mapping.services).toEqual([]);
       expect(mapping.skipped).toMatchObject([
         { reason: expect.stringContaining('its network is internal'), meant: true },
       ]);
-      const asked = map({ ...box, publish: { '5432': ['5432'] } }, {}, internal);
-      expect(asked.skipped).toMatchObject([{ meant: false }]);
-      expect(places(map({ ...box, env: ['SERVICE_INTERNAL=1'] }, {}, internal))).toEqual(['one 172.18.0.2:5432']);
+      const requested = map({ ...spec, publish: { '5432': ['5432'] } }, {}, internal);
+      expect(requested.skipped).toMatchObject([{ meant: false }]);
+      expect(endpointsOf(map({ ...spec, env: ['SERVICE_INTERNAL=1'] }, {}, internal))).toEqual(['one 172.18.0.2:5432']);
     },
   );
 
   test.each(['macvlan', 'ipvlan', 'weave'])('%s gives the container an address on the LAN', (Driver) => {
-    expect(places(map(box, {}, network({ Driver })))).toEqual(['one 172.18.0.2:5432']);
-    expect(places(map(box, {}, { ...network({ Driver }), podman: true }))).toEqual(['one 172.18.0.2:5432']);
-    expect(places(map({ ...box, expose: [], env: ['SERVICE_PORT=53/udp'] }, {}, network({ Driver })))).toEqual([
+    expect(endpointsOf(map(spec, {}, network({ Driver })))).toEqual(['one 172.18.0.2:5432']);
+    expect(endpointsOf(map(spec, {}, { ...network({ Driver }), podman: true }))).toEqual(['one 172.18.0.2:5432']);
+    expect(endpointsOf(map({ ...spec, expose: [], env: ['SERVICE_PORT=53/udp'] }, {}, network({ Driver })))).toEqual([
       'one 172.18.0.2:53',
     ]);
   });
@@ -590,8 +606,8 @@ describe('only reachable addresses are registered', () => {
       ['net', { Driver: 'bridge', Internal: true }],
       ['lan', { Driver: 'macvlan' }],
     ]);
-    const both: Box = { ...box, networks: { net: '172.18.0.2', lan: '10.99.0.77' } };
-    expect(places(map(both, {}, { networks }))).toEqual(['one 10.99.0.77:5432']);
+    const both: ContainerSpec = { ...spec, networks: { net: '172.18.0.2', lan: '10.99.0.77' } };
+    expect(endpointsOf(map(both, {}, { networks }))).toEqual(['one 10.99.0.77:5432']);
   });
 
   test('an unknown host address skips the port with a reason and a hint', () => {
@@ -600,9 +616,11 @@ describe('only reachable addresses are registered', () => {
     for (const each of [{ publish: { '80': ['8080'] } }, { mode: 'host', expose: ['80'] }]) {
       expect(map(each, { hostAddress }).services).toEqual([]);
       expect(map(each, { hostAddress }).skipped).toMatchObject([missing]);
-      expect(places(map({ ...each, env: ['SERVICE_IP=192.0.2.9'] }, { hostAddress }))).toHaveLength(1);
+      expect(endpointsOf(map({ ...each, env: ['SERVICE_IP=192.0.2.9'] }, { hostAddress }))).toHaveLength(1);
     }
-    expect(places(map({ publish: { '80': ['192.0.2.8:8080'] } }, { hostAddress }))).toEqual(['one 192.0.2.8:8080']);
+    expect(endpointsOf(map({ publish: { '80': ['192.0.2.8:8080'] } }, { hostAddress }))).toEqual([
+      'one 192.0.2.8:8080',
+    ]);
   });
 
   test('the explanation mentions a host address that only local containers can reach', () => {
@@ -627,7 +645,7 @@ describe('only reachable addresses are registered', () => {
 
 describe('orchestrators', () => {
   const service = { 'com.docker.swarm.service.id': 'abc' };
-  const task: Box = {
+  const task: ContainerSpec = {
     labels: service,
     expose: ['80'],
     networks: { ingress: '10.0.0.4' },
@@ -636,8 +654,8 @@ describe('orchestrators', () => {
 
   test("the routing mesh's published port is used, even if the image does not expose the port", () => {
     const mesh = [{ ...containerPort(80), publishedPort: 8090 }];
-    expect(places(map(task, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
-    expect(places(map({ ...task, expose: [], runtime: {} }, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
+    expect(endpointsOf(map(task, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
+    expect(endpointsOf(map({ ...task, expose: [], runtime: {} }, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
   });
 
   test('a swarm worker gets a hint about routing mesh ports', () => {
@@ -651,27 +669,29 @@ describe('orchestrators', () => {
   });
 
   test("ECS Service Connect uses the ports that the container's pause container publishes", () => {
-    const pause: Box = {
+    const pause: ContainerSpec = {
       name: 'pause',
       image: 'amazon/amazon-ecs-pause:0.1.0',
       labels: ecs('~internal~ecs~pause-web'),
       publish: { '8080': ['32768'] },
     };
-    const web: Box = { mode: 'container:pause', labels: ecs('web') };
-    expect(places(map(web, {}, { owner: pause }))).toEqual([`one ${hostAddress}:32768`]);
-    expect(places(map({ ...web, expose: ['80'] }, {}, { owner: pause }))).toEqual([`one ${hostAddress}:32768`]);
+    const web: ContainerSpec = { mode: 'container:pause', labels: ecs('web') };
+    expect(endpointsOf(map(web, {}, { owner: pause }))).toEqual([`one ${hostAddress}:32768`]);
+    expect(endpointsOf(map({ ...web, expose: ['80'] }, {}, { owner: pause }))).toEqual([`one ${hostAddress}:32768`]);
     expect(map({ ...web, labels: ecs('other') }, {}, { owner: pause }).services).toEqual([]);
-    const connect: Box = { ...web, image: 'ecs-service-connect-agent:interface-v1' };
+    const connect: ContainerSpec = { ...web, image: 'ecs-service-connect-agent:interface-v1' };
     expect(map(connect, {}, { owner: pause }).skipped).toMatchObject([{ meant: true }]);
   });
 
   test("ECS awsvpc uses the task's address, or reports an ECS-specific reason", () => {
-    const pause: Box = { name: 'pause', mode: 'none', labels: ecs('~internal~ecs~pause') };
-    const web: Box = { mode: 'container:pause', labels: ecs('web'), expose: ['80'] };
+    const pause: ContainerSpec = { name: 'pause', mode: 'none', labels: ecs('~internal~ecs~pause') };
+    const web: ContainerSpec = { mode: 'container:pause', labels: ecs('web'), expose: ['80'] };
     expect(map(web, {}, { owner: pause }).skipped).toMatchObject([
       { reason: expect.stringContaining('awsvpc'), hint: expect.stringContaining('task definition') },
     ]);
-    expect(places(map({ ...web, env: ['SERVICE_IP=10.0.4.5'] }, {}, { owner: pause }))).toEqual(['one 10.0.4.5:80']);
+    expect(endpointsOf(map({ ...web, env: ['SERVICE_IP=10.0.4.5'] }, {}, { owner: pause }))).toEqual([
+      'one 10.0.4.5:80',
+    ]);
     const task = { ipv4: '10.0.4.6', ipv6: '2001:db8::6' };
     const [service] = map(web, {}, { owner: pause, task }).services;
     expect(service?.definition).toMatchObject({
@@ -686,23 +706,25 @@ describe('orchestrators', () => {
     const { services, skipped } = map({ expose: ['80'], labels });
     expect(services).toEqual([]);
     expect(skipped).toMatchObject([{ reason: 'a one-off container of "docker compose run"', meant: true }]);
-    const asked = map({ expose: ['80'], labels, env: ['SERVICE_REGISTER=true'] });
-    expect(places(asked)).toEqual(['api 172.17.0.2:80']);
+    const requested = map({ expose: ['80'], labels, env: ['SERVICE_REGISTER=true'] });
+    expect(endpointsOf(requested)).toEqual(['api 172.17.0.2:80']);
     expect(map({ expose: ['80'], labels: { ...labels, 'com.docker.compose.oneoff': 'False' } }).services).toHaveLength(
       1,
     );
   });
 
   test('SERVICE_NETWORK and -network accept the network names from the Compose file', () => {
-    const box: Box = {
+    const spec: ContainerSpec = {
       expose: ['80'],
       mode: 'shop_back',
       networks: { shop_back: '10.0.0.2', shop_web: '10.0.0.3' },
       runtime: { '80/tcp': null },
       labels: { 'com.docker.compose.project': 'shop' },
     };
-    expect(places(map({ ...box, env: ['SERVICE_NETWORK=web'] }, { internal: true }))).toEqual(['one 10.0.0.3:80']);
-    expect(places(map(box, { internal: true, networks: ['web'] }))).toEqual(['one 10.0.0.3:80']);
-    expect(map({ ...box, env: ['SERVICE_NETWORK=web'] }, { internal: true }).notes).toEqual([]);
+    expect(endpointsOf(map({ ...spec, env: ['SERVICE_NETWORK=web'] }, { internal: true }))).toEqual([
+      'one 10.0.0.3:80',
+    ]);
+    expect(endpointsOf(map(spec, { internal: true, networks: ['web'] }))).toEqual(['one 10.0.0.3:80']);
+    expect(map({ ...spec, env: ['SERVICE_NETWORK=web'] }, { internal: true }).notes).toEqual([]);
   });
 });

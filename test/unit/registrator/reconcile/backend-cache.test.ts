@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import type { HeldService } from '../../../../src/registrator/index.ts';
-import { HeldView } from '../../../../src/registrator/reconcile/backend-cache.ts';
+import type { RegisteredService } from '../../../../src/registrator/index.ts';
+import { BackendCache } from '../../../../src/registrator/reconcile/backend-cache.ts';
 import { Limiter } from '../../../../src/registrator/reconcile/retry.ts';
 import { idOf, map } from '../support.ts';
 
 const [service] = map({ publish: { '80': ['8080'] } }).services;
 const definition = service!.definition;
 const engines = new Set(['ENGINE']);
-const held: HeldService = {
+const registered: RegisteredService = {
   id: definition.id,
   name: definition.name,
   address: definition.address!,
@@ -19,25 +19,25 @@ const held: HeldService = {
 
 describe('the backend cache', () => {
   test('a list response does not overwrite writes that were made during the request', async () => {
-    const view = new HeldView();
-    await view.refresh(async () => {
-      view.registered(definition);
+    const cache = new BackendCache();
+    await cache.refresh(async () => {
+      cache.registered(definition);
       return new Map();
     });
-    expect(view.holds(service!)).toBe(true);
-    await view.refresh(async () => {
-      view.deregistered(definition.id);
-      return new Map([[definition.id, held]]);
+    expect(cache.isUpToDate(service!)).toBe(true);
+    await cache.refresh(async () => {
+      cache.deregistered(definition.id);
+      return new Map([[definition.id, registered]]);
     });
-    expect(view.get(definition.id)).toBeUndefined();
-    expect(view.ownedBy(idOf('w1'), engines)).toEqual([]);
+    expect(cache.get(definition.id)).toBeUndefined();
+    expect(cache.ownedBy(idOf('w1'), engines)).toEqual([]);
   });
 
   test('a registration without a response counts as owned but not as up to date', () => {
-    const view = new HeldView();
-    view.unsure(definition);
-    expect(view.holds(service!)).toBe(false);
-    expect(view.ownedBy(idOf('w1'), engines)).toEqual([definition.id]);
+    const cache = new BackendCache();
+    cache.recordUncertain(definition);
+    expect(cache.isUpToDate(service!)).toBe(false);
+    expect(cache.ownedBy(idOf('w1'), engines)).toEqual([definition.id]);
   });
 
   test.each([
@@ -45,14 +45,14 @@ describe('the backend cache', () => {
     ['address', { address: '1.1.1.1' }],
     ['port', { port: 1 }],
     ['tags', { tags: ['x'] }],
-    ['meta', { meta: { ...held.meta, extra: '1' } }],
-    ['digest', { meta: { ...held.meta, 'portolan-digest': 'x' } }],
+    ['meta', { meta: { ...registered.meta, extra: '1' } }],
+    ['digest', { meta: { ...registered.meta, 'portolan-digest': 'x' } }],
   ])('a changed %s needs a write', async (_, change) => {
-    const view = new HeldView();
-    await view.refresh(async () => new Map([[held.id, held]]));
-    expect(view.holds(service!)).toBe(true);
-    await view.refresh(async () => new Map([[held.id, { ...held, ...change }]]));
-    expect(view.holds(service!)).toBe(false);
+    const cache = new BackendCache();
+    await cache.refresh(async () => new Map([[registered.id, registered]]));
+    expect(cache.isUpToDate(service!)).toBe(true);
+    await cache.refresh(async () => new Map([[registered.id, { ...registered, ...change }]]));
+    expect(cache.isUpToDate(service!)).toBe(false);
   });
 });
 

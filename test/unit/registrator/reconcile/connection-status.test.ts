@@ -1,18 +1,23 @@
 import { expect, test } from 'vitest';
-import { engineWords, Link } from '../../../../src/registrator/reconcile/connection-status.ts';
+import { engineMessages, ConnectionTracker } from '../../../../src/registrator/reconcile/connection-status.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { recordingLogger, recordingMetrics } from '../../checks/support.ts';
 
 test('each state change is logged once, and an engine that never connected is not reported as lost', () => {
   const { logger, lines } = recordingLogger();
   const { metrics } = recordingMetrics();
-  const link = new Link('unix:///x', engineWords, { clock: new VirtualClock(), logger, metrics }, () => undefined);
+  const connection = new ConnectionTracker(
+    'unix:///x',
+    engineMessages,
+    { clock: new VirtualClock(), logger, metrics },
+    () => undefined,
+  );
   const gone = new Error('no such socket');
-  link.down(gone);
-  link.down(gone);
-  link.up();
-  link.up();
-  link.down(gone);
+  connection.down(gone);
+  connection.down(gone);
+  connection.up();
+  connection.up();
+  connection.down(gone);
   expect(lines.map(({ level, message }) => `${level} ${message.split(',', 1)[0]}`)).toEqual([
     'warn no engine yet',
     'info watching the engine',

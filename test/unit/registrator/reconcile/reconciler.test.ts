@@ -4,7 +4,7 @@ import { parseGoDurationMs } from '../../../../src/codec/index.ts';
 import { EngineError } from '../../../../src/interfaces/index.ts';
 import {
   createRegistrator,
-  fedTtlMs,
+  managedCheckTtlMs,
   formatExplanation,
   ownershipOf,
   parseDeregisterMode,
@@ -74,10 +74,10 @@ const web = 'reghost:web:80';
 test('skipped containers are logged unless the skip is intentional, as for the agent’s container', async () => {
   const { logger, lines } = recordingLogger();
   const host = new Host();
-  const own = host.run('portolan');
+  const agentContainer = host.run('portolan');
   host.run('portless', { published: {} });
   host.run('ignored', { env: ['SERVICE_IGNORE=true'] });
-  host.boot({ ownContainerIds: [own.slice(0, 12)] }, logger);
+  host.boot({ ownContainerIds: [agentContainer.slice(0, 12)] }, logger);
   await host.settle();
   expect(host.ids).toEqual([]);
   expect(lines.filter((line) => /^(INFO|WARN)/.test(line) && line.includes('not registered')).join('\n')).toMatch(
@@ -624,10 +624,10 @@ describe('HEALTHCHECK mirror updates', () => {
     expect(h.check(web, 'health')).toMatchObject({ status: 'passing', output: 'fine' });
     expect(h.backend.writes.filter((line) => line.startsWith('register'))).toHaveLength(1);
     const before = h.backend.writes.length;
-    await h.settle(fedTtlMs);
-    const fed = h.backend.writes.slice(before);
-    expect(fed.length).toBeGreaterThanOrEqual(3);
-    expect(new Set(fed)).toEqual(new Set([`check service:${web}:health passing`]));
+    await h.settle(managedCheckTtlMs);
+    const updates = h.backend.writes.slice(before);
+    expect(updates.length).toBeGreaterThanOrEqual(3);
+    expect(new Set(updates)).toEqual(new Set([`check service:${web}:health passing`]));
   });
   test('delayUntilHealthy registers the service after the first healthy result', async () => {
     const h = await host({ delayUntilHealthy: true });

@@ -10,7 +10,7 @@ import {
 import type { ServerOptions } from '../../../../src/server/index.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { allTokens } from '../all-tokens.ts';
-import { singleServer, type Single } from '../single.ts';
+import { singleServer, type SingleServer } from '../single.ts';
 
 const master = '5ec2e7a0-0000-4000-8000-00000000dead';
 const aclOn: NonNullable<ServerOptions['acl']> = {
@@ -20,14 +20,14 @@ const aclOn: NonNullable<ServerOptions['acl']> = {
   masterToken: master,
 };
 
-async function started(acl: Partial<typeof aclOn> = {}): Promise<Single> {
+async function started(acl: Partial<typeof aclOn> = {}): Promise<SingleServer> {
   const single = singleServer({ acl: { ...aclOn, ...acl } });
   await single.server.start();
   return single;
 }
 
 /** Creates a token with a policy that has these rules. */
-async function tokenFor({ call }: Single, rules: string, wanted: Partial<ACLToken> = {}): Promise<ACLToken> {
+async function tokenFor({ call }: SingleServer, rules: string, overrides: Partial<ACLToken> = {}): Promise<ACLToken> {
   const policy = await call('ACL.PolicySet', {
     Token: master,
     Policy: { ...emptyPolicy, Name: `p-${rules.length}-${rules.replaceAll(/\W/g, '').slice(0, 80)}`, Rules: rules },
@@ -35,11 +35,11 @@ async function tokenFor({ call }: Single, rules: string, wanted: Partial<ACLToke
   return await call('ACL.TokenSet', {
     Token: master,
     Create: true,
-    ACLToken: { ...emptyToken, ...wanted, Policies: [{ ID: policy.ID, Name: '' }] },
+    ACLToken: { ...emptyToken, ...overrides, Policies: [{ ID: policy.ID, Name: '' }] },
   });
 }
 
-async function register({ call }: Single, node: string, service: string): Promise<void> {
+async function register({ call }: SingleServer, node: string, service: string): Promise<void> {
   await call('Catalog.Register', {
     Token: master,
     Node: node,
@@ -74,13 +74,13 @@ describe('ACL enforcement', () => {
     const single = await started();
     await register(single, 'a', 'web');
     await register(single, 'b', 'web');
-    const narrow = await tokenFor(single, 'node "a" { policy = "read" } service "web" { policy = "read" }');
+    const restricted = await tokenFor(single, 'node "a" { policy = "read" } service "web" { policy = "read" }');
     const read = async (Token: string): Promise<readonly { readonly Node: string }[]> =>
       (await single.call('Catalog.ServiceNodes', { Token, ServiceName: 'web' })).ServiceNodes;
     expect(await read(master)).toBe(single.store.serviceNodes('web').result);
-    const first = await read(narrow.SecretID);
+    const first = await read(restricted.SecretID);
     expect(first.map(({ Node }) => Node)).toEqual(['a']);
-    expect(await read(narrow.SecretID)).toBe(first);
+    expect(await read(restricted.SecretID)).toBe(first);
     expect(await read('')).toEqual([]);
   });
 
@@ -266,11 +266,11 @@ describe('ACL enforcement', () => {
   test('acl:read does not reveal token secrets', async () => {
     const single = await started();
     const { SecretID } = await tokenFor(single, 'acl = "read"');
-    const victim = await tokenFor(single, 'operator = "write"');
+    const other = await tokenFor(single, 'operator = "write"');
     const { Token } = await single.call('ACL.TokenRead', {
       Token: SecretID,
       TokenIDType: 'accessor',
-      TokenID: victim.AccessorID,
+      TokenID: other.AccessorID,
     });
     expect(Token?.SecretID).toBe('<hidden>');
     await expect(single.call('ACL.TokenSet', { Token: SecretID, Create: true, ACLToken: emptyToken })).rejects.toThrow(
@@ -358,13 +358,13 @@ function listAll(Token: string): typeof allTokens & { readonly Token: string } {
 test('the legacy API lists only tokens that have a legacy type, including the master token', async () => {
   const { call } = await started();
   const ACL = { Name: 'old', Type: 'management', Rules: '', CreateIndex: 0, ModifyIndex: 0 } as const;
-  const made = await call('ACL.Apply', { Token: master, Op: 'set', ACL: { ...ACL, ID: '' } });
+  const created = await call('ACL.Apply', { Token: master, Op: 'set', ACL: { ...ACL, ID: '' } });
   await call('ACL.TokenSet', { Token: master, Create: true, ACLToken: emptyToken });
   const { ACLs } = await call('ACL.List', { Token: master });
   expect(new Map(ACLs.map(({ ID, Type }) => [ID, Type]))).toEqual(
     new Map([
       [master, 'management'],
-      [made, 'management'],
+      [created, 'management'],
     ]),
   );
   expect((await call('ACL.Get', { Token: master, ACL: master })).ACLs).toMatchObject([{ Name: 'Master Token' }]);

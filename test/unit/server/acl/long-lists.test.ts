@@ -7,14 +7,14 @@ import { callShapes } from '../../../../src/model/wire/index.ts';
 import { OrderedMap } from '../../../../src/state/storage/ordered-map.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { allTokens } from '../all-tokens.ts';
-import { type Single, singleServer } from '../single.ts';
+import { type SingleServer, singleServer } from '../single.ts';
 
 const count = 3000;
 /** The maximum number of tokens processed between two clock reads. */
-const tokensInTurnMax = 256;
+const tokensPerSliceMax = 256;
 const master = '11111111-2222-4333-8444-555555555555';
 
-let single: Single;
+let single: SingleServer;
 beforeEach(async () => {
   single = singleServer({ acl: { enabled: true, defaultPolicy: 'deny', keyListPolicy: false, masterToken: master } });
   await single.server.start();
@@ -51,14 +51,14 @@ const listAll = { ...allTokens, Datacenter: 'dc1', Token: master };
 
 test('listing tokens checks its time budget frequently', async () => {
   const { store, clock, server } = single;
-  let sinceLook = 0;
+  let sinceClockRead = 0;
   let most = 0;
   const all = store.acl.tokens.bind(store.acl);
   vi.spyOn(store.acl, 'tokens').mockImplementation((watch) => {
     const { index, result } = all(watch);
     const counted = function* (): Generator<ACLToken, void> {
       for (const token of result) {
-        most = Math.max(most, ++sinceLook);
+        most = Math.max(most, ++sinceClockRead);
         yield token;
       }
     };
@@ -66,22 +66,22 @@ test('listing tokens checks its time budget frequently', async () => {
   });
   const now = clock.monotonicMs.bind(clock);
   vi.spyOn(clock, 'monotonicMs').mockImplementation(() => {
-    sinceLook = 0;
+    sinceClockRead = 0;
     return now();
   });
   const { Tokens } = await server.caller.call('ACL.TokenList', listAll);
   expect(Tokens.length).toBeGreaterThanOrEqual(count);
   expect(most).toBeGreaterThan(0);
-  expect(most).toBeLessThanOrEqual(tokensInTurnMax);
+  expect(most).toBeLessThanOrEqual(tokensPerSliceMax);
 });
 
 test('the links of a listed token are resolved lazily', async () => {
   const { store, server } = single;
-  const looked = vi.spyOn(store.acl, 'policyRecord');
+  const lookups = vi.spyOn(store.acl, 'policyRecord');
   const { Tokens } = await server.caller.call('ACL.TokenList', listAll);
-  looked.mockClear();
+  lookups.mockClear();
   await server.caller.call('ACL.TokenList', listAll);
-  expect(looked.mock.calls.length).toBeLessThan(10);
+  expect(lookups.mock.calls.length).toBeLessThan(10);
   expect(Tokens.at(-1)).toMatchObject({ Policies: [{ Name: 'global-management' }], Legacy: false });
 });
 
@@ -106,16 +106,16 @@ test('listing roles checks its time budget between policy name lookups', async (
     Policies: at % 3 === 0 ? [{ ID: policy, Name: '' }] : null,
   }));
   store.apply(store.lastIndex + 1, { type: 'ACLRoleSet', request: { Roles } });
-  const looked = vi.spyOn(store.acl, 'policyRecord');
+  const lookups = vi.spyOn(store.acl, 'policyRecord');
   const between: number[] = [];
   const now = clock.monotonicMs.bind(clock);
   vi.spyOn(clock, 'monotonicMs').mockImplementation(() => {
-    between.push(looked.mock.calls.length);
-    looked.mockClear();
+    between.push(lookups.mock.calls.length);
+    lookups.mockClear();
     return now();
   });
   const reply = await server.caller.call('ACL.RoleList', { Datacenter: 'dc1', Token: master, Policy: policy });
   expect(reply.Roles).toHaveLength(count / 3);
   expect(reply.Roles[0]!.Policies).toEqual([{ ID: policy, Name: 'global-management' }]);
-  expect(Math.max(looked.mock.calls.length, ...between)).toBeLessThanOrEqual(tokensInTurnMax);
+  expect(Math.max(lookups.mock.calls.length, ...between)).toBeLessThanOrEqual(tokensPerSliceMax);
 });

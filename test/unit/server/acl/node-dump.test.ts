@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import { atOnce } from '../../../../src/interfaces/index.ts';
+import { runSync } from '../../../../src/interfaces/index.ts';
 import type { NodeInfo } from '../../../../src/model/index.ts';
-import { narrowingDump } from '../../../../src/server/acl/enforcement/filters.ts';
+import { filterNodeDump } from '../../../../src/server/acl/enforcement/filters.ts';
 import { Authorizer } from '../../../../src/server/acl/policy/authorizer.ts';
 
 const node = (Node: string, ...services: string[]) =>
@@ -18,7 +18,7 @@ test('a node dump is filtered per node without caching each node’s lists', () 
   const authorizer = new Authorizer([{ names, singles: {} }], 'allow');
   const keeping = vi.spyOn(authorizer, 'keeping');
   const dump = [node('a', 'web'), node('b', 'secret', 'web'), node('secret', 'web')];
-  const seen = atOnce(narrowingDump(authorizer, dump));
+  const seen = runSync(filterNodeDump(authorizer, dump));
   expect(seen).toEqual([node('a', 'web'), node('b', 'web')]);
   expect(seen[0]).toBe(dump[0]);
   expect(keeping).toHaveBeenCalledOnce();

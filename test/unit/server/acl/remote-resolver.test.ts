@@ -33,14 +33,14 @@ const settings: RemoteAclSettings = {
 };
 const link = (ID: string) => ({ ID, Name: ID });
 
-function world(parts: Partial<RemoteAclSettings> = {}) {
+function setUp(overrides: Partial<RemoteAclSettings> = {}) {
   const clock = new VirtualClock();
   const tokens = new Map<string, ACLToken>();
   const roles = new Map<string, ACLRole>();
   const policies = new Map<string, ACLPolicy>();
   const calls: string[] = [];
-  const trouble: { error: Error | undefined; hold: Promise<void> } = { error: undefined, hold: Promise.resolve() };
-  const answer = (method: string, request: Record<string, unknown>): unknown => {
+  const fault: { error: Error | undefined; hold: Promise<void> } = { error: undefined, hold: Promise.resolve() };
+  const respond = (method: string, request: Record<string, unknown>): unknown => {
     const found = <T>(table: ReadonlyMap<string, T>, ids: unknown): T[] =>
       (ids as string[]).flatMap((id) => table.get(id) ?? []);
     switch (method) {
@@ -64,9 +64,9 @@ function world(parts: Partial<RemoteAclSettings> = {}) {
     call: async (method: string, request: Record<string, unknown>) => {
       const ids = request['TokenID'] ?? request['RoleIDs'] ?? request['PolicyIDs'];
       calls.push(`${method} ${String(ids)}`);
-      await trouble.hold;
-      if (trouble.error !== undefined) throw trouble.error;
-      return answer(method, request);
+      await fault.hold;
+      if (fault.error !== undefined) throw fault.error;
+      return respond(method, request);
     },
   } as ServersCaller;
   const { logger, lines } = recordingLogger();
@@ -75,7 +75,7 @@ function world(parts: Partial<RemoteAclSettings> = {}) {
     datacenter: 'dc1',
     clock,
     logger,
-    settings: { ...settings, ...parts },
+    settings: { ...settings, ...overrides },
   });
   policies.set('p1', { ...emptyPolicy, ID: 'p1', Rules: 'key "a" { policy = "read" }' });
   policies.set('p2', { ...emptyPolicy, ID: 'p2', Rules: 'key "b" { policy = "write" }' });
@@ -93,14 +93,14 @@ function world(parts: Partial<RemoteAclSettings> = {}) {
     name: string,
     secret = 'secret',
   ) => (await resolver.resolveToken(secret))?.may(right, name);
-  return { clock, tokens, roles, policies, calls, trouble, resolver, lines, may };
+  return { clock, tokens, roles, policies, calls, trouble: fault, resolver, lines, may };
 }
 
 const down = new CallError('No known Consul servers');
 
 describe('permissions', () => {
   test('come from policies, roles and role policies, each fetched once', async () => {
-    const { may, calls } = world();
+    const { may, calls } = setUp();
     expect([await may('key:read', 'a'), await may('key:write', 'a'), await may('key:write', 'b')]).toEqual([
       true,
       false,
@@ -110,13 +110,13 @@ describe('permissions', () => {
   });
 
   test('are fetched once for concurrent callers', async () => {
-    const { may, calls } = world();
+    const { may, calls } = setUp();
     await Promise.all(Array.from({ length: 20 }, () => may('key:read', 'a')));
     expect(calls).toHaveLength(3);
   });
 
   test('are refreshed when the cache expires', async () => {
-    const { clock, may, calls, policies } = world();
+    const { clock, may, calls, policies } = setUp();
     expect(await may('key:write', 'a')).toBe(false);
     policies.set('p1', { ...emptyPolicy, ID: 'p1', ModifyIndex: 2, Rules: 'key "a" { policy = "write" }' });
     await clock.advance(29_000);
@@ -127,7 +127,7 @@ describe('permissions', () => {
   });
 
   test('of tokens that share a policy use the same cached policy', async () => {
-    const { may, calls, tokens } = world();
+    const { may, calls, tokens } = setUp();
     tokens.set('other', { ...emptyToken, SecretID: 'other', Policies: [link('p1')] });
     await may('key:read', 'a');
     expect(await may('key:read', 'a', 'other')).toBe(true);
@@ -135,20 +135,20 @@ describe('permissions', () => {
   });
 
   test('of an empty token are those of the anonymous token', async () => {
-    const { may, calls } = world();
+    const { may, calls } = setUp();
     expect(await may('key:read', 'a', '')).toBe(false);
     expect(calls).toEqual(['ACL.TokenRead anonymous']);
   });
 
   test('are not checked if ACLs are disabled on the agent or the servers', async () => {
-    expect(await world({ enabled: false }).resolver.resolveToken('secret')).toBeNull();
-    const { clock, resolver, trouble, calls } = world();
-    trouble.error = new CallError('rpc error making call: ACL support disabled');
+    expect(await setUp({ enabled: false }).resolver.resolveToken('secret')).toBeNull();
+    const { clock, resolver, trouble: fault, calls } = setUp();
+    fault.error = new CallError('rpc error making call: ACL support disabled');
     expect(await resolver.resolveToken('secret')).toBeNull();
     await clock.advance(119_000);
     expect(await resolver.resolveToken('secret')).toBeNull();
     expect(calls).toHaveLength(1);
-    trouble.error = undefined;
+    fault.error = undefined;
     await clock.advance(2_000);
     expect(await resolver.resolveToken('secret')).not.toBeNull();
   });
@@ -156,29 +156,29 @@ describe('permissions', () => {
 
 describe('resolution fails', () => {
   test.each(['allow', 'deny', 'manage'])('for the legacy root policy name %s', async (word) => {
-    const { resolver, calls } = world();
+    const { resolver, calls } = setUp();
     await expect(resolver.resolveToken(word)).rejects.toThrow('Permission denied: Cannot resolve root ACL');
     expect(calls).toEqual([]);
   });
 
   test('for an unknown token, and the result is cached', async () => {
-    const { resolver, calls } = world();
+    const { resolver, calls } = setUp();
     for (let i = 0; i < 3; i++) await expect(resolver.resolveToken('nobody')).rejects.toThrow(/^ACL not found$/);
     expect(calls).toEqual(['ACL.TokenRead nobody']);
   });
 
   test('for a deleted token once a server has reported the deletion', async () => {
-    const { clock, resolver, trouble } = world();
+    const { clock, resolver, trouble: fault } = setUp();
     await resolver.resolveToken('secret');
-    trouble.error = new CallError('rpc error making call: ACL not found');
+    fault.error = new CallError('rpc error making call: ACL not found');
     await clock.advance(31_000);
     await expect(resolver.resolveToken('secret')).rejects.toThrow('ACL not found');
-    trouble.error = down;
+    fault.error = down;
     await expect(resolver.resolveToken('secret')).rejects.toThrow('ACL not found');
   });
 
   test('for an expired token', async () => {
-    const { clock, resolver, tokens } = world();
+    const { clock, resolver, tokens } = setUp();
     const ExpirationTime = new Date(clock.wallMs() + 10_000).toISOString();
     tokens.set('short', { ...emptyToken, SecretID: 'short', ExpirationTime });
     expect(await resolver.resolveToken('short')).not.toBeNull();
@@ -187,7 +187,7 @@ describe('resolution fails', () => {
   });
 
   test('for a local token of another datacenter', async () => {
-    const { resolver, tokens } = world();
+    const { resolver, tokens } = setUp();
     for (const SecretID of ['own', 'foreign']) tokens.set(SecretID, { ...emptyToken, SecretID, Local: true });
     expect(await resolver.resolveToken('own')).not.toBeNull();
     await expect(resolver.resolveToken('foreign')).rejects.toThrow(
@@ -203,9 +203,9 @@ describe('while no server responds', () => {
     { downPolicy: 'deny', known: false, unknown: false },
     { downPolicy: 'allow', known: true, unknown: true },
   ] as const)('$downPolicy: a cached token is allowed: $known, an uncached token is allowed: $unknown', async (row) => {
-    const { clock, may, trouble, lines } = world({ downPolicy: row.downPolicy });
+    const { clock, may, trouble: fault, lines } = setUp({ downPolicy: row.downPolicy });
     await may('key:read', 'a');
-    trouble.error = down;
+    fault.error = down;
     await clock.advance(31_000);
     expect(await may('key:read', 'a')).toBe(row.known);
     expect(await may('key:read', 'z', 'never seen')).toBe(row.unknown);
@@ -213,29 +213,29 @@ describe('while no server responds', () => {
   });
 
   test('the default policy applies to an uncached token', async () => {
-    const { may, trouble } = world({ defaultPolicy: 'allow' });
-    trouble.error = down;
+    const { may, trouble: fault } = setUp({ defaultPolicy: 'allow' });
+    fault.error = down;
     expect(await may('key:write', 'a')).toBe(true);
   });
 
   test('expired cache entries are extended, so that not every call sends a request', async () => {
-    const { clock, may, trouble, calls } = world();
+    const { clock, may, trouble: fault, calls } = setUp();
     await may('key:read', 'a');
-    trouble.error = down;
+    fault.error = down;
     await clock.advance(31_000);
     await may('key:read', 'a');
-    const asked = calls.length;
+    const callCount = calls.length;
     await may('key:read', 'a');
-    expect(calls).toHaveLength(asked);
+    expect(calls).toHaveLength(callCount);
   });
 
   test('async-cache returns the stale entry and refreshes it in the background', async () => {
-    const { clock, may, trouble, policies } = world({ downPolicy: 'async-cache' });
+    const { clock, may, trouble: fault, policies } = setUp({ downPolicy: 'async-cache' });
     expect(await may('key:write', 'a')).toBe(false);
     policies.set('p1', { ...emptyPolicy, ID: 'p1', ModifyIndex: 2, Rules: 'key "a" { policy = "write" }' });
     await clock.advance(31_000);
     let release = (): void => undefined;
-    trouble.hold = new Promise((resolve) => (release = resolve));
+    fault.hold = new Promise((resolve) => (release = resolve));
     expect(await may('key:write', 'a')).toBe(false);
     release();
     await clock.advance(1);
@@ -244,11 +244,11 @@ describe('while no server responds', () => {
 });
 
 test('accessorOf returns the accessor ID, or an empty string if the token cannot be resolved', async () => {
-  const { resolver, trouble } = world();
+  const { resolver, trouble: fault } = setUp();
   expect(await resolver.accessorOf('secret')).toBe('accessor');
   expect(await resolver.accessorOf('')).toBe('anon');
   expect(await resolver.accessorOf('nobody')).toBe('');
-  trouble.error = down;
+  fault.error = down;
   expect(await resolver.accessorOf('secret')).toBe('accessor');
   expect(await resolver.accessorOf('other')).toBe('');
 });
@@ -279,7 +279,7 @@ describe('templated policies of newer servers', () => {
     [policy(9, 'nomad-client'), ['agent:read x', 'node:read x', 'service:write x', 'key:read x'], []],
     [policy(9, 'nomad-client', 'n1'), ['agent:read n1', 'node:write n1', 'service:write x', 'key:read x'], []],
   ] as const)('%j grants the template’s permissions', async (templated, allowed, othersServices) => {
-    const { tokens, resolver } = world();
+    const { tokens, resolver } = setUp();
     tokens.set('secret', tokenWith(templated));
     const authorizer = (await resolver.resolveToken('secret'))!;
     const may = (right: string): boolean => {
@@ -294,7 +294,7 @@ describe('templated policies of newer servers', () => {
   });
 
   test('apply through roles, and are ignored if they are for other datacenters', async () => {
-    const { tokens, roles, may } = world();
+    const { tokens, roles, may } = setUp();
     const { TemplatedPolicies = [] } = tokenWith(policy(3, 'service', 'web'));
     roles.set('r1', { ...emptyRole, ID: 'r1', TemplatedPolicies });
     tokens.set('secret', { ...tokenWith(policy(4, 'node', 'n1', ['dc2'])), Roles: [link('r1')] });
@@ -305,7 +305,7 @@ describe('templated policies of newer servers', () => {
     ['with an unknown template', policy(7, 'future', 'web')],
     ['without a required name', policy(3, 'service')],
   ])('%s grant nothing and are logged once', async (_, templated) => {
-    const { tokens, may, lines } = world();
+    const { tokens, may, lines } = setUp();
     tokens.set('secret', tokenWith(templated));
     tokens.set('other', { ...tokenWith(templated, policy(5, 'dns')), SecretID: 'other' });
     expect([await may('service:write', 'web'), await may('service:read', 'web')]).toEqual([false, false]);

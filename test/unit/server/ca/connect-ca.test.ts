@@ -5,9 +5,9 @@ import { LeafCertificates } from '../../../../src/http/endpoints/leaf-certificat
 import type { Logger } from '../../../../src/interfaces/index.ts';
 import { requireUsableCaSettings } from '../../../../src/server/index.ts';
 import { uncached } from '../../../helpers/uncached.ts';
-import { silent, type Single, singleServer } from '../single.ts';
+import { noopLogger, type SingleServer, singleServer } from '../single.ts';
 
-let single: Single;
+let single: SingleServer;
 beforeEach(async () => {
   single = singleServer({ connectEnabled: true });
   await single.server.start();
@@ -170,7 +170,7 @@ describe('the initial CA settings', () => {
   test('are ignored with a warning once the CA exists', async () => {
     const warnings: unknown[] = [];
     const warn = (text: string, fields?: object): void => void warnings.push([text, fields]);
-    const logger: Logger = { ...silent, warn, named: () => logger };
+    const logger: Logger = { ...noopLogger, warn, named: () => logger };
     const { store } = single;
     single = singleServer({ connectEnabled: true, connectSettings: { LeafCertTTL: '24h' }, store, logger });
     await single.server.start();

@@ -11,7 +11,7 @@ import { type Datacenter, Datacenters } from '../datacenters.ts';
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 /** Long enough for one blocking query of a secondary to time out. */
-const lookMs = 330_000;
+const queryTimeoutMs = 330_000;
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const newKey = () =>
   generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey.export({ type: 'sec1', format: 'pem' }).toString();
@@ -27,7 +27,7 @@ beforeEach(async () => {
 });
 
 const rootsOf = async (datacenter: Datacenter) => await datacenter.call('ConnectCA.Roots', {});
-const follows = async (datacenter = branch): Promise<void> => {
+const waitForRoot = async (datacenter = branch): Promise<void> => {
   const { ActiveRootID } = await rootsOf(primary);
   await waitUntil('the primary’s root to be replicated', async () => {
     // Failed and rate-limited rounds wait on the virtual clock.
@@ -44,7 +44,7 @@ const leafOf = async (datacenter: Datacenter): Promise<IssuedCert> => {
   return await datacenter.call('ConnectCA.Sign', { CSR });
 };
 /** Returns whether the datacenter's services currently trust the certificate. */
-const believes = async (datacenter: Datacenter, { CertPEM }: IssuedCert): Promise<boolean> =>
+const trusts = async (datacenter: Datacenter, { CertPEM }: IssuedCert): Promise<boolean> =>
   isTrusted(
     CertPEM,
     (await rootsOf(datacenter)).Roots.map(({ RootCert }) => RootCert),
@@ -57,7 +57,7 @@ const configure = (datacenter: Datacenter, Config: Readonly<Record<string, unkno
 
 test('the primary’s root signs the secondary’s intermediate, and both datacenters trust each other’s leaves', async () => {
   await branch.server.start();
-  await follows();
+  await waitForRoot();
   const [theirs, ours] = [await rootsOf(primary), await rootsOf(branch)];
   expect(ours).toMatchObject({ ActiveRootID: theirs.ActiveRootID, TrustDomain: theirs.TrustDomain });
   expect(ours.Roots).toHaveLength(1);
@@ -67,38 +67,38 @@ test('the primary’s root signs the secondary’s intermediate, and both datace
   expect(leaves.map(({ CertPEM }) => certificatesIn(CertPEM).length)).toEqual([1, 2]);
   expect(certificatesIn(leaves[1]!.CertPEM)[1]!.toString().trim()).toBe(ours.Roots[0]!.IntermediateCerts![0]!.trim());
   for (const leaf of leaves) {
-    for (const datacenter of [primary, branch]) expect(await believes(datacenter, leaf)).toBe(true);
+    for (const datacenter of [primary, branch]) expect(await trusts(datacenter, leaf)).toBe(true);
   }
 });
 
 test('while the primary is unreachable, a new secondary has no root and its error names the primary', async () => {
-  all.away.add('main');
+  all.unreachable.add('main');
   await branch.server.start();
   expect(await rootsOf(branch)).toMatchObject({ ActiveRootID: '', Roots: [] });
   await expect(leafOf(branch)).rejects.toThrow('the primary datacenter main has not signed the authority of branch');
-  all.away.clear();
-  await follows();
-  expect(await believes(primary, await leafOf(branch))).toBe(true);
+  all.unreachable.clear();
+  await waitForRoot();
+  expect(await trusts(primary, await leafOf(branch))).toBe(true);
 });
 
 test('rotating the primary’s root invalidates no certificate', async () => {
   await branch.server.start();
-  await follows();
+  await waitForRoot();
   const before = [await leafOf(primary), await leafOf(branch)];
   const oldRoots = (await rootsOf(primary)).Roots.map(({ RootCert }) => RootCert);
   await configure(primary, { LeafCertTTL: '72h', PrivateKey: newKey() });
-  await follows();
+  await waitForRoot();
   const after = [await leafOf(primary), await leafOf(branch)];
   for (const leaf of [...before, ...after]) {
-    for (const datacenter of [primary, branch]) expect(await believes(datacenter, leaf)).toBe(true);
+    for (const datacenter of [primary, branch]) expect(await trusts(datacenter, leaf)).toBe(true);
   }
   // Peers that have only the old root also trust the new certificates.
   for (const { CertPEM } of after) expect(isTrusted(CertPEM, oldRoots, all.clock.wallMs())).toBe(true);
   // A datacenter that joins after the rotation must also receive the old root.
   const late = all.add('late', { connectEnabled: true, primaryDatacenter: 'main' });
   await late.server.start();
-  await follows(late);
-  for (const leaf of before) expect(await believes(late, leaf)).toBe(true);
+  await waitForRoot(late);
+  for (const leaf of before) expect(await trusts(late, leaf)).toBe(true);
   // All datacenters prune the old root once its certificates have expired.
   all.clock.jumpWall(7 * dayMs);
   await waitUntil('the old root to be pruned', async () => {
@@ -110,33 +110,33 @@ test('rotating the primary’s root invalidates no certificate', async () => {
 test('the intermediate is renewed after half its lifetime, and a leaf never outlives it', async () => {
   await configure(primary, { IntermediateCertTTL: '100h' });
   await branch.server.start();
-  await follows();
+  await waitForRoot();
   const first = (await rootsOf(branch)).Roots[0]!.IntermediateCerts;
   all.clock.jumpWall(40 * hourMs);
-  await all.clock.advance(lookMs);
+  await all.clock.advance(queryTimeoutMs);
   const leaf = await leafOf(branch);
   expect((await rootsOf(branch)).Roots[0]!.IntermediateCerts).toEqual(first);
   expect(Date.parse(leaf.ValidBefore) - all.clock.wallMs()).toBeLessThanOrEqual(60 * hourMs);
   all.clock.jumpWall(20 * hourMs);
   await waitUntil('the intermediate to be renewed', async () => {
-    await all.clock.advance(lookMs);
+    await all.clock.advance(queryTimeoutMs);
     return (await rootsOf(branch)).Roots[0]!.IntermediateCerts?.[0] !== first?.[0];
   });
   expect(branch.store.connectCa.snapshot().providers).toHaveLength(1);
-  expect(await believes(primary, await leafOf(branch))).toBe(true);
+  expect(await trusts(primary, await leafOf(branch))).toBe(true);
 });
 
 describe('only the primary owns the root', () => {
   test('a secondary rejects a new root and does not sign intermediates', async () => {
     await branch.server.start();
-    await follows();
+    await waitForRoot();
     await configure(branch, { LeafCertTTL: '24h' });
     expect(Date.parse((await leafOf(branch)).ValidBefore) - all.clock.wallMs()).toBe(dayMs);
     await expect(configure(branch, { PrivateKey: newKey() })).rejects.toThrow('give PrivateKey and RootCert there');
-    const answer = branch.server.rpc.handler('ConnectCA.SignIntermediate', { Datacenter: 'branch', CSR: '' }, {
+    const response = branch.server.rpc.handler('ConnectCA.SignIntermediate', { Datacenter: 'branch', CSR: '' }, {
       signal: new AbortController().signal,
     } as never);
-    await expect(answer).rejects.toThrow('not the primary datacenter');
+    await expect(response).rejects.toThrow('not the primary datacenter');
   });
 
   test('a datacenter that switches between primary and secondary still trusts its earlier certificates', async () => {
@@ -153,12 +153,12 @@ describe('only the primary owns the root', () => {
     const { ActiveRootID } = await rootsOf(branch);
     branch.server.stop();
     await begin('main');
-    await follows();
+    await waitForRoot();
     const signed = await leafOf(branch);
-    expect(await believes(branch, own)).toBe(true);
+    expect(await trusts(branch, own)).toBe(true);
     branch.server.stop();
     await begin('branch');
     expect((await rootsOf(branch)).ActiveRootID).not.toBe(ActiveRootID);
-    for (const leaf of [own, signed, await leafOf(branch)]) expect(await believes(branch, leaf)).toBe(true);
+    for (const leaf of [own, signed, await leafOf(branch)]) expect(await trusts(branch, leaf)).toBe(true);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { refuseServerNames } from '../../../../src/server/ca/server-names.ts';
+import { rejectServerNames } from '../../../../src/server/ca/server-names.ts';
 
 const scope = { domain: 'consul.', datacenters: ['dc1'] };
 
@@ -15,13 +15,13 @@ test.each([
   'node-1.server.dc1.consul',
   '*.server.dc1.consul',
 ])('rejects %s', (name) => {
-  expect(() => refuseServerNames(['localhost', name], scope)).toThrow('reserved for servers');
+  expect(() => rejectServerNames(['localhost', name], scope)).toThrow('reserved for servers');
 });
 
 test.each(['server.dc1.consul\0.example.com', 'a, DNS:server.dc1.consul', 'server.dc1.consul\n', ''])(
   'rejects the malformed name %j',
   (name) => {
-    expect(() => refuseServerNames([name], scope)).toThrow('invalid DNS name');
+    expect(() => rejectServerNames([name], scope)).toThrow('invalid DNS name');
   },
 );
 
@@ -35,12 +35,12 @@ test.each([
   'server.example.com',
   '*.example.com',
 ])('allows %s', (name) => {
-  expect(() => refuseServerNames([name], scope)).not.toThrow();
+  expect(() => rejectServerNames([name], scope)).not.toThrow();
 });
 
 test('uses the configured domain, and protects a datacenter whose name is also a DNS lookup label', () => {
   const other = { domain: 'sd.Example.com', datacenters: ['service'] };
-  expect(() => refuseServerNames(['server.dc1.sd.example.com'], other)).toThrow('reserved for servers');
-  expect(() => refuseServerNames(['*.service.sd.example.com'], other)).toThrow('reserved for servers');
-  expect(() => refuseServerNames(['*.sd.example.com'], other)).not.toThrow();
+  expect(() => rejectServerNames(['server.dc1.sd.example.com'], other)).toThrow('reserved for servers');
+  expect(() => rejectServerNames(['*.service.sd.example.com'], other)).toThrow('reserved for servers');
+  expect(() => rejectServerNames(['*.sd.example.com'], other)).not.toThrow();
 });

@@ -3,9 +3,9 @@ import { Authorizer } from '../../../../src/server/acl/policy/authorizer.ts';
 import { parseRules } from '../../../../src/server/acl/policy/rules.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { service } from '../../state/helpers.ts';
-import { type Single, singleServer } from '../single.ts';
+import { type SingleServer, singleServer } from '../single.ts';
 
-let single: Single;
+let single: SingleServer;
 beforeEach(() => {
   single = singleServer();
 });
@@ -71,7 +71,7 @@ test.each(['Internal.ServiceDump', 'Internal.Summary'] as const)(
     for (let at = 0; at < many; at++) await put('a', `s${at}`, `s${at}`);
     const indexes: number[] = [];
     const progress = { isReading: true };
-    const before = clock.turns;
+    const before = clock.yields;
     const reply = single.call(method, {}).finally(() => (progress.isReading = false));
     for (let at = 0; progress.isReading; at++) {
       await new Promise((resolve) => setImmediate(resolve));
@@ -80,7 +80,7 @@ test.each(['Internal.ServiceDump', 'Internal.Summary'] as const)(
     }
     const { Index, ...lists } = await reply;
     const found = 'Services' in lists ? lists.Services : lists.Nodes;
-    expect(clock.turns - before).toBeGreaterThan(5);
+    expect(clock.yields - before).toBeGreaterThan(5);
     expect(found.length).toBe(many + indexes.filter((index) => index <= Index).length);
   },
 );

@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { summarizeServices } from '../../../../src/http/endpoints/service-summary.ts';
 import type { ConfigEntryRequest, NodeService } from '../../../../src/model/index.ts';
 import { service } from '../../state/helpers.ts';
-import { type Single, singleServer } from '../single.ts';
+import { type SingleServer, singleServer } from '../single.ts';
 
-let single: Single;
+let single: SingleServer;
 beforeEach(() => {
   single = singleServer();
 });
@@ -16,7 +16,7 @@ const ingress = (...Services: object[]) =>
   put({ Kind: 'ingress-gateway', Name: 'in', Listeners: [{ Port: 80, Protocol: 'http', Services }] });
 const terminating = (...Services: object[]) => put({ Kind: 'terminating-gateway', Name: 'out', Services });
 const http = (Name: string) => put({ Kind: 'service-defaults', Name, Protocol: 'http' });
-async function behind(ServiceName: string) {
+async function gatewayServices(ServiceName: string) {
   const { Services } = await single.call('Catalog.GatewayServices', { ServiceName });
   return Services;
 }
@@ -26,11 +26,11 @@ describe('services behind a gateway', () => {
     await http('a');
     await http('b');
     await ingress({ Name: 'b', Hosts: ['h'] }, { Name: 'a' });
-    expect(await behind('in')).toMatchObject([
+    expect(await gatewayServices('in')).toMatchObject([
       { Service: { Name: 'a' }, Gateway: { Name: 'in' }, GatewayKind: 'ingress-gateway', Port: 80, Protocol: 'http' },
       { Service: { Name: 'b' }, Hosts: ['h'] },
     ]);
-    expect(await behind('nobody')).toEqual([]);
+    expect(await gatewayServices('nobody')).toEqual([]);
   });
 
   test('include all other non-proxy services if the entry has a wildcard', async () => {
@@ -43,7 +43,7 @@ describe('services behind a gateway', () => {
       Proxy: { DestinationServiceName: 'web', MeshGateway: {}, Expose: {} },
     });
     await terminating({ Name: '*' }, { Name: 'db', SNI: 's' });
-    expect(await behind('out')).toMatchObject([
+    expect(await gatewayServices('out')).toMatchObject([
       { Service: { Name: 'db' }, SNI: 's' },
       { Service: { Name: 'web' }, FromWildcard: true },
     ]);

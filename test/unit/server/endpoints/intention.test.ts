@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { type Intention, intentionPrecedence } from '../../../../src/model/index.ts';
-import { type Single, singleServer } from '../single.ts';
+import { type SingleServer, singleServer } from '../single.ts';
 
-let single: Single;
+let single: SingleServer;
 beforeEach(() => {
   single = singleServer();
 });

@@ -41,8 +41,8 @@ describe('without gossip encryption', () => {
 });
 
 test('operations are delegated to the gossip keyring if there is one', async () => {
-  const asked: KeyringRequest[] = [];
-  const answer: KeyringResponse = {
+  const requests: KeyringRequest[] = [];
+  const keyringResponse: KeyringResponse = {
     WAN: false,
     Datacenter: 'dc1',
     Segment: '',
@@ -54,12 +54,12 @@ test('operations are delegated to the gossip keyring if there is one', async () 
   };
   const { call } = singleServer({
     keyring: async (request) => {
-      asked.push(request);
-      return [answer];
+      requests.push(request);
+      return [keyringResponse];
     },
   });
-  expect((await call('Internal.KeyringOperation', list)).Responses).toEqual([answer]);
-  expect(asked).toMatchObject([list]);
+  expect((await call('Internal.KeyringOperation', list)).Responses).toEqual([keyringResponse]);
+  expect(requests).toMatchObject([list]);
   await expect(call('Internal.KeyringOperation', { ...list, Operation: 'use', LocalOnly: true })).rejects.toThrow(
     'LocalOnly can only be used for List operations',
   );
@@ -67,13 +67,13 @@ test('operations are delegated to the gossip keyring if there is one', async () 
 
 describe('other datacenters', () => {
   const response = { WAN: false, Segment: '', Messages: null, Keys: {}, PrimaryKeys: {}, NumNodes: 3, Error: '' };
-  const asked: KeyringRequest[] = [];
+  const requests: KeyringRequest[] = [];
   const withOthers = () =>
     singleServer({
       cluster: {
         members: () => [],
         callServer: (async (_to: unknown, _method: string, request: KeyringRequest) => {
-          asked.push(request);
+          requests.push(request);
           if (request.Datacenter === 'dc3') throw new Error('connection refused');
           return { Responses: [{ ...response, Datacenter: request.Datacenter }] };
         }) as never,
@@ -90,10 +90,10 @@ describe('other datacenters', () => {
     (await withOthers().call('Internal.KeyringOperation', { ...list, ...more })).Responses;
 
   test('are queried for their LAN pools, and an unreachable one is reported as an error', async () => {
-    const said = await responses();
-    expect(said.map(({ Datacenter }) => Datacenter)).toEqual(['dc1', 'dc1', 'dc2', 'dc3']);
-    expect(said.at(-1)?.Error).toMatch(/connection refused/);
-    expect(asked.every(({ Forwarded }) => Forwarded)).toBe(true);
+    const results = await responses();
+    expect(results.map(({ Datacenter }) => Datacenter)).toEqual(['dc1', 'dc1', 'dc2', 'dc3']);
+    expect(results.at(-1)?.Error).toMatch(/connection refused/);
+    expect(requests.every(({ Forwarded }) => Forwarded)).toBe(true);
   });
 
   test.each([{ Forwarded: true }, { LocalOnly: true }])('are not queried with %j', async (more) => {

@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { autopilotDefaults, CallError } from '../../../../src/model/index.ts';
 import { MemoryLog } from '../../../../src/server/index.ts';
-import { type Single, singleServer } from '../single.ts';
+import { type SingleServer, singleServer } from '../single.ts';
 
 const address = '127.0.0.1:8300';
 const id = '01000000-0000-4000-8000-000000000001';
-let single: Single;
+let single: SingleServer;
 beforeEach(async () => {
   single = singleServer({ autopilot: { ...autopilotDefaults, MinQuorum: 3 } });
   await single.server.start();
@@ -34,14 +34,14 @@ test('leadership is transferred to the given server, or to the log’s choice if
   await expect(single.call('Operator.TransferLeader', {})).rejects.toThrow(
     'cannot find peer to transfer leadership to',
   );
-  const handed: unknown[] = [];
+  const transfers: unknown[] = [];
   const { store, clock } = single;
   const log = new MemoryLog({ store, address, clock, metrics: { count() {}, gauge() {}, sample() {} } });
-  log.transferLeadership = async (to?: string) => void handed.push(to);
+  log.transferLeadership = async (to?: string) => void transfers.push(to);
   const other = singleServer({ store, clock, log });
   expect(await other.call('Operator.TransferLeader', { ID: id })).toEqual({ Success: true });
   expect(await other.call('Operator.TransferLeader', {})).toEqual({ Success: true });
-  expect(handed).toEqual([id, undefined]);
+  expect(transfers).toEqual([id, undefined]);
 });
 
 describe("autopilot's settings", () => {

@@ -16,12 +16,12 @@ import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 import { check, service } from '../../state/helpers.ts';
-import { type Single, singleServer } from '../single.ts';
+import { type SingleServer, singleServer } from '../single.ts';
 
 const session = '00000000-0000-4000-8000-000000000001';
 const Agent = { Datacenter: 'dc1', Node: 'self' };
 
-let single: Single;
+let single: SingleServer;
 
 type Given = Partial<Omit<PreparedQuery, 'Service' | 'Template'>> & {
   readonly Service?: Partial<PreparedQuery['Service']>;
@@ -62,7 +62,7 @@ async function execute(request: Partial<PreparedQueryExecuteRequest> = {}): Prom
   return reply.Nodes.map(({ Node }) => Node.Node);
 }
 
-async function place(seconds: Readonly<Record<string, number>>): Promise<void> {
+async function setCoordinates(seconds: Readonly<Record<string, number>>): Promise<void> {
   for (const [Node, x] of Object.entries(seconds)) {
     const Coord: Coordinate = { ...unmeasuredCoordinate, Vec: [x, 0, 0, 0, 0, 0, 0, 0] };
     await single.call('Coordinate.Update', { Node, Coord });
@@ -113,7 +113,7 @@ describe('the result contains', () => {
 });
 
 describe('sorting by distance', () => {
-  beforeEach(() => place({ self: 0.31, a: 0.1, b: 0.2, d: 0.3 }));
+  beforeEach(() => setCoordinates({ self: 0.31, a: 0.1, b: 0.2, d: 0.3 }));
 
   test.each<readonly [string, string, Partial<PreparedQueryExecuteRequest>, string]>([
     ['starts from the query’s Near node', 'a', {}, 'abd'],
@@ -141,7 +141,7 @@ describe('sorting by distance', () => {
   });
 
   test('puts the source node first among equally distant nodes', async () => {
-    await place({ a: 0.2, b: 0.2, d: 0.2 });
+    await setCoordinates({ a: 0.2, b: 0.2, d: 0.2 });
     await create({ Service: { Near: 'b' } });
     for (let i = 0; i < 20; i++) expect((await execute())[0]).toBe('b');
   });
@@ -159,9 +159,9 @@ test('a query processes many instances in time slices', async () => {
     });
   }
   await create({ Name: 'q', Session: '', Token: 'any' });
-  const before = clock.turns;
+  const before = clock.yields;
   expect(await execute()).toHaveLength(many);
-  expect(clock.turns - before).toBeGreaterThan(3);
+  expect(clock.yields - before).toBeGreaterThan(3);
 });
 
 test('sorting is stable, with the nearest nodes first and unknown distances last', () => {
@@ -251,35 +251,35 @@ describe('failover', () => {
     [1, ['far', 'near', 'has'], ['near', 'far', 'has'], 'has'],
     [4, null, ['near', 'mid', 'far', 'has'], 'has'],
     [0, ['broken', 'has'], ['broken', 'has'], 'has'],
-  ])('with NearestN %i and Datacenters %j queries %j', async (NearestN, Datacenters, expected, answering) => {
-    const asked: string[] = [];
+  ])('with NearestN %i and Datacenters %j queries %j', async (NearestN, Datacenters, expected, responder) => {
+    const queried: string[] = [];
     const reply = await failOver(query({ Service: { Failover: { NearestN, Datacenters } } }), empty, request, {
       clock: new VirtualClock(),
       logger: silentLogger,
       byDistance: () => ['near', 'mid', 'far', 'has', 'broken'],
       executeRemote: ({ Datacenter, Query, Limit }) => {
-        asked.push(Datacenter);
+        queried.push(Datacenter);
         expect([Query.Service.Service, Limit]).toEqual(['web', 3]);
         if (Datacenter === 'broken') return Promise.reject(new CallError('No path to datacenter'));
         const Nodes = Datacenter === 'has' ? [{} as never] : [];
         return Promise.resolve({ ...empty, Datacenter, Nodes });
       },
     });
-    expect(asked).toEqual(expected);
-    expect(reply).toMatchObject({ Failovers: expected.length, Datacenter: answering });
+    expect(queried).toEqual(expected);
+    expect(reply).toMatchObject({ Failovers: expected.length, Datacenter: responder });
   });
 
-  const slow = (answers: Readonly<Record<string, Promise<PreparedQueryExecuteReply>>>) => {
+  const slow = (responses: Readonly<Record<string, Promise<PreparedQueryExecuteReply>>>) => {
     const clock = new VirtualClock();
     const signals: AbortSignal[] = [];
-    const Datacenters = Object.keys(answers);
+    const Datacenters = Object.keys(responses);
     const reply = failOver(query({ Service: { Failover: { NearestN: 0, Datacenters } } }), empty, request, {
       clock,
       logger: silentLogger,
       byDistance: () => Datacenters,
       executeRemote: ({ Datacenter }, signal) => {
         signals.push(signal);
-        return answers[Datacenter]!;
+        return responses[Datacenter]!;
       },
     });
     return { clock, signals, reply };
@@ -298,11 +298,11 @@ describe('failover', () => {
   });
 
   test('a late response is used if no other datacenter has instances', async () => {
-    let answer: (reply: PreparedQueryExecuteReply) => void = () => undefined;
-    const late = new Promise<PreparedQueryExecuteReply>((resolve) => (answer = resolve));
+    let respond: (reply: PreparedQueryExecuteReply) => void = () => undefined;
+    const late = new Promise<PreparedQueryExecuteReply>((resolve) => (respond = resolve));
     const { clock, reply } = slow({ late, none: Promise.resolve({ ...empty, Datacenter: 'none' }) });
     await clock.advance(9_000);
-    answer(has('late'));
+    respond(has('late'));
     expect(await reply).toMatchObject({ Datacenter: 'late', Failovers: 2 });
   });
 });
@@ -310,12 +310,12 @@ describe('failover', () => {
 describe('Coordinate.Update', () => {
   test('writes each node’s latest update after a delay, in a limited number of batches', async () => {
     const before = single.store.lastIndex;
-    await place({ a: 1 });
+    await setCoordinates({ a: 1 });
     expect(single.store.lastIndex).toBe(before + 1);
     for (const x of [2, 3]) {
       await single.call('Coordinate.Update', { Node: 'a', Coord: { ...unmeasuredCoordinate, Height: x } });
     }
-    await place(Object.fromEntries(Array.from({ length: 700 }, (_, i) => [`n${i}`, i])));
+    await setCoordinates(Object.fromEntries(Array.from({ length: 700 }, (_, i) => [`n${i}`, i])));
     expect(single.store.coordinates.get('a')?.Height).toBe(3);
     expect(single.store.lastIndex).toBe(before + 1 + 5);
   });
@@ -331,7 +331,7 @@ describe('Coordinate.Update', () => {
   test('is discarded if coordinates are disabled', async () => {
     single = singleServer({ disableCoordinates: true });
     await single.server.start();
-    await place({ self: 1 });
+    await setCoordinates({ self: 1 });
     expect(single.store.coordinates.list().result).toEqual([]);
   });
 });

@@ -2,9 +2,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { CallError, type TxnOp, type TxnResponse } from '../../../../src/model/index.ts';
 import { check, service } from '../../state/helpers.ts';
-import { type Single, singleServer } from '../single.ts';
+import { type SingleServer, singleServer } from '../single.ts';
 
-let single: Single;
+let single: SingleServer;
 const txn = (...Ops: TxnOp[]): Promise<TxnResponse> => single.call('Txn.Apply', { Ops });
 const kv = (Verb: string, Key: string, more: object = {}): TxnOp => ({ KV: { Verb, DirEnt: { Key, ...more } } });
 const node = (Verb: string, Node: string, more: object = {}): TxnOp => ({

@@ -16,12 +16,12 @@ let lan: LanServers;
 let servers: { Suffrage: 0 | 1; ID: string; Address: string }[];
 let stats: Map<string, ServerStats | Error>;
 /** Returns a server's Raft statistics. */
-let answer: (name: string) => Promise<ServerStats>;
-let done: string[];
+let fetchStats: (name: string) => Promise<ServerStats>;
+let actions: string[];
 let autopilot: Autopilot;
 let createAutopilot: (healthIntervalMs: number) => Autopilot;
 
-const well: ServerStats = { LastContact: '12.5ms', LastTerm: 3, LastIndex: 1000 };
+const healthyStats: ServerStats = { LastContact: '12.5ms', LastTerm: 3, LastIndex: 1000 };
 
 beforeEach(() => {
   clock = new VirtualClock();
@@ -29,11 +29,11 @@ beforeEach(() => {
   lan = new LanServers('dc1');
   servers = [];
   stats = new Map();
-  done = [];
-  answer = async (name) => {
-    const said = stats.get(name)!;
-    if (said instanceof Error) throw said;
-    return said;
+  actions = [];
+  fetchStats = async (name) => {
+    const result = stats.get(name)!;
+    if (result instanceof Error) throw result;
+    return result;
   };
   for (const number of [1, 2, 3]) add(number);
   const log = {
@@ -44,11 +44,11 @@ beforeEach(() => {
     lastIndex: 1000,
     leaderAddress: '10.0.0.1:8300',
     addVoter: async (id: string) => {
-      done.push(`promote ${id}`);
+      actions.push(`promote ${id}`);
       servers = servers.map((server) => (server.ID === id ? { ...server, Suffrage: suffrage.voter } : server));
     },
     removeServer: async (id: string) => {
-      done.push(`remove ${id}`);
+      actions.push(`remove ${id}`);
       servers = servers.filter(({ ID }) => ID !== id);
     },
   } as unknown as Consensus;
@@ -61,8 +61,8 @@ beforeEach(() => {
       logger: silentLogger,
       metrics: { count() {}, gauge() {}, sample() {} },
       healthIntervalMs,
-      statsOf: ({ name }) => answer(name),
-      forceLeave: async (name) => void done.push(`force-leave ${name}`),
+      statsOf: ({ name }) => fetchStats(name),
+      forceLeave: async (name) => void actions.push(`force-leave ${name}`),
     });
   autopilot = createAutopilot(healthIntervalMs);
 });
@@ -70,7 +70,7 @@ beforeEach(() => {
 function add(number: number, Suffrage: 0 | 1 = suffrage.voter): void {
   servers.push({ Suffrage, ID: idOf(number), Address: `10.0.0.${number}:8300` });
   lan.update(serverMember(number));
-  stats.set(`s${number}`, well);
+  stats.set(`s${number}`, healthyStats);
 }
 
 function settings(more: Partial<typeof autopilotDefaults>): void {
@@ -123,14 +123,14 @@ describe('health', () => {
     ['is good at the trailing log limit', { LastIndex: 750 }, true],
     ['is bad beyond the trailing log limit', { LastIndex: 749 }, false],
   ])('%s', async (_, more, expected) => {
-    stats.set('s2', { ...well, ...more });
+    stats.set('s2', { ...healthyStats, ...more });
     expect((await healthOf(2))?.Healthy).toBe(expected);
     expect(autopilot.health).toMatchObject({ Healthy: expected, FailureTolerance: expected ? 1 : 0 });
   });
 
   test('uses the configured thresholds', async () => {
     settings({ LastContactThreshold: 1e9, MaxTrailingLogs: 900 });
-    stats.set('s2', { ...well, LastContact: '900ms', LastIndex: 100 });
+    stats.set('s2', { ...healthyStats, LastContact: '900ms', LastIndex: 100 });
     expect((await healthOf(2))?.Healthy).toBe(true);
   });
 
@@ -153,33 +153,33 @@ describe('health', () => {
   });
 
   test('is polled at a shorter interval only while it changes', async () => {
-    let asked = 0;
-    const usual = answer;
-    answer = (name) => {
-      if (name === 's1') asked++;
+    let polls = 0;
+    const usual = fetchStats;
+    fetchStats = (name) => {
+      if (name === 's1') polls++;
       return usual(name);
     };
     autopilot = createAutopilot(10);
     autopilot.start();
     await clock.advance(60_000);
-    expect(asked).toBeLessThan(60);
+    expect(polls).toBeLessThan(60);
     stats.set('s2', new Error('connection refused'));
     await clock.advance(2_000);
-    const before = asked;
+    const before = polls;
     await clock.advance(100);
-    expect(asked - before).toBeLessThanOrEqual(4);
+    expect(polls - before).toBeLessThanOrEqual(4);
     expect(autopilot.health.Healthy).toBe(false);
   });
 
   test('is not polled again while a request is pending', async () => {
-    let asked = 0;
-    answer = (name) => {
-      if (name === 's2') asked++;
-      return name === 's2' ? new Promise(() => undefined) : Promise.resolve(well);
+    let polls = 0;
+    fetchStats = (name) => {
+      if (name === 's2') polls++;
+      return name === 's2' ? new Promise(() => undefined) : Promise.resolve(healthyStats);
     };
     autopilot.start();
     await clock.advance(10 * healthIntervalMs);
-    expect(asked).toBe(1);
+    expect(polls).toBe(1);
   });
 });
 
@@ -189,13 +189,13 @@ describe('promotion', () => {
     stats.set('s4', new Error('starting'));
     autopilot.start();
     await clock.advance(5_000);
-    stats.set('s4', well);
+    stats.set('s4', healthyStats);
     await clock.advance(14_999);
-    expect(done).toEqual([]);
+    expect(actions).toEqual([]);
     await clock.advance(1);
-    expect(done).toEqual([`promote ${idOf(4)}`]);
+    expect(actions).toEqual([`promote ${idOf(4)}`]);
     await clock.advance(60_000);
-    expect(done).toEqual([`promote ${idOf(4)}`]);
+    expect(actions).toEqual([`promote ${idOf(4)}`]);
   });
 
   test('uses the configured stabilization time', async () => {
@@ -203,40 +203,40 @@ describe('promotion', () => {
     add(4, suffrage.nonvoter);
     autopilot.start();
     await clock.advance(59_999);
-    expect(done).toEqual([]);
+    expect(actions).toEqual([]);
     await clock.advance(10_000);
-    expect(done).toEqual([`promote ${idOf(4)}`]);
+    expect(actions).toEqual([`promote ${idOf(4)}`]);
   });
 });
 
 describe('dead servers', () => {
   const fail = (number: number) => lan.update(serverMember(number, { Status: memberStatus.failed }));
-  const look = async (): Promise<string[]> => {
+  const runCleanup = async (): Promise<string[]> => {
     autopilot.start();
     await autopilot.removeDeadServers();
-    return done;
+    return actions;
   };
 
   test('are removed if the others keep a quorum', async () => {
     fail(2);
-    expect(await look()).toEqual(['force-leave s2']);
+    expect(await runCleanup()).toEqual(['force-leave s2']);
   });
 
   test('are removed from Raft if they are not in the gossip pool', async () => {
-    lan.forget('s2');
-    expect(await look()).toEqual([`remove ${idOf(2)}`]);
+    lan.remove('s2');
+    expect(await runCleanup()).toEqual([`remove ${idOf(2)}`]);
   });
 
   test('are kept if too many are dead', async () => {
     fail(2);
-    lan.forget('s3');
-    expect(await look()).toEqual([]);
+    lan.remove('s3');
+    expect(await runCleanup()).toEqual([]);
   });
 
   test('are kept if fewer than MinQuorum would remain', async () => {
     settings({ MinQuorum: 3 });
     fail(2);
-    expect(await look()).toEqual([]);
+    expect(await runCleanup()).toEqual([]);
   });
 
   test('are always removed if they are non-voters', async () => {
@@ -244,26 +244,26 @@ describe('dead servers', () => {
     fail(4);
     fail(2);
     fail(3);
-    expect(await look()).toEqual(['force-leave s4']);
+    expect(await runCleanup()).toEqual(['force-leave s4']);
   });
 
   test('are ignored if they are not in the Raft configuration', async () => {
     lan.update(serverMember(8, { Status: memberStatus.failed }));
-    expect(await look()).toEqual([]);
+    expect(await runCleanup()).toEqual([]);
   });
 
   test('are kept if cleanup is disabled', async () => {
     settings({ CleanupDeadServers: false });
     fail(2);
-    expect(await look()).toEqual([]);
+    expect(await runCleanup()).toEqual([]);
   });
 
   test('are checked for every ten seconds', async () => {
     autopilot.start();
     fail(2);
     await clock.advance(9_999);
-    expect(done).toEqual([]);
+    expect(actions).toEqual([]);
     await clock.advance(1);
-    expect(done).toEqual(['force-leave s2']);
+    expect(actions).toEqual(['force-leave s2']);
   });
 });

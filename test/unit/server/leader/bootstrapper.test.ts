@@ -115,14 +115,14 @@ describe('three expected servers', () => {
 
   test('try an unresponsive server six times and then continue', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
-    const askedAtMs: number[] = [];
+    const attemptTimesMs: number[] = [];
     peersOf = async (name) => {
       if (name !== 's3') return [];
-      askedAtMs.push(clock.monotonicMs());
+      attemptTimesMs.push(clock.monotonicMs());
       throw new Error('connection refused');
     };
     await attempt(bootstrapper());
-    expect(askedAtMs).toEqual([0, 1000, 3000, 7000, 15_000, 31_000]);
+    expect(attemptTimesMs).toEqual([0, 1000, 3000, 7000, 15_000, 31_000]);
     expect(configured).toHaveLength(1);
   });
 

@@ -6,7 +6,7 @@ import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const metrics = { count() {}, gauge() {}, sample() {} };
 let clock: VirtualClock;
-let happened: string[];
+let events: string[];
 let isLeader: boolean;
 let isLeaseHeld: boolean;
 let lead: (now: boolean) => void;
@@ -21,15 +21,15 @@ let leadership: Leadership<string>;
 
 beforeEach(() => {
   clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
-  happened = [];
+  events = [];
   isLeader = false;
   isLeaseHeld = true;
-  const fine = async (): Promise<void> => {};
+  const succeed = async (): Promise<void> => {};
   behaviour = {
-    barrier: fine,
-    establish: fine,
+    barrier: succeed,
+    establish: succeed,
     transfer: () => Promise.reject(new Error('nobody else')),
-    reconcile: fine,
+    reconcile: succeed,
   };
   const listeners: (() => void)[] = [];
   lead = (now) => {
@@ -45,7 +45,7 @@ beforeEach(() => {
     },
     barrier: () => behaviour.barrier(),
     transferLeadership: async () => {
-      happened.push('transfer');
+      events.push('transfer');
       await behaviour.transfer();
     },
     onLeadership: (listener: () => void) => {
@@ -54,15 +54,15 @@ beforeEach(() => {
     },
   } as unknown as Consensus;
   const duties: Duties<string> = {
-    announce: () => happened.push('announce'),
+    announce: () => events.push('announce'),
     establish: async () => {
-      happened.push('establish');
+      events.push('establish');
       await behaviour.establish();
     },
-    revoke: () => happened.push('revoke'),
-    reconcileAll: async () => void happened.push('all'),
+    revoke: () => events.push('revoke'),
+    reconcileAll: async () => void events.push('all'),
     reconcileOne: async (item) => {
-      happened.push(item);
+      events.push(item);
       await behaviour.reconcile(item);
     },
   };
@@ -72,8 +72,8 @@ beforeEach(() => {
 afterEach(() => leadership.stop());
 
 /** Returns the events recorded since the last call. */
-function taken(): string {
-  return happened.splice(0).join(' ');
+function takeEvents(): string {
+  return events.splice(0).join(' ');
 }
 
 test('a server that never leads runs no duties', async () => {
@@ -81,7 +81,7 @@ test('a server that never leads runs no duties', async () => {
   leadership.enqueue('m');
   await clock.advance(2 * reconcileIntervalMs);
   leadership.stop();
-  expect(taken()).toBe('');
+  expect(takeEvents()).toBe('');
 });
 
 describe('the leader loop', () => {
@@ -91,11 +91,11 @@ describe('the leader loop', () => {
     await leadership.start();
     lead(true);
     await clock.advance(1000);
-    expect(taken()).toBe('announce');
+    expect(takeEvents()).toBe('announce');
     expect(leadership.isReady).toBe(false);
     pass();
     await clock.advance(1);
-    expect(taken()).toBe('establish all');
+    expect(takeEvents()).toBe('establish all');
     expect(leadership.isReady).toBe(true);
     isLeaseHeld = false;
     expect(leadership.isReady).toBe(false);
@@ -105,25 +105,25 @@ describe('the leader loop', () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
-    taken();
+    takeEvents();
     leadership.enqueue('m1');
     leadership.enqueue('m2');
     await clock.advance(10);
-    expect(taken()).toBe('m1 m2');
+    expect(takeEvents()).toBe('m1 m2');
     await clock.advance(reconcileIntervalMs);
-    expect(taken()).toBe('all');
+    expect(takeEvents()).toBe('all');
   });
 
   test('continues after a member fails to reconcile', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
-    taken();
+    takeEvents();
     behaviour.reconcile = (item) => (item === 'bad' ? Promise.reject(new Error('no')) : Promise.resolve());
     leadership.enqueue('bad');
     leadership.enqueue('good');
     await clock.advance(10);
-    expect(taken()).toBe('bad good');
+    expect(takeEvents()).toBe('bad good');
   });
 
   test('limits the queue of pending members', async () => {
@@ -132,7 +132,7 @@ describe('the leader loop', () => {
     for (let i = 0; i < 1000; i++) leadership.enqueue('m');
     await clock.advance(10);
     expect(
-      taken()
+      takeEvents()
         .split(' ')
         .filter((what) => what === 'm'),
     ).toHaveLength(256);
@@ -142,12 +142,12 @@ describe('the leader loop', () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
-    taken();
+    takeEvents();
     lead(false);
     expect(leadership.isReady).toBe(false);
     leadership.enqueue('m');
     await clock.advance(2 * reconcileIntervalMs);
-    expect(taken()).toBe('revoke');
+    expect(takeEvents()).toBe('revoke');
     expect(clock.pendingTimers).toBe(0);
   });
 
@@ -155,10 +155,10 @@ describe('the leader loop', () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
-    taken();
+    takeEvents();
     leadership.reestablish();
     await clock.advance(10);
-    expect(taken()).toBe('revoke establish all');
+    expect(takeEvents()).toBe('revoke establish all');
   });
 });
 
@@ -169,7 +169,7 @@ describe('if the duties fail to start', () => {
     await leadership.start();
     lead(true);
     await clock.advance(60_000);
-    expect(taken()).toBe('announce establish revoke transfer');
+    expect(takeEvents()).toBe('announce establish revoke transfer');
   });
 
   test('they are retried if the transfer fails', async () => {
@@ -180,9 +180,9 @@ describe('if the duties fail to start', () => {
     await leadership.start();
     lead(true);
     await clock.advance(4_999);
-    expect(taken()).toBe('announce establish revoke transfer transfer transfer');
+    expect(takeEvents()).toBe('announce establish revoke transfer transfer transfer');
     await clock.advance(1);
-    expect(taken()).toBe('establish all');
+    expect(takeEvents()).toBe('establish all');
   });
 });
 
@@ -196,11 +196,11 @@ describe('consecutive leader loops', () => {
     lead(false);
     lead(true);
     await clock.advance(10);
-    expect(taken()).toBe('announce establish revoke announce');
+    expect(takeEvents()).toBe('announce establish revoke announce');
     behaviour.establish = async () => {};
     fail(new Error('leadership lost'));
     await clock.advance(10);
-    expect(taken()).toBe('revoke establish all');
+    expect(takeEvents()).toBe('revoke establish all');
     expect(leadership.isReady).toBe(true);
   });
 });
@@ -212,7 +212,7 @@ describe('a server that starts as the leader', () => {
 
   test('has started its duties when start resolves', async () => {
     await leadership.start();
-    expect(taken()).toBe('announce establish all');
+    expect(takeEvents()).toBe('announce establish all');
   });
 
   test('fails to start if its duties fail', async () => {

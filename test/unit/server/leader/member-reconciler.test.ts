@@ -14,7 +14,7 @@ let store: StateStore;
 let lan: LanServers;
 let servers: { Suffrage: 0 | 1; ID: string; Address: string }[];
 /** The changes made to the Raft configuration. */
-let done: string[];
+let actions: string[];
 let clock: BusyClock;
 let reconciler: MemberReconciler;
 let added = 0;
@@ -23,15 +23,15 @@ beforeEach(() => {
   store = new StateStore();
   lan = new LanServers('dc1');
   servers = [1, 2, 3].map((number) => configured(number));
-  done = [];
+  actions = [];
   added = 0;
   clock = new BusyClock();
   const metrics = { count() {}, gauge() {}, sample() {} };
   const memory = new MemoryLog({ store, address: '10.0.0.1:8300', clock, metrics });
   const log: Consensus = Object.assign(Object.create(memory) as MemoryLog, {
-    addVoter: async (id: string, address: string) => void done.push(`voter ${id} ${address}`),
-    addNonvoter: async (id: string, address: string) => void done.push(`nonvoter ${id} ${address}`),
-    removeServer: async (id: string) => void done.push(`remove ${id}`),
+    addVoter: async (id: string, address: string) => void actions.push(`voter ${id} ${address}`),
+    addNonvoter: async (id: string, address: string) => void actions.push(`nonvoter ${id} ${address}`),
+    removeServer: async (id: string) => void actions.push(`remove ${id}`),
     propose: memory.propose.bind(memory),
   });
   Object.defineProperty(log, 'configuration', { get: () => ({ Servers: servers }) });
@@ -52,37 +52,37 @@ function configured(number: number, more: object = {}): (typeof servers)[number]
   return { Suffrage: suffrage.voter, ID: idOf(number), Address: `10.0.0.${number}:8300`, ...more };
 }
 
-async function see(member: Member, isReaped = false): Promise<void> {
-  if (isReaped) lan.forget(member.Name);
+async function reconcile(member: Member, isReaped = false): Promise<void> {
+  if (isReaped) lan.remove(member.Name);
   else lan.update(member);
-  await reconciler.one({ member, isReaped });
+  await reconciler.reconcileOne({ member, isReaped });
 }
 
 const statusOf = (node: string) => store.nodeCheck(node, 'serfHealth')?.Status;
 
 describe('the catalog', () => {
   test('contains a client as long as it is a member', async () => {
-    await see(clientMember(1));
+    await reconcile(clientMember(1));
     expect(store.node('c1')).toMatchObject({ Address: '10.0.1.1' });
     expect(statusOf('c1')).toBe('passing');
-    await see(clientMember(1, { Status: memberStatus.failed }));
+    await reconcile(clientMember(1, { Status: memberStatus.failed }));
     expect(statusOf('c1')).toBe('critical');
-    await see(clientMember(1, { Status: memberStatus.leaving }));
+    await reconcile(clientMember(1, { Status: memberStatus.leaving }));
     expect(statusOf('c1')).toBe('critical');
-    await see(clientMember(1, { Status: memberStatus.left }));
+    await reconcile(clientMember(1, { Status: memberStatus.left }));
     expect(store.node('c1')).toBeUndefined();
   });
 
   test('updates a node’s datacenter after the datacenter is renamed', async () => {
     const request = { Datacenter: 'dc0', Node: 'c1', Address: '10.0.1.1' };
     store.apply(1, { type: 'Register', request });
-    await see(clientMember(1));
+    await reconcile(clientMember(1));
     expect(store.node('c1')?.Datacenter).toBe('dc1');
   });
 
   test('drops a reaped member regardless of its status', async () => {
-    await see(clientMember(1, { Status: memberStatus.alive }));
-    await see(clientMember(1, { Status: memberStatus.failed }), true);
+    await reconcile(clientMember(1, { Status: memberStatus.alive }));
+    await reconcile(clientMember(1, { Status: memberStatus.failed }), true);
     expect(store.node('c1')).toBeUndefined();
   });
 
@@ -92,22 +92,22 @@ describe('the catalog', () => {
     ['that are servers of a segment', serverMember(9, { tags: { segment: 'alpha' } })],
     ['with another role', { ...clientMember(1), Tags: { role: 'cook', dc: 'dc1' } }],
   ])('ignores members %s', async (_, member) => {
-    await see(member);
+    await reconcile(member);
     expect(store.nodes().result).toEqual([]);
-    expect(done).toEqual([]);
+    expect(actions).toEqual([]);
   });
 
   test('drops former members and keeps external nodes in a full reconciliation', async () => {
-    await see(clientMember(1));
-    await see(clientMember(2));
+    await reconcile(clientMember(1));
+    await reconcile(clientMember(2));
     store.apply(store.lastIndex + 1, {
       type: 'Register',
       request: { Datacenter: 'dc1', Node: 'external', Address: '192.0.2.1' },
     });
-    await reconciler.all(() => [clientMember(2), clientMember(3)], never);
+    await reconciler.reconcileAll(() => [clientMember(2), clientMember(3)], never);
     expect(store.nodes().result.map(({ Node }) => Node)).toEqual(['c2', 'c3', 'external']);
     const { lastIndex } = store;
-    await reconciler.all(() => [clientMember(2), clientMember(3)], never);
+    await reconciler.reconcileAll(() => [clientMember(2), clientMember(3)], never);
     expect(store.lastIndex).toBe(lastIndex);
   });
 
@@ -120,59 +120,63 @@ describe('the catalog', () => {
         const request = { Datacenter: 'dc1', Node: `n${at}`, Address: '192.0.2.1' };
         store.apply(at + 1, { type: 'Register', request });
       }
-      await reconciler.all(() => [], never);
-      expect(clock.turns).toBeGreaterThan(3);
+      await reconciler.reconcileAll(() => [], never);
+      expect(clock.yields).toBeGreaterThan(3);
       expect(store.nodes().result).toHaveLength(many);
     });
 
     test('is reconciled in time slices if the nodes are members', async () => {
       const members = Array.from({ length: many }, (_, at) => clientMember(at));
-      await reconciler.all(() => members, never);
-      const before = clock.turns;
-      await reconciler.all(() => members, never, true);
-      expect(clock.turns - before).toBeGreaterThan(3);
+      await reconciler.reconcileAll(() => members, never);
+      const before = clock.yields;
+      await reconciler.reconcileAll(() => members, never, true);
+      expect(clock.yields - before).toBeGreaterThan(3);
     });
 
     test('keeps a node that rejoins during the reconciliation', async () => {
-      await see(clientMember(1));
-      await see(clientMember(2));
-      const looks = [[], [clientMember(1)]];
-      await reconciler.all(() => looks.shift()!, never);
+      await reconcile(clientMember(1));
+      await reconcile(clientMember(2));
+      const memberLists = [[], [clientMember(1)]];
+      await reconciler.reconcileAll(() => memberLists.shift()!, never);
       expect(store.nodes().result.map(({ Node }) => Node)).toEqual(['c1']);
     });
   });
 
   test('is updated for the other members if one member fails', async () => {
-    await see(serverMember(2));
-    const thief: Member = { ...clientMember(7), Name: 'thief', Tags: { ...clientMember(7).Tags, id: 'no uuid' } };
-    await reconciler.all(() => [serverMember(2), thief, clientMember(3)], never);
+    await reconcile(serverMember(2));
+    const invalidMember: Member = {
+      ...clientMember(7),
+      Name: 'thief',
+      Tags: { ...clientMember(7).Tags, id: 'no uuid' },
+    };
+    await reconciler.reconcileAll(() => [serverMember(2), invalidMember, clientMember(3)], never);
     expect(store.nodes().result.map(({ Node }) => Node)).toContain('c3');
   });
 });
 
 describe('the Raft configuration', () => {
   test('is unchanged by an event for an existing server', async () => {
-    for (const number of [1, 2, 3]) await see(serverMember(number));
-    expect(done).toEqual([]);
+    for (const number of [1, 2, 3]) await reconcile(serverMember(number));
+    expect(actions).toEqual([]);
     expect(store.serviceHealth('consul').result).toHaveLength(3);
   });
 
   test('adds a new server as a non-voter', async () => {
-    await see(serverMember(4));
-    expect(done).toEqual([`nonvoter ${idOf(4)} 10.0.0.4:8300`]);
+    await reconcile(serverMember(4));
+    expect(actions).toEqual([`nonvoter ${idOf(4)} 10.0.0.4:8300`]);
     expect(added).toBe(1);
   });
 
   test('adds a new server as a voter while any server uses an old Raft version', async () => {
-    await see(serverMember(2, { tags: { raft_vsn: '2' } }));
-    done = [];
-    await see(serverMember(4));
-    expect(done).toEqual([`voter ${idOf(4)} 10.0.0.4:8300`]);
+    await reconcile(serverMember(2, { tags: { raft_vsn: '2' } }));
+    actions = [];
+    await reconcile(serverMember(4));
+    expect(actions).toEqual([`voter ${idOf(4)} 10.0.0.4:8300`]);
   });
 
   test('uses the address as the ID of a server with an old Raft version', async () => {
-    await see(serverMember(4, { tags: { raft_vsn: '2' } }));
-    expect(done).toEqual(['voter 10.0.0.4:8300 10.0.0.4:8300']);
+    await reconcile(serverMember(4, { tags: { raft_vsn: '2' } }));
+    expect(actions).toEqual(['voter 10.0.0.4:8300 10.0.0.4:8300']);
   });
 
   test.each([
@@ -187,20 +191,20 @@ describe('the Raft configuration', () => {
       [`remove ${idOf(2)}`, `nonvoter ${idOf(7)} 10.0.0.2:8300`],
     ],
   ])('replaces the entry of a server that returns %s', async (_, member, expected) => {
-    await see(member);
-    expect(done).toEqual(expected);
+    await reconcile(member);
+    expect(actions).toEqual(expected);
   });
 
   test('does not add a second server in bootstrap mode', async () => {
-    await see(serverMember(1, { bootstrap: true }));
-    await see(serverMember(4, { bootstrap: true }));
-    expect(done).toEqual([]);
+    await reconcile(serverMember(1, { bootstrap: true }));
+    await reconcile(serverMember(4, { bootstrap: true }));
+    expect(actions).toEqual([]);
   });
 
   test('keeps the leader’s own entry in a small cluster', async () => {
     servers = [configured(1, { ID: 'earlier' }), configured(2)];
-    await see(serverMember(1));
-    expect(done).toEqual([]);
+    await reconcile(serverMember(1));
+    expect(actions).toEqual([]);
   });
 
   test.each([
@@ -210,15 +214,15 @@ describe('the Raft configuration', () => {
     ['ignores a server that left and was not a peer', serverMember(9, { Status: memberStatus.left }), false, []],
     ['keeps the leader itself when it leaves', serverMember(1, { Status: memberStatus.left }), false, []],
   ])('%s', async (_, member, isReaped, expected) => {
-    await see(member, isReaped);
-    expect(done).toEqual(expected);
+    await reconcile(member, isReaped);
+    expect(actions).toEqual(expected);
   });
 
   test('removes a server that remains only in the catalog', async () => {
-    await see(serverMember(2));
-    lan.forget('s2');
-    await reconciler.all(() => [serverMember(1)], never);
-    expect(done).toEqual([`remove ${idOf(2)}`]);
+    await reconcile(serverMember(2));
+    lan.remove('s2');
+    await reconciler.reconcileAll(() => [serverMember(1)], never);
+    expect(actions).toEqual([`remove ${idOf(2)}`]);
     expect(store.node('s2')).toBeUndefined();
   });
 });

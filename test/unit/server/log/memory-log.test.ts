@@ -6,13 +6,13 @@ import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 test('the in-memory log calls back once, on the first write that users expect to persist', async () => {
   const metrics = { count() {}, gauge() {}, sample() {} };
   const log = new MemoryLog({ store: new StateStore(), address: '127.0.0.1:8300', clock: new VirtualClock(), metrics });
-  let told = 0;
-  log.onKeepsake(() => told++);
+  let callbacks = 0;
+  log.onFirstUserWrite(() => callbacks++);
   const node = { Datacenter: 'dc1', Node: 'n1', Address: '10.0.0.1' };
   await log.propose({ type: 'Register', request: node });
-  expect(told).toBe(0);
+  expect(callbacks).toBe(0);
   const policies = { type: 'ACLPolicySet', request: { Policies: [] } } as const;
   await log.propose(policies);
   await log.propose(policies);
-  expect(told).toBe(1);
+  expect(callbacks).toBe(1);
 });

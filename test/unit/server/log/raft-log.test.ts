@@ -65,11 +65,11 @@ beforeEach(async () => {
 });
 
 async function lead(): Promise<void> {
-  await within(log.bootstrap({ Servers: [{ Suffrage: suffrage.voter, ID: id, Address: address }] }));
+  await runToCompletion(log.bootstrap({ Servers: [{ Suffrage: suffrage.voter, ID: id, Address: address }] }));
   await clock.advanceUntil(() => log.isLeader, 10_000);
 }
 
-async function within<T>(work: Promise<T>): Promise<T> {
+async function runToCompletion<T>(work: Promise<T>): Promise<T> {
   let isDone = false;
   const settled = work.finally(() => (isDone = true));
   settled.catch(() => undefined);
@@ -82,7 +82,7 @@ const propose = (key: string, Value: Uint8Array, Op: KVSRequest['Op'] = 'set', m
     type: 'KVS',
     request: { Datacenter: 'dc1', Op, DirEnt: { Key: byteStringFromUtf8(key), Value, ...more } },
   });
-const put = (...write: Parameters<typeof propose>) => within(propose(...write));
+const put = (...write: Parameters<typeof propose>) => runToCompletion(propose(...write));
 const valueOf = (key: string) => store.kvGet(byteStringFromUtf8(key)).result?.[0]?.Value;
 
 describe('before the bootstrap', () => {
@@ -104,8 +104,8 @@ describe('the leader’s log', () => {
 
   test('records metrics', async () => {
     await put('k', Buffer.from('v'));
-    await within(log.barrier());
-    await within(log.verifyLeader());
+    await runToCompletion(log.barrier());
+    await runToCompletion(log.verifyLeader());
     expect(measured).toEqual([
       'raft.state.candidate',
       'raft.state.leader',
@@ -134,29 +134,31 @@ describe('the leader’s log', () => {
   test('applies the proposals of one caller in order', async () => {
     const values = Array.from({ length: 20 }, (_, i) => String(i));
     const applied: string[] = [];
-    await within(Promise.all(values.map((value) => propose('k', Buffer.from(value)).then(() => applied.push(value)))));
+    await runToCompletion(
+      Promise.all(values.map((value) => propose('k', Buffer.from(value)).then(() => applied.push(value)))),
+    );
     expect(applied).toEqual(values);
     expect(Buffer.from(valueOf('k')!).toString()).toBe('19');
   });
 
   test('saves a snapshot of acknowledged writes, even twice in a row', async () => {
     await put('k', Buffer.from('v'));
-    const first = await within(log.save());
-    const second = await within(log.save());
+    const first = await runToCompletion(log.save());
+    const second = await runToCompletion(log.save());
     expect(second.meta.Index).toBeGreaterThan(first.meta.Index);
     let size = 0;
-    for await (const piece of second.pieces()) size += piece.length;
+    for await (const chunk of second.pieces()) size += chunk.length;
     expect(size).toBe(second.meta.Size);
     expect(second.meta.Configuration.Servers).toMatchObject([{ ID: id }]);
   });
 
   test('restores a snapshot and accepts further writes', async () => {
     await put('k', Buffer.from('before'));
-    const saved = await within(log.save());
+    const saved = await runToCompletion(log.save());
     await put('k', Buffer.from('after'));
     await put('other', Buffer.from('after'));
     const { lastIndex } = log;
-    await within(log.restore(saved));
+    await runToCompletion(log.restore(saved));
     expect(Buffer.from(valueOf('k')!).toString()).toBe('before');
     expect(valueOf('other')).toBeUndefined();
     expect(log.lastIndex).toBeGreaterThan(lastIndex);
@@ -165,11 +167,11 @@ describe('the leader’s log', () => {
   });
 
   test('does not remove its last voter', async () => {
-    await expect(within(log.removeServer(id))).rejects.toThrow('need at least one voter in configuration');
+    await expect(runToCompletion(log.removeServer(id))).rejects.toThrow('need at least one voter in configuration');
   });
 
   test('rejects proposals after the node has stopped', async () => {
-    await within(node.close());
+    await runToCompletion(node.close());
     await expect(put('k', Buffer.from('v'))).rejects.toBeInstanceOf(CallError);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { CallError } from '../../../../src/model/index.ts';
-import { reasonOf } from '../../../../src/server/replication/error-messages.ts';
+import { describeReplicationError } from '../../../../src/server/replication/error-messages.ts';
 
 test.each([
   [
@@ -21,10 +21,13 @@ test.each([
   ],
   ['rpc error making call: something else', 'something else'],
 ])('%s', (message, reason) => {
-  expect(reasonOf(new CallError(message), { datacenter: 'main', replicationToken: 'a' })).toBe(reason);
+  expect(describeReplicationError(new CallError(message), { datacenter: 'main', replicationToken: 'a' })).toBe(reason);
 });
 
 test('the error reports a missing token instead of missing permissions', () => {
-  const reason = reasonOf(new CallError('Permission denied'), { datacenter: 'main', replicationToken: '' });
+  const reason = describeReplicationError(new CallError('Permission denied'), {
+    datacenter: 'main',
+    replicationToken: '',
+  });
   expect(reason).toBe('main asks for a token: set acl.tokens.replication');
 });

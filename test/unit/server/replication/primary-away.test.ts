@@ -82,13 +82,13 @@ describe('a datacenter without token replication', () => {
     const branch = await addBranch(downPolicy, false);
     const [seen, unseen] = [await tokenFor('a'), await tokenFor('b')];
     expect(await may(branch, seen, 'a')).toBe(true);
-    all.away.add('main');
+    all.unreachable.add('main');
     for (let passed = 0; passed < 5; passed++) {
       await all.clock.advance(hour);
       expect(await may(branch, seen, 'a')).toBe(allowed.seen);
       expect(await may(branch, unseen, 'b')).toBe(allowed.unseen);
     }
-    all.away.delete('main');
+    all.unreachable.delete('main');
     await all.clock.advance(60 * second);
     expect(await may(branch, seen, 'a')).toBe(true);
     expect(await may(branch, unseen, 'b')).toBe(true);
@@ -101,13 +101,13 @@ test('with token replication, tokens keep working and local tokens can be create
   const branch = await addBranch('deny', true);
   const unseen = await tokenFor('a');
   await all.clock.advance(5 * second);
-  all.away.add('main');
+  all.unreachable.add('main');
   await all.clock.advance(5 * hour);
   expect(await may(branch, unseen, 'a')).toBe(true);
   const ACLToken = { ...emptyToken, Local: true, Policies: [{ ID: '', Name: 'for-a' }] };
   const local = await branch.call('ACL.TokenSet', { Token: master, Create: true, ACLToken });
   expect(await may(branch, local.SecretID, 'a')).toBe(true);
-  all.away.delete('main');
+  all.unreachable.delete('main');
   await all.clock.advance(200 * second);
   expect(await may(branch, local.SecretID, 'a')).toBe(true);
   expect(await may(main, local.SecretID, 'a')).toBe(false);
@@ -117,17 +117,17 @@ test('a forwarded write reports that the primary is unreachable and whether the 
   const branch = await addBranch('extend-cache', true);
   const Policy = { ...emptyPolicy, Name: 'new' };
   const write = () => branch.call('ACL.PolicySet', { Token: master, Policy });
-  all.away.add('main');
+  all.unreachable.add('main');
   await expect(write()).rejects.toThrow(
     /^the primary datacenter main is out of reach, and this is kept there: nothing was changed\. Try again when .*no route to host\)$/,
   );
-  all.away.delete('main');
+  all.unreachable.delete('main');
   const ends = write();
-  all.away.add('main');
+  all.unreachable.add('main');
   await expect(ends).rejects.toThrow(
     'the primary datacenter main did not answer, and this is kept there: a change may',
   );
-  all.away.delete('main');
+  all.unreachable.delete('main');
   await expect(branch.call('ACL.PolicySet', { Token: master, Policy: { ...Policy, Name: '' } })).rejects.toThrow(
     'Invalid Policy',
   );
@@ -146,7 +146,7 @@ describe('a login', () => {
     CreateIndex: 0,
     ModifyIndex: 0,
   };
-  const proof = (): string => {
+  const bearerToken = (): string => {
     const part = (value: unknown): string => Buffer.from(JSON.stringify(value)).toString('base64url');
     const now = all.clock.wallMs() / 1000;
     const data = `${part({ alg: 'ES256' })}.${part({ iss: 'me', iat: now, exp: now + 60 })}`;
@@ -160,7 +160,7 @@ describe('a login', () => {
   const logIn = (Datacenter: string, at: Datacenter): Promise<ACLToken> =>
     at.server.caller.call('ACL.Login', {
       Datacenter,
-      Auth: { AuthMethod: 'jwt', BearerToken: proof(), Meta: null },
+      Auth: { AuthMethod: 'jwt', BearerToken: bearerToken(), Meta: null },
     });
 
   test('with the primary’s auth method creates a global token that is valid until it expires', async () => {
@@ -177,7 +177,7 @@ describe('a login', () => {
   test('with a local auth method creates a local token, even while the primary is unreachable', async () => {
     const branch = await addBranch('extend-cache', true);
     await prepare(branch, 'local');
-    all.away.add('main');
+    all.unreachable.add('main');
     const token = await logIn('branch', branch);
     expect(token.Local).toBe(true);
     expect((await branch.server.resolveToken(token.SecretID))?.may('service:write', 'web')).toBe(true);

@@ -43,7 +43,7 @@ const setPolicy = (Name: string, Rules: string, more: Partial<ACLPolicy> = {}): 
   main.call('ACL.PolicySet', { ...asMaster, Policy: { ...emptyPolicy, Name, Rules, ...more } });
 const setToken = (more: Partial<ACLToken>, at = main): Promise<ACLToken> =>
   at.call('ACL.TokenSet', { ...asMaster, Create: true, ACLToken: { ...emptyToken, ...more } });
-const intend = (SourceName: string, DestinationName: string): Promise<string> =>
+const createIntention = (SourceName: string, DestinationName: string): Promise<string> =>
   main.call('Intention.Apply', {
     ...asMaster,
     Op: 'create',
@@ -84,16 +84,16 @@ test('the names of many policies are compared in time slices', async () => {
     return { ...emptyPolicy, ID: `a0000000-0000-4000-8000-${end}`, Name: `p${number}` };
   });
   main.store.apply(main.store.lastIndex + 1, { type: 'ACLPolicySet', request: { Policies } });
-  let sinceLook = 0;
+  let sinceClockRead = 0;
   const between: number[] = [];
   const find = branch.store.acl.policyByName.bind(branch.store.acl);
   vi.spyOn(branch.store.acl, 'policyByName').mockImplementation((name) => {
-    between.push(++sinceLook);
+    between.push(++sinceClockRead);
     return find(name);
   });
   const now = all.clock.monotonicMs.bind(all.clock);
   vi.spyOn(all.clock, 'monotonicMs').mockImplementation(() => {
-    sinceLook = 0;
+    sinceClockRead = 0;
     return now();
   });
   await all.clock.advance(5 * second);
@@ -119,7 +119,7 @@ test('existing records, updates and deletions are all replicated', async () => {
   const token = await setToken({ Roles: [{ ID: role.ID, Name: '' }] });
   const entry = { Kind: 'service-defaults', Name: 'web', Protocol: 'http' } as const;
   await main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry: entry });
-  const id = await intend('a', 'b');
+  const id = await createIntention('a', 'b');
   await all.clock.advance(5 * second);
   expect(shared(branch)).toEqual(shared(main));
   expect((await branch.server.resolveToken(token.SecretID))?.may('key:read', 'k')).toBe(true);
@@ -136,15 +136,15 @@ test('existing records, updates and deletions are all replicated', async () => {
 
 test('nothing is written if nothing has changed', async () => {
   await setToken({ Description: 'x' });
-  await intend('a', 'b');
+  await createIntention('a', 'b');
   const Entry = { Kind: 'service-resolver', Name: 'web', ConnectTimeout: 5e9 } as const;
   await main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry });
   await all.clock.advance(10 * second);
   const before = branch.store.lastIndex;
   // An outage forces a full comparison, as a leader change does.
-  all.away.add('main');
+  all.unreachable.add('main');
   await all.clock.advance(700 * second);
-  all.away.delete('main');
+  all.unreachable.delete('main');
   await all.clock.advance(200 * second);
   expect(shared(branch)).toEqual(shared(main));
   expect(branch.store.lastIndex).toBe(before);
@@ -155,22 +155,22 @@ describe('unique keys that move between records are replicated', () => {
     const a = await setPolicy('a', '');
     const b = await setPolicy('b', '');
     await all.clock.advance(5 * second);
-    all.away.add('main');
+    all.unreachable.add('main');
     await all.clock.advance(5 * second);
     await setPolicy('c', '', { ID: a.ID });
     await setPolicy('a', '', { ID: b.ID });
     await setPolicy('b', '', { ID: a.ID });
-    all.away.delete('main');
+    all.unreachable.delete('main');
     await all.clock.advance(400 * second);
     expect(shared(branch)).toEqual(shared(main));
   });
 
   test('for an intention that is recreated with the same source and destination', async () => {
-    const a = await intend('a', 'x');
-    await intend('b', 'x');
+    const a = await createIntention('a', 'x');
+    await createIntention('b', 'x');
     await all.clock.advance(5 * second);
     await main.call('Intention.Apply', { ...asMaster, Op: 'delete', Intention: { ID: a } });
-    await intend('a', 'x');
+    await createIntention('a', 'x');
     await all.clock.advance(5 * second);
     expect(shared(branch)).toEqual(shared(main));
   });
@@ -179,7 +179,7 @@ describe('unique keys that move between records are replicated', () => {
 test('config entries are replicated in dependency order', async () => {
   const apply = (Entry: object): Promise<boolean> =>
     main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry: Entry as never });
-  all.away.add('main');
+  all.unreachable.add('main');
   await all.clock.advance(5 * second);
   for (const Name of ['web', 'api']) await apply({ Kind: 'service-defaults', Name, Protocol: 'http' });
   await apply({ Kind: 'service-splitter', Name: 'web', Splits: [{ Weight: 50 }, { Weight: 50, Service: 'api' }] });
@@ -188,7 +188,7 @@ test('config entries are replicated in dependency order', async () => {
     Name: 'in',
     Listeners: [{ Port: 80, Protocol: 'http', Services: [{ Name: 'web' }] }],
   });
-  all.away.delete('main');
+  all.unreachable.delete('main');
   await all.clock.advance(200 * second);
   expect(shared(branch)).toEqual(shared(main));
   const drop = (Kind: string, Name: string): Promise<null> =>
@@ -203,10 +203,10 @@ test('config entries are replicated in dependency order', async () => {
 describe('tokens that are created again while the link is down', () => {
   async function recreate(old: readonly ACLToken[], wanted: readonly Partial<ACLToken>[]): Promise<void> {
     await all.clock.advance(5 * second);
-    all.away.add('main');
+    all.unreachable.add('main');
     for (const { AccessorID } of old) await main.call('ACL.TokenDelete', { ...asMaster, TokenID: AccessorID });
     for (const token of wanted) await setToken(token);
-    all.away.delete('main');
+    all.unreachable.delete('main');
     await all.clock.advance(200 * second);
   }
 
@@ -243,7 +243,7 @@ describe('records are not deleted', () => {
     const change = async (Name: string): Promise<void> => {
       const Entry = { Kind: 'service-defaults', Name, Protocol: 'http' } as const;
       await main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry });
-      await intend('a', Name);
+      await createIntention('a', Name);
       await all.clock.advance(5 * second);
     };
     await change('web');
@@ -272,7 +272,7 @@ test('/v1/acl/replication reports the replication status', async () => {
   });
   const { LastSuccess } = await status();
   expect(LastSuccess).not.toBe(zeroTime);
-  all.away.add('main');
+  all.unreachable.add('main');
   await all.clock.advance(400 * second);
   const later = await status();
   expect(later.LastSuccess).toBe(LastSuccess);

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import { sleep } from '../../../../src/interfaces/index.ts';
 import { CallError } from '../../../../src/model/index.ts';
-import { type Followed, Followers } from '../../../../src/server/replication/index.ts';
-import { Contact } from '../../../../src/server/replication/primary-health.ts';
+import { type Replicator, ReplicatorRunner } from '../../../../src/server/replication/index.ts';
+import { PrimaryHealth } from '../../../../src/server/replication/primary-health.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -11,9 +11,9 @@ const second = 1000;
 
 let clock: VirtualClock;
 let lines: string[];
-let follow: Followed['follow'];
-let contact: (signal: AbortSignal) => Promise<void>;
-let followers: Followers;
+let replicate: Replicator['replicate'];
+let probe: (signal: AbortSignal) => Promise<void>;
+let runner: ReplicatorRunner;
 let token: string;
 /** The start time of each round in seconds, and the index that it continued from. */
 let rounds: (readonly [number, number])[];
@@ -21,23 +21,23 @@ beforeEach(() => {
   clock = new VirtualClock();
   rounds = [];
   token = 'wrong';
-  contact = () => Promise.resolve();
+  probe = () => Promise.resolve();
   const recording = recordingLogger();
   lines = recording.lines;
-  followers = new Followers({
+  runner = new ReplicatorRunner({
     from: 'main',
     token: () => token,
     reasonOf: (error) => (error as Error).message,
-    followed: [
+    replicators: [
       {
-        what: 'policies',
-        follow: (after, signal) => {
+        name: 'policies',
+        replicate: (after, signal) => {
           rounds.push([Math.floor(clock.monotonicMs() / second), after]);
-          return follow(after, signal);
+          return replicate(after, signal);
         },
       },
     ],
-    contact: new Contact(clock, (signal) => contact(signal)),
+    primaryHealth: new PrimaryHealth(clock, (signal) => probe(signal)),
     clock,
     random: new SeededRandom(1),
     logger: recording.logger,
@@ -45,8 +45,8 @@ beforeEach(() => {
 });
 
 test('each round continues from the previous index, and a busy primary is queried once per second', async () => {
-  follow = (after) => Promise.resolve(after + 1);
-  followers.start();
+  replicate = (after) => Promise.resolve(after + 1);
+  runner.start();
   await clock.advance(10 * second);
   expect(rounds.map(([, after]) => after)).toEqual(rounds.map((_, at) => at));
   expect(rounds.length).toBeGreaterThan(10);
@@ -55,15 +55,15 @@ test('each round continues from the previous index, and a busy primary is querie
 });
 
 test('failed rounds restart from index 0 with backoff, and only the failure and the recovery are logged', async () => {
-  let isAway = true;
-  follow = (after, signal) =>
-    isAway ? Promise.reject(new Error('no route')) : sleep(clock, 100 * second, signal).then(() => after + 1);
-  followers.start();
+  let isUnreachable = true;
+  replicate = (after, signal) =>
+    isUnreachable ? Promise.reject(new Error('no route')) : sleep(clock, 100 * second, signal).then(() => after + 1);
+  runner.start();
   await clock.advance(3600 * second);
   expect(rounds.length).toBeLessThan(70);
   expect(rounds.every(([, after]) => after === 0)).toBe(true);
   expect(rounds.slice(0, 4).map(([at]) => at)).toEqual([0, 1, 3, 7]);
-  isAway = false;
+  isUnreachable = false;
   await clock.advance(300 * second);
   expect(lines.slice(1)).toEqual([
     'WARN cannot replicate policies; trying again until it works datacenter=main error=no route',
@@ -72,35 +72,35 @@ test('failed rounds restart from index 0 with backoff, and only the failure and 
 });
 
 test('a waiting replicator counts as up to date while probes of the primary succeed', async () => {
-  const told = () =>
-    followers.states.map(({ LastSuccess, Error }) => [(clock.wallMs() - Date.parse(LastSuccess)) / second, Error]);
-  follow = (after, signal) => (after === 0 ? Promise.resolve(1) : sleep(clock, 300 * second, signal).then(() => 1));
-  followers.start();
+  const statusAges = () =>
+    runner.states.map(({ LastSuccess, Error }) => [(clock.wallMs() - Date.parse(LastSuccess)) / second, Error]);
+  replicate = (after, signal) => (after === 0 ? Promise.resolve(1) : sleep(clock, 300 * second, signal).then(() => 1));
+  runner.start();
   await clock.advance(61 * second);
-  expect(told()).toEqual([[1, '']]);
-  contact = (signal) => sleep(clock, 3600 * second, signal);
+  expect(statusAges()).toEqual([[1, '']]);
+  probe = (signal) => sleep(clock, 3600 * second, signal);
   await clock.advance(4 * second);
-  expect(told()).toEqual([[5, 'main does not answer']]);
+  expect(statusAges()).toEqual([[5, 'main does not answer']]);
   await clock.advance(8 * second);
-  expect(told()).toEqual([[13, 'main does not answer']]);
-  contact = () => Promise.resolve();
+  expect(statusAges()).toEqual([[13, 'main does not answer']]);
+  probe = () => Promise.resolve();
   await clock.advance(4 * second);
-  expect(told()[0]![1]).toBe('');
+  expect(statusAges()[0]![1]).toBe('');
   // Probing stops while all replicators are failing.
-  let asked = 0;
-  contact = () => Promise.resolve(void asked++);
-  follow = () => Promise.reject(new Error('no route'));
+  let probes = 0;
+  probe = () => Promise.resolve(void probes++);
+  replicate = () => Promise.reject(new Error('no route'));
   await clock.advance(300 * second);
-  asked = 0;
+  probes = 0;
   await clock.advance(3600 * second);
-  expect(asked).toBe(0);
-  expect(told()[0]![0]).toBeGreaterThan(3600);
+  expect(probes).toBe(0);
+  expect(statusAges()[0]![0]).toBeGreaterThan(3600);
 });
 
 test('a new token is tried without waiting for the backoff', async () => {
-  follow = (after, signal) =>
+  replicate = (after, signal) =>
     token === 'right' ? sleep(clock, 300 * second, signal).then(() => after + 1) : Promise.reject(new Error('refused'));
-  followers.start();
+  runner.start();
   await clock.advance(3600 * second);
   const before = rounds.length;
   token = 'right';
@@ -109,26 +109,26 @@ test('a new token is tried without waiting for the backoff', async () => {
 });
 
 test('failures with the same cause share one log line, and so do recoveries', async () => {
-  let isAway = true;
-  const failsLike = (what: string, reason: string): Followed => ({
-    what,
-    follow: (after, signal) =>
-      isAway ? Promise.reject(new Error(reason)) : sleep(clock, 100 * second, signal).then(() => after + 1),
+  let isUnreachable = true;
+  const failsLike = (what: string, reason: string): Replicator => ({
+    name: what,
+    replicate: (after, signal) =>
+      isUnreachable ? Promise.reject(new Error(reason)) : sleep(clock, 100 * second, signal).then(() => after + 1),
   });
   const recording = recordingLogger();
-  const several = new Followers({
+  const several = new ReplicatorRunner({
     from: 'main',
     token: () => token,
     reasonOf: (error) => (error as Error).message,
-    followed: [failsLike('policies', 'no rights'), failsLike('roots', 'no root'), failsLike('roles', 'no rights')],
-    contact: new Contact(clock, contact),
+    replicators: [failsLike('policies', 'no rights'), failsLike('roots', 'no root'), failsLike('roles', 'no rights')],
+    primaryHealth: new PrimaryHealth(clock, probe),
     clock,
     random: new SeededRandom(1),
     logger: recording.logger,
   });
   several.start();
   await clock.advance(3600 * second);
-  isAway = false;
+  isUnreachable = false;
   await clock.advance(300 * second);
   several.stop();
   expect(recording.lines.slice(1, 3)).toEqual([
@@ -140,11 +140,11 @@ test('failures with the same cause share one log line, and so do recoveries', as
 
 test('replication resumes quickly when gossip rediscovers the primary after a long outage', async () => {
   let isKnown = false;
-  follow = (_, signal) =>
+  replicate = (_, signal) =>
     isKnown
       ? sleep(clock, 300 * second, signal).then(() => 1)
       : Promise.reject(new CallError('Remote DC has no server currently reachable'));
-  followers.start();
+  runner.start();
   await clock.advance(3600 * second);
   isKnown = true;
   const before = rounds.length;
@@ -154,7 +154,7 @@ test('replication resumes quickly when gossip rediscovers the primary after a lo
 
 test('replication stops when leadership is lost and restarts from index 0', async () => {
   let ended = false;
-  follow = (after, signal) =>
+  replicate = (after, signal) =>
     sleep(clock, 300 * second, signal).then(
       () => after + 5,
       (error: unknown) => {
@@ -162,36 +162,36 @@ test('replication stops when leadership is lost and restarts from index 0', asyn
         throw error;
       },
     );
-  followers.start();
+  runner.start();
   await clock.advance(400 * second);
-  followers.stop();
+  runner.stop();
   await clock.advance(0);
   expect(ended).toBe(true);
   await clock.advance(3600 * second);
   expect(rounds.map(([, after]) => after)).toEqual([0, 5]);
-  followers.start();
+  runner.start();
   await clock.advance(0);
   expect(rounds.at(-1)?.[1]).toBe(0);
 });
 
 test('the leader reports the last success and the error of each replicator', async () => {
-  expect(followers.states).toEqual([]);
-  let isAway = false;
-  follow = (after, signal) => {
-    if (isAway) return Promise.reject(new Error('no route'));
+  expect(runner.states).toEqual([]);
+  let isUnreachable = false;
+  replicate = (after, signal) => {
+    if (isUnreachable) return Promise.reject(new Error('no route'));
     return after === 0
       ? Promise.resolve(7)
       : sleep(clock, 300 * second, signal).then(() => Promise.reject(new Error('EOF')));
   };
-  followers.start();
-  expect(followers.states).toEqual([{ What: 'policies', LastSuccess: '', Error: 'not asked yet' }]);
+  runner.start();
+  expect(runner.states).toEqual([{ What: 'policies', LastSuccess: '', Error: 'not asked yet' }]);
   await clock.advance(second);
   const LastSuccess = new Date(clock.wallMs() - second).toISOString();
-  expect(followers.states).toEqual([{ What: 'policies', LastSuccess, Error: '' }]);
-  isAway = true;
-  contact = () => Promise.reject(new Error('no route'));
+  expect(runner.states).toEqual([{ What: 'policies', LastSuccess, Error: '' }]);
+  isUnreachable = true;
+  probe = () => Promise.reject(new Error('no route'));
   await clock.advance(310 * second);
-  expect(followers.states).toEqual([{ What: 'policies', LastSuccess, Error: 'no route' }]);
-  followers.stop();
-  expect(followers.states).toEqual([]);
+  expect(runner.states).toEqual([{ What: 'policies', LastSuccess, Error: 'no route' }]);
+  runner.stop();
+  expect(runner.states).toEqual([]);
 });

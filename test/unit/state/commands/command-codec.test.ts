@@ -7,13 +7,13 @@ import { decodeMsgpack } from '../../../../src/codec/index.ts';
 import {
   ChunkAssembler,
   ChunkError,
-  chunksOf,
+  splitCommand,
   type Command,
   decodeCommand,
   encodeCommand,
   UnknownCommandError,
 } from '../../../../src/state/index.ts';
-import { differing } from '../../model/wire/differing.ts';
+import { differingPaths } from '../../model/wire/differing.ts';
 
 interface Recorded {
   readonly name: string;
@@ -44,7 +44,7 @@ describe('commands in the log', () => {
     if (hex(again) === data) return;
     // Maps with user-defined keys have a random order, and an empty value is decoded as nil.
     expect(hex(again).slice(0, 2)).toBe(data!.slice(0, 2));
-    const differences = [...differing(decodeMsgpack(unhex(data!).subarray(1)), decodeMsgpack(again.subarray(1)))];
+    const differences = [...differingPaths(decodeMsgpack(unhex(data!).subarray(1)), decodeMsgpack(again.subarray(1)))];
     expect(differences.filter((path) => !path.endsWith('Value'))).toEqual([]);
   });
 
@@ -92,12 +92,12 @@ describe('chunked commands', () => {
     const bytes = encodeCommand(set);
     expect([bytes.length, sha256(bytes)]).toEqual([reassembled.length, reassembled.sha256]);
     expect(
-      chunksOf(bytes, operation).map(({ data, extensions }) => [hex(extensions!), data.length, sha256(data)]),
+      splitCommand(bytes, operation).map(({ data, extensions }) => [hex(extensions!), data.length, sha256(data)]),
     ).toEqual(chunks.map((one) => [one.extensions_hex, one.data_length, one.data_sha256]));
   });
 
   test('are reassembled from chunks in any order', () => {
-    const parts = chunksOf(encodeCommand(set), operation);
+    const parts = splitCommand(encodeCommand(set), operation);
     const assembler = new ChunkAssembler();
     const results = [2, 0, 1].map((i) => assembler.add(term, parts[i]!.data, parts[i]!.extensions!));
     expect(results.slice(0, 2)).toEqual([null, null]);
@@ -106,7 +106,7 @@ describe('chunked commands', () => {
   });
 
   test('from an earlier term are discarded', () => {
-    const parts = chunksOf(encodeCommand(set), operation);
+    const parts = splitCommand(encodeCommand(set), operation);
     const assembler = new ChunkAssembler();
     for (const { data, extensions } of parts.slice(0, 2)) assembler.add(term, data, extensions!);
     expect(assembler.add(term + 1, parts[2]!.data, parts[2]!.extensions!)).toBeNull();
@@ -114,7 +114,7 @@ describe('chunked commands', () => {
   });
 
   test('survive a snapshot while they are incomplete', () => {
-    const parts = chunksOf(encodeCommand(set), operation);
+    const parts = splitCommand(encodeCommand(set), operation);
     const before = new ChunkAssembler();
     for (const { data, extensions } of parts.slice(0, 2)) before.add(term, data, extensions!);
     const after = new ChunkAssembler();
@@ -123,8 +123,8 @@ describe('chunked commands', () => {
   });
 
   test('small commands and non-KV commands are not split', () => {
-    expect(chunksOf(Buffer.alloc(524_288, 2), 1n)).toHaveLength(1);
-    expect(chunksOf(Buffer.alloc(600_000, 8), 1n)).toEqual([{ data: Buffer.alloc(600_000, 8), extensions: null }]);
+    expect(splitCommand(Buffer.alloc(524_288, 2), 1n)).toHaveLength(1);
+    expect(splitCommand(Buffer.alloc(600_000, 8), 1n)).toEqual([{ data: Buffer.alloc(600_000, 8), extensions: null }]);
   });
 
   test.each([

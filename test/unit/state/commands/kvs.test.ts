@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { inTurns } from '../../../../src/interfaces/index.ts';
+import { runSliced } from '../../../../src/interfaces/index.ts';
 import { CallError, type KVSRequest } from '../../../../src/model/index.ts';
-import { namingKeys, StateStore } from '../../../../src/state/index.ts';
+import { listKeyNames, StateStore } from '../../../../src/state/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 function kvs(
@@ -107,7 +107,7 @@ describe('lists', () => {
     ['web', '-d-', ['web-d-', 'web/', 'web/a/1', 'web/a/2', 'web/b/1', 'web/c', 'webx']],
     ['nope', '/', []],
   ])('keys under %s with separator %s', (prefix, separator, expected) => {
-    expect(inTurns(new VirtualClock(), namingKeys(keysUnder(prefix), prefix, separator))).toEqual(expected);
+    expect(runSliced(new VirtualClock(), listKeyNames(keysUnder(prefix), prefix, separator))).toEqual(expected);
   });
 });
 

@@ -157,10 +157,10 @@ describe('change detection', () => {
     const store = new StateStore();
     const first = register(store, { Node: 'N', Check: check({ Node: 'N', CheckID: 'c' }) });
     const second = register(store, { Node: 'N', Check: check({ Node: 'N', CheckID: 'c', ...given }) });
-    const answer = store.nodeChecks('N');
-    expect(answer.result[0]?.ModifyIndex).toBe(changes ? second : first);
+    const checks = store.nodeChecks('N');
+    expect(checks.result[0]?.ModifyIndex).toBe(changes ? second : first);
     // The table's index rises even for an identical check.
-    expect(answer.index).toBe(second);
+    expect(checks.index).toBe(second);
   });
 });
 

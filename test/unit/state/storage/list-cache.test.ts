@@ -1,7 +1,7 @@
 /** A cached list must equal its map however it was built, and must keep its identity until something changes. */
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Listing, longMin } from '../../../../src/state/storage/list-cache.ts';
+import { ListCache, longListMin } from '../../../../src/state/storage/list-cache.ts';
 import { OrderedMap } from '../../../../src/state/storage/ordered-map.ts';
 
 interface Row {
@@ -11,10 +11,10 @@ interface Row {
 const keyOf = ({ key }: Row): string => key;
 const keyAt = (at: number): string => `k${String(at).padStart(6, '0')}`;
 
-function listed(count: number) {
+function createCache(count: number) {
   const map = new OrderedMap<Row>();
   let made = 0;
-  const listing = new Listing<Row, Row>(map, {
+  const listing = new ListCache<Row, Row>(map, {
     rowOf: (row) => {
       made++;
       return row;
@@ -31,13 +31,13 @@ function listed(count: number) {
   return { map, listing, put, made: () => made };
 }
 
-const changes = fc.array(fc.tuple(fc.nat(3 * longMin), fc.option(fc.nat(9))), { maxLength: 20 });
+const changes = fc.array(fc.tuple(fc.nat(3 * longListMin), fc.option(fc.nat(9))), { maxLength: 20 });
 
-describe.each([10, longMin, 2 * longMin])('a list of %i rows', (count) => {
+describe.each([10, longListMin, 2 * longListMin])('a list of %i rows', (count) => {
   test('matches its map', () => {
     fc.assert(
       fc.property(fc.array(changes, { maxLength: 5 }), (rounds) => {
-        const { map, listing, put } = listed(count);
+        const { map, listing, put } = createCache(count);
         for (const round of rounds) {
           expect(listing.rows).toEqual(map.values());
           expect(listing.rows).toBe(listing.rows);
@@ -51,7 +51,7 @@ describe.each([10, longMin, 2 * longMin])('a list of %i rows', (count) => {
 });
 
 test('one change to a long list rebuilds only that row', () => {
-  const { listing, put, made } = listed(2 * longMin);
+  const { listing, put, made } = createCache(2 * longListMin);
   const { rows } = listing;
   const before = made();
   put(7, 1);
@@ -60,10 +60,10 @@ test('one change to a long list rebuilds only that row', () => {
 });
 
 test('a few changes to a long list are applied in a separate step before the read', () => {
-  const { map, listing, put, made } = listed(longMin);
-  expect(listing.rows).toHaveLength(longMin);
+  const { map, listing, put, made } = createCache(longListMin);
+  expect(listing.rows).toHaveLength(longListMin);
   put(7, 1);
-  const steps = [...listing.making()!];
+  const steps = [...listing.prebuild()!];
   const before = made();
   expect(listing.rows).toEqual(map.values());
   expect(made()).toBe(before);
@@ -71,18 +71,18 @@ test('a few changes to a long list are applied in a separate step before the rea
 });
 
 test('many changes to a long list are merged in steps that all waiting readers share', () => {
-  const { map, listing, put, made } = listed(4 * longMin);
+  const { map, listing, put, made } = createCache(4 * longListMin);
   const { rows } = listing;
-  for (let at = 0; at < longMin / 2; at++) put(3 * at, 1);
+  for (let at = 0; at < longListMin / 2; at++) put(3 * at, 1);
   const before = made();
-  const [first, second] = [listing.making()!, listing.making()!];
+  const [first, second] = [listing.prebuild()!, listing.prebuild()!];
   for (let step = 0; first.next().done !== true; step++) {
     if (step % 7 === 0) put(step, null);
     const beforeStep = made();
     second.next();
     expect(made() - beforeStep).toBeLessThanOrEqual(1);
   }
-  expect(made() - before).toBeLessThanOrEqual(longMin / 2);
+  expect(made() - before).toBeLessThanOrEqual(longListMin / 2);
   expect(listing.rows).toEqual(map.values());
   expect(listing.rows).not.toBe(rows);
 });
@@ -90,10 +90,10 @@ test('many changes to a long list are merged in steps that all waiting readers s
 test('the contents of large rows are built in steps before the rows', () => {
   const parts = new OrderedMap<readonly Row[]>();
   let made = 0;
-  const listing = new Listing<readonly Row[], { readonly key: string }>(parts, {
+  const listing = new ListCache<readonly Row[], { readonly key: string }>(parts, {
     rowOf: ([first]) => first!,
     keyOf: ({ key }) => key,
-    *making(rows) {
+    *prebuild(rows) {
       for (const _ of rows) {
         made++;
         yield;
@@ -103,39 +103,43 @@ test('the contents of large rows are built in steps before the rows', () => {
   const put = (at: number): void => {
     parts.set(
       keyAt(at),
-      Array.from({ length: longMin }, () => ({ key: keyAt(at), value: 0 })),
+      Array.from({ length: longListMin }, () => ({ key: keyAt(at), value: 0 })),
     );
     listing.touch(keyAt(at));
   };
-  for (const many of [2, longMin]) {
+  for (const many of [2, longListMin]) {
     for (let at = 0; at < many; at++) put(at);
-    for (const _ of listing.making()!);
+    for (const _ of listing.prebuild()!);
     expect(listing.rows).toHaveLength(many);
-    expect(made).toBe(many * longMin);
+    expect(made).toBe(many * longListMin);
     // A short list revisits all rows, and a long list only the changed ones.
     made = 0;
     put(1);
-    for (const _ of listing.making()!);
-    expect(made).toBe(many < longMin ? many * longMin : longMin);
+    for (const _ of listing.prebuild()!);
+    expect(made).toBe(many < longListMin ? many * longListMin : longListMin);
     made = 0;
   }
 });
 
 test('a list that is built in steps includes the changes made between the steps', () => {
   fc.assert(
-    fc.property(fc.array(fc.tuple(fc.nat(2 * longMin), changes), { maxLength: 5 }), fc.boolean(), (rounds, isRead) => {
-      const { map, listing, put } = listed(2 * longMin);
-      const at = new Map(rounds);
-      let step = 0;
-      for (const _ of listing.making()!) {
-        for (const [key, value] of at.get(step) ?? []) put(key, value);
-        // A synchronous read does not wait for the build.
-        if (isRead && step === longMin) expect(listing.rows).toEqual(map.values());
-        step++;
-      }
-      expect(listing.rows).toEqual(map.values());
-      expect(listing.making()).toBeUndefined();
-    }),
+    fc.property(
+      fc.array(fc.tuple(fc.nat(2 * longListMin), changes), { maxLength: 5 }),
+      fc.boolean(),
+      (rounds, isRead) => {
+        const { map, listing, put } = createCache(2 * longListMin);
+        const at = new Map(rounds);
+        let step = 0;
+        for (const _ of listing.prebuild()!) {
+          for (const [key, value] of at.get(step) ?? []) put(key, value);
+          // A synchronous read does not wait for the build.
+          if (isRead && step === longListMin) expect(listing.rows).toEqual(map.values());
+          step++;
+        }
+        expect(listing.rows).toEqual(map.values());
+        expect(listing.prebuild()).toBeUndefined();
+      },
+    ),
     { numRuns: 30 },
   );
 });

@@ -11,7 +11,7 @@ function expectEqual(map: OrderedMap<number>, model: Map<string, number>): void 
   const visited: unknown[] = [];
   map.forEach((value, key) => visited.push([key, value]));
   expect([[...map], visited, map.size]).toEqual([pairs, pairs, model.size]);
-  expect([map.values(), [...map.valuesOfNow()]]).toEqual([values, values]);
+  expect([map.values(), [...map.snapshotValues()]]).toEqual([values, values]);
   for (const key of keys) expect([map.has(key), map.get(key)]).toEqual([model.has(key), model.get(key)]);
 }
 
@@ -27,7 +27,7 @@ test('behaves as a sorted map with zero, one or more keys, and its clones are in
         if (what === 'delete') expect(map.delete(key)).toBe(model.delete(key));
         if (what === 'range') {
           const under = sorted(model).flatMap(([name, value]) => (name.startsWith(key) ? [value] : []));
-          expect([map.under(key).values(), map.firstOfPrefix(key, 1)]).toEqual([under, under.slice(0, 1)]);
+          expect([map.prefixView(key).values(), map.firstOfPrefix(key, 1)]).toEqual([under, under.slice(0, 1)]);
         }
         expectEqual(map, model);
         expectEqual(...before);

@@ -77,16 +77,16 @@ describe('a lookup finds', () => {
   test('the template with the longest prefix', () => {
     const name = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 4 });
     fc.assert(
-      fc.property(fc.uniqueArray(name, { minLength: 1 }), name, (prefixes, asked) => {
+      fc.property(fc.uniqueArray(name, { minLength: 1 }), name, (prefixes, requested) => {
         store = new StateStore();
         for (const [i, Name] of prefixes.entries()) {
           set(template({ ID: idOf(i), Name, Service: { Service: `of-${Name}` } }));
         }
         const longest = prefixes
-          .filter((prefix) => asked.startsWith(prefix))
+          .filter((prefix) => requested.startsWith(prefix))
           .toSorted((a, b) => b.length - a.length)
           .at(0);
-        expect(resolved(asked)).toBe(longest === undefined ? undefined : `of-${longest}`);
+        expect(resolved(requested)).toBe(longest === undefined ? undefined : `of-${longest}`);
       }),
     );
   });

@@ -7,7 +7,7 @@ import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 
 const ec = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 });
-const stranger = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+const untrusted = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 const pemOf = (key: KeyObject): string => key.export({ type: 'spki', format: 'pem' }).toString();
 const part = (value: unknown): string => Buffer.from(JSON.stringify(value)).toString('base64url');
 const nowMs = 1_700_000_000_000;
@@ -23,7 +23,7 @@ const rs256 = (claims: object, header: object = {}): string =>
   token(claims, 'RS256', (data) => sign('sha256', data, rsa.privateKey), header);
 
 const noHttp: HttpClient = ({ url }) => Promise.reject(new Error(`nothing is to be fetched from ${url}`));
-const alone = { clock: new VirtualClock(), http: noHttp };
+const offlineDeps = { clock: new VirtualClock(), http: noHttp };
 
 const config = {
   JWTValidationPubKeys: [pemOf(rsa.publicKey), pemOf(ec.publicKey)],
@@ -32,7 +32,7 @@ const config = {
   ClaimMappings: { app: 'app', '/deep/er': 'deep' },
   ListClaimMappings: { groups: 'groups' },
 };
-const good = {
+const validClaims = {
   iss: 'me',
   aud: ['them', 'us'],
   iat: now - 10,
@@ -43,13 +43,13 @@ const good = {
 };
 
 describe('a login with a JWT', () => {
-  const validator = jwtValidator(config, alone);
+  const validator = jwtValidator(config, offlineDeps);
 
   test.each([
     ['ES256', es256],
     ['RS256', rs256],
   ] as const)('succeeds when the token is signed with %s by a trusted key', async (_, make) => {
-    expect(await validator.validate(make({ ...good, deep: { er: 7 } }), nowMs)).toEqual({
+    expect(await validator.validate(make({ ...validClaims, deep: { er: 7 } }), nowMs)).toEqual({
       selectable: { value: { app: 'web', deep: '7' }, list: { groups: ['ops'] } },
       variables: { 'value.app': 'web', 'value.deep': '7' },
     });
@@ -57,7 +57,7 @@ describe('a login with a JWT', () => {
 
   test('gives selectors only the claims that are present, and bind names every mapped claim', async () => {
     expect(validator.variables).toEqual(['value.app', 'value.deep']);
-    const { app: _, groups: __, ...rest } = good;
+    const { app: _, groups: __, ...rest } = validClaims;
     for (const claims of [rest, { ...rest, app: null, groups: null }]) {
       const identity = await validator.validate(es256(claims), nowMs);
       expect(identity.variables).toEqual({ 'value.app': '', 'value.deep': '' });
@@ -87,39 +87,39 @@ describe('a login with a JWT', () => {
       "error parsing token: invalid character 'x' looking for beginning of value",
     ],
     ['empty parts', '..', unknown],
-    ['an algorithm that is not a string', `${part({ alg: { toString: 1 } })}.${part(good)}.AAAA`, unknown],
-    ['an unsigned token', `${part({ alg: 'none' })}.${part(good)}.`, unknown],
+    ['an algorithm that is not a string', `${part({ alg: { toString: 1 } })}.${part(validClaims)}.AAAA`, unknown],
+    ['an unsigned token', `${part({ alg: 'none' })}.${part(validClaims)}.`, unknown],
     [
       'the public key used as a shared secret',
-      token(good, 'HS256', (data) => createHmac('sha256', pemOf(rsa.publicKey)).update(data).digest()),
+      token(validClaims, 'HS256', (data) => createHmac('sha256', pemOf(rsa.publicKey)).update(data).digest()),
       unknown,
     ],
-    ['a signature by an untrusted key', es256(good, {}, stranger.privateKey), unknown],
-    ['modified claims', es256(good).replace(/\.[^.]+\./, `.${part({ ...good, app: 'root' })}.`), unknown],
-    ['time claims that are not numbers', es256({ ...good, exp: 'x' }), unknown],
-    ['an unknown critical header', es256(good, { crit: ['x'], x: 1 }), unknown],
-    ['another issuer', es256({ ...good, iss: 'you' }), `${invalid}invalid issuer claim (iss)`],
+    ['a signature by an untrusted key', es256(validClaims, {}, untrusted.privateKey), unknown],
+    ['modified claims', es256(validClaims).replace(/\.[^.]+\./, `.${part({ ...validClaims, app: 'root' })}.`), unknown],
+    ['time claims that are not numbers', es256({ ...validClaims, exp: 'x' }), unknown],
+    ['an unknown critical header', es256(validClaims, { crit: ['x'], x: 1 }), unknown],
+    ['another issuer', es256({ ...validClaims, iss: 'you' }), `${invalid}invalid issuer claim (iss)`],
     [
       'another audience',
-      es256({ ...good, aud: 'them' }),
+      es256({ ...validClaims, aud: 'them' }),
       'error validating claims: aud claim does not match any bound audience',
     ],
-    ['an expired token', es256({ ...good, exp: now - 61 }), `${invalid}token is expired (exp)`],
-    ['a token that is not valid yet', es256({ ...good, nbf: now + 61 }), `${invalid}token not valid yet (nbf)`],
+    ['an expired token', es256({ ...validClaims, exp: now - 61 }), `${invalid}token is expired (exp)`],
+    ['a token that is not valid yet', es256({ ...validClaims, nbf: now + 61 }), `${invalid}token not valid yet (nbf)`],
     ['a token without time claims', es256({ iss: 'me', aud: 'us' }), 'no issue time, notbefore, or expiration time'],
     [
       'a claim that is not a scalar',
-      es256({ ...good, app: { a: 1 } }),
+      es256({ ...validClaims, app: { a: 1 } }),
       "error converting claim 'app' to string from unknown type map[string]interface {}",
     ],
     [
       'a list claim that contains an object',
-      es256({ ...good, groups: [{}] }),
+      es256({ ...validClaims, groups: [{}] }),
       'value map[] in "groups" list claim could not be parsed as string',
     ],
     [
       'a nested list claim',
-      es256({ ...good, groups: [[{ toString: 1 }]] }),
+      es256({ ...validClaims, groups: [[{ toString: 1 }]] }),
       'value [{"toString":1}] in "groups" list claim could not be parsed as string',
     ],
   ])('is rejected for %s', async (_, bearer, text) => {
@@ -127,15 +127,15 @@ describe('a login with a JWT', () => {
   });
 
   test('a token without exp expires after the leeway', async () => {
-    const { exp: _, ...endless } = good;
-    expect(await validator.validate(es256(endless), nowMs)).toBeDefined();
-    await expect(validator.validate(es256(endless), nowMs + 220_000)).rejects.toThrow(/expired/);
+    const { exp: _, ...withoutExpiry } = validClaims;
+    expect(await validator.validate(es256(withoutExpiry), nowMs)).toBeDefined();
+    await expect(validator.validate(es256(withoutExpiry), nowMs + 220_000)).rejects.toThrow(/expired/);
   });
 
   test('only the configured algorithms are accepted', async () => {
-    const only = jwtValidator({ ...config, JWTSupportedAlgs: ['RS256'] }, alone);
-    await expect(only.validate(es256(good), nowMs)).rejects.toThrow(unknown);
-    expect(await only.validate(rs256(good), nowMs)).toBeDefined();
+    const only = jwtValidator({ ...config, JWTSupportedAlgs: ['RS256'] }, offlineDeps);
+    await expect(only.validate(es256(validClaims), nowMs)).rejects.toThrow(unknown);
+    expect(await only.validate(rs256(validClaims), nowMs)).toBeDefined();
   });
 
   const exactlyOne = `exactly one of 'JWTValidationPubKeys', 'JWKSURL', or 'OIDCDiscoveryURL' must be set for type "jwt"`;
@@ -175,24 +175,24 @@ describe('a login with a JWT', () => {
       `${decoding}cannot parse 'ClockSkewLeeway' as int: strconv.ParseInt: parsing "abc": invalid syntax`,
     ],
   ])('invalid configuration %# is rejected', (bad, text) => {
-    expect(() => jwtValidator(bad, alone)).toThrow(`Invalid Auth Method: ${text}`);
+    expect(() => jwtValidator(bad, offlineDeps)).toThrow(`Invalid Auth Method: ${text}`);
   });
 
   test('setting names are case-insensitive, and a string is accepted as a list', async () => {
     const { JWTValidationPubKeys, BoundAudiences: _, ...rest } = config;
-    const free = { ...rest, jwtvalidationpubkeys: JWTValidationPubKeys, BoundAudiences: 'us' };
-    expect(await jwtValidator(free, alone).validate(es256(good), nowMs)).toBeDefined();
+    const lenient = { ...rest, jwtvalidationpubkeys: JWTValidationPubKeys, BoundAudiences: 'us' };
+    expect(await jwtValidator(lenient, offlineDeps).validate(es256(validClaims), nowMs)).toBeDefined();
   });
 });
 
 /** A fake identity provider that records its requests. */
 class Issuer {
-  readonly asked: string[] = [];
+  readonly requests: string[] = [];
   readonly authorities: (string | undefined)[] = [];
   readonly pages = new Map<string, string>();
   readonly clock = new VirtualClock();
   readonly http: HttpClient = ({ url, ca }) => {
-    this.asked.push(url);
+    this.requests.push(url);
     this.authorities.push(ca);
     const body = this.pages.get(url);
     return Promise.resolve(
@@ -211,7 +211,7 @@ class Issuer {
 describe('keys from a JWKS URL', () => {
   const url = 'https://issuer.example/keys';
   const claims = { ClaimMappings: { app: 'app' }, BoundAudiences: ['us'] };
-  const set = () => {
+  const setUp = () => {
     const issuer = new Issuer();
     issuer.keysAt(url, ['e', ec.publicKey], ['r', rsa.publicKey]);
     return { issuer, validator: jwtValidator({ JWKSURL: url, ...claims }, issuer) };
@@ -219,72 +219,74 @@ describe('keys from a JWKS URL', () => {
   const unverified = 'error verifying token: failed to verify id token signature';
 
   test('are fetched on the first login and cached', async () => {
-    const { issuer, validator } = set();
-    expect(await validator.validate(es256(good), nowMs)).toMatchObject({ variables: { 'value.app': 'web' } });
-    expect(await validator.validate(rs256(good, { kid: 'r' }), nowMs)).toBeDefined();
-    expect(issuer.asked).toEqual([url]);
+    const { issuer, validator } = setUp();
+    expect(await validator.validate(es256(validClaims), nowMs)).toMatchObject({ variables: { 'value.app': 'web' } });
+    expect(await validator.validate(rs256(validClaims, { kid: 'r' }), nowMs)).toBeDefined();
+    expect(issuer.requests).toEqual([url]);
   });
 
   test('are selected by key ID if the token has one', async () => {
-    const { validator } = set();
-    expect(await validator.validate(es256(good, { kid: 'e' }), nowMs)).toBeDefined();
-    await expect(validator.validate(es256(good, { kid: 'r' }), nowMs)).rejects.toThrow(unverified);
+    const { validator } = setUp();
+    expect(await validator.validate(es256(validClaims, { kid: 'e' }), nowMs)).toBeDefined();
+    await expect(validator.validate(es256(validClaims, { kid: 'r' }), nowMs)).rejects.toThrow(unverified);
   });
 
   test('cause a specific error if they are too weak', async () => {
     const weak = generateKeyPairSync('rsa', { modulusLength: 1024 });
-    const { issuer, validator } = set();
+    const { issuer, validator } = setUp();
     issuer.keysAt(url, ['w', weak.publicKey]);
-    const signed = token(good, 'RS256', (data) => sign('sha256', data, weak.privateKey));
+    const signed = token(validClaims, 'RS256', (data) => sign('sha256', data, weak.privateKey));
     await expect(validator.validate(signed, nowMs)).rejects.toThrow(
       'cannot check the signature: RS256 requires key modulusLength to be 2048 bits or larger',
     );
   });
 
   test('are fetched again after a rotation, but not for every invalid token', async () => {
-    const { issuer, validator } = set();
-    await validator.validate(es256(good), nowMs);
-    issuer.keysAt(url, ['s', stranger.publicKey]);
-    const renewed = es256(good, { kid: 's' }, stranger.privateKey);
+    const { issuer, validator } = setUp();
+    await validator.validate(es256(validClaims), nowMs);
+    issuer.keysAt(url, ['s', untrusted.publicKey]);
+    const renewed = es256(validClaims, { kid: 's' }, untrusted.privateKey);
     await expect(validator.validate(renewed, nowMs)).rejects.toThrow(unverified);
-    expect(issuer.asked).toHaveLength(1);
+    expect(issuer.requests).toHaveLength(1);
     await issuer.clock.advance(5_000);
     expect(await validator.validate(renewed, nowMs)).toBeDefined();
     for (let tries = 0; tries < 10; tries++) {
-      await expect(validator.validate(es256(good), nowMs)).rejects.toThrow(unverified);
+      await expect(validator.validate(es256(validClaims), nowMs)).rejects.toThrow(unverified);
     }
-    expect(issuer.asked).toHaveLength(2);
+    expect(issuer.requests).toHaveLength(2);
   });
 
   test('are fetched once for concurrent logins, and again when the cache expires', async () => {
-    const { issuer, validator } = set();
-    await Promise.all([es256(good), rs256(good), es256(good)].map((bearer) => validator.validate(bearer, nowMs)));
-    expect(issuer.asked).toHaveLength(1);
+    const { issuer, validator } = setUp();
+    await Promise.all(
+      [es256(validClaims), rs256(validClaims), es256(validClaims)].map((bearer) => validator.validate(bearer, nowMs)),
+    );
+    expect(issuer.requests).toHaveLength(1);
     await issuer.clock.advance(3_600_000);
-    await validator.validate(es256(good), nowMs);
-    expect(issuer.asked).toHaveLength(2);
+    await validator.validate(es256(validClaims), nowMs);
+    expect(issuer.requests).toHaveLength(2);
   });
 
   test('are fetched when the auth method is written, and errors are reported', async () => {
-    const { issuer, validator } = set();
+    const { issuer, validator } = setUp();
     await validator.check();
-    expect(issuer.asked).toEqual([url]);
+    expect(issuer.requests).toEqual([url]);
     const failing = (pages: [string, string][], http = issuer.http) => {
       issuer.pages.clear();
       for (const [page, body] of pages) issuer.pages.set(page, body);
       return jwtValidator({ JWKSURL: url }, { clock: issuer.clock, http }).check();
     };
-    const before = 'Invalid Auth Method: error checking JWKSURL: fetching keys oidc: ';
-    await expect(failing([])).rejects.toThrow(`${before}get keys failed: 404 Not Found nope`);
+    const errorPrefix = 'Invalid Auth Method: error checking JWKSURL: fetching keys oidc: ';
+    await expect(failing([])).rejects.toThrow(`${errorPrefix}get keys failed: 404 Not Found nope`);
     await expect(failing([[url, 'xx']])).rejects.toThrow(
-      `${before}failed to decode keys: invalid character 'x' looking for beginning of value`,
+      `${errorPrefix}failed to decode keys: invalid character 'x' looking for beginning of value`,
     );
     const refused: HttpClient = () => Promise.reject(new Error('dial tcp 192.0.2.1:443: connect: connection refused'));
     await expect(failing([], refused)).rejects.toThrow(
-      `${before}get keys failed Get "${url}": dial tcp 192.0.2.1:443: connect: connection refused`,
+      `${errorPrefix}get keys failed Get "${url}": dial tcp 192.0.2.1:443: connect: connection refused`,
     );
     await expect(jwtValidator({ JWKSURL: 'x' }, issuer).check()).rejects.toThrow(
-      `${before}get keys failed Get "x": unsupported protocol scheme ""`,
+      `${errorPrefix}get keys failed Get "x": unsupported protocol scheme ""`,
     );
   });
 
@@ -293,9 +295,9 @@ describe('keys from a JWKS URL', () => {
     const silent: HttpClient = ({ signal }) =>
       new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
     const checked = jwtValidator({ JWKSURL: url }, { clock: issuer.clock, http: silent }).check();
-    const told = expect(checked).rejects.toThrow(`Get "${url}": context deadline exceeded`);
+    const assertion = expect(checked).rejects.toThrow(`Get "${url}": context deadline exceeded`);
     await issuer.clock.advance(10_000);
-    await told;
+    await assertion;
   });
 });
 
@@ -303,7 +305,7 @@ describe('an OpenID provider', () => {
   const provider = 'https://issuer.example/realm';
   const page = `${provider}/.well-known/openid-configuration`;
   const keys = 'https://keys.example/';
-  const set = (settings: object = {}) => {
+  const setUp = (settings: object = {}) => {
     const issuer = new Issuer();
     issuer.pages.set(page, JSON.stringify({ issuer: provider, jwks_uri: keys }));
     issuer.keysAt(keys, ['r', rsa.publicKey], ['e', ec.publicKey]);
@@ -313,63 +315,67 @@ describe('an OpenID provider', () => {
     );
     return { issuer, validator };
   };
-  const mine = { ...good, iss: provider };
-  const before = 'error validating signature: ';
+  const providerClaims = { ...validClaims, iss: provider };
+  const errorPrefix = 'error validating signature: ';
 
   test('supplies its key URL through discovery', async () => {
-    const { issuer, validator } = set();
-    expect(await validator.validate(rs256(mine), nowMs)).toMatchObject({ variables: { 'value.app': 'web' } });
-    expect(issuer.asked).toEqual([page, keys]);
+    const { issuer, validator } = setUp();
+    expect(await validator.validate(rs256(providerClaims), nowMs)).toMatchObject({ variables: { 'value.app': 'web' } });
+    expect(issuer.requests).toEqual([page, keys]);
   });
 
   test.each([
     [
       'another issuer',
-      rs256(good),
-      `${before}oidc: id token issued by a different provider, expected "${provider}" got "me"`,
+      rs256(validClaims),
+      `${errorPrefix}oidc: id token issued by a different provider, expected "${provider}" got "me"`,
     ],
     [
       'an unsupported algorithm',
-      es256(mine),
-      `${before}oidc: id token signed with unsupported algorithm, expected ["RS256"] got "ES256"`,
+      es256(providerClaims),
+      `${errorPrefix}oidc: id token signed with unsupported algorithm, expected ["RS256"] got "ES256"`,
     ],
     [
       'a past expiry, with no leeway',
-      rs256({ ...mine, exp: now - 1 }),
-      `${before}oidc: token is expired (Token Expiry: 2023-11-14 22:13:19 +0000 UTC)`,
+      rs256({ ...providerClaims, exp: now - 1 }),
+      `${errorPrefix}oidc: token is expired (Token Expiry: 2023-11-14 22:13:19 +0000 UTC)`,
     ],
     [
       'no expiry',
-      rs256({ ...mine, exp: undefined }),
-      `${before}oidc: token is expired (Token Expiry: 0001-01-01 00:00:00 +0000 UTC)`,
+      rs256({ ...providerClaims, exp: undefined }),
+      `${errorPrefix}oidc: token is expired (Token Expiry: 0001-01-01 00:00:00 +0000 UTC)`,
     ],
-    ['a future nbf time', rs256({ ...mine, nbf: now + 61 }), 'before the nbf (not before) time: 2023-11-14 22:14:21'],
+    [
+      'a future nbf time',
+      rs256({ ...providerClaims, nbf: now + 61 }),
+      'before the nbf (not before) time: 2023-11-14 22:14:21',
+    ],
     [
       'the ID of another key',
-      rs256(mine, { kid: 'e' }),
-      `${before}failed to verify signature: failed to verify id token signature`,
+      rs256(providerClaims, { kid: 'e' }),
+      `${errorPrefix}failed to verify signature: failed to verify id token signature`,
     ],
     [
       'an invalid format',
       'x',
-      `${before}oidc: malformed jwt: square/go-jose: compact JWS format must have three parts`,
+      `${errorPrefix}oidc: malformed jwt: square/go-jose: compact JWS format must have three parts`,
     ],
-    ['another audience', rs256({ ...mine, aud: 'x' }), 'aud claim does not match any bound audience'],
+    ['another audience', rs256({ ...providerClaims, aud: 'x' }), 'aud claim does not match any bound audience'],
   ])('has its token rejected if the token has %s', async (_, bearer, text) => {
-    await expect(set().validator.validate(bearer, nowMs)).rejects.toThrow(text);
+    await expect(setUp().validator.validate(bearer, nowMs)).rejects.toThrow(text);
   });
 
   test('may set an audience even if no audiences are bound', async () => {
-    expect(await set({ BoundAudiences: [] }).validator.validate(rs256(mine), nowMs)).toBeDefined();
+    expect(await setUp({ BoundAudiences: [] }).validator.validate(rs256(providerClaims), nowMs)).toBeDefined();
   });
 
   test('may use the configured algorithms', async () => {
-    const { validator } = set({ JWTSupportedAlgs: ['ES256'] });
-    expect(await validator.validate(es256(mine), nowMs)).toBeDefined();
+    const { validator } = setUp({ JWTSupportedAlgs: ['ES256'] });
+    expect(await validator.validate(es256(providerClaims), nowMs)).toBeDefined();
   });
 
   test('must report the configured issuer when the auth method is written', async () => {
-    const { issuer, validator } = set();
+    const { issuer, validator } = setUp();
     await validator.check();
     issuer.pages.set(page, JSON.stringify({ issuer: 'https://else', jwks_uri: keys }));
     await expect(validator.check()).rejects.toThrow(

@@ -7,14 +7,14 @@ import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 const ca = (await TestAuthority.create()).cert;
 const Host = 'https://10.0.0.1:6443/';
 const jwt = 'e30.e30.e30';
-const own = 'e30.e30.AAAA';
-const good = { Host, CACert: ca, ServiceAccountJWT: own };
+const reviewerJwt = 'e30.e30.AAAA';
+const validConfig = { Host, CACert: ca, ServiceAccountJWT: reviewerJwt };
 const nowMs = 1_700_000_000_000;
 const review = 'POST https://10.0.0.1:6443/apis/authentication.k8s.io/v1/tokenreviews';
 const account = 'GET https://10.0.0.1:6443/api/v1/namespaces/shop/serviceaccounts/web';
 
-type Answer = readonly [status: number, body: object];
-const known: Record<string, Answer> = {
+type ApiResponse = readonly [status: number, body: object];
+const defaultResponses: Record<string, ApiResponse> = {
   [review]: [
     201,
     { status: { authenticated: true, user: { username: 'system:serviceaccount:shop:web', uid: 'u-1' } } },
@@ -22,20 +22,20 @@ const known: Record<string, Answer> = {
   [account]: [200, { metadata: { name: 'web' } }],
 };
 
-function cluster(answers: Record<string, Answer> = {}) {
-  const asked: Parameters<HttpClient>[0][] = [];
+function cluster(responses: Record<string, ApiResponse> = {}) {
+  const requests: Parameters<HttpClient>[0][] = [];
   const http: HttpClient = (request) => {
-    asked.push(request);
-    const [status, body] = { ...known, ...answers }[`${request.method} ${request.url}`] ?? [404, {}];
+    requests.push(request);
+    const [status, body] = { ...defaultResponses, ...responses }[`${request.method} ${request.url}`] ?? [404, {}];
     return Promise.resolve({ status, statusText: 'Text', headers: {}, body: JSON.stringify(body) });
   };
-  return { asked, parts: { clock: new VirtualClock(), http } };
+  return { asked: requests, deps: { clock: new VirtualClock(), http } };
 }
 
 describe('a login with a service account token', () => {
   test('succeeds if the token review passes, and returns the account', async () => {
-    const { asked, parts } = cluster();
-    const validator = kubernetesValidator(good, parts);
+    const { asked: requests, deps } = cluster();
+    const validator = kubernetesValidator(validConfig, deps);
     await validator.check();
     const serviceaccount = { namespace: 'shop', name: 'web', uid: 'u-1' };
     expect(await validator.validate(jwt, nowMs)).toEqual({
@@ -47,11 +47,11 @@ describe('a login with a service account token', () => {
       },
     });
     expect(Object.keys(serviceaccount).map((name) => `serviceaccount.${name}`)).toEqual(validator.variables);
-    expect(asked.map(({ headers, ca: authority }) => [headers['Authorization'], authority])).toEqual([
-      [`Bearer ${own}`, ca],
-      [`Bearer ${own}`, ca],
+    expect(requests.map(({ headers, ca: authority }) => [headers['Authorization'], authority])).toEqual([
+      [`Bearer ${reviewerJwt}`, ca],
+      [`Bearer ${reviewerJwt}`, ca],
     ]);
-    expect(JSON.parse(asked[0]!.body!)).toEqual({
+    expect(JSON.parse(requests[0]!.body!)).toEqual({
       kind: 'TokenReview',
       apiVersion: 'authentication.k8s.io/v1',
       spec: { token: jwt },
@@ -60,13 +60,13 @@ describe('a login with a service account token', () => {
 
   test('uses the service name from the account’s annotation', async () => {
     const annotations = { 'consul.hashicorp.com/service-name': 'shop-front' };
-    const { parts } = cluster({ [account]: [200, { metadata: { annotations } }] });
-    expect(await kubernetesValidator(good, parts).validate(jwt, nowMs)).toMatchObject({
+    const { deps } = cluster({ [account]: [200, { metadata: { annotations } }] });
+    expect(await kubernetesValidator(validConfig, deps).validate(jwt, nowMs)).toMatchObject({
       selectable: { serviceaccount: { name: 'shop-front' } },
     });
   });
 
-  test.each<[string, Record<string, Answer>, string]>([
+  test.each<[string, Record<string, ApiResponse>, string]>([
     ['an invalid token', { [review]: [201, { status: {} }] }, 'lookup failed: service account jwt not valid'],
     ['an error', { [review]: [201, { status: { error: 'boom' } }] }, 'lookup failed: boom'],
     [
@@ -81,30 +81,30 @@ describe('a login with a service account token', () => {
       { [account]: [404, { message: 'serviceaccounts "web" not found' }] },
       'annotation lookup failed: serviceaccounts "web" not found',
     ],
-  ])('is rejected when the API reports %s', async (_, answers, text) => {
-    await expect(kubernetesValidator(good, cluster(answers).parts).validate(jwt, nowMs)).rejects.toThrow(text);
+  ])('is rejected when the API reports %s', async (_, responses, text) => {
+    await expect(kubernetesValidator(validConfig, cluster(responses).deps).validate(jwt, nowMs)).rejects.toThrow(text);
   });
 
   test('is rejected without an API request if the token is malformed', async () => {
-    const { asked, parts } = cluster();
-    await expect(kubernetesValidator(good, parts).validate('x', nowMs)).rejects.toThrow(
+    const { asked: requests, deps } = cluster();
+    await expect(kubernetesValidator(validConfig, deps).validate('x', nowMs)).rejects.toThrow(
       'failed to parse and validate JWT: square/go-jose: compact JWS format must have three parts',
     );
-    expect(asked).toEqual([]);
+    expect(requests).toEqual([]);
   });
 
   test('is rejected if the API is unreachable or times out', async () => {
-    const { clock } = cluster().parts;
+    const { clock } = cluster().deps;
     const refused: HttpClient = () => Promise.reject(new Error('dial tcp 10.0.0.1:6443: connect: connection refused'));
-    await expect(kubernetesValidator(good, { clock, http: refused }).validate(jwt, nowMs)).rejects.toThrow(
+    await expect(kubernetesValidator(validConfig, { clock, http: refused }).validate(jwt, nowMs)).rejects.toThrow(
       'Post "https://10.0.0.1:6443/apis/authentication.k8s.io/v1/tokenreviews": dial tcp 10.0.0.1:6443: connect:',
     );
     const silent: HttpClient = ({ signal }) =>
       new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
-    const login = kubernetesValidator(good, { clock, http: silent }).validate(jwt, nowMs);
-    const told = expect(login).rejects.toThrow('context deadline exceeded');
+    const login = kubernetesValidator(validConfig, { clock, http: silent }).validate(jwt, nowMs);
+    const assertion = expect(login).rejects.toThrow('context deadline exceeded');
     await clock.advance(10_000);
-    await told;
+    await assertion;
   });
 });
 
@@ -118,10 +118,10 @@ test.each([
   [{ Host: 'x', CACert: ca }, 'Config.Host must be a URL'],
   [{ Host, CACert: ca }, 'Config.ServiceAccountJWT is required'],
   [
-    { ...good, ServiceAccountJWT: 'a.b.c' },
+    { ...validConfig, ServiceAccountJWT: 'a.b.c' },
     'Config.ServiceAccountJWT is not a valid JWT: illegal base64 data at input byte 0',
   ],
-  [{ ...good, Bogus: 1 }, "error decoding config: 1 error(s) decoding:\n\n* '' has invalid keys: Bogus"],
+  [{ ...validConfig, Bogus: 1 }, "error decoding config: 1 error(s) decoding:\n\n* '' has invalid keys: Bogus"],
 ])('the configuration %j is rejected', (config, text) => {
-  expect(() => kubernetesValidator(config, cluster().parts)).toThrow(`Invalid Auth Method: ${text}`);
+  expect(() => kubernetesValidator(config, cluster().deps)).toThrow(`Invalid Auth Method: ${text}`);
 });

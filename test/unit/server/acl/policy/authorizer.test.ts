@@ -4,13 +4,13 @@ import { aclSyntax } from '../../../../../src/model/index.ts';
 import { Authorizer, type DefaultPolicy, type NameRight } from '../../../../../src/server/acl/policy/authorizer.ts';
 import { type Access, type NameRule, parseRules } from '../../../../../src/server/acl/policy/rules.ts';
 
-const of = (defaultPolicy: DefaultPolicy, ...texts: readonly string[]): Authorizer =>
+const authorizerFor = (defaultPolicy: DefaultPolicy, ...texts: readonly string[]): Authorizer =>
   new Authorizer(
     texts.map((text) => parseRules(text)),
     defaultPolicy,
   );
 
-function keep<T>(authorizer: Authorizer, rows: readonly T[], visible: (row: T) => boolean): readonly T[] {
+function filterSync<T>(authorizer: Authorizer, rows: readonly T[], visible: (row: T) => boolean): readonly T[] {
   const work = authorizer.keeping(rows, visible);
   for (;;) {
     const step = work.next();
@@ -49,7 +49,7 @@ describe('an authorizer', () => {
     ['node:read', 'n', false],
   ];
   test.each(cases)('%s on %s: %s', (right, name, expected) => {
-    expect(of('deny', rules).may(right, name)).toBe(expected);
+    expect(authorizerFor('deny', rules).may(right, name)).toBe(expected);
   });
 
   test.each([
@@ -58,7 +58,7 @@ describe('an authorizer', () => {
   ] as const)(
     'the default policy %s applies if no rule matches, but never grants acl permissions',
     (defaultPolicy, expected) => {
-      const authorizer = of(defaultPolicy);
+      const authorizer = authorizerFor(defaultPolicy);
       expect(authorizer.may('node:write', 'n')).toBe(expected);
       expect(authorizer.maySingle('operator:write')).toBe(expected);
       expect(authorizer.maySingle('keyring:read')).toBe(expected);
@@ -69,9 +69,9 @@ describe('an authorizer', () => {
   );
 
   test('for unnamed resources, write includes read and deny overrides the default policy', () => {
-    expect(of('deny', 'acl = "write"').maySingle('acl:read')).toBe(true);
-    expect(of('deny', 'acl = "read"').maySingle('acl:write')).toBe(false);
-    expect(of('allow', 'operator = "deny"').maySingle('operator:read')).toBe(false);
+    expect(authorizerFor('deny', 'acl = "write"').maySingle('acl:read')).toBe(true);
+    expect(authorizerFor('deny', 'acl = "read"').maySingle('acl:write')).toBe(false);
+    expect(authorizerFor('allow', 'operator = "deny"').maySingle('operator:read')).toBe(false);
   });
 
   test.each([
@@ -81,7 +81,7 @@ describe('an authorizer', () => {
   ] as const)('if two policies conflict, %s takes precedence over %s in either order', (strong, weak) => {
     const one = `key "a" { policy = "${strong}" }`;
     const other = `key "a" { policy = "${weak}" }`;
-    for (const authorizer of [of('deny', one, other), of('deny', other, one)]) {
+    for (const authorizer of [authorizerFor('deny', one, other), authorizerFor('deny', other, one)]) {
       expect(authorizer.may('key:read', 'a')).toBe(strong !== 'deny');
       expect(authorizer.may('key:list', 'a')).toBe(strong !== 'deny');
       expect(authorizer.may('key:write', 'a')).toBe(strong === 'write');
@@ -89,7 +89,7 @@ describe('an authorizer', () => {
   });
 
   test('intention access from one policy is independent of service access from another', () => {
-    const authorizer = of(
+    const authorizer = authorizerFor(
       'deny',
       'service "a" { policy = "deny" }',
       'service "a" { policy = "read" intentions = "write" }',
@@ -99,12 +99,14 @@ describe('an authorizer', () => {
   });
 
   test('wildcard intentions are readable with access to any service and writable only with access to all', () => {
-    expect(of('deny', 'service "a" { policy = "read" }').may('intention:read', '*')).toBe(true);
-    expect(of('deny', 'service "a" { policy = "read" intentions = "write" }').may('intention:write', '*')).toBe(false);
+    expect(authorizerFor('deny', 'service "a" { policy = "read" }').may('intention:read', '*')).toBe(true);
+    expect(
+      authorizerFor('deny', 'service "a" { policy = "read" intentions = "write" }').may('intention:write', '*'),
+    ).toBe(false);
     const all = 'service_prefix "" { policy = "read" intentions = "write" }';
-    expect(of('deny', all).may('intention:write', '*')).toBe(true);
-    expect(of('deny', all, 'service "a" { policy = "read" }').may('intention:write', '*')).toBe(false);
-    expect(of('allow', 'service_prefix "" { policy = "deny" }').may('intention:read', '*')).toBe(false);
+    expect(authorizerFor('deny', all).may('intention:write', '*')).toBe(true);
+    expect(authorizerFor('deny', all, 'service "a" { policy = "read" }').may('intention:write', '*')).toBe(false);
+    expect(authorizerFor('allow', 'service_prefix "" { policy = "deny" }').may('intention:read', '*')).toBe(false);
   });
 
   test.each([
@@ -116,17 +118,17 @@ describe('an authorizer', () => {
     ['key_prefix "a/" { policy = "write" } key "a/x" { policy = "write" }', 'a/', true],
     ['key "a/" { policy = "write" }', 'a/', false],
   ])('with the rules %s, a recursive delete of %s is allowed: %s', (text, prefix, expected) => {
-    expect(of('deny', text).mayWriteKeysUnder(prefix)).toBe(expected);
+    expect(authorizerFor('deny', text).mayWriteKeysUnder(prefix)).toBe(expected);
   });
 
   test('caches a filtered list, and returns the input array if every row is visible', () => {
-    const authorizer = of('deny', 'node "a" { policy = "read" }');
+    const authorizer = authorizerFor('deny', 'node "a" { policy = "read" }');
     const rows = ['a', 'b'];
     const visible = (name: string): boolean => authorizer.may('node:read', name);
-    expect(keep(authorizer, rows, visible)).toEqual(['a']);
-    expect(keep(authorizer, rows, visible)).toBe(keep(authorizer, rows, visible));
+    expect(filterSync(authorizer, rows, visible)).toEqual(['a']);
+    expect(filterSync(authorizer, rows, visible)).toBe(filterSync(authorizer, rows, visible));
     const all = ['a'];
-    expect(keep(authorizer, all, visible)).toBe(all);
+    expect(filterSync(authorizer, all, visible)).toBe(all);
   });
 
   const access = fc.constantFrom<Access>('deny', 'read', 'list', 'write');
@@ -138,27 +140,27 @@ describe('an authorizer', () => {
     access,
   });
   /** A naive implementation that finds the rules that apply to a name. */
-  const deciding = (rules: readonly NameRule[], asked: string): readonly NameRule[] => {
-    const exact = rules.filter((one) => one.match === 'exact' && one.name === asked);
+  const applicableRules = (rules: readonly NameRule[], requestedName: string): readonly NameRule[] => {
+    const exact = rules.filter((one) => one.match === 'exact' && one.name === requestedName);
     if (exact.length > 0) return exact;
-    const prefixes = rules.filter((one) => one.match === 'prefix' && asked.startsWith(one.name));
+    const prefixes = rules.filter((one) => one.match === 'prefix' && requestedName.startsWith(one.name));
     const longest = Math.max(...prefixes.map((one) => one.name.length));
     return prefixes.filter((one) => one.name.length === longest);
   };
 
   test('grants exactly what a naive implementation grants', () => {
     fc.assert(
-      fc.property(fc.array(fc.array(rule, { maxLength: 6 }), { maxLength: 3 }), name, (policies, asked) => {
+      fc.property(fc.array(fc.array(rule, { maxLength: 6 }), { maxLength: 3 }), name, (policies, requestedName) => {
         const authorizer = new Authorizer(
           policies.map((names) => ({ names, singles: {} })),
           'deny',
         );
-        const found = deciding(policies.flat(), asked);
+        const found = applicableRules(policies.flat(), requestedName);
         const granted = (wanted: readonly Access[]): boolean =>
           found.every((one) => one.access !== 'deny') && found.some((one) => wanted.includes(one.access));
-        expect(authorizer.may('key:write', asked)).toBe(granted(['write']));
-        expect(authorizer.may('key:list', asked)).toBe(granted(['write', 'list']));
-        expect(authorizer.may('key:read', asked)).toBe(granted(['write', 'list', 'read']));
+        expect(authorizer.may('key:write', requestedName)).toBe(granted(['write']));
+        expect(authorizer.may('key:list', requestedName)).toBe(granted(['write', 'list']));
+        expect(authorizer.may('key:read', requestedName)).toBe(granted(['write', 'list', 'read']));
       }),
     );
   });
@@ -175,11 +177,11 @@ describe('an authorizer', () => {
 
   test('an added rule does not affect names that it does not match', () => {
     fc.assert(
-      fc.property(fc.array(rule, { maxLength: 6 }), rule, name, (names, added, asked) => {
+      fc.property(fc.array(rule, { maxLength: 6 }), rule, name, (names, added, requestedName) => {
         const before = new Authorizer([{ names, singles: {} }], 'deny');
         const after = new Authorizer([{ names: [...names, added], singles: {} }], 'deny');
-        fc.pre(!(added.match === 'exact' ? asked === added.name : asked.startsWith(added.name)));
-        expect(after.may('key:read', asked)).toBe(before.may('key:read', asked));
+        fc.pre(!(added.match === 'exact' ? requestedName === added.name : requestedName.startsWith(added.name)));
+        expect(after.may('key:read', requestedName)).toBe(before.may('key:read', requestedName));
       }),
     );
   });
