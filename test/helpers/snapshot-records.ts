@@ -1,6 +1,8 @@
 /** Decodes a server's snapshot into sorted text records, so that the states of two servers can be compared. */
 import { gunzipSync } from 'node:zlib';
-import { decodeMsgpack, MsgpackStream, type MsgpackValue, TarReader } from '../../src/codec/index.ts';
+import { MsgpackStream, type MsgpackValue, TarReader } from '../../src/codec/index.ts';
+import { MsgpackReader } from '../../src/codec/msgpack/reader.ts';
+import { readValue } from '../../src/codec/msgpack/value.ts';
 import { ports, type Member } from './agents/cluster.ts';
 
 /** Largest record of a snapshot (bytes). */
@@ -18,9 +20,9 @@ export function recordsOfArchive(archive: Uint8Array): readonly string[] {
   reader.end();
   const stream = new MsgpackStream(recordBytesMax);
   stream.push(Buffer.concat(files.get('state.bin') ?? []));
-  const records = [`header ${canonicalJson(decodeMsgpack(stream.next()!))}`];
+  const records = [`header ${canonicalJson(decodeRecord(stream.next()!))}`];
   for (let type = stream.next(); type !== undefined; type = stream.next()) {
-    records.push(`${type[0]} ${canonicalJson(decodeMsgpack(stream.next()!))}`);
+    records.push(`${type[0]} ${canonicalJson(decodeRecord(stream.next()!))}`);
   }
   return records.toSorted();
 }
@@ -48,4 +50,10 @@ function canonicalJson(value: MsgpackValue): string {
     if (typeof inner !== 'object' || inner === null || Array.isArray(inner)) return inner;
     return Object.fromEntries(Object.entries(inner).toSorted(([a], [b]) => (a < b ? -1 : 1)));
   });
+}
+
+/** The nesting limit applies to a record's free-form values, so the levels of the record around them must not count. */
+function decodeRecord(bytes: Uint8Array): MsgpackValue {
+  const recordLevelsMax = 16;
+  return readValue(new MsgpackReader(bytes), -recordLevelsMax);
 }
