@@ -45,7 +45,7 @@ export interface CacheStamp {
 
 export interface DnsResponseCacheDependencies {
   /** If this is omitted, caching is disabled. */
-  readonly validity?: Pick<CacheGeneration, 'ofCluster'>;
+  readonly cacheGeneration?: Pick<CacheGeneration, 'ofCluster'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -64,7 +64,7 @@ export class DnsResponseCache {
 
   constructor(dependencies: DnsResponseCacheDependencies, options: DnsOptions) {
     // The agent's cache has its own expiry, which the generation does not track.
-    this.#cacheGeneration = options.useCache ? undefined : dependencies.validity;
+    this.#cacheGeneration = options.useCache ? undefined : dependencies.cacheGeneration;
     this.#clock = dependencies.clock;
     this.#random = dependencies.random;
     this.#logger = dependencies.logger;

@@ -20,7 +20,7 @@ export interface DnsAddress {
 export interface DnsServerDependencies extends CatalogDependencies {
   readonly options: DnsOptions;
   /** Determines how long cached responses are valid. If it is omitted, caching is disabled. */
-  readonly validity?: Pick<CacheGeneration, 'ofCluster'>;
+  readonly cacheGeneration?: Pick<CacheGeneration, 'ofCluster'>;
   readonly clock: Clock;
   readonly random: Random;
   /** Named `agent.dns`. */

@@ -53,7 +53,7 @@ export async function collectDoctorReport(deps: ProbeDeps, settings: DoctorSetti
       decided: false,
       metadata: settings.metadata,
       thorough: true,
-      patient: true,
+      waitLonger: true,
       gossipPort: settings.advertise.ports.serfLan,
     }),
     readCgroup(deps.readFile),

@@ -37,7 +37,7 @@ export interface CollectOptions {
   /** Queries every source, even if it cannot affect the decision. `portolan doctor` uses this. */
   readonly thorough?: boolean;
   /** Uses a longer timeout for a busy engine. This is for callers that do not block startup. */
-  readonly patient?: boolean;
+  readonly waitLonger?: boolean;
   readonly gossipPort: number;
 }
 
@@ -49,18 +49,18 @@ export const probesTotalMs = 1500;
  */
 const dockerTimeoutMs = 800;
 /**
- * The engine timeout with `patient`, in ms. An engine that was starting fifty containers took several seconds to
+ * The engine timeout with `waitLonger`, in ms. An engine that was starting fifty containers took several seconds to
  * respond.
  */
-const patientTimeoutMs = 10_000;
+const longTimeoutMs = 10_000;
 
 /**
- * Collects the facts within `probesTotalMs`, unless `patient` is set. Never rejects: a failed source becomes an
+ * Collects the facts within `probesTotalMs`, unless `waitLonger` is set. Never rejects: a failed source becomes an
  * `absent` finding with the reason.
  */
 export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
-  const limitMs = options.patient === true ? patientTimeoutMs + probesTotalMs : probesTotalMs;
+  const limitMs = options.waitLonger === true ? longTimeoutMs + probesTotalMs : probesTotalMs;
   const timer = deps.clock.after(limitMs, () => total.abort(new Error(`no answer within ${limitMs} ms`)));
   try {
     return await collect(deps, options, total);
@@ -112,7 +112,7 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
 
   const ecsFile = readEcsFile(deps, variables, total.signal);
   const [docker, file, ecsTask] = await Promise.all([
-    probeDocker(deps, container, ecsFile, options.patient === true ? patientTimeoutMs : dockerTimeoutMs, total.signal),
+    probeDocker(deps, container, ecsFile, options.waitLonger === true ? longTimeoutMs : dockerTimeoutMs, total.signal),
     ecsFile,
     readEcsTask(deps, variables, total.signal),
   ]);

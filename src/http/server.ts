@@ -47,7 +47,7 @@ export function createHttpServer(deps: {
   readonly agent: AgentApi;
   readonly options: HttpOptions;
   /** Determines how long cached responses are valid. If omitted, nothing is cached. */
-  readonly validity?: HttpCacheGeneration;
+  readonly cacheGeneration?: HttpCacheGeneration;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -80,7 +80,11 @@ class FastifyHttpServer implements HttpServer {
       clock,
       logger,
     });
-    const fastPath = new CachingFastPath({ ...deps, validity: deps.validity ?? cachingDisabled, options: api.options });
+    const fastPath = new CachingFastPath({
+      ...deps,
+      cacheGeneration: deps.cacheGeneration ?? cachingDisabled,
+      options: api.options,
+    });
     const writer = new ResponseWriter({ ...deps, onDisconnect: connections.onDisconnect });
     const dispatch = new Dispatcher({
       options: api.options,

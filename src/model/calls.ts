@@ -8,7 +8,7 @@ import type { CheckServiceNode, HealthCheck, Node, NodeInfo, NodeService, RaftIn
 import type { ConfigEntry, ConfigEntryCalls } from './config-entry.ts';
 import type { ConnectCaCalls } from './connect-ca.ts';
 import type { CoordinateCalls } from './coordinate.ts';
-import type { DatacenterCalls } from './datacenters.ts';
+import type { DatacenterCalls } from './replication-status.ts';
 import type { DiscoveryChainCalls } from './discovery-chain.ts';
 import type { FederationStateCalls } from './federation-state.ts';
 import type { GatewayCalls } from './gateway.ts';

@@ -15,7 +15,7 @@ export * from './field-limits.ts';
 export * from './filter-fields.ts';
 export type * from './gateway.ts';
 export * from './summary.ts';
-export * from './datacenters.ts';
+export * from './replication-status.ts';
 export * from './intention.ts';
 export type * from './interface-address.ts';
 export * from './kv.ts';

@@ -11,7 +11,7 @@ import { loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { engineSkipReason } from '../engine/support/dockerd.ts';
-import { measureAclResponses, measureAgentResponses, measureCatalogResponses } from './answers.ts';
+import { measureAclResponses, measureAgentResponses, measureCatalogResponses } from './large-responses.ts';
 import { measureChurn } from './churn.ts';
 import { measureMemory } from './memory.ts';
 import { compareWithConsul } from './peer/main.ts';

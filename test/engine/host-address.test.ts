@@ -9,7 +9,7 @@ import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 import { importPrograms } from './support/program-image.ts';
-import { bundle } from './support/registered.ts';
+import { bundle } from './support/registrator-fixture.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;
 const run = promisify(execFile);

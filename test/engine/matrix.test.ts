@@ -3,12 +3,12 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type AgentTitle, type Placement, placements } from './matrix/agents.ts';
 import { type Row, rows, type ClientNetwork } from './matrix/rows.ts';
-import { MatrixEnvironment } from './matrix/world.ts';
-import type { Endpoint } from './support/asker.ts';
+import { MatrixEnvironment } from './matrix/environment.ts';
+import type { Endpoint } from './support/namespace-client.ts';
 import { buildSkipReason } from './support/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
-import type { Explained } from './support/registered.ts';
-import type { CatalogInstance, AgentObserver } from './support/watcher.ts';
+import type { Explained } from './support/registrator-fixture.ts';
+import type { CatalogInstance, AgentObserver } from './support/agent-observer.ts';
 
 /**
  * The client locations that can reach each kind of address. The README and the docs quote this table.

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { Program } from '../interop/support/program.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
-import { bundle, hostName } from './support/registered.ts';
+import { bundle, hostName } from './support/registrator-fixture.ts';
 import { consulPath, RegistratorProcess } from './support/registrator-process.ts';
 
 const consul = engineSkipReason({ own: true }) === undefined ? consulPath() : undefined;

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason } from './support/dockerd.ts';
-import { hostName, RegistratorFixture, type ObservedCheck } from './support/registered.ts';
+import { hostName, RegistratorFixture, type ObservedCheck } from './support/registrator-fixture.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;
 

@@ -9,7 +9,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
-import { hostName } from './support/registered.ts';
+import { hostName } from './support/registrator-fixture.ts';
 import { consulPath, RegistratorProcess } from './support/registrator-process.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;

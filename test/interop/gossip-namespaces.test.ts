@@ -5,7 +5,7 @@ import { suspicionMinMs } from '../../src/gossip/index.ts';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gossip-peers.ts';
-import { type MemberConfig, PortolanMemberProcess } from './support/own-member.ts';
+import { type MemberConfig, PortolanMemberProcess } from './support/portolan-member.ts';
 
 const soakMs = Number(process.env['PORTOLAN_SOAK_MS'] ?? 60_000);
 /**

@@ -12,7 +12,7 @@ import { decodeMsgpack, MsgpackStream, type MsgpackValue, TarReader, writeTar } 
 import { SnapshotRestore, StateStore, writeSnapshot } from '../../src/state/index.ts';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
-import { differingPaths } from '../unit/model/wire/differing.ts';
+import { differingPaths } from '../unit/model/wire/differing-paths.ts';
 import { describeWith, realConsul } from './support/clients.ts';
 
 const run = promisify(execFile);

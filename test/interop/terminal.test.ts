@@ -8,7 +8,7 @@ import { join, resolve } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { freePorts } from '../helpers/free-ports.mjs';
-import { Screen } from '../helpers/screen.ts';
+import { Screen } from '../helpers/terminal-screen.ts';
 import { waitUntil } from '../helpers/wait.ts';
 
 const bundle = resolve(import.meta.dirname, '../../dist/portolan.js');

@@ -49,7 +49,7 @@ export async function findAddresses(config: Config, probes: ProbeDeps, logger: L
   const hostAddress = new HostAddressWatch({
     first,
     ...(!isHostAddressConfigured(first) && {
-      decide: async () => decideHostAddress(await collectFacts(probes, { ...options, patient: true }), hostSettings),
+      decide: async () => decideHostAddress(await collectFacts(probes, { ...options, waitLonger: true }), hostSettings),
     }),
     clock: probes.clock,
     logger,

@@ -119,8 +119,8 @@ export async function createRegistratorContext(
   });
   const settings = { advertiseAddr: values.advertise ?? null, bindAddr: '0.0.0.0', gossipPort };
   const probes = createProbeDeps(clock, engine);
-  const probeEnvironment = (patient: boolean): Promise<EnvironmentFacts> =>
-    collectFacts(probes, { decided: true, metadata: 'auto', gossipPort, hostAddress: settings, patient });
+  const probeEnvironment = (waitLonger: boolean): Promise<EnvironmentFacts> =>
+    collectFacts(probes, { decided: true, metadata: 'auto', gossipPort, hostAddress: settings, waitLonger });
   const facts = await probeEnvironment(false);
   const hostAddress = new HostAddressWatch({
     first: decideHostAddress(facts, settings),

@@ -398,7 +398,7 @@ class SerfNode implements Serf {
   // The memberlist delegate
 
   #delegate(): Partial<MemberlistDelegate> {
-    const { validateMerge: validateMerge } = this.#options;
+    const { validateMerge } = this.#options;
     const pings = this.#pings;
     return {
       nodeMeta: () => this.#meta,

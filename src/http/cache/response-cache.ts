@@ -81,12 +81,12 @@ export class ResponseCache {
   readonly #rawRequests = new WeakMap<IncomingMessage, RawRequest>();
 
   constructor(deps: {
-    readonly validity: HttpCacheGeneration;
+    readonly cacheGeneration: HttpCacheGeneration;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly options: () => HttpOptions;
   }) {
-    this.#cacheGeneration = deps.validity;
+    this.#cacheGeneration = deps.cacheGeneration;
     this.#clock = deps.clock;
     this.#logger = deps.logger;
     this.#options = deps.options;

@@ -31,7 +31,7 @@ import type {
 } from '../acl.ts';
 import type { DCRequest, QueryMeta, WriteRequest } from '../query.ts';
 import type { LegacyPolicyRequest, LegacyPolicyResponse } from '../server-calls.ts';
-import { metaOnWire, queryMetaFields, queryOptionsFields, raftIndexFields, writeFields } from './parts.ts';
+import { metaOnWire, queryMetaFields, queryOptionsFields, raftIndexFields, writeFields } from './common-fields.ts';
 
 const { any, bool, durationNs, fullList, index, int, list, localTime, map, nullable, str } = shapes;
 const { Token: callerToken } = writeFields;

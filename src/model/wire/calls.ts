@@ -3,7 +3,7 @@
  */
 import { empty, nil, opt, record, type Shape, shapes } from '../../codec/index.ts';
 import type { ByName, CallName, CallReply, CallRequest, Calls } from '../calls.ts';
-import type { ReplicationState } from '../datacenters.ts';
+import type { ReplicationState } from '../replication-status.ts';
 import type { QueryOptions } from '../query.ts';
 import type { AutoEncryptReply, CARoots, ServerCallName, ServerCalls } from '../server-calls.ts';
 import type { EventFireRequest } from '../user-event.ts';
@@ -14,7 +14,7 @@ import * as connect from './connect.ts';
 import * as gateway from './gateway.ts';
 import * as kv from './kv.ts';
 import * as operator from './operator.ts';
-import * as parts from './parts.ts';
+import * as parts from './common-fields.ts';
 import * as query from './prepared-query.ts';
 import * as txn from './txn.ts';
 

@@ -20,7 +20,7 @@ import type {
   Upstream,
   Weights,
 } from '../catalog.ts';
-import { givenIndexFields, raftIndexFields, rows, writeFields } from './parts.ts';
+import { givenIndexFields, raftIndexFields, rows, writeFields } from './common-fields.ts';
 
 const { any, bool, durationNs, fullList, fullMap, index, int, list, map, nullable, str } = shapes;
 

@@ -36,7 +36,14 @@ import {
 } from '../config-entry.ts';
 import type { QueryMeta } from '../query.ts';
 import { expose, meshGateway } from './catalog.ts';
-import { metaOnWire, queryMeta, queryMetaFields, queryOptionsFields, raftIndexFields, writeFields } from './parts.ts';
+import {
+  metaOnWire,
+  queryMeta,
+  queryMetaFields,
+  queryOptionsFields,
+  raftIndexFields,
+  writeFields,
+} from './common-fields.ts';
 
 const { any, bool, durationNs, float32, fullList, index, int, list, map, nullable, str, wrapped } = shapes;
 

@@ -22,7 +22,7 @@ import type {
 import type { Intention, IntentionMatchEntry, IntentionQueryRequest, IntentionRequest } from '../intention.ts';
 import { meshGateway } from './catalog.ts';
 import { resolverSubset, serviceRoute, weight } from './config-entry.ts';
-import { givenIndexFields, queryOptionsFields, raftIndexFields, writeFields } from './parts.ts';
+import { givenIndexFields, queryOptionsFields, raftIndexFields, writeFields } from './common-fields.ts';
 
 const { any, bool, bytes, durationNs, fullList, fullMap, index, int, list, localTime, map, nullable, str, time } =
   shapes;

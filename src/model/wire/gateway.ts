@@ -14,7 +14,7 @@ import {
   raftIndexFields,
   rows,
   writeFields,
-} from './parts.ts';
+} from './common-fields.ts';
 
 const { any, bool, fullList, index, int, list, map, nullable, str, time, wrapped } = shapes;
 

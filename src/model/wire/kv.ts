@@ -10,7 +10,7 @@ import type {
   SessionServiceCheck,
   SessionSpecificRequest,
 } from '../session.ts';
-import { dcFields, givenIndexFields, queryOptionsFields, raftIndexFields, writeFields } from './parts.ts';
+import { dcFields, givenIndexFields, queryOptionsFields, raftIndexFields, writeFields } from './common-fields.ts';
 
 const { byteString, bytes, durationNs, float64, fullList, index, list, nullable, str, uint64 } = shapes;
 

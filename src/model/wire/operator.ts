@@ -11,7 +11,7 @@ import type {
   ServerHealth,
 } from '../operator.ts';
 import type { KeyringRequest, KeyringResponse, ServerStats } from '../server-calls.ts';
-import { queryOptionsFields, raftIndexFields, writeFields } from './parts.ts';
+import { queryOptionsFields, raftIndexFields, writeFields } from './common-fields.ts';
 
 const { bool, durationNs, fullList, index, int, localTime, map, str } = shapes;
 

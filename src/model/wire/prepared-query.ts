@@ -13,7 +13,14 @@ import type {
   ServiceQuery,
 } from '../prepared-query.ts';
 import { checkServiceNode } from './catalog.ts';
-import { metaOnWire, queryMetaFields, queryOptionsFields, querySource, raftIndexFields, writeFields } from './parts.ts';
+import {
+  metaOnWire,
+  queryMetaFields,
+  queryOptionsFields,
+  querySource,
+  raftIndexFields,
+  writeFields,
+} from './common-fields.ts';
 
 const { bool, fullList, int, list, map, str } = shapes;
 

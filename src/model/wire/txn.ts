@@ -19,7 +19,7 @@ import type {
 import { givenCheck, givenNode, givenService, healthCheck, node, nodeService } from './catalog.ts';
 import { intentionRequest } from './connect.ts';
 import { dirEntry, givenDirEntry, givenSession } from './kv.ts';
-import { metaOnWire, queryMetaFields, queryOptionsFields, writeFields } from './parts.ts';
+import { metaOnWire, queryMetaFields, queryOptionsFields, writeFields } from './common-fields.ts';
 
 const { int, list, nullable, str } = shapes;
 

@@ -5,7 +5,7 @@
  *
  * Resuming the event stream with `since` is unreliable. Each Docker check run emits three events and the engine buffers
  * only the last 256, so 86 runs evict a `die` event. Filters do not help, because they apply to what the buffer still
- * holds. Callers must subscribe first, and then list and compare after `onOpen`. test/engine/engine-port.test.ts
+ * holds. Callers must subscribe first, and then list and compare after `onOpen`. test/engine/engine-client.test.ts
  * verifies this with 400 execs during a disconnect.
  */
 import { statSync } from 'node:fs';

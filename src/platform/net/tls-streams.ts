@@ -29,7 +29,7 @@ const minVersionDefault = 'TLSv1.2';
 
 export function createTlsClient(settings: TlsSettings): TlsClient {
   return {
-    connect: (stream, { serverName, verify = true, sendCloseNotify: endsInside = true, alpn, timeoutMs }) => {
+    connect: (stream, { serverName, verify = true, sendCloseNotify = true, alpn, timeoutMs }) => {
       const { ca, cert, key } = settings.identity();
       const duplex = new StreamDuplex(stream);
       const socket = connect({
@@ -41,7 +41,7 @@ export function createTlsClient(settings: TlsSettings): TlsClient {
           : { servername: serverName, ...(verify ? {} : { checkServerIdentity: () => undefined }) }),
         ...(alpn === undefined ? {} : { ALPNProtocols: [...alpn] }),
       });
-      return handshake(duplex, stream, { timeoutMs, endsInside }, (resolve, reject) => {
+      return handshake(duplex, stream, { timeoutMs, sendCloseNotify }, (resolve, reject) => {
         socket.on('error', reject);
         socket.once('secureConnect', () => resolve(socket));
       });
@@ -78,7 +78,7 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
           ...(alpn === undefined ? {} : { ALPNProtocols: [...alpn] }),
         });
       const duplex = new StreamDuplex(stream);
-      const tlsStream = await handshake(duplex, stream, { timeoutMs, endsInside: true }, (resolve, reject) => {
+      const tlsStream = await handshake(duplex, stream, { timeoutMs, sendCloseNotify: true }, (resolve, reject) => {
         server.once('secureConnection', resolve);
         server.once('tlsClientError', reject);
         server.emit('connection', duplex);
@@ -104,7 +104,7 @@ function context({ minVersion = minVersionDefault, ciphers }: TlsSettings, { ca,
 async function handshake(
   duplex: StreamDuplex,
   stream: Stream,
-  { timeoutMs, endsInside }: { readonly timeoutMs: number; readonly endsInside: boolean },
+  { timeoutMs, sendCloseNotify }: { readonly timeoutMs: number; readonly sendCloseNotify: boolean },
   run: (resolve: (socket: TLSSocket) => void, reject: (error: Error) => void) => void,
 ): Promise<TlsStream> {
   let timer: NodeJS.Timeout | undefined;
@@ -116,7 +116,7 @@ async function handshake(
       run(resolve, reject);
     });
     socket.once('end', () => duplex.wasRead());
-    return endsInside ? new TlsSocketStream(socket, stream) : new TransportEndingStream(socket, stream);
+    return sendCloseNotify ? new TlsSocketStream(socket, stream) : new TransportEndingStream(socket, stream);
   } catch (error) {
     stream.destroy();
     throw error;

@@ -40,7 +40,7 @@ import { Notes } from '../mapping/notes.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { notPublished } from '../mapping/unpublished.ts';
 import type { HostAddress, RegistratorOptions } from '../options.ts';
-import { deepEqualSliced } from '../same-document.ts';
+import { deepEqualSliced } from '../deep-equal.ts';
 import { type Settings, settingsOf } from '../settings.ts';
 import { BackendUnavailableError, BackendWriter } from './backend-writer.ts';
 import { Claims } from './claims.ts';

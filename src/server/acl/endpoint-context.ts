@@ -2,7 +2,7 @@
 import type { FileStore, HttpClient, Logger, Random } from '../../interfaces/index.ts';
 import { type ACLReplicationStatus, CallError } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
-import type { Primary } from '../primary-datacenter.ts';
+import type { Primary } from '../primary/routing.ts';
 import type { AclResolver } from './resolver.ts';
 
 export interface AclEndpoint extends Endpoint {

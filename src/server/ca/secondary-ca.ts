@@ -8,7 +8,7 @@ import { makeCertificateRequest, x509KeyId } from '../../codec/index.ts';
 import type { Logger, Random } from '../../interfaces/index.ts';
 import { CallError, type CAProviderState, type CARoot, type CARoots, type RaftIndex } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
-import type { Primary } from '../primary-datacenter.ts';
+import type { Primary } from '../primary/routing.ts';
 import type { Replicator } from '../replication/replicators.ts';
 import { isPrunableRoot } from './ca-config.ts';
 import { hexPairs, newCaKey, rfc3339 } from './ca-root.ts';

@@ -7,7 +7,7 @@ import { CallError, type CheckServiceNode } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter } from '../endpoint-context.ts';
 import type { CommandLog } from '../log/command-log.ts';
-import type { Primary } from '../primary-datacenter.ts';
+import type { Primary } from '../primary/routing.ts';
 
 const gatewayKind = 'mesh-gateway';
 /**

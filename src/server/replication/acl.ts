@@ -15,7 +15,7 @@ import {
 import { aclHash } from '../../model/wire/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
-import type { Primary } from '../primary-datacenter.ts';
+import type { Primary } from '../primary/routing.ts';
 import { batches } from './diff.ts';
 import type { PrimaryHealth } from './primary-health.ts';
 import type { Replicator, ReplicatorRunner } from './replicators.ts';

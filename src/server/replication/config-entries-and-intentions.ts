@@ -10,7 +10,7 @@ import {
 } from '../../model/index.ts';
 import { sameRecord, type StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
-import type { Primary } from '../primary-datacenter.ts';
+import type { Primary } from '../primary/routing.ts';
 import { batches } from './diff.ts';
 import type { Replicator } from './replicators.ts';
 import { type Command, createReplicator, requireRights } from './round.ts';

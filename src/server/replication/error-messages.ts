@@ -1,7 +1,7 @@
 /** Describes a replication error in terms of what the operator must fix in either datacenter. */
 import { originalErrorText } from '../../rpc/index.ts';
-import type { Primary } from '../primary-datacenter.ts';
-import { unreachableReason } from '../primary-errors.ts';
+import type { Primary } from '../primary/routing.ts';
+import { unreachableReason } from '../primary/errors.ts';
 
 export function describeReplicationError(
   error: unknown,

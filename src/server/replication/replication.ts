@@ -3,7 +3,7 @@ import type { Clock, Logger, Random } from '../../interfaces/index.ts';
 import type { ACLReplicationStatus, ReplicationState } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
-import type { Primary } from '../primary-datacenter.ts';
+import type { Primary } from '../primary/routing.ts';
 import { AclReplication } from './acl.ts';
 import {
   configEntryReplicator,

@@ -5,7 +5,7 @@
  */
 import { type Clock, runSliced, sleep } from '../../interfaces/index.ts';
 import { CallError, type DCRequest } from '../../model/index.ts';
-import type { Primary } from '../primary-datacenter.ts';
+import type { Primary } from '../primary/routing.ts';
 import { type Difference, difference } from './diff.ts';
 import type { Replicator } from './replicators.ts';
 

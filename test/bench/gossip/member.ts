@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { progress, type Section, show } from '../support/report.ts';
 import type { Chart } from './chart.ts';
-import { FakePeers } from './crowd.ts';
+import { FakePeers } from './fake-peers.ts';
 
 const peers = 5_000;
 const peersQuick = 500;

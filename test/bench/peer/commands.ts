@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { progress } from '../support/report.ts';
 import { type RunningSubject, type Subject, subjectEnv, alternating, timeStart } from '../support/subject.ts';
-import type { Scale } from './extent.ts';
+import type { Scale } from './scale.ts';
 import type { Figure, Recorder } from './figures.ts';
 
 const run = promisify(execFile);

@@ -7,8 +7,8 @@ import { http } from '../support/http.ts';
 import { progress } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 import { RunningSubject, type Subject } from '../support/subject.ts';
-import { inParallel } from './contents.ts';
-import type { Scale } from './extent.ts';
+import { inParallel } from './seed-data.ts';
+import type { Scale } from './scale.ts';
 import type { Figure, Recorder } from './figures.ts';
 
 /** The number of sequential registrations at each size. */

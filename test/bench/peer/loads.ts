@@ -2,7 +2,7 @@
 import { dnsLoad, httpLoad, type Throughput } from '../support/load.ts';
 import { progress } from '../support/report.ts';
 import { type RunningSubject, alternating } from '../support/subject.ts';
-import type { Scale } from './extent.ts';
+import type { Scale } from './scale.ts';
 import type { Figure, Recorder } from './figures.ts';
 
 export interface LoadFigure extends Figure {

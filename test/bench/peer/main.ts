@@ -17,8 +17,8 @@ import {
   alternating,
 } from '../support/subject.ts';
 import { measureCommands, measureStarts } from './commands.ts';
-import { fillFew, fillMany } from './contents.ts';
-import { complete, type Scale, quick } from './extent.ts';
+import { fillFew, fillMany } from './seed-data.ts';
+import { complete, type Scale, quick } from './scale.ts';
 import { type Figure, Measurements, type Recorder } from './figures.ts';
 import { measureGrowth } from './growth.ts';
 import { measureLoads, readLoads } from './loads.ts';

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { httpLoad } from '../support/load.ts';
 import { RunningSubject, type Subject } from '../support/subject.ts';
-import type { Scale } from './extent.ts';
+import type { Scale } from './scale.ts';
 import type { Recorder } from './figures.ts';
 import { type LoadFigure, measureLoads } from './loads.ts';
 

@@ -56,7 +56,7 @@ const settleMs = 2_000;
 interface Figure {
   readonly name: string;
   readonly unit: string;
-  readonly less: boolean;
+  readonly lowerIsBetter: boolean;
   readonly goal: boolean;
 }
 
@@ -107,9 +107,9 @@ end
 }
 
 function noteLoad(kind: Kind, what: string, load: Load, goal: boolean): void {
-  note(kind, load.perSecond, { name: `${what}, writes/s`, unit: '', less: false, goal });
-  note(kind, load.p50Ms, { name: `${what}, p50`, unit: 'ms', less: true, goal: false });
-  note(kind, load.p99Ms, { name: `${what}, p99`, unit: 'ms', less: true, goal });
+  note(kind, load.perSecond, { name: `${what}, writes/s`, unit: '', lowerIsBetter: false, goal });
+  note(kind, load.p50Ms, { name: `${what}, p50`, unit: 'ms', lowerIsBetter: true, goal: false });
+  note(kind, load.p99Ms, { name: `${what}, p99`, unit: 'ms', lowerIsBetter: true, goal });
 }
 
 async function measure(kind: Kind, consul: string, servers: number): Promise<void> {
@@ -174,7 +174,12 @@ async function measureBigState(kind: Kind, server: Member): Promise<void> {
   await Promise.all(Array.from({ length: writersOfBigState }, write));
   await pause(settleMs);
   const label = `${bigKeys.toLocaleString('en')} keys`;
-  note(kind, server.residentBytes / 1e6, { name: `memory with ${label}`, unit: 'MB', less: true, goal: false });
+  note(kind, server.residentBytes / 1e6, {
+    name: `memory with ${label}`,
+    unit: 'MB',
+    lowerIsBetter: true,
+    goal: false,
+  });
   await server.kill();
   const startMs = performance.now();
   server.start();
@@ -192,7 +197,7 @@ async function measureBigState(kind: Kind, server: Member): Promise<void> {
   note(kind, (performance.now() - startMs) / 1_000, {
     name: `restart with ${label}, to the first consistent answer`,
     unit: 's',
-    less: true,
+    lowerIsBetter: true,
     goal: false,
   });
 }
@@ -200,9 +205,9 @@ async function measureBigState(kind: Kind, server: Member): Promise<void> {
 function section(): Section {
   const bars: Bar[] = [];
   const rows = [...found.values()].map(({ figure, values }) => {
-    const { name, unit, less, goal } = figure;
+    const { name, unit, lowerIsBetter, goal } = figure;
     const [ours, theirs] = [median(values.get('portolan') ?? []), median(values.get('consul') ?? [])];
-    const better = less ? theirs / ours : ours / theirs;
+    const better = lowerIsBetter ? theirs / ours : ours / theirs;
     bars.push({ name, value: better, text: `${show(ours)} to ${show(theirs, unit)}`, ...(goal ? { goal: 1 } : {}) });
     const cells = [name, show(ours, unit), show(theirs, unit), better.toFixed(2)];
     return goal ? { cells, kept: better >= 1 } : { cells };

@@ -21,7 +21,7 @@ import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { uncached } from '../../helpers/uncached.ts';
-import { type SingleServer, singleServer } from '../../unit/server/single.ts';
+import { type SingleServer, singleServer } from '../../unit/server/single-server.ts';
 
 /** The first token always has read permission. */
 export const tokens = ['good', 'other'] as const;
@@ -164,7 +164,7 @@ export class World {
       cache: uncached(caller),
       agent,
       options: this.#options(),
-      ...(isCaching ? { validity: this.#cacheGeneration } : {}),
+      ...(isCaching ? { cacheGeneration: this.#cacheGeneration } : {}),
       clock: this.clock,
       random: new SeededRandom(1),
       logger,

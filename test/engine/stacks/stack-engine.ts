@@ -1,11 +1,11 @@
 /** Runs an engine with a `portolan agent -dev` on its host, and starts Compose stacks on it one at a time. */
 import { isDeepStrictEqual } from 'node:util';
-import { NamespaceClient } from '../support/asker.ts';
+import { NamespaceClient } from '../support/namespace-client.ts';
 import { BuildEngine } from '../support/base-images.ts';
 import { HostAgent } from '../support/host-agent.ts';
 import { Lan } from '../support/lan.ts';
-import type { Explained } from '../support/registered.ts';
-import { AgentObserver } from '../support/watcher.ts';
+import type { Explained } from '../support/registrator-fixture.ts';
+import { AgentObserver } from '../support/agent-observer.ts';
 import { importSubstitutes } from './images.ts';
 
 /** This is above the ports that the Compose files publish. */

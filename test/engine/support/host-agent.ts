@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { copyProgram } from '../../helpers/agents/copy-program.ts';
 import type { BuildEngine } from './base-images.ts';
-import { bundle } from './registered.ts';
+import { bundle } from './registrator-fixture.ts';
 
 export interface AgentPorts {
   readonly http: number;

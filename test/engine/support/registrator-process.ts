@@ -2,7 +2,7 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { bundle } from './registered.ts';
+import { bundle } from './registrator-fixture.ts';
 
 /** The time that a process has to exit on a busy machine, in ms. */
 const endLimitMs = 20_000;

@@ -18,7 +18,7 @@ import { TcpNetwork } from '../../../src/platform/net/tcp-network.ts';
 import { UdpNetwork } from '../../../src/platform/net/udp-network.ts';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../../src/platform/system-random.ts';
-import type { MemberCommand, MemberConfig } from './own-member.ts';
+import type { MemberCommand, MemberConfig } from './portolan-member.ts';
 
 const config = JSON.parse(process.argv[2]!) as MemberConfig;
 const clock = new SystemClock();

@@ -1,7 +1,7 @@
 // Tests `top` with a simulated terminal against a fake agent whose host changes.
 import { afterEach, describe, expect, test } from 'vitest';
 import type { Terminal, TerminalEvents } from '../../../src/interfaces/index.ts';
-import { Screen } from '../../helpers/screen.ts';
+import { Screen } from '../../helpers/terminal-screen.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 import { sampleRoutes, type SampleContainer, sampleContainers } from './host-sample.ts';
 import { type FakeResponse, fakeAgent, type FakeAgent, type Outcome, run } from './in-process.ts';

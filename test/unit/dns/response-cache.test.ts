@@ -61,7 +61,7 @@ function setUp(seed: number, changes: Partial<DnsOptions> = {}, logger = quietLo
       options,
       [],
     );
-  const cachedResponder = responder({ validity: cacheGeneration }, random.fork());
+  const cachedResponder = responder({ cacheGeneration }, random.fork());
   const uncachedResponder = responder({}, random.fork());
   let hits = 0;
   const ask = async (question: Buffer): Promise<Buffer> => {

@@ -8,7 +8,7 @@ import {
 } from '../../../src/environment/index.ts';
 import { type DockerEngine, EngineError, sleep } from '../../../src/interfaces/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { address, settings } from './worlds.ts';
+import { address, settings } from './fixtures.ts';
 
 const doctorSettings: DoctorSettings = {
   advertise: settings,

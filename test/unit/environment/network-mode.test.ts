@@ -1,7 +1,7 @@
 // Tests the detection of the agent's network mode, with and without a Docker socket.
 import { expect, test } from 'vitest';
 import { detectNetworkMode, type EnvironmentFacts, type NetworkMode } from '../../../src/environment/index.ts';
-import { address, bridge, docker, ecsFile, ecsTask, host, hostNetwork } from './worlds.ts';
+import { address, bridge, docker, ecsFile, ecsTask, host, hostNetwork } from './fixtures.ts';
 
 const lo = address('lo', '127.0.0.1/8');
 const at = (cidr: string, name = 'eth0'): EnvironmentFacts => ({ ...bridge, interfaces: [lo, address(name, cidr)] });

@@ -17,7 +17,7 @@ import { type ContainerInspect, type DockerEngine, EngineError } from '../../../
 import { requestOverHttp } from '../../../src/platform/environment-probes.ts';
 import { toInterfaceAddresses } from '../../../src/platform/net/interfaces.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { address } from './worlds.ts';
+import { address } from './fixtures.ts';
 
 const id = '0123456789abcdef'.repeat(4);
 const ownerId = 'fedcba9876543210'.repeat(4);

@@ -150,7 +150,7 @@ export async function start(
     agent,
     options: { ...httpOptionDefaults, datacenter: 'dc1', ...options },
     ...(snapshots === undefined ? {} : { snapshots }),
-    ...(cacheGeneration === undefined ? {} : { validity: cacheGeneration }),
+    ...(cacheGeneration === undefined ? {} : { cacheGeneration }),
     clock,
     random: new SeededRandom(1),
     logger,

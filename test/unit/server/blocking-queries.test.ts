@@ -13,7 +13,7 @@ import {
 } from 'fast-check';
 import { expect, test } from 'vitest';
 import { check, service } from '../state/helpers.ts';
-import { type SingleServer, singleServer } from './single.ts';
+import { type SingleServer, singleServer } from './single-server.ts';
 
 const nodeNames = ['n1', 'n2'];
 const serviceNames = ['web', 'api'];

@@ -5,7 +5,7 @@ import { anonymousTokenSecret, emptyPolicy, emptyToken } from '../../../src/mode
 import { callKinds } from '../../../src/rpc/call-kinds.ts';
 import type { AnyCallName, AnyCallReply } from '../../../src/rpc/server-methods.ts';
 import { insecureMethods, serverMethods } from '../../../src/rpc/server-methods.ts';
-import { type SingleServer, singleServer } from './single.ts';
+import { type SingleServer, singleServer } from './single-server.ts';
 
 const context = { remote: { address: '192.0.2.1', port: 1 }, signal: new AbortController().signal };
 const master = '11111111-2222-4333-8444-555555555555';

@@ -101,9 +101,9 @@ function nameRule(
   return { ...rule, intentions };
 }
 
-function parseText(text: string, restIgnored: boolean): Fields {
+function parseText(text: string, ignoreTrailingText: boolean): Fields {
   try {
-    return parseHclOrJson(text, { ignoreTrailingText: restIgnored }) as Fields;
+    return parseHclOrJson(text, { ignoreTrailingText }) as Fields;
   } catch (error) {
     if (error instanceof GoJsonError) {
       throw new CallError(`Failed to parse ACL rules: ${error.message} (line ${error.line}, column ${error.column})`, {

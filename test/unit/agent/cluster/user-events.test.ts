@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { UserEvents, userEventsMax } from '../../../../src/agent/cluster/user-events.ts';
 import { CallError, type NodeService, type UserEvent } from '../../../../src/model/index.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
-import { singleServer } from '../../server/single.ts';
+import { singleServer } from '../../server/single-server.ts';
 import { service } from '../../state/helpers.ts';
 
 const index = { CreateIndex: 0, ModifyIndex: 0 };

@@ -23,7 +23,7 @@ import {
   published,
   publishedBridge,
   settings,
-} from '../worlds.ts';
+} from '../fixtures.ts';
 
 const lo = address('lo', '127.0.0.1/8');
 const pod = { KUBERNETES_SERVICE_HOST: '10.96.0.1' };

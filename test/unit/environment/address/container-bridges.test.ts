@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { findIsolatedBridges } from '../../../../src/environment/address/container-bridges.ts';
 import { decideAdvertise, decideHostAddress, type EnvironmentFacts } from '../../../../src/environment/index.ts';
-import { address, host } from '../worlds.ts';
+import { address, host } from '../fixtures.ts';
 
 const hostSettings = { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 };
 const nodeSettings = {

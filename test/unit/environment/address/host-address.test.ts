@@ -19,7 +19,7 @@ import {
   hostNetwork,
   network,
   published,
-} from '../worlds.ts';
+} from '../fixtures.ts';
 
 const open: HostAddressSettings = { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 };
 const lo = address('lo', '127.0.0.1/8');

@@ -1,7 +1,7 @@
 // Tests the warnings about port publishing mistakes when the agent runs in a container.
 import { expect, test } from 'vitest';
 import { checkPublishedPorts } from '../../../../src/environment/index.ts';
-import { published } from '../worlds.ts';
+import { published } from '../fixtures.ts';
 
 const client = { serfLan: 8301, serfWan: 0, server: 0 };
 const server = { serfLan: 8301, serfWan: 8302, server: 8300 };

@@ -7,7 +7,7 @@ import {
   onOtherHosts,
   poolReachWarning,
 } from '../../../../src/environment/index.ts';
-import { bridge, docker, ec2, host, hostNetwork, network, publishedBridge, settings } from '../worlds.ts';
+import { bridge, docker, ec2, host, hostNetwork, network, publishedBridge, settings } from '../fixtures.ts';
 
 const compose: EnvironmentFacts = {
   ...bridge,

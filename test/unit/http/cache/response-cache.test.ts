@@ -213,7 +213,7 @@ test('a client over the connection limit gets a 429 even for a cached response',
 
 test('the cache holds at most 4,096 responses', () => {
   const cache = new ResponseCache({
-    validity: cacheGeneration,
+    cacheGeneration,
     clock: harness.clock,
     logger: { ...silentLogger, wants: () => false },
     options: () => settings,
@@ -231,7 +231,7 @@ test('the cache holds at most 4,096 responses', () => {
 
 test('the size limit of the cache includes the requests', () => {
   const logger = { ...silentLogger, wants: () => false };
-  const cache = new ResponseCache({ validity: cacheGeneration, clock: harness.clock, logger, options: () => settings });
+  const cache = new ResponseCache({ cacheGeneration, clock: harness.clock, logger, options: () => settings });
   const bytesOf = (name: number): Buffer => Buffer.from(getRequestText(`/v1/kv/${name}/${'x'.repeat(3900)}`));
   const generation = cacheGeneration.ofCluster(false)!;
   // The responses alone take about 8 MiB.

@@ -1,7 +1,7 @@
 // Tests endpoints that Consul 1.8.7 lacks against the responses that newer versions document.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { emptyPolicy, emptyRole, emptyToken, type CallName } from '../../../../src/model/index.ts';
-import { type SingleServer, singleServer } from '../../server/single.ts';
+import { type SingleServer, singleServer } from '../../server/single-server.ts';
 import { type FakeReply, type Harness, start, stopAll } from '../harness.ts';
 
 const master = '5ec2e7a0-0000-4000-8000-00000000dead';

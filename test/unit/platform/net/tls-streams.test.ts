@@ -29,7 +29,7 @@ async function connectPair(options: {
   readonly clientCertificate?: 'required' | 'ignored';
   readonly serverName?: string | null;
   readonly verify?: boolean;
-  readonly endsInside?: boolean;
+  readonly sendCloseNotify?: boolean;
   readonly alpn?: { readonly client: readonly string[]; readonly server: readonly string[] };
 }): Promise<{ client: PromiseSettledResult<TlsStream>; server: PromiseSettledResult<TlsStream> }> {
   const tls = createTlsServer({ identity: () => server });
@@ -38,13 +38,13 @@ async function connectPair(options: {
   const listener = await network.listen({ address: '127.0.0.1', port: 0 }, accepted);
   listeners.push(listener);
   const outgoing = await network.connect(listener.local, { timeoutMs });
-  const { client, clientCertificate = 'ignored', serverName = null, verify, endsInside, alpn } = options;
+  const { client, clientCertificate = 'ignored', serverName = null, verify, sendCloseNotify, alpn } = options;
   const [clientSide, serverSide] = await Promise.allSettled([
     createTlsClient({ identity: () => client ?? { ca: authority.cert, cert: '', key: '' } }).connect(outgoing, {
       serverName,
       timeoutMs,
       ...(verify === undefined ? {} : { verify }),
-      ...(endsInside === undefined ? {} : { sendCloseNotify: endsInside }),
+      ...(sendCloseNotify === undefined ? {} : { sendCloseNotify }),
       ...(alpn === undefined ? {} : { alpn: alpn.client }),
     }),
     tls.accept(await incoming, { clientCertificate, timeoutMs, ...(alpn === undefined ? {} : { alpn: alpn.server }) }),
@@ -111,7 +111,7 @@ test('unread data is not lost when both directions have ended', async () => {
 });
 
 test('a half-close of the underlying connection ends the peer’s input, and its response still arrives', async () => {
-  const { client, server } = await connectPair({ endsInside: false });
+  const { client, server } = await connectPair({ sendCloseNotify: false });
   const [a, b] = [fulfilled(client), fulfilled(server)];
   const [seenA, seenB] = [record(a), record(b)];
   const large = Buffer.alloc(3_000_000, 'x');

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
-import { wrapChunk } from '../../../helpers/part.ts';
+import { wrapChunk } from '../../../helpers/bundle-chunk.ts';
 
 let folder: string;
 

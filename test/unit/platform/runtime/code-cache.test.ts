@@ -15,7 +15,7 @@ import { Script } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { keepCompiled, loadPart } from '../../../../src/platform/runtime/chunk-loader.ts';
 import { CodeCache, cacheFoldersOf } from '../../../../src/platform/runtime/code-cache.ts';
-import { wrapChunk } from '../../../helpers/part.ts';
+import { wrapChunk } from '../../../helpers/bundle-chunk.ts';
 
 const source = Buffer.from('(function answer() { return 42; })');
 const code = (): Buffer => new Script(source.toString()).createCachedData();

@@ -1,7 +1,7 @@
 // These operations can be sent over RPC only: the HTTP API has no intention operations and drops a service's kind.
 import { expect, test } from 'vitest';
 import { emptyPolicy, emptyService, emptyToken, type TxnOp } from '../../../../src/model/index.ts';
-import { singleServer } from '../single.ts';
+import { singleServer } from '../single-server.ts';
 
 const masterToken = '5ec2e7a0-0000-4000-8000-00000000dead';
 const denied = { Results: null, Errors: [{ OpIndex: 0, What: 'Permission denied' }] };

@@ -5,7 +5,7 @@ import { LeafCertificates } from '../../../../src/http/endpoints/leaf-certificat
 import type { Logger } from '../../../../src/interfaces/index.ts';
 import { requireUsableCaSettings } from '../../../../src/server/index.ts';
 import { uncached } from '../../../helpers/uncached.ts';
-import { noopLogger, type SingleServer, singleServer } from '../single.ts';
+import { noopLogger, type SingleServer, singleServer } from '../single-server.ts';
 
 let single: SingleServer;
 beforeEach(async () => {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { autopilotDefaults, CallError } from '../../../../src/model/index.ts';
 import { MemoryLog } from '../../../../src/server/index.ts';
-import { type SingleServer, singleServer } from '../single.ts';
+import { type SingleServer, singleServer } from '../single-server.ts';
 
 const address = '127.0.0.1:8300';
 const id = '01000000-0000-4000-8000-000000000001';

@@ -3,10 +3,10 @@ import { request } from 'node:https';
 import { connect as connectTcp } from 'node:net';
 import { connect, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import { afterEach, describe, expect, test } from 'vitest';
-import { httpOptionDefaults, type HttpOptions } from '../../../src/http/index.ts';
-import { opensslCipherSuite } from '../../../src/lib/index.ts';
-import { TestAuthority } from '../../helpers/certificates.ts';
-import { type Harness, start, stopAll } from './harness.ts';
+import { httpOptionDefaults, type HttpOptions } from '../../../../src/http/index.ts';
+import { opensslCipherSuite } from '../../../../src/lib/index.ts';
+import { TestAuthority } from '../../../helpers/certificates.ts';
+import { type Harness, start, stopAll } from '../harness.ts';
 
 afterEach(stopAll);
 

@@ -1,9 +1,15 @@
 // Tests the encoded RPC requests of agents newer than Consul 1.8, and the responses that they rely on.
 import { beforeEach, describe, expect, test } from 'vitest';
-import { decodeMsgpack, decodeShape, encodeMsgpack, encodeShape, type MsgpackValue } from '../../../src/codec/index.ts';
-import { callShapes } from '../../../src/model/wire/index.ts';
-import { check, service } from '../state/helpers.ts';
-import { type SingleServer, singleServer } from './single.ts';
+import {
+  decodeMsgpack,
+  decodeShape,
+  encodeMsgpack,
+  encodeShape,
+  type MsgpackValue,
+} from '../../../../src/codec/index.ts';
+import { callShapes } from '../../../../src/model/wire/index.ts';
+import { check, service } from '../../state/helpers.ts';
+import { type SingleServer, singleServer } from '../single-server.ts';
 
 const context = { remote: { address: '192.0.2.1', port: 1 }, signal: new AbortController().signal };
 

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { ConfigEntryBody } from '../../../src/model/index.ts';
-import { type SingleServer, singleServer } from './single.ts';
+import type { ConfigEntryBody } from '../../../../src/model/index.ts';
+import { type SingleServer, singleServer } from '../single-server.ts';
 
 let single: SingleServer;
 beforeEach(async () => {

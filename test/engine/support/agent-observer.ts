@@ -1,10 +1,10 @@
 /** Queries the catalog, DNS and container explanations of an agent, from the agent's host. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RecordType, StringAnswer } from 'dns-packet';
-import type { NamespaceClient, Endpoint } from './asker.ts';
+import type { NamespaceClient, Endpoint } from './namespace-client.ts';
 import type { BuildEngine } from './base-images.ts';
 import { type AgentPorts, defaultPorts, type HostAgent } from './host-agent.ts';
-import type { Explained } from './registered.ts';
+import type { Explained } from './registrator-fixture.ts';
 
 /** A service instance in the catalog. */
 export interface CatalogInstance {

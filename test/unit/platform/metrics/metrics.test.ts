@@ -1,17 +1,17 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { describe, expect, test } from 'vitest';
-import type { MetricsSnapshot } from '../../../src/http/agent-api.ts';
-import { prometheusName } from '../../../src/platform/metrics/prometheus.ts';
-import { startRuntimeMetrics } from '../../../src/platform/metrics/runtime.ts';
+import type { MetricsSnapshot } from '../../../../src/http/agent-api.ts';
+import { prometheusName } from '../../../../src/platform/metrics/prometheus.ts';
+import { startRuntimeMetrics } from '../../../../src/platform/metrics/runtime.ts';
 import {
   createMetrics,
   type MetricsOptions,
   metricsSeriesMax,
   prefixFilter,
-} from '../../../src/platform/metrics/sink.ts';
-import { createStatsdOutlet, openStatsdSocket } from '../../../src/platform/metrics/statsd.ts';
-import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
+} from '../../../../src/platform/metrics/sink.ts';
+import { createStatsdOutlet, openStatsdSocket } from '../../../../src/platform/metrics/statsd.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const start = Date.UTC(2026, 10, 20, 10, 22, 20);
 

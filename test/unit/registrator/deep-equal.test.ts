@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { runSync } from '../../../src/interfaces/index.ts';
-import { deepEqualSliced } from '../../../src/registrator/same-document.ts';
+import { deepEqualSliced } from '../../../src/registrator/deep-equal.ts';
 
 test.each([
   [{ a: [1, { b: null }], c: 'x' }, { c: 'x', a: [1, { b: null }] }, true],

@@ -2,7 +2,13 @@
  * Routes calls to the primary datacenter, where global data is written before the secondaries replicate it. One table
  * lists the methods that the primary serves for all datacenters.
  */
-import type { AnyCallName, AnyCallReply, AnyCallRequest, PartialReplyOptions, InsecureCallName } from '../rpc/index.ts';
+import type {
+  AnyCallName,
+  AnyCallReply,
+  AnyCallRequest,
+  PartialReplyOptions,
+  InsecureCallName,
+} from '../../rpc/index.ts';
 
 export type SecureCallName = Exclude<AnyCallName, InsecureCallName>;
 

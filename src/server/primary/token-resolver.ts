@@ -2,11 +2,11 @@
  * Resolves tokens through the primary datacenter's servers and caches the results. `acl.down_policy` selects the
  * behaviour when the primary is unreachable.
  */
-import type { Clock, Logger } from '../interfaces/index.ts';
-import { CallError } from '../model/index.ts';
-import type { ServersCaller } from '../rpc/index.ts';
-import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from './acl/index.ts';
-import type { Primary } from './primary-datacenter.ts';
+import type { Clock, Logger } from '../../interfaces/index.ts';
+import { CallError } from '../../model/index.ts';
+import type { ServersCaller } from '../../rpc/index.ts';
+import { createRemoteResolver, type RemoteAclSettings, type RemoteResolver } from '../acl/index.ts';
+import type { Primary } from './routing.ts';
 
 /** The timeout of a request to the primary, in ms. */
 const requestTimeoutMs = 5_000;

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { openStatsiteSocket } from '../../../src/platform/metrics/statsd.ts';
+import { openStatsiteSocket } from '../../../../src/platform/metrics/statsd.ts';
 
 test('lines arrive, also after a reconnect', async () => {
   const server = createServer().listen(0, '127.0.0.1');

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { compileGoSubmatch, GoRegexpError } from '../../../src/codec/index.ts';
+import { compileGoSubmatch, GoRegexpError } from '../../../../src/codec/index.ts';
 
 describe('compileGoSubmatch', () => {
   test.each([

@@ -2,12 +2,12 @@
  * Implements blocking queries on state that is local to this agent. The index is not a Raft index. It increases with
  * each change and resets when the process restarts, so a query blocks only while its index equals the current one.
  */
-import { sleep } from '../interfaces/index.ts';
-import type { Indexed } from '../lib/index.ts';
-import type { EndpointContext } from './endpoint-context.ts';
-import { parseIndex, parseWaitMs } from './read-options.ts';
-import type { ApiRequest } from './request.ts';
-import type { Header } from './response.ts';
+import { sleep } from '../../interfaces/index.ts';
+import type { Indexed } from '../../lib/index.ts';
+import type { EndpointContext } from '../endpoint-context.ts';
+import { parseIndex, parseWaitMs } from '../read-options.ts';
+import type { ApiRequest } from '../request.ts';
+import type { Header } from '../response.ts';
 
 /** Jitter adds up to 1/16 of the wait time, so that clients that started together do not time out together. */
 const waitJitterDivisor = 16;

@@ -1,11 +1,11 @@
 // Tests `Session.*`, the leader's session timers and lock delays.
 import { array, asyncProperty, assert, constant, constantFrom, integer, oneof, record } from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { CallError, type SessionRequest } from '../../../src/model/index.ts';
-import { type Consensus, MemoryLog } from '../../../src/server/index.ts';
-import { StateStore } from '../../../src/state/index.ts';
-import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
-import { type SingleServer, singleServer } from './single.ts';
+import { CallError, type SessionRequest } from '../../../../src/model/index.ts';
+import { type Consensus, MemoryLog } from '../../../../src/server/index.ts';
+import { StateStore } from '../../../../src/state/index.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+import { type SingleServer, singleServer } from '../single-server.ts';
 
 let single: SingleServer;
 const create = (Session: SessionRequest['Session'] = {}, on = single): Promise<string> =>

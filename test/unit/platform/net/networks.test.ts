@@ -2,12 +2,12 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import type { DatagramNetwork, Endpoint, Stream, StreamNetwork } from '../../../src/interfaces/index.ts';
-import { TcpNetwork, TcpStream } from '../../../src/platform/net/tcp-network.ts';
-import { UdpNetwork } from '../../../src/platform/net/udp-network.ts';
-import { SimNetwork } from '../../helpers/sim/network.ts';
-import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
-import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
+import type { DatagramNetwork, Endpoint, Stream, StreamNetwork } from '../../../../src/interfaces/index.ts';
+import { TcpNetwork, TcpStream } from '../../../../src/platform/net/tcp-network.ts';
+import { UdpNetwork } from '../../../../src/platform/net/udp-network.ts';
+import { SimNetwork } from '../../../helpers/sim/network.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
 const address = '127.0.0.1';
 const anyPort: Endpoint = { address, port: 0 };

@@ -1,7 +1,7 @@
 /** Builds the error messages for calls that were forwarded to the primary datacenter and received no response. */
-import { CallError } from '../model/index.ts';
-import { rpcErrorKindOf, originalErrorText } from '../rpc/index.ts';
-import { isNoRouteError } from './forwarding.ts';
+import { CallError } from '../../model/index.ts';
+import { rpcErrorKindOf, originalErrorText } from '../../rpc/index.ts';
+import { isNoRouteError } from '../forwarding.ts';
 
 /** The address is omitted from the reason, because the choice of server is random. */
 const unreachable = /dial tcp \S+:(\d+): (.+)/;

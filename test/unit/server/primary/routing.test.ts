@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { type ACLToken, type CallName, type CallRequest, emptyToken } from '../../../src/model/index.ts';
-import { allTokens } from './all-tokens.ts';
-import { type Datacenter, Datacenters } from './datacenters.ts';
+import { type ACLToken, type CallName, type CallRequest, emptyToken } from '../../../../src/model/index.ts';
+import { allTokens } from '../all-tokens.ts';
+import { type Datacenter, Datacenters } from '../datacenters.ts';
 
 const config = { Op: 'upsert', Entry: { Kind: 'service-defaults', Name: 'web', Protocol: 'http' } } as const;
 const remote = {

@@ -14,7 +14,7 @@ import {
   RegistratorFixture,
   type ObservedCheck,
   type ObservedService,
-} from './support/registered.ts';
+} from './support/registrator-fixture.ts';
 import { consulPath, RegistratorProcess } from './support/registrator-process.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;

@@ -1,11 +1,11 @@
 // With ACLs, a cached response is served only to requests with the same token, and only while its permissions are
 // unchanged.
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { CacheGeneration } from '../../../src/lib/index.ts';
-import { type ACLToken, type CallName, emptyPolicy, emptyToken } from '../../../src/model/index.ts';
-import { singleServer, type SingleServer } from '../server/single.ts';
-import { Client, getRequestText } from './client.ts';
-import { type FakeReply, type Harness, listen, stopAll } from './harness.ts';
+import { CacheGeneration } from '../../../../src/lib/index.ts';
+import { type ACLToken, type CallName, emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
+import { singleServer, type SingleServer } from '../../server/single-server.ts';
+import { Client, getRequestText } from '../client.ts';
+import { type FakeReply, type Harness, listen, stopAll } from '../harness.ts';
 
 const master = '5ec2e7a0-0000-4000-8000-00000000dead';
 const reads: readonly CallName[] = ['KVS.Get'];
