@@ -58,7 +58,7 @@ const idlePauseMs = 1_000;
 const nsPerMs = 1e6;
 
 /** Set by `cache` in the configuration; a reload may change it. */
-export interface AgentCacheLimits {
+interface AgentCacheLimits {
   /** The maximum fetches per second of one entry, or Infinity for no limit. */
   readonly entryFetchRate: number;
   readonly entryFetchMaxBurst: number;

@@ -1,3 +1,3 @@
 /** The entry point of the agent module, which runs an agent or validates its configuration. */
-export { type AgentIo, runAgent } from './composition-root.ts';
+export { runAgent } from './composition-root.ts';
 export { requireStartable } from './startup/preflight.ts';

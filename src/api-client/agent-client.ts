@@ -15,7 +15,7 @@ import { type SimpleResponse, simpleGet } from './simple-get.ts';
  * The timeout of a non-blocking request, in ms. The slowest normal request is a server's graceful leave (about 15 s),
  * so an agent that takes four times as long is considered dead.
  */
-export const requestTimeoutMs = 60_000;
+const requestTimeoutMs = 60_000;
 /**
  * The maximum size of a buffered response body, in bytes. It is many times the size of a KV export of 100,000 average
  * keys.

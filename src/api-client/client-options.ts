@@ -25,7 +25,7 @@ export interface ClientFlags {
 }
 
 /** TLS settings, with certificates and keys loaded as PEM text. */
-export interface ClientTls {
+interface ClientTls {
   /** The CA certificates to trust instead of the system roots. */
   readonly ca: readonly string[] | undefined;
   readonly cert: string | undefined;
@@ -52,7 +52,7 @@ export interface ClientOptions {
 }
 
 /** Returns the value of `PORTOLAN_name`, falling back to `CONSUL_name`. An empty value counts as unset. */
-export function clientEnv(env: NodeJS.ProcessEnv, name: string): string | undefined {
+function clientEnv(env: NodeJS.ProcessEnv, name: string): string | undefined {
   return env[`PORTOLAN_${name}`] || env[`CONSUL_${name}`] || undefined;
 }
 

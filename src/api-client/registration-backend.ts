@@ -26,7 +26,7 @@ const gatewayStatuses: ReadonlySet<number> = new Set([502, 503, 504]);
 const filterTermsMax = 8;
 
 /** The agent rejected the request. The message is the agent's response body. */
-export class RegistrationRejectedError extends Error {
+class RegistrationRejectedError extends Error {
   readonly statusCode: number;
 
   constructor(statusCode: number, text: string, options?: { cause?: unknown }) {

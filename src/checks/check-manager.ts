@@ -38,7 +38,7 @@ export const runsMaxPerType = 64;
  */
 const stopWaitMs = 1_500;
 
-export interface ChecksOptions {
+interface ChecksOptions {
   /** `check_output_max_size`, bytes. Default 4096. */
   readonly outputMaxSize?: number;
   /** `discard_check_output`: statuses only. */
@@ -66,7 +66,7 @@ export interface ChecksDeps {
 }
 
 /** The state that a check starts with. */
-export interface InitialState {
+interface InitialState {
   readonly status: string;
   readonly output: string;
   /** The expiry of a restored TTL check, as wall time in ms ({@link Checks.ttlExpiresAt}). */

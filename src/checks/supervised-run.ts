@@ -8,7 +8,7 @@ import { timeoutOutput } from './output-limit.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 
 /** After its timeout, a runner has this long to report a more specific result than "timed out", in ms. */
-export const reportGraceMs = 250;
+const reportGraceMs = 250;
 
 export interface SupervisedRunOptions {
   readonly checkId: string;

@@ -10,7 +10,7 @@ import { examples } from './help-examples.ts';
 import { suggestion } from './suggest-command.ts';
 import { wrap } from './terminal-text.ts';
 
-export interface CliOutput {
+interface CliOutput {
   write(data: string | Uint8Array): unknown;
   /** The file descriptor, which lets a child process write to the same output directly. */
   readonly descriptor?: number;
@@ -70,7 +70,7 @@ interface CliErrorOptions {
   readonly cause?: unknown;
 }
 
-export interface FlagSpec {
+interface FlagSpec {
   readonly kind: FlagKind;
   readonly help: string;
   /** The placeholder for the value in the help, such as `ADDR` in `-http-addr=ADDR`. */
@@ -81,7 +81,7 @@ export interface FlagSpec {
 export type FlagSpecs = Readonly<Record<string, FlagSpec>>;
 export type ValuesOf<S extends FlagSpecs> = FlagValues<{ readonly [N in keyof S]: S[N]['kind'] }>;
 
-export interface CommandContext<S extends FlagSpecs> {
+interface CommandContext<S extends FlagSpecs> {
   readonly io: CliIo;
   readonly dependencies: CliDependencies;
   readonly values: ValuesOf<S>;

@@ -1,2 +1,2 @@
-export type { CliDependencies, CliIo, VersionInfo } from './command.ts';
+export type { CliDependencies, CliIo } from './command.ts';
 export { runCli } from './run.ts';

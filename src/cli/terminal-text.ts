@@ -7,7 +7,7 @@ const lineWidth = 80;
 const escapes = /\u001b\[\d+m/g;
 
 /** Returns the number of characters in `text`, excluding colour codes. */
-export function widthOf(text: string): number {
+function widthOf(text: string): number {
   return Array.from(text.replaceAll(escapes, '')).length;
 }
 

@@ -21,34 +21,17 @@ export {
   encodeGoJson,
   encodeGoJsonString,
   GoJsonError,
-  type GoJsonLayout,
-  type JsonFileOptions,
   parseGoJson,
   parseJsonFile,
   parseJsonFileSliced,
 } from './go/json.ts';
-export {
-  compileGoRegexp,
-  compileGoSubmatch,
-  type GoRegexpBudget,
-  GoRegexpBudgetError,
-  GoRegexpError,
-} from './go/regexp.ts';
+export { compileGoRegexp, compileGoSubmatch, GoRegexpBudgetError, GoRegexpError } from './go/regexp.ts';
 export { decodeLzw, encodeLzw, LzwError } from './lzw.ts';
 export { compileHil, HilError, type HilScope } from './text/hil.ts';
-export { decodeUserEvent, encodeUserEvent, UserEventError, type UserEventFields } from './user-event.ts';
-export {
-  HclError,
-  type HclObject,
-  type HclValue,
-  isJsonInHcl,
-  parseHcl,
-  parseHclOrJson,
-  parseHclOrJsonSliced,
-} from './text/hcl.ts';
+export { decodeUserEvent, encodeUserEvent, UserEventError } from './user-event.ts';
+export { HclError, type HclValue, isJsonInHcl, parseHcl, parseHclOrJson, parseHclOrJsonSliced } from './text/hcl.ts';
 export { decodeText, TextError } from './text/decode-text.ts';
-export { describeLookalike, findLookalike, hasTypographicQuotes } from './text/lookalike-characters.ts';
 export { parseYamlFile, parseYamlFileSliced, YamlFileError } from './text/yaml-file.ts';
-export { SourcePositions, type SourcePosition, type RepeatedKey } from './text/source-positions.ts';
+export { SourcePositions } from './text/source-positions.ts';
 export * from './msgpack/index.ts';
-export { TarError, type TarEvents, type TarFile, tarEnd, tarHeader, tarPadding, TarReader, writeTar } from './tar.ts';
+export { TarError, type TarFile, tarEnd, tarHeader, tarPadding, TarReader, writeTar } from './tar.ts';

@@ -1,12 +1,12 @@
 export { type AgentFlags, agentFlags } from './sources/agent-flags.ts';
-export { type Config, type GossipConfig, logLevelProblem } from './config.ts';
+export { type Config, logLevelProblem } from './config.ts';
 export { debugConfigSliced } from './debug-config.ts';
-export type { WatchDefinition, WatchHandler, WatchType } from './service-definitions.ts';
+export type { WatchDefinition, WatchHandler } from './service-definitions.ts';
 export { type ConfigFile, type ConfigFormat, configFormatOf, configFormats } from './sources/files.ts';
 export { FlagError, isFlagError, parseFlags } from './sources/flags.ts';
-export type { FlagKind, FlagTable, FlagValue, FlagValues, ParsedFlags } from './sources/flags.ts';
-export { type Cidr, cidrContains, formatIp, type IpNumber, parseCidr, parseIp } from './ip.ts';
-export { type ConfigInput, loadConfig, type LoadedConfig, loadConfigSliced, withLocation } from './load.ts';
+export type { FlagKind, FlagTable, FlagValues } from './sources/flags.ts';
+export { type Cidr, cidrContains, formatIp, parseCidr, parseIp } from './ip.ts';
+export { loadConfig, type LoadedConfig, loadConfigSliced, withLocation } from './load.ts';
 export { type RegistratorConfig, registratorConfig } from './registrator-config.ts';
 export type { ConfigHost } from './validate.ts';
 export { ConfigError } from './schema/schema.ts';

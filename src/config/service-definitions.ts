@@ -17,8 +17,8 @@ import { ConfigError, type Warn } from './schema/schema.ts';
 
 /** The kinds that Consul supports. Any other value means a typical service. */
 const serviceKinds = new Set(['connect-proxy', 'mesh-gateway', 'terminating-gateway', 'ingress-gateway']);
-export const watchTypes = ['key', 'keyprefix', 'services', 'nodes', 'service', 'checks', 'event'] as const;
-export type WatchType = (typeof watchTypes)[number];
+const watchTypes = ['key', 'keyprefix', 'services', 'nodes', 'service', 'checks', 'event'] as const;
+type WatchType = (typeof watchTypes)[number];
 const watchHttpTimeoutDefault = '10s';
 /** The default for a weight if only the other weight is given. */
 const weightDefault = 1;

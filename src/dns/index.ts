@@ -1,2 +1,2 @@
-export { createDnsServer, type DnsAddress, type DnsServer, type DnsServerDependencies } from './server.ts';
-export { defaultDnsOptions, type DnsOptions, type SoaOptions } from './options.ts';
+export { createDnsServer, type DnsAddress, type DnsServer } from './server.ts';
+export { defaultDnsOptions, type DnsOptions } from './options.ts';

@@ -2,7 +2,7 @@
  * The options of the DNS server. They are derived from the agent's configuration, and a reload replaces them as a
  * whole.
  */
-export interface SoaOptions {
+interface SoaOptions {
   /** All in seconds. */
   readonly refresh: number;
   readonly retry: number;

@@ -11,7 +11,6 @@ export {
 export { type ContainerFiles, identifyContainer } from './container-identity.ts';
 export { ecsTaskAddresses } from './aws/ecs-tasks.ts';
 export type * from './environment-facts.ts';
-export { relevantVariables } from './environment-facts.ts';
 export {
   decideHostAddress,
   describeHostAddress,
@@ -20,15 +19,9 @@ export {
   isHostAddressConfigured,
 } from './address/host-address.ts';
 export { HostAddressWatch } from './address/host-address-watch.ts';
-export type { AddressCandidate } from './address/candidates.ts';
-export { detectNetworkMode, type NetworkModeVerdict } from './network-mode.ts';
+export { detectNetworkMode } from './network-mode.ts';
 export { onOtherHosts, poolReachWarning } from './address/reachability.ts';
-export {
-  type AgentPorts,
-  checkPublishedPorts,
-  type EnvironmentWarning,
-  type PortCheck,
-} from './address/published-ports.ts';
+export { checkPublishedPorts } from './address/published-ports.ts';
 export { collectFacts, type CollectOptions, defaultRouteInterface, probesTotalMs } from './probes.ts';
 export type { HttpRequest, ProbeDeps } from './probe-deps.ts';
 export { collectDoctorReport, type DoctorReport, type DoctorSettings, formatDoctor } from './doctor.ts';

@@ -5,14 +5,14 @@
 import type { Member, MemberStatus } from '../model/index.ts';
 
 /** The Consul protocol versions that agents of the 1.8 era support. */
-export const consulProtocol = { current: 2, min: 2, max: 3 } as const;
-export const raftProtocol = 3;
+const consulProtocol = { current: 2, min: 2, max: 3 } as const;
+const raftProtocol = 3;
 
 /** The ACL mode of a node. A node advertises `legacy` until its servers report that the new ACL system is in use. */
 export const aclModes = { disabled: '0', enabled: '1', legacy: '2' } as const;
-export type AclMode = (typeof aclModes)[keyof typeof aclModes];
+type AclMode = (typeof aclModes)[keyof typeof aclModes];
 
-export const serverRole = 'consul';
+const serverRole = 'consul';
 export const clientRole = 'node';
 
 export interface ClientTagOptions {
@@ -110,7 +110,7 @@ export interface ConsulServer {
 }
 
 /** The ACL mode of a member without an `acls` tag. It is never sent. */
-export const aclModeUnknown = '3';
+const aclModeUnknown = '3';
 
 /** Parses the server tags of a member. Returns null if the member is not a valid server. */
 export function parseConsulServer(member: Member): ConsulServer | null {

@@ -1,6 +1,6 @@
 /** Gossip-based membership: memberlist, Serf on top of it, and Consul's tags and events. */
-export { type ConsulEventKind, consulEventKind, newLeaderEvent } from './consul-events.ts';
-export { type LanIdentity, validateLanMerge, validateWanMerge } from './consul-merge.ts';
+export { consulEventKind, newLeaderEvent } from './consul-events.ts';
+export { validateLanMerge, validateWanMerge } from './consul-merge.ts';
 export * from './consul-tags.ts';
 export * from './memberlist/index.ts';
 export * from './serf/index.ts';

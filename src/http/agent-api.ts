@@ -56,7 +56,7 @@ export interface MetricsSnapshot {
   readonly Samples: readonly MetricAggregate[];
 }
 
-export interface MetricAggregate {
+interface MetricAggregate {
   readonly Name: string;
   readonly Count: number;
   readonly Rate: number;

@@ -8,13 +8,12 @@ export {
   agentTokenNames,
   type EventApi,
   type LocalRecords,
-  type MetricAggregate,
   type MetricsSnapshot,
   type Requester,
   type RegistratorApi,
   type TimelineApi,
 } from './agent-api.ts';
-export type { EngineView, RegistratorView } from './endpoints/agent-registrator.ts';
+export type { RegistratorView } from './endpoints/agent-registrator.ts';
 export type { DatacenterView } from './endpoints/datacenters.ts';
 export type { SummaryView } from './endpoints/ui-summary.ts';
 export type { TimelineView } from './endpoints/agent-timeline.ts';

@@ -5,7 +5,7 @@
 import type { ExposeConfig, MeshGatewayConfig, RaftIndex } from './catalog.ts';
 import type { DCRequest, QueryMeta, WriteRequest } from './query.ts';
 
-export const configEntryKinds = [
+const configEntryKinds = [
   'service-defaults',
   'proxy-defaults',
   'service-router',
@@ -24,7 +24,7 @@ interface EntryBase extends RaftIndex {
   readonly Meta?: Readonly<Record<string, string>>;
 }
 
-export interface ServiceDefaults extends EntryBase {
+interface ServiceDefaults extends EntryBase {
   readonly Kind: 'service-defaults';
   readonly Protocol?: string;
   readonly MeshGateway?: MeshGatewayConfig;
@@ -32,7 +32,7 @@ export interface ServiceDefaults extends EntryBase {
   readonly ExternalSNI?: string;
 }
 
-export interface ProxyDefaults extends EntryBase {
+interface ProxyDefaults extends EntryBase {
   readonly Kind: 'proxy-defaults';
   readonly Config?: Readonly<Record<string, unknown>>;
   readonly MeshGateway?: MeshGatewayConfig;

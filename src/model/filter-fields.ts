@@ -5,7 +5,7 @@
 
 import type { FilterField, FilterFields } from '../codec/index.ts';
 
-export type { FilterField, FilterFields };
+export type { FilterFields };
 
 const meshGateway: FilterField = { struct: { Mode: 'string' } };
 const serviceAddresses: FilterField = { map: { Address: 'string', Port: 'int' } };

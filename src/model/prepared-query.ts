@@ -59,7 +59,7 @@ export const hiddenQueryToken = '<hidden>';
 export const queryNotFound = 'Query not found';
 
 export const preparedQueryOps = ['create', 'update', 'delete'] as const;
-export type PreparedQueryOp = (typeof preparedQueryOps)[number];
+type PreparedQueryOp = (typeof preparedQueryOps)[number];
 
 export interface PreparedQueryRequest extends WriteRequest {
   readonly Op: PreparedQueryOp;

@@ -17,7 +17,7 @@ export const serviceIntentionsKind = 'service-intentions';
 
 type Meta = Readonly<Record<string, string>>;
 
-export interface IntentionSource {
+interface IntentionSource {
   readonly Name?: string;
   readonly Action?: string;
   /** L7 rules by path, header and method, which replace `Action`. */

@@ -1,5 +1,5 @@
 /** The events on a host, as its agent reports them at `/v1/agent/timeline`. */
-export type TimelineKind =
+type TimelineKind =
   /** Container events. */
   | 'started'
   | 'stopping'

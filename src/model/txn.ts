@@ -8,10 +8,7 @@ import type { DirEntry, KVSRequest } from './kv.ts';
 import type { DCRequest, QueryMeta, WriteRequest } from './query.ts';
 import type { Session } from './session.ts';
 
-export const txnKvWriteVerbs = ['set', 'delete', 'delete-cas', 'delete-tree', 'cas', 'lock', 'unlock'] as const;
-export const txnKvReadVerbs = ['get', 'get-tree', 'check-session', 'check-index', 'check-not-exists'] as const;
-/** Verbs of nodes, services and checks. */
-export const txnCatalogVerbs = ['get', 'set', 'cas', 'delete', 'delete-cas'] as const;
+const txnKvWriteVerbs = ['set', 'delete', 'delete-cas', 'delete-tree', 'cas', 'lock', 'unlock'] as const;
 
 /** A record in an operation. `cas` and `delete-cas` compare its ModifyIndex, where 0 means that it must not exist. */
 type Given<T extends RaftIndex> = Omit<T, keyof RaftIndex> & Partial<RaftIndex>;

@@ -95,7 +95,7 @@ export function checkDefinitionProblem(definition: CheckDefinition): string | nu
 }
 
 /** Validates that a check's fields form one of the supported kinds. The name is not checked. */
-export function checkKindProblem(check: CheckDefinition): string | null {
+function checkKindProblem(check: CheckDefinition): string | null {
   const given = (text: string | undefined): boolean => text !== undefined && text !== '';
   const interval = check.intervalMs ?? 0;
   const ttl = check.ttlMs ?? 0;

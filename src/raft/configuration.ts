@@ -8,7 +8,7 @@ import { type LogEntry, logTypes } from './log-entry.ts';
 
 /** A server's voting rights. `staging` exists in the format, but hashicorp/raft never writes it. */
 export const suffrage = { voter: 0, nonvoter: 1, staging: 2 } as const;
-export type Suffrage = (typeof suffrage)[keyof typeof suffrage];
+type Suffrage = (typeof suffrage)[keyof typeof suffrage];
 
 export interface Server {
   readonly Suffrage: Suffrage;

@@ -25,7 +25,7 @@ export interface AppendEntriesRequest {
   readonly Term: number;
 }
 
-export interface AppendEntriesResponse {
+interface AppendEntriesResponse {
   readonly LastLog: number;
   readonly NoRetryBackoff: boolean;
   readonly ProtocolVersion: number;
@@ -43,7 +43,7 @@ export interface RequestVoteRequest {
   readonly Term: number;
 }
 
-export interface RequestVoteResponse {
+interface RequestVoteResponse {
   readonly Granted: boolean;
   readonly Peers: Uint8Array | null;
   readonly ProtocolVersion: number;
@@ -60,7 +60,7 @@ export interface RequestPreVoteRequest {
   readonly Term: number;
 }
 
-export interface RequestPreVoteResponse {
+interface RequestPreVoteResponse {
   readonly Granted: boolean;
   readonly ProtocolVersion: number;
   readonly Term: number;
@@ -80,17 +80,17 @@ export interface InstallSnapshotRequest {
   readonly Term: number;
 }
 
-export interface InstallSnapshotResponse {
+interface InstallSnapshotResponse {
   readonly ProtocolVersion: number;
   readonly Success: boolean;
   readonly Term: number;
 }
 
-export interface TimeoutNowRequest {
+interface TimeoutNowRequest {
   readonly ProtocolVersion: number;
 }
 
-export interface TimeoutNowResponse {
+interface TimeoutNowResponse {
   readonly ProtocolVersion: number;
 }
 

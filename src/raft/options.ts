@@ -20,7 +20,7 @@ export interface RaftOptions {
 }
 
 /** The default of `performance.raft_multiplier`, which tolerates slow machines. */
-export const raftMultiplierDefault = 5;
+const raftMultiplierDefault = 5;
 
 const secondMs = 1000;
 

@@ -11,9 +11,9 @@ import { recover } from './startup.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { LogStore, SnapshotStore, StableStore } from './storage/stores.ts';
 
-export const peersFile = 'peers.json';
+const peersFile = 'peers.json';
 /** If this file exists, a `peers.json` was written intentionally and is not left over from an old version. */
-export const peersInfoFile = 'peers.info';
+const peersInfoFile = 'peers.info';
 
 const peersBytesMax = 1024 * 1024;
 const readBytes = 4 * 1024 * 1024;

@@ -31,7 +31,7 @@ export interface IdOwners {
 }
 
 /** The checks that a service has now and that its new definition lacks. */
-export interface OtherChecks {
+interface OtherChecks {
   /** Checks that a file or the API has added. */
   readonly keep: readonly string[];
   /** Checks from an earlier definition. */

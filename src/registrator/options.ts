@@ -14,13 +14,13 @@ export const nameSources = ['image', 'compose', 'swarm', 'ecs'] as const;
 export type NameSource = (typeof nameSources)[number];
 
 export const checkTargets = ['service', 'container', 'loopback'] as const;
-export type CheckTarget = (typeof checkTargets)[number];
+type CheckTarget = (typeof checkTargets)[number];
 
 export const healthStartingStatuses = ['passing', 'warning', 'critical'] as const;
 
 export const stopReactions = ['none', 'critical', 'deregister'] as const;
 /** What happens to the services between a terminating signal and the container's exit. */
-export type StopReaction = (typeof stopReactions)[number];
+type StopReaction = (typeof stopReactions)[number];
 
 /** What happens to the services of a container that has exited. */
 export type DeregisterMode =
@@ -129,7 +129,7 @@ const excludedImages: readonly string[] = [
 ];
 
 /** The default interval of the full reconciliation, which runs independently of events, in ms. */
-export const resyncMsDefault = 60_000;
+const resyncMsDefault = 60_000;
 /**
  * The default is five starts in five minutes. The engine backs off to one restart per minute for a crashing container,
  * and the loop must still be detected at that rate.

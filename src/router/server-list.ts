@@ -7,7 +7,7 @@ import type { ConsulServer } from '../gossip/index.ts';
 import { type Random, shuffled } from '../interfaces/index.ts';
 
 /** The minimum time that a client stays with one server, in ms. Up to 50% jitter is added. */
-export const connectionUseMsMin = 120_000;
+const connectionUseMsMin = 120_000;
 /** The number of new connections per second and server that rebalancing may cause across all clients. */
 const rebalancesPerSecond = 64;
 

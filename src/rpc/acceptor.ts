@@ -11,9 +11,9 @@ import { YamuxSession } from './yamux.ts';
  * The default of `limits.rpc_handshake_timeout`, which covers the selector byte, the TLS handshake and the inner
  * selector.
  */
-export const handshakeTimeoutMsDefault = 5_000;
+const handshakeTimeoutMsDefault = 5_000;
 /** The default of `limits.rpc_max_conns_per_client`, which counts all connections from one address. */
-export const connectionsPerClientMaxDefault = 100;
+const connectionsPerClientMaxDefault = 100;
 /** The total connection limit, which is twice the need of a cluster with 10,000 clients. */
 const connectionsMax = 20_000;
 
@@ -24,7 +24,7 @@ const connectionsMax = 20_000;
 const grpcClientsMax = 10_000;
 
 /** The handler of each protocol. Connections for a protocol without a handler are closed. */
-export interface RpcProtocolHandlers {
+interface RpcProtocolHandlers {
   /** net/rpc: connections of selector 0 and every stream of a multiplexed one. */
   readonly rpc: (stream: Stream) => void;
   readonly raft?: (stream: Stream) => void;

@@ -18,7 +18,7 @@ import type { Lease, RpcPool } from './pool.ts';
 import { RpcError } from './rpc-error.ts';
 
 /** The timeout of a non-blocking call. Newer Consul versions call it `limits.rpc_client_timeout`. */
-export const callTimeoutMsDefault = 60_000;
+const callTimeoutMsDefault = 60_000;
 /** The default and the maximum wait time of a blocking query. */
 const queryTimeMsDefault = 300_000;
 const queryTimeMsMax = 600_000;
@@ -30,7 +30,7 @@ const jitterFraction = 1 / 16;
  */
 const replyBytesMax = 128 * 1024 * 1024;
 
-export interface CallOptions {
+interface CallOptions {
   /** Aborts the call. */
   readonly signal?: AbortSignal;
   /** The timeout of the whole call. The default is {@link callTimeoutMs} of the request. */

@@ -3,7 +3,7 @@ import type { Endpoint, Stream, StreamNetwork, TlsClient } from '../interfaces/i
 import { type Selector, selectors } from './protocol-selector.ts';
 
 /** The timeout for connecting. The TLS handshake gets the same time again. */
-export const dialTimeoutMs = 10_000;
+const dialTimeoutMs = 10_000;
 
 export interface RpcDialerOptions {
   readonly network: StreamNetwork;

@@ -1,28 +1,14 @@
 /** The RPC protocols that clients and servers use on port 8300. */
-export {
-  connectionsPerClientMaxDefault,
-  handshakeTimeoutMsDefault,
-  RpcAcceptor,
-  type RpcAcceptorOptions,
-  type RpcProtocolHandlers,
-} from './acceptor.ts';
-export {
-  type CallOptions,
-  callOnce,
-  callTimeoutMs,
-  callTimeoutMsDefault,
-  createRpcClient,
-  type RpcClient,
-} from './client.ts';
-export { createRpcDialer, type RpcDial, type RpcDialerOptions, type RpcServerAddress } from './dial.ts';
-export type { Method, MethodTable } from './message.ts';
+export { RpcAcceptor, type RpcAcceptorOptions } from './acceptor.ts';
+export { callOnce, callTimeoutMs, createRpcClient } from './client.ts';
+export { createRpcDialer, type RpcDial, type RpcServerAddress } from './dial.ts';
+export type { MethodTable } from './message.ts';
 export {
   idleConnectionMsOfClient,
   idleConnectionMsOfServer,
   idleStreamsMaxOfClient,
   idleStreamsMaxOfServer,
   RpcPool,
-  type RpcPoolOptions,
 } from './pool.ts';
 export {
   rpcErrorKindOf,
@@ -31,10 +17,9 @@ export {
   RpcError,
   type RpcErrorKind,
   rpcHoldTimeoutMs,
-  rpcRetryPauseMsMax,
 } from './rpc-error.ts';
-export { type Selector, selectors } from './protocol-selector.ts';
-export { createRpcServer, type RpcContext, type RpcHandler, type RpcServer } from './server.ts';
+export { selectors } from './protocol-selector.ts';
+export { createRpcServer, type RpcHandler } from './server.ts';
 export {
   type Archive,
   requestSnapshot,
@@ -42,9 +27,8 @@ export {
   type SnapshotHandler,
   snapshotOps,
   type SnapshotReply,
-  type SnapshotRequest,
 } from './snapshot.ts';
-export { YamuxError, type YamuxOptions, YamuxSession } from './yamux.ts';
+export { YamuxSession } from './yamux.ts';
 export {
   type AnyCallName,
   type AnyCallReply,

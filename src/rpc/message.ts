@@ -9,7 +9,7 @@ import { RpcError, type RpcErrorKind, rpcErrorKinds } from './rpc-error.ts';
 const { str, struct, uint64 } = shapes;
 
 /** The request and reply shapes of a method. */
-export interface Method {
+interface Method {
   readonly request: Shape<unknown, never>;
   readonly reply: Shape<unknown, never>;
 }

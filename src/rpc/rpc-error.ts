@@ -66,8 +66,6 @@ export function originalErrorText(message: string): string {
 
 /** The default of `rpc_hold_timeout`: how long calls are retried while there is no leader. */
 export const rpcHoldTimeoutMs = 7_000;
-/** The upper bound of the random pause between retries. */
-export const rpcRetryPauseMsMax = rpcHoldTimeoutMs / 16;
 
 /**
  * Returns whether a retry is safe and may succeed. Unlike in Consul, reads are also retried after connection failures,

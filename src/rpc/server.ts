@@ -32,7 +32,7 @@ const readAheadBytesMax = 1024 * 1024;
  */
 const clientBytesMax = 256 * 1024 * 1024;
 
-export interface RpcContext {
+interface RpcContext {
   /** The address of the client. */
   readonly remote: Endpoint;
   /** Aborted when the stream closes and the response is no longer needed. */

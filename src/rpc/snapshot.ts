@@ -12,7 +12,7 @@ const { bool, durationNs, index, int, str, struct } = shapes;
 export const snapshotOps = { save: 0, restore: 1 } as const;
 
 export const snapshotRequest = struct({ Datacenter: str, Token: str, AllowStale: bool, Op: int });
-export const snapshotReply = struct({
+const snapshotReply = struct({
   Error: str,
   Index: index,
   LastContact: durationNs,
@@ -20,7 +20,7 @@ export const snapshotReply = struct({
   ConsistencyLevel: str,
 });
 
-export type SnapshotRequest = ShapeOf<typeof snapshotRequest>;
+type SnapshotRequest = ShapeOf<typeof snapshotRequest>;
 export type SnapshotReply = ShapeOf<typeof snapshotReply>;
 
 /**
@@ -28,7 +28,7 @@ export type SnapshotReply = ShapeOf<typeof snapshotReply>;
  */
 const mapBytesMax = 64 * 1024;
 /** The timeout from the request to the response map, which includes committing a restore. */
-export const snapshotTimeoutMsDefault = 600_000;
+const snapshotTimeoutMsDefault = 600_000;
 
 /** A snapshot archive as a sequence of chunks. */
 export type Archive = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;

@@ -56,7 +56,7 @@ const unacknowledgedMax = 256;
 const lastStreamId = 0xffff_ffff;
 
 /** The maximum number of concurrent streams. A client needs one for each blocking query. */
-export const yamuxStreamsMax = 2048;
+const yamuxStreamsMax = 2048;
 /** The limit on received but unread bytes across all streams of a session. A well-behaved client has almost none. */
 const unreadBytesMax = 4 * 1024 * 1024;
 /**
@@ -66,7 +66,7 @@ const unreadBytesMax = 4 * 1024 * 1024;
 const queuedBytesMax = 8 * 1024 * 1024;
 
 /** A session-level failure. Clients match on these messages. */
-export class YamuxError extends Error {
+class YamuxError extends Error {
   constructor(message: string) {
     super(message);
     this.name = 'YamuxError';

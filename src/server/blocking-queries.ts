@@ -17,7 +17,7 @@ export const maxQueryTimeMsDefault = 600_000;
 /** The maximum jitter as a fraction of the wait time, so that clients that start together do not time out together. */
 const jitterFraction = 1 / 16;
 /** The maximum number of waiting queries, each of which uses about 1 kB. Further queries are rejected. */
-export const blockingQueriesMax = 100_000;
+const blockingQueriesMax = 100_000;
 
 const nsPerMs = 1_000_000;
 const blockingGauge: readonly string[] = ['rpc', 'queries_blocking'];

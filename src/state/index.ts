@@ -1,12 +1,6 @@
 export { aclPolicyHash, aclRoleHash, aclTokenHash } from './tables/acl-hash.ts';
-export {
-  type AclCommandName,
-  type AclCommands,
-  type AclSnapshot,
-  type AclTables,
-  isLegacyToken,
-} from './tables/acl.ts';
-export { type Chunk, ChunkAssembler, ChunkError, splitCommand, type PendingChunk } from './commands/chunks.ts';
+export { type AclCommandName, isLegacyToken } from './tables/acl.ts';
+export { ChunkAssembler, ChunkError, splitCommand } from './commands/chunks.ts';
 export { decodeCommand, encodeCommand, prepareCommand, UnknownCommandError } from './commands/command-codec.ts';
 export { CommandFaultError } from './command-failure.ts';
 export {
@@ -16,19 +10,16 @@ export {
   type CommandOf,
   type CommandResult,
 } from './commands/command.ts';
-export type { TombstoneRequest } from './commands/command.ts';
 export { hasExpectedDimensions, isFiniteCoordinate } from './tables/coordinates.ts';
 export { type ChainRequest, type CompiledChain, compileDiscoveryChain } from './discovery-chain.ts';
 export { gatewayServices, ingressHealth, meshHealth, meshNodes } from './tables/gateways.ts';
-export type { IndexRow } from './storage/index-rows.ts';
 export { joinKey } from './join-key.ts';
-export type { KvTable, Tombstone } from './tables/kv.ts';
-export { type CommandEntry, ReplicatedState } from './replicated-state.ts';
+export { ReplicatedState } from './replicated-state.ts';
 export { OrderedMap } from './storage/ordered-map.ts';
 export { SnapshotError, SnapshotRestore, writeSnapshot } from './snapshot/index.ts';
 export type { IndexedResult } from './indexed-result.ts';
 export { listKeyNames } from './kv-key-listing.ts';
-export { type LongRead, StateStore, type StateSnapshot } from './store.ts';
+export { type LongRead, StateStore } from './store.ts';
 export type { SessionChange } from './storage/transaction.ts';
 export { type SummarySources, summarySources } from './catalog-summary.ts';
 export { sameRecord } from './equality.ts';

@@ -91,7 +91,7 @@ async function sampleUsage(agent: RunningSubject, watchForMs: number): Promise<F
 }
 
 /** Returns the used heap in bytes, from the agent's metrics. */
-export async function heapBytes(agent: RunningSubject): Promise<number> {
+async function heapBytes(agent: RunningSubject): Promise<number> {
   const { Gauges } = await agent.get<{ Gauges: { Name: string; Value: number }[] }>('/v1/agent/metrics');
   const gauge = Gauges.find(({ Name }) => Name.endsWith('.runtime.alloc_bytes'));
   if (gauge === undefined) throw new Error('the agent has no gauge runtime.alloc_bytes');

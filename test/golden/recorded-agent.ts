@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path';
 import { freePort } from '../helpers/free-ports.mjs';
 import type { Capture } from './cli-capture.ts';
 
-export const program = resolve(import.meta.dirname, '../../dist/portolan.js');
+const program = resolve(import.meta.dirname, '../../dist/portolan.js');
 export const built = existsSync(program);
 
 /** The timeout for the agent to become leader, in ms. */

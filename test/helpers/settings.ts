@@ -4,7 +4,7 @@
  */
 const { env } = process;
 
-export const isSoak = env['PORTOLAN_SOAK'] === 'true';
+const isSoak = env['PORTOLAN_SOAK'] === 'true';
 
 /**
  * Reads a non-negative integer from the environment.

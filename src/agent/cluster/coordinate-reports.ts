@@ -8,9 +8,9 @@ import type { Coordinate, NamedCaller } from '../../model/index.ts';
 import { isAclDenial } from '../security/acl.ts';
 
 /** The minimum interval between two updates of a node, in ms. */
-export const coordinateIntervalMinMs = 15_000;
+const coordinateIntervalMinMs = 15_000;
 /** The target number of updates per second from all nodes together. */
-export const coordinateReportsPerSecond = 64;
+const coordinateReportsPerSecond = 64;
 
 export class CoordinateReports {
   readonly #caller: NamedCaller;

@@ -39,7 +39,7 @@ export async function fetchHost(agent: AgentClient): Promise<Host> {
 }
 
 /** Resolves to undefined if the agent responds with 404. */
-export async function orMissing<T>(request: Promise<T>): Promise<T | undefined> {
+async function orMissing<T>(request: Promise<T>): Promise<T | undefined> {
   try {
     return await request;
   } catch (error) {

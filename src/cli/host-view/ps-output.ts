@@ -51,7 +51,7 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   ];
 }
 
-export const exampleQuery = (name: string, { queryTarget }: Host): string =>
+const exampleQuery = (name: string, { queryTarget }: Host): string =>
   digCommand(name, queryTarget) ?? curlCommand(name, queryTarget);
 
 /**

@@ -52,7 +52,7 @@ export interface Columns<T> {
   readonly below?: (item: T) => string;
 }
 
-export interface SplitTableRow {
+interface SplitTableRow {
   /** The index of the row's item, or -1 for the footer row. */
   readonly at: number;
   readonly line: Line;

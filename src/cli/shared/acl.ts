@@ -20,7 +20,7 @@ export interface NodeIdentity {
   readonly Datacenter: string;
 }
 
-export interface TemplatedPolicy {
+interface TemplatedPolicy {
   readonly TemplateName?: string;
   readonly TemplateVariables?: Readonly<Record<string, string>> | null;
   readonly Datacenters?: readonly string[] | null;
@@ -122,7 +122,7 @@ export function metaFields({ Hash, CreateIndex, ModifyIndex }: AclMeta, width: n
 }
 
 /** Formats a list with a title, or returns "" for an empty list. */
-export function section(title: string, lines: readonly string[], indent = ''): string {
+function section(title: string, lines: readonly string[], indent = ''): string {
   return lines.length === 0 ? '' : `${indent}${title}:\n${lines.map((line) => `${indent}   ${line}\n`).join('')}`;
 }
 
@@ -209,7 +209,7 @@ export async function idFromPrefix(agent: AgentClient, kind: AclKind, text: stri
  * Returns the ID of the object with this name.
  * @throws Error if there is none.
  */
-export async function idFromName(agent: AgentClient, kind: AclKind, name: string): Promise<string> {
+async function idFromName(agent: AgentClient, kind: AclKind, name: string): Promise<string> {
   const all = await agent.json<readonly { readonly ID: string; readonly Name: string }[] | null>('GET', kind.path);
   const found = all?.find((one) => one.Name === name);
   if (found === undefined) throw new Error(`No such ${kind.name} with name ${name}`);

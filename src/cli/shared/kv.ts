@@ -16,7 +16,7 @@ export interface KvEntry {
 }
 
 /** Removes a leading slash, which users often type although keys never have one. */
-export function withoutLeadingSlash(key: string): string {
+function withoutLeadingSlash(key: string): string {
   return key.startsWith('/') ? key.slice(1) : key;
 }
 

@@ -37,7 +37,7 @@ export interface Cluster {
   readonly failingChecks: readonly HealthCheck[];
 }
 
-export interface Entry {
+interface Entry {
   readonly key: string;
   /** The lowercase text that the filter searches. */
   readonly words: string;

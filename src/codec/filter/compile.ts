@@ -11,7 +11,7 @@ import { FilterError, type FilterTree, type MatchOperator, parseFilter } from '.
  * The instruction budget for the regular expressions of one filter over all records, about half a second. Matching
  * blocks the event loop, and one expression can contain hundreds of worst-case patterns.
  */
-export const filterStepsMax = 20_000_000;
+const filterStepsMax = 20_000_000;
 
 /** Returns whether a record matches. Absent fields count as Go's zero values, and absent structs never match. */
 export interface Filter {

@@ -5,22 +5,11 @@
  */
 export { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 export { goZeroTime } from './go-time.ts';
-export { MsgpackReader, type MsgpackType, type ReadOptions } from './reader.ts';
-export {
-  converted,
-  empty,
-  optOmitEmpty,
-  nil,
-  opt,
-  type OptionalShape,
-  record,
-  type RecordFields,
-  text,
-} from './record.ts';
+export { MsgpackReader, type ReadOptions } from './reader.ts';
+export { converted, empty, optOmitEmpty, nil, opt, record, text } from './record.ts';
 export { decodeShape, encodeShape, type Shape, type ShapeInput, type ShapeOf } from './shape.ts';
 /** The shapes have short names, so they are exported as a namespace: `shapes.struct({ Node: shapes.str })`. */
 export * as shapes from './shapes.ts';
 export { MsgpackStream } from './stream.ts';
-export type { Fields, StructShape } from './struct.ts';
 export { decodeMsgpack, encodeMsgpack, type MsgpackValue } from './value.ts';
 export { MsgpackWriter } from './writer.ts';

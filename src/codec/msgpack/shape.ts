@@ -313,17 +313,6 @@ export function wrapped<T, In = T>(shape: Shape<T, In>): Shape<T, In> {
   };
 }
 
-/** A shape that is defined later or is recursive. */
-export function lazy<T, In = T>(shape: () => Shape<T, In>): Shape<T, In> {
-  return {
-    write: (writer, value) => shape().write(writer, value),
-    read: (reader) => shape().read(reader),
-    get zero() {
-      return shape().zero;
-    },
-  };
-}
-
 /** Writes one field of a record; an error names the field. */
 export function writeAt<In>(name: string, shape: Shape<unknown, In>, writer: MsgpackWriter, value: In): void {
   try {

@@ -10,9 +10,9 @@ import type { MsgpackWriter } from './writer.ts';
 export type Fields = Readonly<Record<string, Shape<unknown, never>>>;
 
 /** The decoded type of a struct with these fields. */
-export type StructOf<F extends Fields> = { readonly [K in keyof F]: ShapeOf<F[K]> };
+type StructOf<F extends Fields> = { readonly [K in keyof F]: ShapeOf<F[K]> };
 /** The type accepted for encoding. An omitted field is written as its zero value. */
-export type StructInput<F extends Fields> = { readonly [K in keyof F]?: ShapeInput<F[K]> | undefined };
+type StructInput<F extends Fields> = { readonly [K in keyof F]?: ShapeInput<F[K]> | undefined };
 
 export interface StructShape<F extends Fields> extends Shape<StructOf<F>, StructInput<F>> {
   /** For structs that embed this one: `struct({ Datacenter: str, ...queryOptions.fields })`. */

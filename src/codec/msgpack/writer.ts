@@ -12,8 +12,8 @@ const fixRawMax = 31;
 /** Strings up to this length are copied in a loop. The native encoder is faster for longer ones. */
 const shortText = 24;
 
-export const int64Min = -(2n ** 63n);
-export const uint64Max = 2n ** 64n - 1n;
+const int64Min = -(2n ** 63n);
+const uint64Max = 2n ** 64n - 1n;
 
 export class MsgpackWriter {
   readonly #sizeHint: number;

@@ -11,7 +11,7 @@ import { likelyKey, suggestFix } from '../sources/typo-hints.ts';
 import { ConfigError, mergeValues, type Raw, type Schema, type Spec } from './schema.ts';
 
 /** Maps the lower-case alternative spelling of a key to the key. */
-export type Aliases = Readonly<Record<string, string>>;
+type Aliases = Readonly<Record<string, string>>;
 
 export interface DecodeOptions {
   /** The file path, for error messages. */

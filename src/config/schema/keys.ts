@@ -535,7 +535,7 @@ export const agentKeys = {
   audit: 'any',
 } as const satisfies Schema;
 
-export type AgentKeys = typeof agentKeys;
+type AgentKeys = typeof agentKeys;
 export type RawConfig = Raw<AgentKeys>;
 export type RawService = NonNullable<RawConfig['services']>[number];
 export type RawCheck = NonNullable<RawConfig['checks']>[number];

@@ -26,7 +26,7 @@ interface FlagTypes {
   readonly 'colon-map': Readonly<Record<string, string>>;
 }
 
-export type FlagValue = FlagTypes[FlagKind];
+type FlagValue = FlagTypes[FlagKind];
 
 /** Values of the flags that were given; a flag not given is absent, so the caller's default applies. */
 export type FlagValues<T extends FlagTable> = { readonly [N in keyof T]?: FlagTypes[T[N]] };

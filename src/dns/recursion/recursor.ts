@@ -28,7 +28,7 @@ export interface OutgoingQuery {
 }
 
 /** The reason why an exchange failed. It is never shown to DNS clients. */
-export class RecursorError extends Error {
+class RecursorError extends Error {
   constructor(message: string, options?: { cause?: unknown }) {
     super(message, options);
     this.name = 'RecursorError';

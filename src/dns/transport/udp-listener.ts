@@ -9,10 +9,10 @@ import { type OnPacket, openUdpSocket, type ReplySender } from './udp-socket.ts'
 const queriesMax = 4096;
 
 /** Returns the response to one packet, or null to send nothing. Never rejects. */
-export type Respond = (packet: Buffer, transport: Transport, client: string) => Promise<Buffer | null>;
+type Respond = (packet: Buffer, transport: Transport, client: string) => Promise<Buffer | null>;
 
 /** A source of cached responses. */
-export interface CachedResponses {
+interface CachedResponses {
   /** Returns the cached response to a packet, if there is one. */
   cached(packet: Buffer): Buffer | undefined;
   /** Records metrics for the cached responses that were sent in one tick. */
@@ -72,6 +72,6 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
 }
 
 /** Returns whether `host` is a wildcard address. */
-export function isUnspecified(host: string): boolean {
+function isUnspecified(host: string): boolean {
   return host === '0.0.0.0' || host === '::';
 }

@@ -24,7 +24,7 @@ export const responseCode = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, 
 
 export const classIN = 1;
 export const opcodeQuery = 0;
-export const opcodeNotify = 4;
+const opcodeNotify = 4;
 
 export const headerBytes = 12;
 /** Bits of the header's second 16-bit word. */

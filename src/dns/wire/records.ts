@@ -30,7 +30,7 @@ export function addressRecord(owner: Name | null, ttl: number, address: Uint8Arr
   return record(owner, addressType(address), ttl, address, []);
 }
 
-export function addressType(address: Uint8Array): number {
+function addressType(address: Uint8Array): number {
   return address.length === 4 ? recordType.A : recordType.AAAA;
 }
 

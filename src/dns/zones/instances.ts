@@ -46,7 +46,7 @@ export interface HostName {
   readonly self: Target | null;
 }
 
-export interface Target {
+interface Target {
   readonly kind: 'address';
   /** The key for deduplicating address records. */
   readonly key: string;

@@ -28,7 +28,7 @@ export interface HostAddressSettings {
 }
 
 /** `this-host` means that only this host and its containers can reach the address. */
-export type Reach = 'everyone' | 'this-host';
+type Reach = 'everyone' | 'this-host';
 
 export interface HostAddressDecision {
   readonly ipv4?: string;

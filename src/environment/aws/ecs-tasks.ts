@@ -9,7 +9,7 @@ const introspectionPort = 51_678;
 /** The request timeout, in ms. The ECS agent is local and responds from memory. */
 const requestTimeoutMs = 1_000;
 
-export interface TaskAddress {
+interface TaskAddress {
   readonly ipv4?: string;
   readonly ipv6?: string;
 }

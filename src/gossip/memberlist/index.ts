@@ -1,16 +1,14 @@
-export { addressBytesOf } from './wire/address.ts';
-export { BroadcastQueue, type BroadcastOptions, type BroadcastQueueOptions } from './broadcast-queue.ts';
+export { BroadcastQueue, type BroadcastQueueOptions } from './broadcast-queue.ts';
 export { pushPullScaledMs, retransmitLimit, suspicionMinMs, suspicionRemainingMs } from './scaling-formulas.ts';
 export { Keyring, KeyringError } from './keyring.ts';
 export { createMemberlist } from './memberlist.ts';
-export { lanProfile, localProfile, type MemberlistProfile, wanProfile } from './timing-profiles.ts';
+export { lanProfile, type MemberlistProfile, wanProfile } from './timing-profiles.ts';
 export {
   type JoinResult,
   type Memberlist,
   type MemberlistDelegate,
   type MemberlistMember,
   type MemberlistOptions,
-  type MemberState,
   metaBytesMax,
   type VersionRange,
 } from './types.ts';

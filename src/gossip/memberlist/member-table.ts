@@ -9,7 +9,7 @@ import type { MemberlistMember, MemberState } from './types.ts';
 import { pushPullNode } from './wire/messages.ts';
 
 /** The wire encoding of member states. */
-export const stateNumbers: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 };
+const stateNumbers: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 };
 
 export class MemberRecord {
   #member: MemberlistMember;

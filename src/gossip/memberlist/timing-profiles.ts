@@ -65,15 +65,3 @@ export const wanProfile: MemberlistProfile = {
   gossipToTheDeadMs: 60_000,
   pushPullIntervalMs: 60_000,
 };
-
-export const localProfile: MemberlistProfile = {
-  ...lanProfile,
-  streamTimeoutMs: 1_000,
-  probeTimeoutMs: 200,
-  indirectChecks: 1,
-  suspicionMultiplier: 3,
-  retransmitMultiplier: 2,
-  gossipIntervalMs: 100,
-  gossipToTheDeadMs: 15_000,
-  pushPullIntervalMs: 15_000,
-};

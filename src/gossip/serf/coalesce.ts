@@ -8,8 +8,8 @@ import type { Member } from '../../model/index.ts';
 import type { MemberEvent, MemberEventType, SerfEvent, UserEventMessage } from './events.ts';
 
 /** The maximum delay of a batch and the quiet period that ends it early, in ms. They match the Serf agent's values. */
-export const coalesceQuantumMs = 3000;
-export const coalesceQuietMs = 1000;
+const coalesceQuantumMs = 3000;
+const coalesceQuietMs = 1000;
 
 export class EventCoalescer {
   readonly #clock: Clock;

@@ -82,7 +82,7 @@ export const relayHeader = shapes.struct({
 });
 
 /** A member record in the response to a name conflict query. */
-export const memberRecord = shapes.struct({
+const memberRecord = shapes.struct({
   Name: shapes.str,
   Addr: shapes.bytes,
   Port: shapes.uint16,

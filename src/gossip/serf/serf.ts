@@ -89,7 +89,7 @@ export interface SerfOptions {
   readonly metrics: Metrics;
 }
 
-export type SerfState = 'alive' | 'leaving' | 'left' | 'shutdown';
+type SerfState = 'alive' | 'leaving' | 'left' | 'shutdown';
 
 export interface Serf {
   readonly state: SerfState;

@@ -62,7 +62,7 @@ function decodedAs<T extends object>(bytes: Uint8Array, decode: Decode<Partial<T
 }
 
 /** Returns the endpoints unchanged if ACLs are enabled. Otherwise their handlers respond with 401. */
-export function ifAclEnabled(api: EndpointContext, endpoints: readonly Endpoint[]): readonly Endpoint[] {
+function ifAclEnabled(api: EndpointContext, endpoints: readonly Endpoint[]): readonly Endpoint[] {
   if (api.agent.acl?.enabled === true) return endpoints;
   const disabled = (): HttpResponse => text(401, 'ACL support disabled');
   return endpoints.map((endpoint) => ({

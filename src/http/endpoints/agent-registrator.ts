@@ -19,7 +19,7 @@ export interface RegistratorView extends Pick<RegistratorApi, 'settings'> {
   readonly engines: readonly EngineView[];
 }
 
-export interface EngineView {
+interface EngineView {
   readonly status: RegistratorStatus;
   readonly containers: readonly ContainerExplanation[];
   /** The reason why the containers could not be listed. */

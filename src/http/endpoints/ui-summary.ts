@@ -37,7 +37,7 @@ export interface SummaryView {
   readonly Containers: readonly ContainerName[];
 }
 
-export interface ContainerName {
+interface ContainerName {
   readonly Name: string;
   readonly Node: string;
 }

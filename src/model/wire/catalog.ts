@@ -60,7 +60,7 @@ const upstream = record<Upstream>({
   MeshGateway: meshGateway,
   IngressHosts: opt(list(str)),
 });
-export const proxyConfig = record<ConnectProxyConfig>({
+const proxyConfig = record<ConnectProxyConfig>({
   DestinationServiceName: opt(str),
   DestinationServiceID: opt(str),
   LocalServiceAddress: opt(str),
@@ -71,7 +71,7 @@ export const proxyConfig = record<ConnectProxyConfig>({
   Expose: expose,
 });
 /** A sidecar definition is never sent to a server, because the agent registers it as a separate service. */
-export const serviceConnect = record<ServiceConnect>({ Native: opt(bool) }, { SidecarService: nil });
+const serviceConnect = record<ServiceConnect>({ Native: opt(bool) }, { SidecarService: nil });
 
 const serviceFields = {
   Kind: str,

@@ -182,7 +182,7 @@ const entryShapes: { readonly [K in ConfigEntryKind]: Shape<ConfigEntryOf<K>> } 
 };
 
 /** @throws MsgpackError for an unknown kind. */
-export function entryShape(kind: string): Shape<ConfigEntry> {
+function entryShape(kind: string): Shape<ConfigEntry> {
   if (!isConfigEntryKind(kind)) throw new MsgpackError(`invalid config entry kind: ${kind}`);
   return entryShapes[kind] as Shape<unknown> as Shape<ConfigEntry>;
 }

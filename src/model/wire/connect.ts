@@ -57,7 +57,7 @@ const settingsFields = {
 const configFields = { ClusterID: str, ...settingsFields };
 export const caConfiguration = record<CAConfiguration>({ ...configFields, ...raftIndexFields });
 type GivenConfig = Omit<CAConfiguration, keyof RaftIndex> & Partial<RaftIndex>;
-export const givenCaConfiguration = record<GivenConfig>({ ...configFields, ...givenIndexFields });
+const givenCaConfiguration = record<GivenConfig>({ ...configFields, ...givenIndexFields });
 /** The configuration in a request. Its ClusterID is ignored, because the cluster keeps its ID. */
 export const unnamedCaConfiguration = record<Omit<CAConfiguration, keyof RaftIndex | 'ClusterID'>>(settingsFields, {
   ClusterID: str,

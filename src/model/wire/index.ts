@@ -9,21 +9,8 @@ export {
   legacyAcl,
   legacyAclRequest,
 } from './acl.ts';
-export { type CallShape, callShapes, serverCallShapes } from './calls.ts';
-export {
-  checkServiceNode,
-  deregisterRequest,
-  givenCheck,
-  givenNode,
-  givenService,
-  healthCheck,
-  node,
-  nodeInfo,
-  nodeService,
-  registerFields,
-  registerRequest,
-  serviceNode,
-} from './catalog.ts';
+export { callShapes, serverCallShapes } from './calls.ts';
+export { deregisterRequest, healthCheck, nodeService, registerFields, registerRequest } from './catalog.ts';
 export { configEntryRequest } from './config-entry.ts';
 export {
   caConfiguration,
@@ -34,8 +21,8 @@ export {
   intention,
   intentionRequest,
 } from './connect.ts';
-export { federationState, federationStateRequest } from './gateway.ts';
-export { coordinate, dirEntry, kvsRequest, nodeCoordinate, session, sessionRequest } from './kv.ts';
+export { federationStateRequest } from './gateway.ts';
+export { dirEntry, kvsRequest, nodeCoordinate, session, sessionRequest } from './kv.ts';
 export { autopilotConfig, autopilotSetConfig } from './operator.ts';
 export { preparedQuery, preparedQueryRequest } from './prepared-query.ts';
 export { txnRequest } from './txn.ts';

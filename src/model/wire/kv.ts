@@ -82,7 +82,7 @@ export const sessionSpecific = record<SessionSpecificRequest>({
   ...queryOptionsFields,
 });
 
-export const coordinate = record<Coordinate>({
+const coordinate = record<Coordinate>({
   Vec: fullList(float64),
   Error: float64,
   Adjustment: float64,

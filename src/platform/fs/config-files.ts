@@ -61,7 +61,7 @@ function readBytes(path: string): Uint8Array {
 }
 
 /** @throws ConfigError naming the file and the encoding it should have. */
-export function textOf(path: string, bytes: Uint8Array): string {
+function textOf(path: string, bytes: Uint8Array): string {
   try {
     return decodeText(bytes);
   } catch (error) {

@@ -18,7 +18,7 @@ const indent = '    ';
 /** Name of the root logger, as in Consul. */
 const rootName = 'agent';
 
-export interface LogStdout {
+interface LogStdout {
   /** Returns `'dropped'`, or throws, if the line is lost. */
   write(text: string): unknown;
   readonly isTTY?: boolean;
@@ -37,7 +37,7 @@ export interface LoggerOptions {
   readonly defer?: (callback: () => void) => void;
 }
 
-export interface MonitorOptions {
+interface MonitorOptions {
   readonly level: LogLevel;
   readonly json: boolean;
 }

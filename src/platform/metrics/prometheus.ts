@@ -7,8 +7,6 @@
  */
 import type { Clock, MetricLabels } from '../../interfaces/index.ts';
 
-export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8';
-
 /** The time window of the quantiles, in ms. */
 const quantileWindowMs = 10_000;
 /** The number of observations kept per series. It is enough for the 0.99 quantile and cheap to sort on each scrape. */

@@ -48,7 +48,7 @@ export interface MetricOutlet {
 }
 
 /** Structurally the `MetricsSnapshot` of http/agent-api.ts. */
-export interface IntervalSnapshot {
+interface IntervalSnapshot {
   /** Start of the interval, `2026-11-20 10:22:20 +0000 UTC`. */
   readonly Timestamp: string;
   readonly Gauges: readonly IntervalGauge[];
@@ -57,13 +57,13 @@ export interface IntervalSnapshot {
   readonly Samples: readonly IntervalAggregate[];
 }
 
-export interface IntervalGauge {
+interface IntervalGauge {
   readonly Name: string;
   readonly Value: number;
   readonly Labels: Readonly<Record<string, string>>;
 }
 
-export interface IntervalAggregate {
+interface IntervalAggregate {
   readonly Name: string;
   readonly Count: number;
   /** Sum per second. */

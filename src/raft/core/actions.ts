@@ -18,7 +18,7 @@ export type RejectionReason =
   | 'too many changes'
   | { readonly invalid: string };
 
-export interface Proposal {
+interface Proposal {
   readonly id: number;
   readonly type: number;
   readonly data: Uint8Array | null;

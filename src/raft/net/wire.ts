@@ -16,7 +16,7 @@ const { bool, bytes, int, list, struct, uint, uint8 } = shapes;
 const protocolVersionMin = 2;
 
 /** A log entry. hashicorp/raft uses the same encoding on disk. */
-export const logShape = struct({ Index: uint, Term: uint, Type: uint8, Data: bytes, Extensions: bytes });
+const logShape = struct({ Index: uint, Term: uint, Type: uint8, Data: bytes, Extensions: bytes });
 
 /** Addresses are byte slices in Go, so any msgpack encoding of bytes is accepted. */
 const address: Shape<string> = {

@@ -22,7 +22,7 @@ const flagData = 1;
 const flagExtensions = 2;
 
 /** The maximum payload size. It is far above the largest command and serves to detect a corrupt length. */
-export const recordBytesMax = 256 * 1024 * 1024;
+const recordBytesMax = 256 * 1024 * 1024;
 
 /** The type of a marker record, which holds no entry and only records the durable index. */
 export const markType = 0xff;

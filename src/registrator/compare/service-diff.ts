@@ -65,7 +65,7 @@ export function labelsWith({ set }: Decision, value: string): readonly Setting[]
 }
 
 /** Returns the port inside the container. */
-export const containerPortOf = ({ port }: DesiredService): number => Number.parseInt(port, 10);
+const containerPortOf = ({ port }: DesiredService): number => Number.parseInt(port, 10);
 
 /** Returns a prefix such as `SERVICE_80_` if the container registers several ports, and `SERVICE_` otherwise. */
 export function prefixOf({ mapping }: MappedContainer, service: DesiredService): string {

@@ -34,7 +34,7 @@ export interface ContainerFacts {
   readonly note?: string;
 }
 
-export interface MeshPort extends ContainerPort {
+interface MeshPort extends ContainerPort {
   /** The port that is published on every swarm node. */
   readonly publishedPort: number;
 }

@@ -15,7 +15,7 @@ export class TemplateError extends Error {
  * The number of steps in one budget. A loop over a large environment uses a tenth of it. With the most expensive steps,
  * a full budget takes 0.1 s.
  */
-export const templateStepsMax = 1_000_000;
+const templateStepsMax = 1_000_000;
 /** The cost of one action, expression or list element, in steps. */
 export const stepsPerItem = 10;
 /** The maximum length of a regular expression, in characters. */

@@ -30,10 +30,7 @@ const nameLabels: Readonly<Record<Exclude<NameSource, 'image'>, string>> = {
 };
 
 /** Returns the name that is used if no variable sets one. */
-export function defaultName(
-  facts: ContainerFacts,
-  settings: Settings,
-): { readonly name: string; readonly because: string } {
+function defaultName(facts: ContainerFacts, settings: Settings): { readonly name: string; readonly because: string } {
   const labels = labelsOf(facts.inspect);
   for (const source of settings.nameFrom) {
     if (source === 'image') return imageName(facts);

@@ -99,7 +99,7 @@ export interface RegistratorStatus {
 }
 
 /** What {@link Registrator.stop} does with the services. */
-export type StopMode = 'leave-services' | 'deregister-all';
+type StopMode = 'leave-services' | 'deregister-all';
 
 export interface Registrator {
   /** Starts the loop and returns immediately. The engine and the backend do not have to be reachable yet. */

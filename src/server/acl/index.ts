@@ -1,4 +1,4 @@
-export { Authorizer, type DefaultPolicy } from './policy/authorizer.ts';
+export { Authorizer } from './policy/authorizer.ts';
 export { callPermissions } from './enforcement/call-permissions.ts';
 export { enforceAcls } from './enforcement/enforce.ts';
 export { aclHandlers } from './handlers.ts';
@@ -7,7 +7,7 @@ export { filteredBy, isPublic, type Permission, provenBy, requires } from './enf
 export { missingPermission, type RegistrationChange, type RegistrationView } from './enforcement/registration.ts';
 export { AclResolver, type AclSettings, aclSettingsOff } from './resolver.ts';
 export { policyFromTemplate, policyTemplates } from './policy/templated-policies.ts';
-export { parseRules, translateRules } from './policy/rules.ts';
+export { translateRules } from './policy/rules.ts';
 export {
   createRemoteResolver,
   type DownPolicy,

@@ -12,9 +12,9 @@ import type { DistancesFrom } from './sort-by-distance.ts';
 /** How long updates are collected before they are written, in ms. */
 export const coordinatePeriodMsDefault = 5_000;
 /** The maximum number of updates per command. */
-export const coordinateBatchSize = 128;
+const coordinateBatchSize = 128;
 /** The maximum number of commands per period. Excess updates are dropped, and the nodes send new ones later. */
-export const coordinateBatchesMax = 5;
+const coordinateBatchesMax = 5;
 
 /** Collects coordinate updates and writes them once per period. */
 export class CoordinateUpdates {

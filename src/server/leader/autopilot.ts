@@ -25,7 +25,7 @@ export const healthIntervalMsDefault = 2_000;
 /** A server that takes longer than this to respond is unhealthy, in ms. */
 export const statsTimeoutMs = 1_000;
 /** The interval between scans for servers to promote or remove, in ms. */
-export const promotionIntervalMs = 10_000;
+const promotionIntervalMs = 10_000;
 
 const healthyGauge: readonly string[] = ['autopilot', 'healthy'];
 const toleranceGauge: readonly string[] = ['autopilot', 'failure_tolerance'];

@@ -10,11 +10,11 @@ import type { SessionChange, StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 
 /** A session expires this many TTLs after its last renewal. */
-export const ttlMultiplier = 2;
+const ttlMultiplier = 2;
 /** The maximum number of attempts to destroy an expired session. */
-export const destroyAttemptsMax = 6;
+const destroyAttemptsMax = 6;
 /** The delay after the first failed attempt, in ms. It doubles with each further failure. */
-export const destroyRetryMs = 10_000;
+const destroyRetryMs = 10_000;
 
 const activeGauge: readonly string[] = ['session_ttl', 'active'];
 const invalidateSample: readonly string[] = ['session_ttl', 'invalidate'];

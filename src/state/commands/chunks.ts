@@ -5,7 +5,7 @@
 import { commandNumbers } from './command.ts';
 
 /** KV commands larger than this many bytes are split. */
-export const chunkBytesMax = 524_288;
+const chunkBytesMax = 524_288;
 
 export interface Chunk {
   readonly data: Uint8Array;

@@ -23,7 +23,7 @@ import { datacenter, pageUrl } from '../router.ts';
 import { settings } from '../settings.ts';
 import { QueryExamples } from './query-examples.tsx';
 
-export interface Instance {
+interface Instance {
   readonly Node: Node;
   readonly Service: NodeService;
   readonly Checks: readonly HealthCheck[];
@@ -36,7 +36,7 @@ const shownMax = 200;
 
 const stateChanges = new StateChangeTracker();
 
-export const stateOfInstance = ({ Checks }: Pick<Instance, 'Checks'>): State =>
+const stateOfInstance = ({ Checks }: Pick<Instance, 'Checks'>): State =>
   worstOf(Checks.map(({ Status }) => stateOf(Status)));
 const addressOf = ({ Node, Service }: Instance): string => Service.Address || Node.Address;
 

@@ -8,7 +8,7 @@ const parallel = 8;
 const operationsMax = 64;
 /** The timeout for an agent's registrations to reach the catalog (ms). */
 const arrivalMs = 30_000;
-export const servicesFew = 50;
+const servicesFew = 50;
 const instances = 5;
 const nodesOfMany = 500;
 

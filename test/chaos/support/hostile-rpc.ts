@@ -15,13 +15,7 @@ const frameTypes = { data: 0, window: 1, ping: 2, goAway: 3 } as const;
 const flags = { syn: 1, ack: 2, fin: 4, rst: 8 } as const;
 
 /** Builds a yamux frame. `length` is the header field, which need not be the payload's length. */
-export function frame(
-  type: number,
-  flag: number,
-  id: number,
-  length: number,
-  payload: Uint8Array = new Uint8Array(),
-): Buffer {
+function frame(type: number, flag: number, id: number, length: number, payload: Uint8Array = new Uint8Array()): Buffer {
   const head = Buffer.alloc(12);
   head[1] = type;
   head.writeUInt16BE(flag & 0xffff, 2);
@@ -30,7 +24,7 @@ export function frame(
   return Buffer.concat([head, payload]);
 }
 
-export const dataFrame = (id: number, payload: Buffer, flag = 0): Buffer =>
+const dataFrame = (id: number, payload: Buffer, flag = 0): Buffer =>
   frame(frameTypes.data, flag, id, payload.length, payload);
 
 const extremeValues = [0, 1, 2, 3, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe, 0xffff_ffff, 262_143, 262_144, 262_145];
@@ -80,14 +74,14 @@ function mutatedBody(draw: FuzzRandom, body: Buffer): Buffer {
 }
 
 /** Returns the bytes of a recorded call, which may be mutated or spliced with another. */
-export function mutatedRequest(draw: FuzzRandom): Buffer {
+function mutatedRequest(draw: FuzzRandom): Buffer {
   const call = draw.pick(recordedCalls);
   const head = draw.chance(0.9) ? call.requestHead : draw.mutated(draw.pick(recordedCalls).requestHead);
   return Buffer.concat([head, mutatedBody(draw, call.request)]);
 }
 
 /** Returns the bytes of a possibly mutated response to this call or to another. */
-export function mutatedReply(draw: FuzzRandom, asked: RecordedCall | undefined): Buffer {
+function mutatedReply(draw: FuzzRandom, asked: RecordedCall | undefined): Buffer {
   const call = asked === undefined || draw.chance(0.2) ? draw.pick(recordedCalls) : asked;
   const head = draw.chance(0.8) ? call.replyHead : draw.mutated(call.replyHead);
   const body = draw.chance(0.1) ? invalidValue(draw) : draw.chance(0.3) ? call.reply : draw.mutated(call.reply);

@@ -1,7 +1,7 @@
 /** An HTTP client that sends arbitrary bytes and reads complete responses, one request at a time on one connection. */
 import { connect, type Socket } from 'node:net';
 
-export interface RawResponse {
+interface RawResponse {
   readonly status: number;
   readonly body: Buffer;
 }

@@ -37,7 +37,7 @@ function check(c: Context): Record<string, unknown> {
   };
 }
 
-export function proxy(c: Context): Record<string, unknown> {
+function proxy(c: Context): Record<string, unknown> {
   const upstream = (at: number) => ({
     DestinationName: `upstream${at}`,
     LocalBindPort: 9000 + at,

@@ -72,7 +72,7 @@ export class StackEngine {
 }
 
 /** The observed lines for each Compose service and for each DNS name. */
-export interface StackState {
+interface StackState {
   readonly explain: Readonly<Record<string, readonly string[]>>;
   readonly dns: Readonly<Record<string, readonly string[]>>;
 }

@@ -210,7 +210,7 @@ export class RegistratorFixture {
 }
 
 /** Selects the services whose ownership metadata names the container. */
-export function servicesOwnedBy(
+function servicesOwnedBy(
   services: unknown,
   container: { readonly id: string; readonly name: string },
 ): ObservedService[] {
@@ -228,7 +228,7 @@ export function servicesOwnedBy(
     .sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
-export function shortServiceId(id: string, container: string): string {
+function shortServiceId(id: string, container: string): string {
   const prefix = `${hostName}:${container}:`;
   return id.startsWith(prefix) ? id.slice(prefix.length) : id;
 }

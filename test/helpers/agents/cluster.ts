@@ -447,7 +447,7 @@ export class Cluster {
 }
 
 /** Returns the address of the leader that a member reports, without the port. */
-export async function leaderOf(member: Member): Promise<string | undefined> {
+async function leaderOf(member: Member): Promise<string | undefined> {
   const leader = await member.get<string>('/v1/status/leader', { timeoutMs: 1_000 }).catch(() => '');
   return leader === '' ? undefined : leader.slice(0, leader.lastIndexOf(':'));
 }

@@ -33,7 +33,7 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { streamPair } from '../../helpers/stream-pair.ts';
 
 /** The timing of `raft_multiplier: 1`. The disk and network latencies below are typical of one rack. */
-export const timing: RaftOptions = {
+const timing: RaftOptions = {
   heartbeatTimeoutMs: 1000,
   electionTimeoutMs: 1000,
   leaderLeaseMs: 500,

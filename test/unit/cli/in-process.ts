@@ -58,7 +58,7 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
   };
 }
 
-export interface RecordedRequest {
+interface RecordedRequest {
   readonly method: string;
   /** The raw URL, including the query. */
   readonly url: string;

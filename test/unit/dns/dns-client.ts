@@ -84,7 +84,7 @@ export interface ScriptedRecursor {
   stop(): void;
 }
 
-export interface DecodedRecord {
+interface DecodedRecord {
   readonly name: string;
   readonly type: string;
   readonly ttl?: number | undefined;

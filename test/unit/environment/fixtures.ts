@@ -102,7 +102,7 @@ export function published(...specs: readonly string[]) {
   });
 }
 
-export const bothPublished = published('8301:8301/tcp', '8301:8301/udp');
+const bothPublished = published('8301:8301/tcp', '8301:8301/udp');
 
 /** The bridge container, with a socket and the gossip port published. */
 export const publishedBridge: EnvironmentFacts = { ...bridge, docker: docker({ publishedPorts: bothPublished }) };
@@ -131,7 +131,7 @@ export function ecsTask(mode: string, ...addresses: readonly string[]) {
 
 export const ec2 = (address: string) => found({ provider: 'aws' as const, address, via: 'EC2 instance metadata v2' });
 
-export { absent, found, skipped };
+export { absent };
 
 export const settings: AdvertiseSettings = {
   advertiseAddr: null,

@@ -28,7 +28,7 @@ export interface TestResponse {
   readonly bytes: Buffer;
 }
 
-export interface Call {
+interface Call {
   readonly method: CallName;
   readonly request: CallRequest<CallName>;
   readonly signal: AbortSignal | undefined;

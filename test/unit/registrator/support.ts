@@ -147,7 +147,7 @@ export const silentLogger: Logger = {
 
 export const noMetrics: Metrics = { count: () => undefined, gauge: () => undefined, sample: () => undefined };
 
-export class RefusedError extends Error {
+class RefusedError extends Error {
   readonly statusCode: number;
 
   constructor(statusCode: number, message: string) {

@@ -3,7 +3,6 @@
  * form is used only for sockets and display. It shows IPv4-mapped addresses as IPv4, which every host can dial.
  */
 import { type Cidr, cidrContains, formatIp, parseCidr, parseIp } from '../../../config/index.ts';
-import type { Endpoint } from '../../../interfaces/index.ts';
 
 const mappedPrefix = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
@@ -81,8 +80,4 @@ export function parseJoinAddress(text: string, defaultPort: number): JoinAddress
     throw new Error(`cannot join ${JSON.stringify(text)}: use host, host:port, [v6]:port or name/host:port`);
   }
   return { name, host, port };
-}
-
-export function sameEndpoint(a: Endpoint, b: Endpoint): boolean {
-  return a.port === b.port && a.address === b.address;
 }

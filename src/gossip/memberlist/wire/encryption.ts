@@ -14,7 +14,7 @@ const blockBytes = 16;
 export const encryptionOverhead = 1 + nonceBytes + tagBytes;
 
 /** A decryption failure. Its message is sent back to the peer. */
-export class DecryptError extends Error {
+class DecryptError extends Error {
   constructor(message: string) {
     super(message);
     this.name = 'DecryptError';

@@ -56,7 +56,6 @@ export const ack = shapes.struct({ SeqNo: shapes.uint32, Payload: shapes.bytes }
 export type Ack = ShapeOf<typeof ack>;
 
 export const nack = shapes.struct({ SeqNo: shapes.uint32 });
-export type Nack = ShapeOf<typeof nack>;
 
 export const suspect = shapes.struct({ Incarnation: shapes.uint32, Node: shapes.str, From: shapes.str });
 export type Suspect = ShapeOf<typeof suspect>;

@@ -41,10 +41,6 @@ export interface Security {
   readonly label: Uint8Array;
 }
 
-export function isEncrypting(security: Security): boolean {
-  return security.keyring !== undefined && security.verifyOutgoing;
-}
-
 /** Bytes left for broadcasts in a packet that holds `directBytes` of a direct message (0: none). */
 export function packetBudget(packetBytesMax: number, security: Security, directBytes: number): number {
   // Like memberlist, reserve the overhead whenever a keyring exists, even if outgoing packets are not encrypted.

@@ -24,11 +24,11 @@ import {
 import type { Security } from './packet.ts';
 
 /** The maximum size of an encrypted frame, user state or user message, in bytes. It matches memberlist's limit. */
-export const streamPartBytesMax = 20 * 1024 * 1024;
+const streamPartBytesMax = 20 * 1024 * 1024;
 /** The maximum decompressed size of a message, in bytes. It matches newer memberlist versions. */
 const expandedBytesMax = 40 * 1024 * 1024;
 /** The maximum number of node records in one push/pull. It matches newer memberlist versions. */
-export const pushPullNodesMax = 1_048_576;
+const pushPullNodesMax = 1_048_576;
 
 const frameHeaderBytes = 5;
 const nonceBytes = 12;

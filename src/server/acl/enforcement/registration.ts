@@ -23,7 +23,7 @@ export interface RegistrationView {
   checkServiceIds(node: string, checkId: string): readonly string[];
 }
 
-export interface CheckChange {
+interface CheckChange {
   readonly checkId: string;
   /** "" for a node check. */
   readonly serviceId: string;

@@ -16,22 +16,6 @@ import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 export const noMetrics: Metrics = { count() {}, gauge() {}, sample() {} };
 export const port = 7946;
 
-/** Counts each metric under its dot-separated name. */
-export function countingMetrics(): { readonly metrics: Metrics; readonly counts: Map<string, number> } {
-  const counts = new Map<string, number>();
-  return {
-    counts,
-    metrics: {
-      count: (name, value = 1) => {
-        const key = name.join('.');
-        counts.set(key, (counts.get(key) ?? 0) + value);
-      },
-      gauge() {},
-      sample() {},
-    },
-  };
-}
-
 export interface PoolMember {
   readonly name: string;
   readonly address: string;
