@@ -1,19 +1,22 @@
-# The agent's image.
+# Builds the agent's image.
 #
 #   docker build -t portolan .
 #
-# Stage 1 makes the bundle; stage 2 is Node, an init and the bundle. Both of Docker's builders can build it.
+# Stage 1 builds the bundle. Stage 2 contains Node.js, an init process and the bundle. Both BuildKit and the legacy
+# builder can build this file.
 ARG NODE_IMAGE=node:24-bookworm-slim
 
 FROM ${NODE_IMAGE} AS build
 WORKDIR /build
 COPY . .
-# Takes dist/portolan.js as it comes when it is newer than every source; else installs packages and builds it.
+# The script reuses dist/portolan.js if it is newer than every source file. Otherwise it installs the packages and
+# builds the bundle.
 RUN node deploy/build/setup.mjs --bundle
 
 FROM ${NODE_IMAGE}
-# As PID 1 the kernel drops every signal Node has no handler for, and Node does not reap orphans of script checks: an
-# init does both. The package managers of the base image are of no use here, only a way in.
+# The image needs an init process: the kernel drops every signal that PID 1 has no handler for, and Node.js does not
+# reap the orphaned processes of script checks. The base image's package managers are removed because they are unused
+# and increase the attack surface.
 RUN set -e; \
     command -v tini >/dev/null || { \
       apt-get update; \
@@ -24,7 +27,7 @@ RUN set -e; \
       /usr/local/bin/yarn /usr/local/bin/yarnpkg /opt/yarn-*
 COPY docker/passwd docker/group /etc/
 COPY --from=build /build/dist/portolan.js /usr/local/lib/portolan/portolan.cjs
-# Its name in the first release, for entry points that have it.
+# The bundle is also installed under its former name, for entry points that still use it.
 COPY --from=build /build/dist/portolan.js /usr/local/lib/portolan/portolan.mjs
 COPY --from=build /build/dist/parts/*.cjs /build/dist/parts/*.map /usr/local/lib/portolan/parts/
 COPY --from=build /build/dist/ui /usr/local/lib/portolan/ui
@@ -35,23 +38,23 @@ COPY docker/entrypoint.sh /usr/local/bin/portolan-entrypoint
 COPY docker/portolan.sh /usr/local/bin/portolan
 RUN chmod 0755 /usr/local/bin/portolan-entrypoint /usr/local/bin/portolan \
  && mkdir -p /portolan/data /portolan/config && chown 8500:8500 /portolan/data /portolan/config
-# Short runs, from which V8's compiled code stays (src/platform/runtime/code-cache.ts): starts take half the time. Whatever the runs
-# lack in a build, all works without it.
+# These short runs populate V8's code cache (src/platform/runtime/code-cache.ts), which halves the start-up time.
+# Failures are ignored because the program also works without the cache.
 RUN { portolan keygen; \
       timeout 5 portolan agent -dev -bind 127.0.0.1 & sleep 3; \
       PORTOLAN_HTTP_ADDR=127.0.0.1:8500 portolan health; \
       for command in version members info 'catalog services' 'kv get -keys'; do portolan $command; done; \
       wait; \
     } >/dev/null 2>&1; true
-# Non-root. For the Docker socket a container gets the socket's group and nothing more:
+# The agent runs as a non-root user. To use the Docker socket, the container needs only the socket's group:
 #   --group-add "$(stat -c %g /var/run/docker.sock)"
 USER 8500:8500
 ENV NODE_ENV=production HOME=/tmp
 VOLUME /portolan/data
-# HTTP and DNS.
+# These are the HTTP and DNS ports.
 EXPOSE 8500/tcp 8600/tcp 8600/udp
-# Asked by the shell, not by a start of Node (docker/portolan.sh). The time is for hosts so busy that even that is slow:
-# they need their agent most.
+# The health check runs in the shell and avoids starting Node.js (docker/portolan.sh). The timeout is long so that an
+# overloaded host does not report a working agent as unhealthy.
 HEALTHCHECK --interval=10s --timeout=30s --start-period=30s CMD ["portolan", "health"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["tini", "--", "portolan-entrypoint"]

@@ -1,9 +1,9 @@
-// Makes a release: node .ci/release.mjs 0.2.0
+// Prepares a release: node .ci/release.mjs 0.2.0
 //
-// Sets the version, adds the changes since the last tag to CHANGELOG.md, and puts into release/: the npm package, the image
-// for amd64 and arm64 when Docker is there, the list of packages inside, and checksums. What goes out into the world,
-// commit, tag, push, publish, is left to you; the last lines say how. Words behind the version go to `docker buildx build`:
-// `--builder=NAME`, `--build-arg NODE_IMAGE=…`.
+// The script sets the version and adds the changes since the last tag to CHANGELOG.md. It writes the npm package, the
+// image for amd64 and arm64 (if Docker is installed), the SBOM and checksums to release/. It does not commit, tag, push
+// or publish, but prints the commands for those steps. Arguments after the version are passed to `docker buildx build`,
+// for example `--builder=NAME` or `--build-arg NODE_IMAGE=…`.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ if (run('git', 'status', '--porcelain') !== '') refuse('There are changes that a
 const tag = `v${version}`;
 if (run('git', 'tag', '--list', tag) !== '') refuse(`${tag} exists already`);
 
-/** Subjects of commits, for a person to shorten to what users notice. */
+/** Returns the commit subjects since the last tag. The maintainer reduces them to the user-visible changes. */
 function changes() {
   const { status, stdout } = spawnSync('git', ['describe', '--tags', '--abbrev=0'], { cwd: root, encoding: 'utf8' });
   const range = status === 0 ? [`${stdout.trim()}..HEAD`] : [];

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus; docs/operations.md says how it finds the metrics.
+# Defines alerting rules for Prometheus. docs/operations.md describes how to scrape the metrics.
 groups:
   - name: portolan
     rules:

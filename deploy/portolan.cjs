@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// The command `portolan` of an npm install. Packages made by `npm pack` or from git come without the program where npm
-// runs no scripts; then the first use builds it from the sources beside it.
-// CommonJS, because Node's loader of ES modules takes longer to start than a quick command to run.
+// Implements the `portolan` command of an npm installation. If npm runs no scripts, a package from `npm pack` or git
+// has no bundle, and the first run builds it from the included sources. This file is CommonJS because the ES module
+// loader of Node.js takes longer to start than a short command takes to run.
 const { existsSync } = require('node:fs');
 
 const run = () => require('../dist/portolan.js');

@@ -1,16 +1,17 @@
-# The agent's configuration: /etc/portolan/config/portolan.hcl. Keys are Consul's; `portolan validate` checks the folder.
+# Configures the agent. Install this file as /etc/portolan/config/portolan.hcl. The keys are the same as in Consul, and
+# `portolan validate` checks the directory.
 
 data_dir = "/var/lib/portolan"
 
-# Whom to join: addresses, DNS names, or what a cloud knows.
+# The cluster members to join, as IP addresses, DNS names or a cloud auto-join query.
 retry_join = ["consul-1.example.com", "consul-2.example.com", "consul-3.example.com"]
 # retry_join = ["provider=aws tag_key=portolan tag_value=server"]
 
-# Every published port of every container becomes a service.
+# The registrator registers every published port of every container as a service.
 registrator {
   enabled = true
 }
 
-# A server of three:
+# Uncomment these lines to run the agent as one of three servers:
 # server           = true
 # bootstrap_expect = 3

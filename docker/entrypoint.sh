@@ -1,13 +1,13 @@
 #!/bin/sh
-# Starts the agent with what container users set by environment. Each variable is also read under the name it has in
-# Consul's own image, CONSUL_… instead of PORTOLAN_…, so that moving over takes few changes.
+# Starts the agent with the settings from the container's environment variables. To simplify migration, each variable is
+# also accepted under its name in Consul's image (CONSUL_… instead of PORTOLAN_…).
 #
 #   PORTOLAN_LOCAL_CONFIG       JSON or HCL, applied after all files and flags
-#   PORTOLAN_BIND_INTERFACE     name of the interface to bind
-#   PORTOLAN_CLIENT_INTERFACE   name of the interface to serve HTTP and DNS on, besides loopback
+#   PORTOLAN_BIND_INTERFACE     the network interface for cluster traffic
+#   PORTOLAN_CLIENT_INTERFACE   the network interface for HTTP and DNS, in addition to loopback
 set -eu
 
-# A template for the IPv4 address of an interface; the agent expands it.
+# Prints a template that the agent expands to the IPv4 address of an interface.
 interface_address() {
   [ -e "/sys/class/net/$1" ] || {
     echo "==> $2=$1: there is no such interface in this container. Use one of: $(ls -x /sys/class/net)" >&2
@@ -16,7 +16,7 @@ interface_address() {
   printf '{{ GetInterfaceIP "%s" }}' "$1"
 }
 
-# `docker run image -dev` means the agent.
+# If the first argument is a flag, as in `docker run image -dev`, the command is `agent`.
 case "${1:-agent}" in
   -*) set -- agent "$@" ;;
 esac
@@ -27,20 +27,20 @@ if [ "${1:-}" = agent ]; then
   client="${PORTOLAN_CLIENT_INTERFACE:-${CONSUL_CLIENT_INTERFACE:-}}"
   if [ -n "$client" ]; then
     address=$(interface_address "$client" PORTOLAN_CLIENT_INTERFACE)
-    # Loopback for the command line inside the container, HEALTHCHECK above all.
+    # The agent also listens on loopback for CLI commands inside the container, especially the HEALTHCHECK.
     set -- -client "127.0.0.1 $address" "$@"
   fi
   if [ -n "$bind" ]; then
     address=$(interface_address "$bind" PORTOLAN_BIND_INTERFACE)
     set -- -bind "$address" "$@"
   fi
-  # Only the name of the variable is passed: its value may hold secrets, and every user can read a command line.
+  # Only the variable's name is passed, because its value may contain secrets and every user can read a command line.
   if [ -n "${PORTOLAN_LOCAL_CONFIG:-}" ]; then
     set -- "$@" -hcl-env PORTOLAN_LOCAL_CONFIG
   elif [ -n "${CONSUL_LOCAL_CONFIG:-}" ]; then
     set -- "$@" -hcl-env CONSUL_LOCAL_CONFIG
   fi
-  # Where Consul's image has its configuration mounted.
+  # Consul's image expects its configuration to be mounted in this directory.
   [ ! -d /consul/config ] || set -- -config-dir /consul/config "$@"
   set -- agent -config-file /portolan/defaults/image.json -config-dir /portolan/config -data-dir /portolan/data "$@"
 fi

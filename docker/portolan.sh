@@ -1,12 +1,13 @@
 #!/bin/sh
-# The command. `portolan health` is asked every few seconds by whoever watches over a container, and a start of Node for
-# each answer would weigh on a busy host just when the agent is needed. So the shell asks by itself whether the agent
-# answers; whatever is not a plain yes goes to the program, which names the reason.
+# Implements the `portolan` command. Container health checks run `portolan health` every few seconds, and starting
+# Node.js each time would add load to a busy host. This script therefore sends the health request itself. Unless the
+# response is a clear success, the script runs the full program, which reports the reason.
 program=/usr/local/lib/portolan/portolan.cjs
-# Installed under this name it works as well, but each start waits for Node's loader of ES modules.
+# The bundle also works under the .mjs name, but starts more slowly because Node.js initializes its ES module loader.
 [ -e "$program" ] || program=/usr/local/lib/portolan/portolan.mjs
 
-# The status of an agent's answer and the last line of its body. Half a minute is what the image gives the whole probe.
+# Sends a GET request to the agent and prints the status code and the last line of the response body. The timeout of nc
+# is below the 30 seconds that the image allows for the whole health check.
 ask() {
   request="GET $1 HTTP/1.0\r\n\r\n"
   if command -v bash >/dev/null; then

@@ -1,8 +1,8 @@
-# A group of ECS container instances with one Portolan agent each, joined by tag. Two stacks make a whole: one with
-# Role=server and Size=3, one with Role=client; or clients only, where the servers that carry the tag run already.
-# README.md has the commands.
+# Creates a group of ECS container instances, each with a Portolan agent that finds the servers by EC2 tag. A complete
+# cluster consists of two stacks: one with Role=server and Size=3, and one with Role=client. If tagged servers are
+# already running, only the client stack is needed. README.md lists the commands.
 #
-# The user data is user-data.sh behind its settings; a test compares the two.
+# The user data consists of the settings followed by a copy of user-data.sh. A test checks that the copy is identical.
 AWSTemplateFormatVersion: "2010-09-09"
 Description: ECS container instances with a Portolan agent each
 
@@ -116,7 +116,7 @@ Resources:
         IamInstanceProfile:
           Arn: { Fn::GetAtt: [InstanceProfile, Arn] }
         SecurityGroupIds: [{ Fn::GetAtt: [Members, GroupId] }]
-        # 2: one hop more than the default of many accounts, so that the token reaches containers behind the bridge.
+        # Many accounts default to a hop limit of 1. A limit of 2 lets the token reach containers on a bridge network.
         MetadataOptions:
           HttpTokens: required
           HttpPutResponseHopLimit: 2
@@ -148,24 +148,24 @@ Resources:
                     - IsServer
                     - Fn::Sub: export PORTOLAN_ARGS='-server -bootstrap-expect=${Size}'
                     - export PORTOLAN_ARGS=''
-                  # user-data.sh from here on.
+                  # The rest is a copy of user-data.sh.
                   - |
                       #!/bin/bash
-                      # Puts a Portolan agent on an ECS container instance, beside the ECS agent. For the ECS-optimised images of Amazon
-                      # Linux 2 and 2023: cloud-init runs it as root at the first boot, when Docker is up and the ECS agent is not yet. It
-                      # may run again at any time: what is as it should be stays untouched. What it says is in /var/log/cloud-init-output.log.
+                      # Installs a Portolan agent next to the ECS agent on an ECS container instance. The script targets the ECS-optimised
+                      # Amazon Linux 2 and 2023 images. cloud-init runs it as root at the first boot, after Docker has started and before the
+                      # ECS agent starts. The script is idempotent, and its output is in /var/log/cloud-init-output.log.
                       #
-                      # Settings are variables, exported before this text (README.md shows how):
+                      # Export these variables before the script to configure it (see README.md):
                       #
-                      #   PORTOLAN_IMAGE       the image, from where this instance may pull it
-                      #   PORTOLAN_JOIN        whom to join: a tag of the servers, or addresses; several stand in separate lines
-                      #   PORTOLAN_NETWORK     host (default), or bridge: published ports, for clients only
-                      #   PORTOLAN_ARGS        more flags of the agent, as "-datacenter=eu -server -bootstrap-expect=3"
-                      #   PORTOLAN_OPEN_FILES  limit of open files; the engine must be allowed to set it
-                      #   ECS_CLUSTER          the cluster this instance is for
+                      #   PORTOLAN_IMAGE       the agent's image, in a registry that this instance can pull from
+                      #   PORTOLAN_JOIN        the members to join, one per line: a query for the servers' tag, or addresses
+                      #   PORTOLAN_NETWORK     host (default) or bridge; bridge uses published ports and is for client agents only
+                      #   PORTOLAN_ARGS        additional agent flags, such as "-datacenter=eu -server -bootstrap-expect=3"
+                      #   PORTOLAN_OPEN_FILES  the open file limit; Docker must have permission to set it
+                      #   ECS_CLUSTER          the ECS cluster that this instance joins
                       #
-                      # Files in /etc/portolan, if there are any, are read as configuration: certificates, keys and tokens belong there and
-                      # not into user data, which everything on the instance can read.
+                      # The agent reads any files in /etc/portolan as configuration. Put certificates, keys and tokens there, because every
+                      # process on the instance can read the user data.
                       set -euo pipefail
 
                       : "${PORTOLAN_IMAGE:=portolan}"
@@ -187,7 +187,7 @@ Resources:
                         exit 1
                       }
 
-                      # Waits until a command succeeds: limit in seconds, what for, command.
+                      # Waits until a command succeeds. The arguments are the timeout in seconds, a description and the command.
                       await() {
                         local limit=$1 what=$2
                         shift 2
@@ -199,7 +199,7 @@ Resources:
                         return 1
                       }
 
-                      # Sets KEY=VALUE in the ECS agent's configuration, in place of an earlier value.
+                      # Sets KEY=VALUE in the ECS agent's configuration and replaces any earlier value.
                       ecs_setting() {
                         local key=$1 line="$1=$2" file=/etc/ecs/ecs.config
                         grep -qxF "$line" "$file" && return
@@ -208,7 +208,8 @@ Resources:
                         say "$file: $line"
                       }
 
-                      # The metadata service, version 2. The script is on the host, so the hop limit, often 1, does not stop the token.
+                      # Sends a request to the instance metadata service (IMDSv2). The script runs on the host, so the token arrives even with
+                      # the common hop limit of 1.
                       ask() {
                         curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused "$@"
                       }
@@ -222,7 +223,7 @@ Resources:
                         *) die "PORTOLAN_NETWORK=$PORTOLAN_NETWORK is not known; use host or bridge" ;;
                       esac
 
-                      # 1. The ECS agent: no task may take the ports, and tasks may learn the address of their host and have roles.
+                      # 1. Configure the ECS agent: reserve Portolan's ports, and let tasks read their host's address and use IAM roles.
                       mkdir -p /etc/ecs
                       touch /etc/ecs/ecs.config
                       ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
@@ -232,7 +233,7 @@ Resources:
                       ecs_setting ECS_RESERVED_PORTS '[22,53,2375,2376,51678,51679,8300,8301,8302,8500,8600]'
                       ecs_setting ECS_RESERVED_PORTS_UDP '[53,8301,8302,8600]'
 
-                      # 2. What the agent has to know of the outside.
+                      # 2. Look up the instance's address, region and ID, and the gateway of the Docker bridge.
                       token=$(ask -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' "$metadata/api/token") ||
                         die 'no metadata service: this is no EC2 instance, or it is switched off (HttpEndpoint of the metadata options)'
                       address=$(instance local-ipv4)
@@ -240,10 +241,10 @@ Resources:
                       name=$(instance instance-id)
                       await "$docker_limit_s" 'Docker answers' docker info || exit 1
                       gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
-                      # Engines before 25 do not name it until the first container has run.
+                      # Docker versions before 25 do not report the gateway until the first container has run.
                       [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
 
-                      # 3. The container. Unprivileged but for the group of the socket; who may use the socket can do what root can.
+                      # 3. Define the container. Its only privilege is the Docker socket's group, which is equivalent to root access.
                       run=(
                         --name "$container" --restart unless-stopped --stop-timeout 30
                         --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
@@ -255,10 +256,10 @@ Resources:
                       agent=(-registrator -node "$name" -advertise "$address")
                       if [ "$PORTOLAN_NETWORK" = host ]; then
                         run+=(--network host)
-                        # The gateway of the bridge is how containers reach their host: http://172.17.0.1:8500, DNS on port 8600.
+                        # Containers reach their host at the bridge gateway: HTTP at http://172.17.0.1:8500, and DNS on port 8600.
                         agent+=(-client "127.0.0.1 $gateway")
                       else
-                        # Gossip for all; HTTP and DNS for this instance and its containers only.
+                        # Gossip is published on all addresses. HTTP and DNS are reachable only from this instance and its containers.
                         run+=(
                           -p 8301:8301 -p 8301:8301/udp
                           -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
@@ -273,7 +274,7 @@ Resources:
                       read -r -a more <<<"$PORTOLAN_ARGS"
                       agent+=(${more[@]+"${more[@]}"})
 
-                      # 4. Started anew only when something of this has changed.
+                      # 4. Start the container. An existing container is recreated only if its settings have changed.
                       settings=$(printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}" | sha256sum | cut -d ' ' -f 1)
                       running=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null || true)
                       if [ "$running" = "$settings" ]; then
@@ -288,7 +289,7 @@ Resources:
                         docker run -d --label "user-data.settings=$settings" "${run[@]}" "$PORTOLAN_IMAGE" agent "${agent[@]}" >/dev/null
                       fi
                       answers() { docker exec "$container" portolan health; }
-                      # Or has ended so often that waiting longer is of no use.
+                      # Succeeds if the agent responds, or if it has restarted so often that further waiting is pointless.
                       settled() { answers || [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
                       if ! await "$agent_limit_s" 'the agent answers' settled || ! answers >/dev/null; then
                         docker logs --tail 50 "$container" >&2
@@ -305,7 +306,7 @@ Resources:
       LaunchTemplate:
         LaunchTemplateId: { Ref: LaunchTemplate }
         Version: { Fn::GetAtt: [LaunchTemplate, LatestVersionNumber] }
-    # Terminating an instance stops its containers, and the agent leaves.
+    # Terminating an instance stops its containers, and the agent then leaves the cluster.
 
   TaskRole:
     Type: AWS::IAM::Role
@@ -326,7 +327,7 @@ Resources:
                 Action: ec2:DescribeInstances
                 Resource: "*"
 
-  # task-definition-host.json with the parameters in place; the same test compares.
+  # This is task-definition-host.json with the parameters filled in. A test checks that the two match.
   TaskDefinition:
     Type: AWS::ECS::TaskDefinition
     Condition: IsDaemon
@@ -341,8 +342,8 @@ Resources:
           Essential: true
           User: "0:0"
           ReadonlyRootFilesystem: true
-          # No DockerSecurityOptions beside it: ECS wants instances whose agent has ECS_SELINUX_CAPABLE or
-          # ECS_APPARMOR_CAPABLE for them, and without any capability there is nothing left to forbid.
+          # DockerSecurityOptions is omitted because it requires an ECS agent with ECS_SELINUX_CAPABLE or
+          # ECS_APPARMOR_CAPABLE, and the container already has no capabilities.
           LinuxParameters: { Capabilities: { Drop: [ALL] } }
           Cpu: 128
           MemoryReservation: 128
@@ -377,7 +378,7 @@ Resources:
       Cluster: { Ref: Cluster }
       TaskDefinition: { Ref: TaskDefinition }
       SchedulingStrategy: DAEMON
-      # One agent per instance: the old one has to leave before the new one can have its ports.
+      # Each instance runs one agent, and the old agent must release its ports before the new agent starts.
       DeploymentConfiguration: { MinimumHealthyPercent: 0, MaximumPercent: 100 }
 
 Outputs:

@@ -1,19 +1,19 @@
 #!/bin/bash
-# Puts a Portolan agent on an ECS container instance, beside the ECS agent. For the ECS-optimised images of Amazon
-# Linux 2 and 2023: cloud-init runs it as root at the first boot, when Docker is up and the ECS agent is not yet. It
-# may run again at any time: what is as it should be stays untouched. What it says is in /var/log/cloud-init-output.log.
+# Installs a Portolan agent next to the ECS agent on an ECS container instance. The script targets the ECS-optimised
+# Amazon Linux 2 and 2023 images. cloud-init runs it as root at the first boot, after Docker has started and before the
+# ECS agent starts. The script is idempotent, and its output is in /var/log/cloud-init-output.log.
 #
-# Settings are variables, exported before this text (README.md shows how):
+# Export these variables before the script to configure it (see README.md):
 #
-#   PORTOLAN_IMAGE       the image, from where this instance may pull it
-#   PORTOLAN_JOIN        whom to join: a tag of the servers, or addresses; several stand in separate lines
-#   PORTOLAN_NETWORK     host (default), or bridge: published ports, for clients only
-#   PORTOLAN_ARGS        more flags of the agent, as "-datacenter=eu -server -bootstrap-expect=3"
-#   PORTOLAN_OPEN_FILES  limit of open files; the engine must be allowed to set it
-#   ECS_CLUSTER          the cluster this instance is for
+#   PORTOLAN_IMAGE       the agent's image, in a registry that this instance can pull from
+#   PORTOLAN_JOIN        the members to join, one per line: a query for the servers' tag, or addresses
+#   PORTOLAN_NETWORK     host (default) or bridge; bridge uses published ports and is for client agents only
+#   PORTOLAN_ARGS        additional agent flags, such as "-datacenter=eu -server -bootstrap-expect=3"
+#   PORTOLAN_OPEN_FILES  the open file limit; Docker must have permission to set it
+#   ECS_CLUSTER          the ECS cluster that this instance joins
 #
-# Files in /etc/portolan, if there are any, are read as configuration: certificates, keys and tokens belong there and
-# not into user data, which everything on the instance can read.
+# The agent reads any files in /etc/portolan as configuration. Put certificates, keys and tokens there, because every
+# process on the instance can read the user data.
 set -euo pipefail
 
 : "${PORTOLAN_IMAGE:=portolan}"
@@ -35,7 +35,7 @@ die() {
   exit 1
 }
 
-# Waits until a command succeeds: limit in seconds, what for, command.
+# Waits until a command succeeds. The arguments are the timeout in seconds, a description and the command.
 await() {
   local limit=$1 what=$2
   shift 2
@@ -47,7 +47,7 @@ await() {
   return 1
 }
 
-# Sets KEY=VALUE in the ECS agent's configuration, in place of an earlier value.
+# Sets KEY=VALUE in the ECS agent's configuration and replaces any earlier value.
 ecs_setting() {
   local key=$1 line="$1=$2" file=/etc/ecs/ecs.config
   grep -qxF "$line" "$file" && return
@@ -56,7 +56,8 @@ ecs_setting() {
   say "$file: $line"
 }
 
-# The metadata service, version 2. The script is on the host, so the hop limit, often 1, does not stop the token.
+# Sends a request to the instance metadata service (IMDSv2). The script runs on the host, so the token arrives even with
+# the common hop limit of 1.
 ask() {
   curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused "$@"
 }
@@ -70,7 +71,7 @@ case "$PORTOLAN_NETWORK $PORTOLAN_ARGS" in
   *) die "PORTOLAN_NETWORK=$PORTOLAN_NETWORK is not known; use host or bridge" ;;
 esac
 
-# 1. The ECS agent: no task may take the ports, and tasks may learn the address of their host and have roles.
+# 1. Configure the ECS agent: reserve Portolan's ports, and let tasks read their host's address and use IAM roles.
 mkdir -p /etc/ecs
 touch /etc/ecs/ecs.config
 ecs_setting ECS_CLUSTER "$ECS_CLUSTER"
@@ -80,7 +81,7 @@ ecs_setting ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST true
 ecs_setting ECS_RESERVED_PORTS '[22,53,2375,2376,51678,51679,8300,8301,8302,8500,8600]'
 ecs_setting ECS_RESERVED_PORTS_UDP '[53,8301,8302,8600]'
 
-# 2. What the agent has to know of the outside.
+# 2. Look up the instance's address, region and ID, and the gateway of the Docker bridge.
 token=$(ask -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' "$metadata/api/token") ||
   die 'no metadata service: this is no EC2 instance, or it is switched off (HttpEndpoint of the metadata options)'
 address=$(instance local-ipv4)
@@ -88,10 +89,10 @@ region=$(instance placement/region)
 name=$(instance instance-id)
 await "$docker_limit_s" 'Docker answers' docker info || exit 1
 gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
-# Engines before 25 do not name it until the first container has run.
+# Docker versions before 25 do not report the gateway until the first container has run.
 [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
 
-# 3. The container. Unprivileged but for the group of the socket; who may use the socket can do what root can.
+# 3. Define the container. Its only privilege is the Docker socket's group, which is equivalent to root access.
 run=(
   --name "$container" --restart unless-stopped --stop-timeout 30
   --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
@@ -103,10 +104,10 @@ run=(
 agent=(-registrator -node "$name" -advertise "$address")
 if [ "$PORTOLAN_NETWORK" = host ]; then
   run+=(--network host)
-  # The gateway of the bridge is how containers reach their host: http://172.17.0.1:8500, DNS on port 8600.
+  # Containers reach their host at the bridge gateway: HTTP at http://172.17.0.1:8500, and DNS on port 8600.
   agent+=(-client "127.0.0.1 $gateway")
 else
-  # Gossip for all; HTTP and DNS for this instance and its containers only.
+  # Gossip is published on all addresses. HTTP and DNS are reachable only from this instance and its containers.
   run+=(
     -p 8301:8301 -p 8301:8301/udp
     -p 127.0.0.1:8500:8500 -p "$gateway:8500:8500"
@@ -121,7 +122,7 @@ done <<<"$PORTOLAN_JOIN"
 read -r -a more <<<"$PORTOLAN_ARGS"
 agent+=(${more[@]+"${more[@]}"})
 
-# 4. Started anew only when something of this has changed.
+# 4. Start the container. An existing container is recreated only if its settings have changed.
 settings=$(printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}" | sha256sum | cut -d ' ' -f 1)
 running=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null || true)
 if [ "$running" = "$settings" ]; then
@@ -136,7 +137,7 @@ else
   docker run -d --label "user-data.settings=$settings" "${run[@]}" "$PORTOLAN_IMAGE" agent "${agent[@]}" >/dev/null
 fi
 answers() { docker exec "$container" portolan health; }
-# Or has ended so often that waiting longer is of no use.
+# Succeeds if the agent responds, or if it has restarted so often that further waiting is pointless.
 settled() { answers || [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
 if ! await "$agent_limit_s" 'the agent answers' settled || ! answers >/dev/null; then
   docker logs --tail 50 "$container" >&2

@@ -1,4 +1,5 @@
-# A cluster on one machine: three Portolan servers, a client that watches the engine, and two services. From this folder:
+# Runs a cluster on one machine: three Portolan servers, a client agent that watches the Docker engine, and two
+# services. Run these commands in this directory:
 #
 #   echo "DOCKER_GID=$(stat -c %g /var/run/docker.sock)" > .env
 #   docker compose up -d --build --wait
@@ -7,10 +8,11 @@
 #   curl -s 'localhost:8500/v1/health/service/shop?passing'
 #   docker compose exec stock wget -q -O - http://shop.service.consul:8080/
 #
-# Kill the leader and watch: docker compose kill server-1; docker compose start server-1
+# To observe a failover, kill the leader and restart it: docker compose kill server-1; docker compose start server-1
 #
-# .env names the group of the Docker socket: the agent is not root, and this group is all it gets. Who may use the
-# socket can do with the machine what root can; the agent lists, inspects and runs checks with it.
+# .env contains the group ID of the Docker socket. The agent does not run as root, and this group is its only privilege.
+# Access to the socket is equivalent to root access on the host. The agent uses the socket to list and inspect
+# containers and to run checks.
 x-agent: &agent
   build: ../..
   image: portolan
@@ -18,15 +20,15 @@ x-agent: &agent
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   labels:
-    SERVICE_IGNORE: "yes" # the agents themselves are no services
+    SERVICE_IGNORE: "yes" # The agents are not registered as services.
   networks: [sea]
 
 x-server: &server
   <<: *agent
   environment:
     PORTOLAN_BIND_INTERFACE: eth0
-    # The image leaves when it is stopped, which is right for clients. A server that is stopped comes back with its
-    # data, and stays one of three meanwhile.
+    # By default, the image leaves the cluster when it is stopped, which suits client agents. A stopped server restarts
+    # with its data, so it should remain one of the three members in the meantime.
     PORTOLAN_LOCAL_CONFIG: leave_on_terminate = false
   command:
     - agent
@@ -56,8 +58,8 @@ services:
     hostname: client
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
     environment:
-      # internal: register the containers' own addresses and ports, as everybody who asks sits on the same network.
-      # recursors: names outside .consul go to the engine's resolver, which is at this address in every container.
+      # `internal` registers the containers' own addresses and ports, because all clients are on the same network.
+      # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.
       PORTOLAN_BIND_INTERFACE: eth0
       PORTOLAN_LOCAL_CONFIG: |
         registrator { internal = true }
@@ -71,7 +73,7 @@ services:
       - -retry-join=server-2
       - -retry-join=server-3
       - -retry-interval=1s
-    healthcheck: # the services start when they can be registered, so that they are found at once
+    healthcheck: # The services wait for a leader, so they are registered as soon as they start.
       test: [CMD, portolan, health, -leader]
       interval: 2s
       start_period: 2m
@@ -79,17 +81,17 @@ services:
       - ${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock
       - client:/portolan/data
     ports:
-      - "127.0.0.1:8500:8500" # the API can change everything and asks nobody: for this machine only
+      - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.
     networks:
       sea:
-        ipv4_address: 172.30.86.2 # dns: below takes addresses, not names
+        ipv4_address: 172.30.86.2 # The address is fixed because `dns:` below does not accept names.
 
-  shop: # checked by a command that the agent runs inside this container
+  shop: # The agent checks this service by running a command inside its container.
     build: ../one-box/shop
     labels:
       SERVICE_NAME: shop
       SERVICE_TAGS: demo,web
-      # Exit code 1 would be a warning, and DNS still names who is in warning.
+      # Exit code 1 would only be a warning, and DNS responses still include instances with a warning.
       SERVICE_CHECK_DOCKER: wget -q -O /dev/null http://127.0.0.1:8080/ || exit 2
       SERVICE_CHECK_INTERVAL: 2s
       SERVICE_CHECK_TIMEOUT: 10s
@@ -97,7 +99,7 @@ services:
     dns: 172.30.86.2
     networks: [sea]
 
-  stock: # its image has a HEALTHCHECK, which the agent mirrors
+  stock: # The image has a HEALTHCHECK, which the agent mirrors as a check.
     build: ../one-box/stock
     labels:
       SERVICE_NAME: stock
@@ -110,7 +112,7 @@ networks:
     ipam:
       config:
         - subnet: 172.30.86.0/24
-          ip_range: 172.30.86.128/25 # all others: they may start before the client takes its own
+          ip_range: 172.30.86.128/25 # Other containers use this range, so they cannot take the client agent's address.
 
 volumes:
   server-1:

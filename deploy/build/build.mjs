@@ -1,5 +1,5 @@
-// Bundles the program into dist/portolan.js, which is executable, and dist/parts/, from which it loads what it needs:
-// reading and compiling is most of what a start costs. The image needs no node_modules.
+// Bundles the program into the executable dist/portolan.js and the chunks in dist/parts/. Chunks are loaded on demand,
+// because reading and compiling code takes most of the start-up time. The bundle needs no node_modules.
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ const rootPath = fileURLToPath(root);
 const manifest = JSON.parse(await readFile(new URL('package.json', root), 'utf8'));
 const { version } = manifest;
 
-/** The commit the bundle was made from; empty outside a git checkout, also in a package within somebody else's. */
+/** Returns the current commit, or "" if the root is not a git checkout (even if it is inside another repository). */
 function revision() {
   if (!existsSync(new URL('.git', root))) return '';
   try {
@@ -28,37 +28,42 @@ function revision() {
 }
 
 /**
- * esbuild escapes other letters in strings but not in regular expressions, and a single one makes V8 keep the whole
- * program with two bytes a letter: 4 MB in every agent. What stands behind one on its line moves in the source map.
+ * Escapes non-ASCII characters. esbuild escapes them in strings but not in regular expressions, and a single one makes
+ * V8 store the whole source with two bytes per character, which costs 4 MB in every agent. Escaping shifts the rest of
+ * the line relative to the source map.
  */
 function asciiOnly(source) {
   return source.replaceAll(/[^\0-\x7f]/g, (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /**
- * Needed late or never by most agents, and a twentieth of a start: modules of Node, and a package that becomes a part of
- * its own. They are loaded when something of theirs is first used.
+ * These Node.js modules and the package below are loaded on first use, and the package becomes a separate chunk. Most
+ * agents need them late or never, and loading them takes 5% of the start-up time.
  */
 const lateModules = /^node:(http2|https|tls|zlib)$/;
 const latePackage = 'yaml';
-/** A module that inherits from whatever the expression will give. */
+/** Returns the source of a module that evaluates the expression only when one of its exports is read. */
 const asNeeded = (expression) =>
   `module.exports = Object.create(new Proxy({}, { get: (_, name) => (${expression})[name] }));`;
 
 const sources = fileURLToPath(new URL('src/', root));
-/** Inputs and outputs of all parts, for the list of contents. */
+/** The esbuild metafiles of all chunks, from which the SBOM is generated. */
 const metafiles = [];
-/** Parts made or in the making: the file name of each once it is written. */
+/** Maps the name of each chunk whose build has started to a promise of its file name. */
 const parts = new Map();
 
-/** What src/platform/runtime/chunk-loader.ts runs is a function, so that nothing has to be put around so much text at each start. */
+/**
+ * Chunks are wrapped in a function at build time, so that src/platform/runtime/chunk-loader.ts does not have to copy
+ * their source to wrap it at every start.
+ */
 const partBegins = '(function(exports,require,module,__filename,__dirname,portolanLoadPart){';
 const partEnds = '})';
-/** The first part, which brings src/platform/runtime/chunk-loader.ts for all. */
+/** The entry chunk. It contains src/platform/runtime/chunk-loader.ts, which loads all other chunks. */
 const firstPart = 'portolan';
 /**
- * What a source loads by `import()` is a part of its own: a file that is read when it is first needed; the late package,
- * too. Each has all it needs in it, because whatever two of them shared would hold what only one of them uses.
+ * An esbuild plugin that turns each `import()` target and the lazy package into a separate chunk, which is read on
+ * first use. Every chunk contains all its dependencies, because a shared chunk would include code that only one of its
+ * importers uses.
  */
 const inParts = (part) => ({
   name: 'in-parts',
@@ -86,13 +91,16 @@ const inParts = (part) => ({
   },
 });
 
-/** `agent` for `./agent/index.ts`, `grpc-js` for `@grpc/grpc-js`, `cli-agent` for the file `cli/entry-points/agent.ts`. */
+/**
+ * Returns the name of a chunk: `agent` for `./agent/index.ts`, `grpc-js` for `@grpc/grpc-js`, and `cli-agent` for the
+ * file `cli/entry-points/agent.ts`.
+ */
 function partName(path, file) {
   const name = basename(path.replace(/\/index\.ts$/, ''), '.ts');
   return basename(dirname(file)) === 'entry-points' ? `cli-${name}` : name;
 }
 
-/** Builds the part that begins with the file; gives its name in `dist/parts/`. */
+/** Builds the chunk for an entry file and returns its file name in `dist/parts/`. */
 async function buildPart(entry, name) {
   const { metafile } = await build({
     absWorkingDir: rootPath,
@@ -102,7 +110,7 @@ async function buildPart(entry, name) {
     outExtension: { '.js': '.cjs' },
     bundle: true,
     platform: 'node',
-    // Not ES modules: those take longer to start, and V8 keeps what it has compiled of a script alone.
+    // ES modules take longer to start, and V8's code cache is available only for scripts.
     format: 'cjs',
     target: 'node20',
     supported: { 'dynamic-import': false },
@@ -140,8 +148,9 @@ await writeFile(new URL('dist/contents.cdx.json', root), `${JSON.stringify(sbomO
 await writeFile(new URL('dist/THIRD-PARTY-NOTICES.txt', root), noticesOf(rootPath, packages));
 
 // dist/portolan.js is written last, because its presence marks a complete build.
-// As CommonJS it has the first part in it: to find and load a second file is a twentieth of a quick command. Where somebody
-// has copied it as an ES module, it imports the part. Who installs this file alone is told what belongs to it.
+// It inlines the entry chunk for CommonJS, because loading a second file takes 5% of a short command's run time. If the
+// file has been copied as an ES module, it imports the chunk instead. If it has been installed without the chunks, it
+// prints which directory is missing.
 const firstText = (await readFile(new URL(`dist/parts/${first}`, root), 'utf8')).replace(
   /\/\/# sourceMappingURL=.*/,
   '',
@@ -160,7 +169,7 @@ if (typeof require === 'function' && require('node:fs').existsSync(__dirname + '
 await writeFile(new URL('dist/package.json', root), '{ "type": "commonjs" }\n');
 await writeFile(new URL('dist/portolan.js.new', root), loader, { mode: 0o755 });
 await rename(new URL('dist/portolan.js.new', root), new URL('dist/portolan.js', root));
-// Parts of former builds go last: an agent that runs from here may still ask for them while this one is made.
+// Chunks of earlier builds are deleted last, because a running agent may still load them during this build.
 const made = new Set(metafiles.flatMap(({ outputs }) => Object.keys(outputs)));
 for (const name of await readdir(new URL('dist/parts/', root))) {
   if (!made.has(`dist/parts/${name}`)) await rm(new URL(`dist/parts/${name}`, root), { recursive: true });

@@ -1,5 +1,5 @@
-// `npm run dev`: runs `agent -dev`, and rebuilds and restarts it when a source file changes. Further arguments go to the
-// agent, except `--inspect…`, which goes to Node.js.
+// Implements `npm run dev`, which runs `agent -dev` and rebuilds and restarts it when a source file changes. Further
+// arguments are passed to the agent, except `--inspect…`, which is passed to Node.js.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { watch } from 'node:fs';

@@ -1,5 +1,5 @@
-// Builds the program of an installed package that came without it. All of it happens in a folder of its own, and what is
-// finished moves into place at once: two first uses at a time, or one that is interrupted, leave nothing half made.
+// Builds the bundle of a package that was installed without it. The build runs in a temporary directory and the result
+// is renamed into place atomically, so concurrent or interrupted builds leave no partial output.
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const sources = ['package.json', 'tsconfig.json', 'src', 'deploy/build'];
 
-/** Installs packages and builds, where `folder` has the sources. */
+/** Installs the packages and builds the bundle from the sources in `folder`. */
 function build(folder) {
   const { status } = spawnSync(process.execPath, [join(folder, 'deploy', 'build', 'setup.mjs'), '--bundle'], {
     stdio: ['ignore', 2, 2],
@@ -16,7 +16,7 @@ function build(folder) {
   if (status !== 0) process.exit(1);
 }
 
-/** Of the development tools, the build needs only the bundler. */
+/** Removes all development dependencies except esbuild, because the build needs no others. */
 function dropDevelopmentTools(folder) {
   const file = join(folder, 'package.json');
   const manifest = JSON.parse(readFileSync(file, 'utf8'));
@@ -46,7 +46,7 @@ if (existsSync(join(root, 'package-lock.json'))) {
   try {
     renameSync(join(folder, 'dist'), join(root, 'dist'));
   } catch (error) {
-    // Somebody else was first: theirs is as good.
+    // The error is harmless if a concurrent build finished first, because its result is equivalent.
     if (!existsSync(join(root, 'dist', 'portolan.js'))) throw error;
   }
   rmSync(folder, { recursive: true, force: true });

@@ -1,6 +1,7 @@
-// npm runs this when it installs from a git address, because there is a script named `build`. Under -g it first installs its
-// clone in the package's place, as a link, then writes the package through that link and deletes the clone: a command that
-// leads nowhere, and "success". A folder in place of the link gives the package a place of its own.
+// Works around a problem with `npm install -g` from a git URL. Because the package has a `build` script, npm prepares a
+// clone and runs this file in it. With -g, npm first links the package's directory to that clone, then writes the
+// package through the link and deletes the clone. It reports success but leaves a broken command. This script replaces
+// the link with a real directory, so the installed files survive.
 import { copyFileSync, lstatSync, mkdirSync, readFileSync, realpathSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,7 +16,7 @@ function isLinkToHere(path) {
 }
 
 if (isGlobal === 'true' && prefix !== undefined && gitAddress !== undefined) {
-  // Windows has no folder `lib` there.
+  // On Windows, the prefix has no `lib` directory.
   const place = [join(prefix, 'lib', 'node_modules', name), join(prefix, 'node_modules', name)].find(isLinkToHere);
   if (place !== undefined) {
     unlinkSync(place);

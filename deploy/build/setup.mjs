@@ -1,6 +1,6 @@
-// What `npm start` and `npm test` do first: install packages when the lock file asks for others than are there, and
-// build the bundle when a source is newer. Does nothing, quickly, when all is in place. Plain Node only: it runs
-// before any package exists.
+// Prepares the checkout for `npm start` and `npm test`. The script installs the packages if the lock file has changed,
+// and builds the bundle if a source file is newer. It exits quickly if both are up to date. It uses only built-in
+// Node.js modules, because it runs before any package is installed.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -42,13 +42,13 @@ function bundleIsFresh() {
 }
 
 function installPackages() {
-  // A package made by npm has no lock file: there package.json has the say.
+  // A package created by `npm pack` has no lock file, so package.json is used instead.
   const locked = ['package-lock.json', 'package.json'].map((file) => join(root, file)).find(existsSync);
   const lock = createHash('sha256').update(readFileSync(locked)).digest('hex');
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === lock) return;
-  // Not `npm ci`: it refuses a lock file that lacks packages for platforms the registry at hand does not carry.
-  // What else is said here stands in .npmrc, too, which is not in a package, or is what `npm install -g` and `npm pack`
-  // hand down to the scripts they run and an install here must not take over.
+  // `npm ci` is not used because it rejects a lock file that lacks platform-specific packages which the registry does
+  // not provide. Some of the options repeat .npmrc, which is not included in the package. The others override settings
+  // that `npm install -g` and `npm pack` pass on to their scripts.
   run('Installing packages', 'npm', [
     'install',
     '--no-save',
@@ -63,7 +63,8 @@ function installPackages() {
   writeFileSync(stamp, lock);
 }
 
-// --bundle: only the bundle matters (the image); --build: packages and bundle; otherwise: packages.
+// --bundle ensures only the bundle (for the image), and --build ensures the packages and the bundle. Without a flag,
+// the script only installs the packages.
 if (process.argv.includes('--bundle') && bundleIsFresh()) process.exit(0);
 installPackages();
 if (process.argv.includes('--build') || process.argv.includes('--bundle')) {
