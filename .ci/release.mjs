@@ -15,17 +15,17 @@ const out = join(root, 'release');
 const platforms = 'linux/amd64,linux/arm64';
 
 const run = (command, ...args) => execFileSync(command, args, { cwd: root, encoding: 'utf8' }).trim();
-const show = (command, ...args) => execFileSync(command, args, { cwd: root, stdio: 'inherit' });
-function refuse(text) {
-  console.error(`==> ${text}`);
+const runWithOutput = (command, ...args) => execFileSync(command, args, { cwd: root, stdio: 'inherit' });
+function fail(message) {
+  console.error(`==> ${message}`);
   process.exit(1);
 }
 
 const [version = '', ...imageOptions] = process.argv.slice(2);
-if (!/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version)) refuse('Name the version: node .ci/release.mjs 0.2.0');
-if (run('git', 'status', '--porcelain') !== '') refuse('There are changes that are not committed: git status');
+if (!/^\d+\.\d+\.\d+(-[\w.]+)?$/.test(version)) fail('Name the version: node .ci/release.mjs 0.2.0');
+if (run('git', 'status', '--porcelain') !== '') fail('There are changes that are not committed: git status');
 const tag = `v${version}`;
-if (run('git', 'tag', '--list', tag) !== '') refuse(`${tag} exists already`);
+if (run('git', 'tag', '--list', tag) !== '') fail(`${tag} exists already`);
 
 /** Returns the commit subjects since the last tag. The maintainer reduces them to the user-visible changes. */
 function changes() {
@@ -34,28 +34,28 @@ function changes() {
   return run('git', 'log', '--no-merges', '--reverse', '--format=- %s', ...range);
 }
 
-const log = join(root, 'CHANGELOG.md');
+const changelog = join(root, 'CHANGELOG.md');
 const title = '# Changes\n';
-const before = existsSync(log) ? readFileSync(log, 'utf8').slice(title.length) : '';
+const previousEntries = existsSync(changelog) ? readFileSync(changelog, 'utf8').slice(title.length) : '';
 const day = new Date().toISOString().slice(0, 10);
-writeFileSync(log, `${title}\n## ${version} (${day})\n\n${changes()}\n${before}`);
+writeFileSync(changelog, `${title}\n## ${version} (${day})\n\n${changes()}\n${previousEntries}`);
 
-show('npm', 'version', version, '--no-git-tag-version', '--allow-same-version');
-show(process.execPath, 'deploy/build/setup.mjs', '--build');
+runWithOutput('npm', 'version', version, '--no-git-tag-version', '--allow-same-version');
+runWithOutput(process.execPath, 'deploy/build/setup.mjs', '--build');
 
 rmSync(out, { recursive: true, force: true });
 mkdirSync(out);
-show('npm', 'pack', '--silent', '--pack-destination', out);
+runWithOutput('npm', 'pack', '--silent', '--pack-destination', out);
 copyFileSync(join(root, 'dist', 'contents.cdx.json'), join(out, `portolan-${version}.cdx.json`));
 if (spawnSync('docker', ['buildx', 'version']).status === 0) {
   const image = join(out, `portolan-${version}.oci.tar`);
-  const words = ['--platform', platforms, '--tag', `portolan:${version}`, `--output=type=oci,dest=${image}`];
-  const built = spawnSync('docker', ['buildx', 'build', ...words, ...imageOptions, '.'], {
+  const buildArgs = ['--platform', platforms, '--tag', `portolan:${version}`, `--output=type=oci,dest=${image}`];
+  const built = spawnSync('docker', ['buildx', 'build', ...buildArgs, ...imageOptions, '.'], {
     cwd: root,
     stdio: 'inherit',
   });
   if (built.status !== 0) {
-    refuse(`No image for ${platforms}. An engine builds for both when it keeps images in containerd
+    fail(`No image for ${platforms}. An engine builds for both when it keeps images in containerd
     ("features": { "containerd-snapshotter": true } in daemon.json), or with a builder of its own: docker buildx create --use.
     What the other platform runs meanwhile takes QEMU: apt install qemu-user-static binfmt-support`);
   }

@@ -33,60 +33,60 @@ function revision() {
  * the line relative to the source map.
  */
 function asciiOnly(source) {
-  return source.replaceAll(/[^\0-\x7f]/g, (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return source.replaceAll(/[^\0-\x7f]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /**
  * These Node.js modules and the package below are loaded on first use, and the package becomes a separate chunk. Most
  * agents need them late or never, and loading them takes 5% of the start-up time.
  */
-const lateModules = /^node:(http2|https|tls|zlib)$/;
-const latePackage = 'yaml';
+const lazyModules = /^node:(http2|https|tls|zlib)$/;
+const lazyPackage = 'yaml';
 /** Returns the source of a module that evaluates the expression only when one of its exports is read. */
-const asNeeded = (expression) =>
+const lazyModuleSource = (expression) =>
   `module.exports = Object.create(new Proxy({}, { get: (_, name) => (${expression})[name] }));`;
 
 const sources = fileURLToPath(new URL('src/', root));
 /** The esbuild metafiles of all chunks, from which the SBOM is generated. */
 const metafiles = [];
 /** Maps the name of each chunk whose build has started to a promise of its file name. */
-const parts = new Map();
+const chunks = new Map();
 
 /**
  * Chunks are wrapped in a function at build time, so that src/platform/runtime/chunk-loader.ts does not have to copy
  * their source to wrap it at every start.
  */
-const partBegins = '(function(exports,require,module,__filename,__dirname,portolanLoadPart){';
-const partEnds = '})';
+const chunkPrefix = '(function(exports,require,module,__filename,__dirname,portolanLoadPart){';
+const chunkSuffix = '})';
 /** The entry chunk. It contains src/platform/runtime/chunk-loader.ts, which loads all other chunks. */
-const firstPart = 'portolan';
+const entryChunk = 'portolan';
 /**
  * An esbuild plugin that turns each `import()` target and the lazy package into a separate chunk, which is read on
  * first use. Every chunk contains all its dependencies, because a shared chunk would include code that only one of its
  * importers uses.
  */
-const inParts = (part) => ({
+const splitChunks = (chunk) => ({
   name: 'in-parts',
   setup({ onResolve, onLoad, resolve }) {
-    onResolve({ filter: lateModules }, ({ path }) => ({ path, namespace: 'of-node' }));
+    onResolve({ filter: lazyModules }, ({ path }) => ({ path, namespace: 'of-node' }));
     onResolve({ filter: /./ }, async ({ path, kind, importer, resolveDir, pluginData }) => {
-      const isLate = path === latePackage;
-      if (kind !== 'dynamic-import' && !isLate) return undefined;
+      const isLazy = path === lazyPackage;
+      if (kind !== 'dynamic-import' && !isLazy) return undefined;
       if (!importer.startsWith(sources) || pluginData?.isResolving) return undefined;
       const found = await resolve(path, { kind, importer, resolveDir, pluginData: { isResolving: true } });
       if (found.external || found.errors.length > 0) return found;
-      return { path: partName(path, found.path), namespace: 'part', pluginData: { entry: found.path, isLate } };
+      return { path: chunkName(path, found.path), namespace: 'part', pluginData: { entry: found.path, isLazy } };
     });
     onLoad({ filter: /./, namespace: 'of-node' }, ({ path }) => ({
-      contents: asNeeded(`process.getBuiltinModule('${path}')`),
+      contents: lazyModuleSource(`process.getBuiltinModule('${path}')`),
     }));
-    onLoad({ filter: /./, namespace: 'part' }, async ({ path: name, pluginData: { entry, isLate } }) => {
-      if (!parts.has(name)) parts.set(name, buildPart(entry, name));
+    onLoad({ filter: /./, namespace: 'part' }, async ({ path: name, pluginData: { entry, isLazy } }) => {
+      if (!chunks.has(name)) chunks.set(name, buildChunk(entry, name));
       const load =
-        part === firstPart
-          ? `require('./src/platform/runtime/chunk-loader.ts').loadPart(__dirname, '${await parts.get(name)}')`
-          : `portolanLoadPart('${await parts.get(name)}')`;
-      return { contents: isLate ? asNeeded(load) : `module.exports = ${load};`, resolveDir: rootPath };
+        chunk === entryChunk
+          ? `require('./src/platform/runtime/chunk-loader.ts').loadPart(__dirname, '${await chunks.get(name)}')`
+          : `portolanLoadPart('${await chunks.get(name)}')`;
+      return { contents: isLazy ? lazyModuleSource(load) : `module.exports = ${load};`, resolveDir: rootPath };
     });
   },
 });
@@ -95,13 +95,13 @@ const inParts = (part) => ({
  * Returns the name of a chunk: `agent` for `./agent/index.ts`, `grpc-js` for `@grpc/grpc-js`, and `cli-agent` for the
  * file `cli/entry-points/agent.ts`.
  */
-function partName(path, file) {
+function chunkName(path, file) {
   const name = basename(path.replace(/\/index\.ts$/, ''), '.ts');
   return basename(dirname(file)) === 'entry-points' ? `cli-${name}` : name;
 }
 
 /** Builds the chunk for an entry file and returns its file name in `dist/parts/`. */
-async function buildPart(entry, name) {
+async function buildChunk(entry, name) {
   const { metafile } = await build({
     absWorkingDir: rootPath,
     entryPoints: { [name]: entry },
@@ -124,14 +124,14 @@ async function buildPart(entry, name) {
     legalComments: 'none',
     external: ['cpu-features'],
     loader: { '.node': 'empty' },
-    plugins: [excludeModules, inParts(name)],
+    plugins: [excludeModules, splitChunks(name)],
     define: {
       PORTOLAN_VERSION: JSON.stringify(version),
       PORTOLAN_REVISION: JSON.stringify(revision()),
       'import.meta.url': 'portolanPartUrl',
     },
     inject: ['deploy/build/part-url.mjs'],
-    ...(name === firstPart ? {} : { banner: { js: partBegins }, footer: { js: partEnds } }),
+    ...(name === entryChunk ? {} : { banner: { js: chunkPrefix }, footer: { js: chunkSuffix } }),
     logLevel: 'warning',
   });
   metafiles.push(metafile);
@@ -142,7 +142,7 @@ async function buildPart(entry, name) {
 }
 
 await mkdir(new URL('dist/parts/', root), { recursive: true });
-const first = await buildPart('src/main.ts', firstPart);
+const entryFile = await buildChunk('src/main.ts', entryChunk);
 const packages = bundledPackages(rootPath, [...metafiles, await buildUi(root)]);
 await writeFile(new URL('dist/contents.cdx.json', root), `${JSON.stringify(sbomOf(manifest, packages), null, 2)}\n`);
 await writeFile(new URL('dist/THIRD-PARTY-NOTICES.txt', root), noticesOf(rootPath, packages));
@@ -151,16 +151,16 @@ await writeFile(new URL('dist/THIRD-PARTY-NOTICES.txt', root), noticesOf(rootPat
 // It inlines the entry chunk for CommonJS, because loading a second file takes 5% of a short command's run time. If the
 // file has been copied as an ES module, it imports the chunk instead. If it has been installed without the chunks, it
 // prints which directory is missing.
-const firstText = (await readFile(new URL(`dist/parts/${first}`, root), 'utf8')).replace(
+const entrySource = (await readFile(new URL(`dist/parts/${entryFile}`, root), 'utf8')).replace(
   /\/\/# sourceMappingURL=.*/,
   '',
 );
 const loader = `#!/usr/bin/env node
-if (typeof require === 'function' && require('node:fs').existsSync(__dirname + '/parts/${first}')) {
-  (function (__dirname) {${firstText}})(__dirname + '/parts');
+if (typeof require === 'function' && require('node:fs').existsSync(__dirname + '/parts/${entryFile}')) {
+  (function (__dirname) {${entrySource}})(__dirname + '/parts');
 } else {
-  import('./parts/${first}').catch((error) => {
-    if (!/^Cannot find module .*${first}/.test(error?.message)) throw error;
+  import('./parts/${entryFile}').catch((error) => {
+    if (!/^Cannot find module .*${entryFile}/.test(error?.message)) throw error;
     console.error(process.argv[1] + ' is not whole: copy the folder dist/parts of the same build to where it is, as "parts"');
     process.exit(1);
   });
@@ -170,7 +170,7 @@ await writeFile(new URL('dist/package.json', root), '{ "type": "commonjs" }\n');
 await writeFile(new URL('dist/portolan.js.new', root), loader, { mode: 0o755 });
 await rename(new URL('dist/portolan.js.new', root), new URL('dist/portolan.js', root));
 // Chunks of earlier builds are deleted last, because a running agent may still load them during this build.
-const made = new Set(metafiles.flatMap(({ outputs }) => Object.keys(outputs)));
+const currentOutputs = new Set(metafiles.flatMap(({ outputs }) => Object.keys(outputs)));
 for (const name of await readdir(new URL('dist/parts/', root))) {
-  if (!made.has(`dist/parts/${name}`)) await rm(new URL(`dist/parts/${name}`, root), { recursive: true });
+  if (!currentOutputs.has(`dist/parts/${name}`)) await rm(new URL(`dist/parts/${name}`, root), { recursive: true });
 }

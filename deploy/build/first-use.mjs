@@ -24,7 +24,7 @@ function dropDevelopmentTools(folder) {
   writeFileSync(file, JSON.stringify(manifest));
 }
 
-function makeFolder() {
+function createBuildDirectory() {
   try {
     return mkdtempSync(join(root, '.build-'));
   } catch (error) {
@@ -38,7 +38,7 @@ console.error('==> Portolan was installed as source: building the program, once.
 if (existsSync(join(root, 'package-lock.json'))) {
   build(root);
 } else {
-  const folder = makeFolder();
+  const folder = createBuildDirectory();
   process.on('exit', () => rmSync(folder, { recursive: true, force: true }));
   for (const name of sources) cpSync(join(root, name), join(folder, name), { recursive: true });
   dropDevelopmentTools(folder);

@@ -8,21 +8,23 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const { name, bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-const { npm_config_global: isGlobal, npm_config_global_prefix: prefix, _PACOTE_NO_PREPARE_: gitAddress } = process.env;
+const { npm_config_global: isGlobal, npm_config_global_prefix: prefix, _PACOTE_NO_PREPARE_: gitUrl } = process.env;
 
-function isLinkToHere(path) {
+function isLinkToClone(path) {
   const found = lstatSync(path, { throwIfNoEntry: false });
   return found?.isSymbolicLink() === true && realpathSync(path) === realpathSync(root);
 }
 
-if (isGlobal === 'true' && prefix !== undefined && gitAddress !== undefined) {
+if (isGlobal === 'true' && prefix !== undefined && gitUrl !== undefined) {
   // On Windows, the prefix has no `lib` directory.
-  const place = [join(prefix, 'lib', 'node_modules', name), join(prefix, 'node_modules', name)].find(isLinkToHere);
-  if (place !== undefined) {
-    unlinkSync(place);
+  const installDir = [join(prefix, 'lib', 'node_modules', name), join(prefix, 'node_modules', name)].find(
+    isLinkToClone,
+  );
+  if (installDir !== undefined) {
+    unlinkSync(installDir);
     for (const file of ['package.json', bin[name]]) {
-      mkdirSync(dirname(join(place, file)), { recursive: true });
-      copyFileSync(join(root, file), join(place, file));
+      mkdirSync(dirname(join(installDir, file)), { recursive: true });
+      copyFileSync(join(root, file), join(installDir, file));
     }
   }
 }

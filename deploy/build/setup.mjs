@@ -10,11 +10,11 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const stamp = join(root, 'node_modules', '.portolan-lock');
 
-function run(what, command, args) {
-  console.error(`==> ${what}`);
+function run(description, command, args) {
+  console.error(`==> ${description}`);
   const { status } = spawnSync(command, args, { cwd: root, stdio: ['ignore', 2, 2] });
   if (status !== 0) {
-    console.error(`==> ${what} failed (exit code ${status}). Command: ${command} ${args.join(' ')}`);
+    console.error(`==> ${description} failed (exit code ${status}). Command: ${command} ${args.join(' ')}`);
     process.exit(1);
   }
 }
@@ -43,9 +43,9 @@ function bundleIsFresh() {
 
 function installPackages() {
   // A package created by `npm pack` has no lock file, so package.json is used instead.
-  const locked = ['package-lock.json', 'package.json'].map((file) => join(root, file)).find(existsSync);
-  const lock = createHash('sha256').update(readFileSync(locked)).digest('hex');
-  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === lock) return;
+  const lockFile = ['package-lock.json', 'package.json'].map((file) => join(root, file)).find(existsSync);
+  const lockHash = createHash('sha256').update(readFileSync(lockFile)).digest('hex');
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === lockHash) return;
   // `npm ci` is not used because it rejects a lock file that lacks platform-specific packages which the registry does
   // not provide. Some of the options repeat .npmrc, which is not included in the package. The others override settings
   // that `npm install -g` and `npm pack` pass on to their scripts.
@@ -60,7 +60,7 @@ function installPackages() {
     '--no-fund',
     '--loglevel=error',
   ]);
-  writeFileSync(stamp, lock);
+  writeFileSync(stamp, lockHash);
 }
 
 // --bundle ensures only the bundle (for the image), and --build ensures the packages and the bundle. Without a flag,
