@@ -5,55 +5,69 @@
 
 /** Maps an example label to its description. Related labels share one entry and are separated by commas. */
 export const labelHelp: Readonly<Record<string, string>> = {
-  'SERVICE_NAME=shop': 'name; `a,b` gives two services. With several ports a general name gets `-PORT`',
-  'SERVICE_ALIAS=db': 'a second name that follows the health of the first',
-  'SERVICE_ID=shop-1': 'ID; otherwise host name, container name and port',
-  'SERVICE_TAGS=a,b': 'tags; `\\,` is a comma',
-  'SERVICE_IGNORE=yes': 'leaves the container or the port out',
+  'SERVICE_NAME=shop':
+    'Sets the service name. `a,b` registers two services. If the container has several ports, a name that is not specific to one port gets the suffix `-PORT`.',
+  'SERVICE_ALIAS=db': 'Registers a second name that mirrors the health of the main service.',
+  'SERVICE_ID=shop-1': 'Sets the service ID. The default consists of the host name, the container name and the port.',
+  'SERVICE_TAGS=a,b': 'Sets the tags, separated by commas. Write `\\,` for a literal comma.',
+  'SERVICE_IGNORE=yes': 'Excludes the container or the port from registration.',
   'SERVICE_PORT=9100':
-    "the container's port where the engine does not know it: host network, another container's network, container addresses. `9100,53/udp` gives two",
-  'SERVICE_IP=192.0.2.7': 'another address',
-  'SERVICE_INTERNAL=true': "the container's own address and port",
-  'SERVICE_NETWORK=back': "on which of its networks; compose's short names work",
-  'SERVICE_REGISTER=true': 'also without a port, and also a one-off',
-  'SERVICE_WEIGHTS_PASSING=5, SERVICE_WEIGHTS_WARNING=1': 'weights in DNS answers',
-  'SERVICE_ENABLE_TAG_OVERRIDE=true': 'others may change the tags in the catalog',
-  'SERVICE_TEMPLATE_TAGS, SERVICE_TEMPLATE_META_<KEY>': 'templates, `{{.Portolan.ContainerName}}`',
-  SERVICE_TOKEN: 'the ACL token to register with, by its name in `registrator.tokens`',
+    "Declares the container's port when Docker does not report it: on the host network, on another container's network, or when container addresses are registered. `9100,53/udp` declares two ports.",
+  'SERVICE_IP=192.0.2.7': 'Overrides the registered address.',
+  'SERVICE_INTERNAL=true': "Registers the container's own address and port instead of the published ones.",
+  'SERVICE_NETWORK=back':
+    'Selects the network whose container address is used. Compose network names work without the project prefix.',
+  'SERVICE_REGISTER=true':
+    'Registers the container even if it has no port or is a one-off container of `docker compose run`.',
+  'SERVICE_WEIGHTS_PASSING=5, SERVICE_WEIGHTS_WARNING=1':
+    'Set the weight in DNS responses while the service is passing or has a warning.',
+  'SERVICE_ENABLE_TAG_OVERRIDE=true':
+    'Lets API clients change the tags in the catalog without the agent reverting them.',
+  'SERVICE_TEMPLATE_TAGS, SERVICE_TEMPLATE_META_<KEY>':
+    'Set tags and metadata from templates, such as `{{.Portolan.ContainerName}}`.',
+  SERVICE_TOKEN: 'Selects the ACL token for the registration by its name in `registrator.tokens`.',
   'SERVICE_PUBLISH_ENV=SERVICE_KEY,SERVICE_URL':
-    'as a label only: publishes these environment variables although they look like [secrets](#secrets)',
-  'any other, SERVICE_REGION=eu': 'metadata',
+    'Publishes these environment variables even though they look like [secrets](#secrets). Works only as a label.',
+  'any other, SERVICE_REGION=eu': "Adds an entry to the service's metadata.",
 };
 
 export const checkLabelHelp: Readonly<Record<string, string>> = {
-  'SERVICE_CHECK_HTTP=/health, SERVICE_CHECK_HTTPS=/health': '2xx is passing, 429 a warning',
-  'SERVICE_CHECK_TCP=true': 'the port accepts connections',
-  'SERVICE_CHECK_GRPC=true': "gRPC's health service answers",
-  'SERVICE_CHECK_UDP=true': 'nobody says that the UDP port is closed',
+  'SERVICE_CHECK_HTTP=/health, SERVICE_CHECK_HTTPS=/health':
+    'Request this path. A 2xx response is passing, and 429 is a warning.',
+  'SERVICE_CHECK_TCP=true': 'Passes if the port accepts TCP connections.',
+  'SERVICE_CHECK_GRPC=true': 'Queries the port with the gRPC health checking protocol.',
+  'SERVICE_CHECK_UDP=true': 'Passes unless the UDP port is reported as closed.',
   'SERVICE_CHECK_DOCKER=cmd, SERVICE_CHECK_EXEC=cmd':
-    'a command inside the container: exit code 0 passing, 1 warning, else critical',
-  'SERVICE_CHECK_SCRIPT=cmd': 'a command beside the agent, when it has `enable_script_checks`',
-  'SERVICE_CHECK_CMD=cmd': "the same by gliderlabs' `check-cmd`, which must be on the `PATH`",
-  'SERVICE_CHECK_TTL=30s': 'somebody reports in time',
-  'SERVICE_CHECK_HEALTH=false': "leaves the container's `HEALTHCHECK` out, which is taken over otherwise",
-  'SERVICE_CHECK_HEALTH_STARTING=passing': 'status until the `HEALTHCHECK` has decided; critical otherwise',
+    'Run a command inside the container. Exit code 0 is passing, 1 is a warning, and any other code is critical.',
+  'SERVICE_CHECK_SCRIPT=cmd':
+    "Runs a command on the agent's host or in the agent's container. Requires `enable_script_checks`.",
+  'SERVICE_CHECK_CMD=cmd':
+    "Like `SERVICE_CHECK_SCRIPT`, but runs the command through gliderlabs' `check-cmd`, which must be on the `PATH`.",
+  'SERVICE_CHECK_TTL=30s': 'Becomes critical if the application does not report its status within this time.',
+  'SERVICE_CHECK_HEALTH=false': "Disables the check that mirrors the container's `HEALTHCHECK` by default.",
+  'SERVICE_CHECK_HEALTH_STARTING=passing': 'Sets the status until the `HEALTHCHECK` has a result. Default: critical.',
 };
 
 export const checkOptionHelp: Readonly<Record<string, string>> = {
-  'SERVICE_CHECK_INTERVAL=10s, SERVICE_CHECK_TIMEOUT=2s': 'time between two runs, and for one',
-  'SERVICE_CHECK_INITIAL_STATUS=passing': 'status before the first run; critical otherwise',
-  'SERVICE_CHECK_SUCCESS_BEFORE_PASSING=2': 'good runs in a row before it is passing',
+  'SERVICE_CHECK_INTERVAL=10s, SERVICE_CHECK_TIMEOUT=2s': 'Set the time between runs and the timeout of one run.',
+  'SERVICE_CHECK_INITIAL_STATUS=passing': 'Sets the status before the first run. Default: critical.',
+  'SERVICE_CHECK_SUCCESS_BEFORE_PASSING=2':
+    'Sets the number of consecutive successes before the status becomes passing.',
   'SERVICE_CHECK_FAILURES_BEFORE_WARNING=2, SERVICE_CHECK_FAILURES_BEFORE_CRITICAL=3':
-    'bad runs in a row before it warns, and before it is critical',
-  'SERVICE_CHECK_DEREGISTER_AFTER=10m': 'removes the service when it has been critical for so long',
-  'SERVICE_CHECK_NAME, SERVICE_CHECK_NOTES': 'for people',
-  'SERVICE_CHECK_OUTPUT_MAX_SIZE=1000': 'bytes of output that are kept',
-  'SERVICE_CHECK_METHOD=HEAD, SERVICE_CHECK_HTTP_METHOD, SERVICE_CHECK_HTTPS_METHOD': 'method of HTTP',
-  'SERVICE_CHECK_HEADER_<NAME>=value, SERVICE_CHECK_HEADERS={"X-Name":["value"]}': 'headers of HTTP',
-  'SERVICE_CHECK_BODY=text': 'body of HTTP',
-  'SERVICE_CHECK_DISABLE_REDIRECTS=true': 'an HTTP check does not follow redirects',
+    'Set the number of consecutive failures before the status becomes warning or critical.',
+  'SERVICE_CHECK_DEREGISTER_AFTER=10m': 'Deregisters the service when the check has been critical for this long.',
+  'SERVICE_CHECK_NAME, SERVICE_CHECK_NOTES': 'Set a human-readable name and description.',
+  'SERVICE_CHECK_OUTPUT_MAX_SIZE=1000': 'Sets the maximum size of the stored output, in bytes.',
+  'SERVICE_CHECK_METHOD=HEAD, SERVICE_CHECK_HTTP_METHOD, SERVICE_CHECK_HTTPS_METHOD':
+    'Set the method of the HTTP request.',
+  'SERVICE_CHECK_HEADER_<NAME>=value, SERVICE_CHECK_HEADERS={"X-Name":["value"]}':
+    'Set the headers of the HTTP request.',
+  'SERVICE_CHECK_BODY=text': 'Sets the body of the HTTP request.',
+  'SERVICE_CHECK_DISABLE_REDIRECTS=true': 'Prevents an HTTP check from following redirects.',
   'SERVICE_CHECK_TLS_SKIP_VERIFY=true, SERVICE_CHECK_TLS_SERVER_NAME=name':
-    'accepts any certificate; name to expect in it',
-  'SERVICE_CHECK_GRPC_SERVICE=name, SERVICE_CHECK_GRPC_USE_TLS=true': 'which service gRPC is asked about; with TLS',
-  'SERVICE_CHECK_SHELL=/bin/bash': 'shell for the command inside the container; `false` for none',
+    'The first label disables certificate verification. The second sets the server name to expect in the certificate.',
+  'SERVICE_CHECK_GRPC_SERVICE=name, SERVICE_CHECK_GRPC_USE_TLS=true':
+    'The first label selects the gRPC service to check. The second enables TLS.',
+  'SERVICE_CHECK_SHELL=/bin/bash':
+    'Sets the shell for a command inside the container. `false` runs the command without a shell.',
 };
