@@ -9,9 +9,9 @@ export interface PendingConfig extends LoadedConfig {
 }
 
 /** Validates the log level. @throws ConfigError */
-export function requireLogLevel({ config, locationOf: placeOf }: LoadedConfig): void {
-  const problem = logLevelProblem(config.log.level);
-  if (problem !== null) throw withLocation(new ConfigError(problem, 'log_level'), placeOf);
+export function requireLogLevel(loaded: LoadedConfig): void {
+  const problem = logLevelProblem(loaded.config.log.level);
+  if (problem !== null) throw withLocation(new ConfigError(problem, 'log_level'), loaded);
 }
 
 export class CurrentConfig {

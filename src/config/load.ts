@@ -11,6 +11,7 @@ import { agentKeys, type RawConfig } from './schema/keys.ts';
 import { ConfigError, merge } from './schema/schema.ts';
 import { type AgentFlags, settingsOfFlags } from './sources/agent-flags.ts';
 import { type ConfigFile, type ConfigFormat, parseConfigFileSliced } from './sources/files.ts';
+import { redactValues } from './sources/secret-text.ts';
 import { Origins } from './sources/source-locations.ts';
 import type { ConfigHost } from './validate.ts';
 
@@ -29,6 +30,8 @@ export interface LoadedConfig {
   readonly warnings: readonly string[];
   /** Returns the source location of a setting path such as `services[2]`, or "" if no file sets it. */
   readonly locationOf: (key: string) => string;
+  /** Removes the values of the `-hcl-env` fragments from a message. */
+  readonly redact: (message: string) => string;
 }
 
 /** @throws ConfigError with a message for the user. */
@@ -54,10 +57,15 @@ export function* loadConfigSliced({
     yield;
   }
   const fromFragments: RawConfig[] = [];
-  for (const fragment of [...(flags.hcl ?? []).map((text) => ({ path: '-hcl', text })), ...environmentFragments]) {
-    fromFragments.push(yield* parseConfigFileSliced(fragment, 'hcl', origins, warn));
+  for (const text of flags.hcl ?? []) {
+    fromFragments.push(yield* parseConfigFileSliced({ path: '-hcl', text }, 'hcl', origins, warn));
   }
-  const given = merge(agentKeys, [lists, ...fromFiles, scalars, ...fromFragments], origins);
+  const fromEnvironment: RawConfig[] = [];
+  for (const fragment of environmentFragments) {
+    fromEnvironment.push(yield* parseConfigFileSliced({ ...fragment, isSecret: true }, 'hcl', origins, warn));
+  }
+  const redact = (message: string): string => redactValues(message, fromEnvironment);
+  const given = merge(agentKeys, [lists, ...fromFiles, scalars, ...fromFragments, ...fromEnvironment], origins);
   yield;
   const merged = merge(agentKeys, [defaults, ...(devMode ? [devDefaults] : []), given], origins);
   const locationOf = (key: string): string => origins.at(given, key);
@@ -70,17 +78,22 @@ export function* loadConfigSliced({
       origins,
       warn: (text, key) => {
         const location = key === undefined ? '' : locationOf(key);
-        warn(location === '' ? text : `${text} (${location})`);
+        const isSecret = environmentFragments.some(({ path }) => location.startsWith(path));
+        warn(location === '' ? redact(text) : `${isSecret ? redact(text) : text} (${location})`);
       },
     });
-    return { config, warnings, locationOf };
+    return { config, warnings, locationOf, redact };
   } catch (error) {
-    throw error instanceof ConfigError ? withLocation(error, locationOf) : error;
+    throw error instanceof ConfigError ? withLocation(error, { locationOf, redact }) : error;
   }
 }
 
-/** Returns the error with the source location of its setting appended. */
-export function withLocation(error: ConfigError, locationOf: LoadedConfig['locationOf']): ConfigError {
+/** Returns the error with the source location of its setting appended, and without secret values. */
+export function withLocation(
+  error: ConfigError,
+  { locationOf, redact }: Pick<LoadedConfig, 'locationOf' | 'redact'>,
+): ConfigError {
   const location = error.key === undefined ? '' : locationOf(error.key);
-  return location === '' ? error : new ConfigError(`${error.message}\n  ${location}`);
+  const message = redact(error.message);
+  return location === '' ? new ConfigError(message, error.key) : new ConfigError(`${message}\n  ${location}`);
 }

@@ -29,7 +29,7 @@ export const validate = command({
       } catch (error) {
         // In the bundle, the agent's chunk has its own copy of ConfigError, so `instanceof` would fail.
         const isConfigError = error instanceof Error && error.name === 'ConfigError';
-        throw isConfigError ? withLocation(error as ConfigError, loaded.locationOf) : error;
+        throw isConfigError ? withLocation(error as ConfigError, loaded) : error;
       }
     } catch (error) {
       throw new CliError(`Config validation failed: ${(error as Error).message}`, { cause: error });

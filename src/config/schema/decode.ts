@@ -17,8 +17,10 @@ export interface DecodeOptions {
   /** The file path, for error messages. */
   readonly path: string;
   readonly positions: SourcePositions;
-  /** Whether the text has several lines, so that positions are worth reporting. */
-  readonly hasLines: boolean;
+  /** False for a single line whose values may be quoted, because positions add nothing there. */
+  readonly reportsPositions: boolean;
+  /** Whether to omit suggested fixes, which quote the value. */
+  readonly isSecret: boolean;
   /** Extra spellings inside check definitions. */
   readonly checkAliases: Aliases;
   readonly format: 'json' | 'hcl' | 'yaml';
@@ -59,8 +61,8 @@ class Decoder {
 
   constructor(options: DecodeOptions) {
     this.#options = options;
-    const { path, positions, hasLines } = options;
-    this.#text = { path, positions: hasLines ? positions : undefined };
+    const { path, positions, reportsPositions } = options;
+    this.#text = { path, positions: reportsPositions ? positions : undefined };
   }
 
   finish(): void {
@@ -277,14 +279,18 @@ class Decoder {
     const knownHint = this.#options.hintForKey(path, isNamed);
     const likely = knownHint === undefined ? likelyKey(schema, key) : undefined;
     const hint = knownHint ?? (likely === undefined ? undefined : `did you mean ${likely}?`);
-    const line = this.#options.hasLines || hint ? this.#options.positions.of(source, key)?.line : undefined;
+    const line = this.#options.reportsPositions || hint ? this.#options.positions.of(source, key)?.line : undefined;
     return `invalid config key ${path}${remark('\t', line === undefined ? '' : `line ${line}`, hint)}`;
   }
 
   #remark(container: Container, key: string | number, remedy: string | undefined): string {
-    const { hasLines, positions } = this.#options;
-    const position = hasLines ? positions.of(container, key) : undefined;
-    return remark('', position === undefined ? '' : `line ${position.line}, column ${position.column}`, remedy);
+    const { reportsPositions, isSecret, positions } = this.#options;
+    const position = reportsPositions ? positions.of(container, key) : undefined;
+    return remark(
+      '',
+      position === undefined ? '' : `line ${position.line}, column ${position.column}`,
+      isSecret ? undefined : remedy,
+    );
   }
 
   #recordAll(container: object, written: object): void {

@@ -17,6 +17,7 @@ import { agentKeys, checkAliases, type RawConfig, serviceKeyNames } from '../sch
 import { applyNewerKeys, hintForUnsupportedKey } from '../schema/newer-keys.ts';
 import { ConfigError, merge } from '../schema/schema.ts';
 import { hclHint } from './hcl-hints.ts';
+import { describeSyntaxError } from './secret-text.ts';
 import type { Origins } from './source-locations.ts';
 
 export const configFormats = ['json', 'hcl', 'yaml'] as const;
@@ -26,6 +27,8 @@ export type ConfigFormat = (typeof configFormats)[number];
 export interface ConfigFile {
   readonly path: string;
   readonly text: string;
+  /** Whether the text may contain secrets, so that messages must not quote its values. */
+  readonly isSecret?: boolean;
 }
 
 /** Returns the format for a file's extension, or undefined if it is not a configuration file. */
@@ -42,24 +45,26 @@ export function configFormatOf(path: string): ConfigFormat | undefined {
  * @throws ConfigError
  */
 export function* parseConfigFileSliced(
-  { path, text }: ConfigFile,
+  file: ConfigFile,
   format: ConfigFormat,
   origins: Origins,
   warn: (text: string) => void,
 ): Generator<void, RawConfig> {
+  const { path, text, isSecret = false } = file;
   if (text.trim() === '') {
     warn(`${path} is empty`);
     return {};
   }
   const positions = new SourcePositions();
-  const values = yield* parseSliced(path, text, format, positions);
+  const values = yield* parseSliced(file, format, positions);
   for (const { key, first, last } of positions.repeated) {
     warn(`${path}: ${key} is set in line ${first.line} and again in line ${last.line}: the last one counts`);
   }
   const options: DecodeOptions = {
     path,
     positions,
-    hasLines: text.trim().includes('\n'),
+    reportsPositions: isSecret || text.trim().includes('\n'),
+    isSecret,
     checkAliases,
     // HCL that opens with a brace is JSON, as in HCL 1's own parser: `-hcl '{"datacenter": "dc2"}'`.
     format: format === 'hcl' && isJsonInHcl(text) ? 'json' : format,
@@ -77,8 +82,7 @@ export function* parseConfigFileSliced(
 }
 
 function* parseSliced(
-  path: string,
-  text: string,
+  { path, text, isSecret }: ConfigFile,
   format: ConfigFormat,
   positions: SourcePositions,
 ): Generator<void, readonly unknown[]> {
@@ -92,6 +96,9 @@ function* parseSliced(
         return (yield* parseYamlFileSliced(text, positions)).map((value) => settingsOf(path, value));
     }
   } catch (error) {
+    if (isSecret && (error instanceof HclError || error instanceof GoJsonError)) {
+      throw new ConfigError(`failed to parse ${path}: ${describeSyntaxError(text, error)}`);
+    }
     if (error instanceof HclError) {
       throw new ConfigError(`failed to parse ${path}: ${error.message}${hclHint(text, error)}`);
     }

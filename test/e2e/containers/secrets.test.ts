@@ -1,11 +1,12 @@
 // The secrets of containers stay private, and their checks do not reach the agent's loopback interface.
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { bundle } from '../../helpers/agents/bundle.ts';
 import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
@@ -124,11 +125,28 @@ describe('PORTOLAN_LOCAL_CONFIG', () => {
     expect(commandLine).not.toContain(secret);
   });
 
-  test('-hcl-env wins over files, flags and -hcl, also after a reload', async () => {
+  test.each([
+    [`acl { tokens { agent = ${secret} } }`, 'line 1, column 24, after the key agent'],
+    [`datacenter = "dc1"\nencrypt = 1${secret}`, 'after the key encrypt'],
+    [`{"encrypt": ${secret}}`, 'line 1, column 13, after the key encrypt'],
+    [`retry_join = "${secret}"`, /'retry_join'.*\n.*line 1, column 14/],
+    [`retry_interval = "1${secret}"`, /retry_interval: invalid duration.*\n.*line 1, column 18/],
+    [`bind_addr = "{{ ${secret} }}"`, 'bind_addr'],
+    [`log_level = "${secret}"`, 'line 1, column 13'],
+  ])('the error for %j quotes no value', (text, expected) => {
+    const args = [bundle, 'agent', '-dev', '-hcl-env=LOCAL'];
+    const env = { LOCAL: text, DOCKER_HOST: 'unix:///nonexistent' };
+    const { status, stdout, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8', timeout: 10_000 });
+    expect(status).toBe(1);
+    expect(stdout + stderr).toMatch(expected);
+    expect((stdout + stderr).toLowerCase()).not.toContain(secret);
+  });
+
+  test('-hcl-env wins over files, flags and -hcl, also after a reload, and its warnings quote no value', async () => {
     const other = await ContainerHost.start({
       config: { node_meta: { source: 'file' } },
       args: ['-hcl-env=LOCAL', '-node-meta=source:flag', '-hcl=node_meta { source = "hcl" }'],
-      env: { LOCAL: '{"node_meta": {"source": "environment"}}' },
+      env: { LOCAL: `{"node_meta": {"source": "environment"}, "telemetry": {"prefix_filter": ["${secret}"]}}` },
     });
     try {
       const self = async (): Promise<unknown> => (await other.agent.get('/v1/agent/self')).json;
@@ -136,6 +154,8 @@ describe('PORTOLAN_LOCAL_CONFIG', () => {
       other.agent.configure({ registrator: registratorConfig, node_meta: { source: 'file', reloaded: 'yes' } });
       expect((await other.agent.put('/v1/agent/reload')).status).toBe(200);
       expect(await self()).toMatchObject({ Meta: { source: 'environment', reloaded: 'yes' } });
+      expect(other.agent.log).toContain('Filter rule must begin');
+      expect(other.agent.log).not.toContain(secret);
     } finally {
       await other.close();
     }

@@ -1,0 +1,53 @@
+/** Keeps the values of an `-hcl-env` fragment out of errors and warnings, because they may be tokens. */
+import { agentKeys } from '../schema/keys.ts';
+import type { Schema } from '../schema/schema.ts';
+
+/** Shorter words of a value are not redacted separately, because they also occur in the text of messages. */
+const wordLengthMin = 4;
+/** Matches a source position, which is kept, or a quoted string. */
+const positionOrQuoted = String.raw`(line \d+, column \d+)|"((?:[^"\\\n]|\\.)+)"`;
+
+/**
+ * Describes a syntax error by its position and the last known key before it. The parser's message is not used, because
+ * the parser can read a part of an unquoted value as a key.
+ */
+export function describeSyntaxError(text: string, { line, column }: { line: number; column: number }): string {
+  const lines = text.split('\n').slice(0, line);
+  const before = lines.map((each, index) => (index === line - 1 ? each.slice(0, column - 1) : each)).join('\n');
+  const known = new Set(keyNames(agentKeys));
+  const key = [...before.matchAll(/\b(\w+)"?\s*[=:{]/g)].findLast(([, name]) => known.has(name!))?.[1];
+  return `syntax error in line ${line}, column ${column}${key === undefined ? '' : `, after the key ${key}`}`;
+}
+
+function keyNames(schema: Schema): string[] {
+  return Object.entries(schema).flatMap(([name, spec]) => {
+    if (typeof spec !== 'object') return [name];
+    return [name, ...keyNames('block' in spec ? spec.block : 'blocks' in spec ? spec.blocks : spec.mapOf)];
+  });
+}
+
+/** Replaces the string values of `settings` in a message, as well as their words and quoted parts of them. */
+export function redactValues(message: string, settings: unknown): string {
+  const values = stringsOf(settings).filter((value) => value.trim() !== '');
+  if (values.length === 0) return message;
+  const escaped = values.map((value) => JSON.stringify(value).slice(1, -1));
+  const words = values.flatMap((value) => value.split(/[\s{}"|]+/)).filter((word) => word.length >= wordLengthMin);
+  const alternatives = [...values, ...escaped, ...words]
+    .sort((a, b) => b.length - a.length)
+    .map((text) => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+  const unquoted = String.raw`(?<![\w.])(?:${alternatives.join('|')})(?!\w)`;
+  const redactUnquoted = (text: string): string => text.replaceAll(new RegExp(unquoted, 'gi'), '<hidden>');
+  return message.replaceAll(
+    new RegExp(`${positionOrQuoted}|${unquoted}`, 'gi'),
+    (match, position: string | undefined, quoted: string | undefined) => {
+      if (position !== undefined) return match;
+      if (quoted === undefined) return '<hidden>';
+      return escaped.some((value) => value.includes(quoted)) ? '"<hidden>"' : redactUnquoted(match);
+    },
+  );
+}
+
+function stringsOf(value: unknown): string[] {
+  if (typeof value === 'string') return [value];
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(stringsOf) : [];
+}
