@@ -1,5 +1,5 @@
 /** The public interface of environment detection and address selection. */
-export { isLoopback } from './address/ip.ts';
+export { isLoopbackLiteral } from './address/ip.ts';
 export {
   type AdvertiseDecision,
   type AdvertiseSettings,

@@ -7,6 +7,7 @@ export { goQuote } from './go-quote.ts';
 export { Heap } from './collections/heap.ts';
 export { flattenString } from './flatten-string.ts';
 export { invariant, unreachable } from './invariant.ts';
+export { isLoopback, isUnspecified } from './ip-address.ts';
 export { multiErrorText } from './multi-error.ts';
 export { PeerBudget } from './peer-budget.ts';
 export { type Reservation, SharedBudget } from './shared-budget.ts';

@@ -1,6 +1,6 @@
 /** Detects an HTTP API that other hosts or containers can use without credentials. */
 import type { Config } from '../../config/index.ts';
-import { isLoopback } from '../../environment/index.ts';
+import { isLoopbackLiteral } from '../../environment/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
 import { httpListeners } from '../component-options.ts';
@@ -11,7 +11,7 @@ export function warnOfExposedApi(config: Config, logger: Logger): void {
   if (acl.enabled && acl.defaultPolicy === 'deny') return;
   const verifiesClients = tls.verifyIncoming || tls.verifyIncomingHttps;
   const addresses = httpListeners(config).flatMap((listener) =>
-    listener.kind !== 'tcp' || isLoopback(listener.host) || (listener.tls && verifiesClients)
+    listener.kind !== 'tcp' || isLoopbackLiteral(listener.host) || (listener.tls && verifiesClients)
       ? []
       : [hostPort(listener.host, listener.port)],
   );

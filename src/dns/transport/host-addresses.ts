@@ -1,18 +1,13 @@
 /** Discovers the host's addresses that DNS clients can send queries to. */
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
+import { isLoopback } from '../../lib/index.ts';
 
 /** Link-local addresses exist on every interface. The wildcard socket already responds from the correct one. */
 const linkLocalPrefix = 'fe80:';
-/** All of 127.0.0.0/8 belongs to this host, but the interface list shows only 127.0.0.1. */
-const loopbackPrefix = '127.';
 
 export function isLinkLocal(address: string): boolean {
   return address.startsWith(linkLocalPrefix);
-}
-
-export function isLoopback(address: string): boolean {
-  return address.startsWith(loopbackPrefix);
 }
 
 /** Returns the addresses of all interfaces that are up, except link-local ones, or null if they are unavailable. */

@@ -7,7 +7,8 @@
 import type { RemoteInfo } from 'node:dgram';
 import { isIPv6 } from 'node:net';
 import type { Clock, Logger, Timer } from '../../interfaces/index.ts';
-import { connectedLoopback, interfaceAddresses, isLinkLocal, isLoopback } from './host-addresses.ts';
+import { isLoopback } from '../../lib/index.ts';
+import { connectedLoopback, interfaceAddresses, isLinkLocal } from './host-addresses.ts';
 import { type OnPacket, openUdpSocket, type UdpSocket } from './udp-socket.ts';
 
 /** The scan interval in ms. Address changes are not signaled, and a scan takes 30 ms with a thousand addresses. */
@@ -129,7 +130,8 @@ class HostSockets implements UdpSocket {
     if (onInterfaces === null) return { added: [], loopbackByPort: new Map() };
     const loopbackByPort = isV6 ? new Map<number, string>() : await connectedLoopback(this.port);
     for (const [address, socket] of this.#byAddress) {
-      if (onInterfaces.has(address) || isLoopback(address)) continue;
+      // All of 127.0.0.0/8 belongs to this host, but the interface list shows only 127.0.0.1.
+      if (onInterfaces.has(address) || (!isV6 && isLoopback(address))) continue;
       this.#byAddress.delete(address);
       void socket.close();
     }

@@ -1,6 +1,7 @@
 /** Serves DNS over UDP. Each query gets at most one response, sent from the address that was queried. */
 import type { RemoteInfo } from 'node:dgram';
 import type { Clock, Logger, Metrics } from '../../interfaces/index.ts';
+import { isUnspecified } from '../../lib/index.ts';
 import type { Transport } from '../wire/truncate.ts';
 import { openHostSockets } from './host-sockets.ts';
 import { type OnPacket, openUdpSocket, type ReplySender } from './udp-socket.ts';
@@ -69,9 +70,4 @@ export async function listenUdp(host: string, port: number, dependencies: Listen
     ? await openHostSockets(host, port, { clock, logger, onPacket })
     : await openUdpSocket(host, port, { shared: false, logger, onPacket });
   return { host, port: socket.port, close: () => socket.close() };
-}
-
-/** Returns whether `host` is a wildcard address. */
-function isUnspecified(host: string): boolean {
-  return host === '0.0.0.0' || host === '::';
 }

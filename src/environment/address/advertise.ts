@@ -13,7 +13,7 @@ import type { EnvironmentFacts, Finding, NetworkMode } from '../environment-fact
 import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
 import { AddressSelector, pickFinding, type AddressCandidate, settingFinding, variableFinding } from './candidates.ts';
 import { interfaceAddress, overlayAddress } from './interface-address.ts';
-import { isUnspecified } from './ip.ts';
+import { isUnspecifiedInAnyForm } from './ip.ts';
 import { type AgentPorts, checkPublishedPorts, type EnvironmentWarning, publishedPorts } from './published-ports.ts';
 
 export interface AdvertiseSettings {
@@ -46,7 +46,7 @@ export function isDecidedBySettings(settings: AdvertiseSettings, variables: Read
   return (
     settings.advertiseAddr !== null ||
     variables['PORTOLAN_ADVERTISE_ADDR'] !== undefined ||
-    !isUnspecified(settings.bindAddr)
+    !isUnspecifiedInAnyForm(settings.bindAddr)
   );
 }
 
@@ -72,7 +72,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
   selector.consider('variable PORTOLAN_ADVERTISE_ADDR', variableFinding(facts, 'PORTOLAN_ADVERTISE_ADDR'), {
     explicit: true,
   });
-  selector.consider('bind_addr', settingFinding(isUnspecified(settings.bindAddr) ? null : settings.bindAddr), {
+  selector.consider('bind_addr', settingFinding(isUnspecifiedInAnyForm(settings.bindAddr) ? null : settings.bindAddr), {
     explicit: true,
     detail: 'set by flag or configuration',
   });
@@ -115,7 +115,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
   selector.consider(
     'published port',
     behindNat(
-      isUnspecified(specific)
+      isUnspecifiedInAnyForm(specific)
         ? { state: 'absent', why: `port ${settings.ports.serfLan} is not published on one address of the host` }
         : { state: 'found', value: specific },
     ),

@@ -4,7 +4,7 @@
  */
 import { isIP } from 'node:net';
 import type { EnvironmentFacts, Finding } from '../environment-facts.ts';
-import { isUnspecified, whyNotAdvertisable } from './ip.ts';
+import { isUnspecifiedInAnyForm, whyNotAdvertisable } from './ip.ts';
 
 export interface AddressCandidate {
   readonly source: string;
@@ -39,7 +39,7 @@ export class AddressSelector {
       return;
     }
     const address = finding.value;
-    const isExplicit = options.explicit === true && isIP(address) !== 0 && !isUnspecified(address);
+    const isExplicit = options.explicit === true && isIP(address) !== 0 && !isUnspecifiedInAnyForm(address);
     const objection = (isExplicit ? undefined : whyNotAdvertisable(address)) ?? options.objection?.(address);
     const verdict = objection !== undefined ? 'refused' : this.chosen === undefined ? 'chosen' : 'possible';
     this.rungs.push({ source, verdict, address, detail: objection ?? options.detail ?? '' });

@@ -15,7 +15,7 @@ import { detectNetworkMode, type NetworkModeVerdict } from '../network-mode.ts';
 import { AddressSelector, pickFinding, type AddressCandidate, settingFinding, variableFinding } from './candidates.ts';
 import { isContainerBridge } from './container-bridges.ts';
 import { externalAddresses, interfaceAddress, type LocalAddress } from './interface-address.ts';
-import { isLoopback, isUnspecified } from './ip.ts';
+import { isLoopbackLiteral, isUnspecifiedInAnyForm } from './ip.ts';
 import { publishedPorts } from './published-ports.ts';
 
 export interface HostAddressSettings {
@@ -77,7 +77,7 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
   });
   selector.consider(
     'bind_addr',
-    settingFinding(isUnspecified(settings.bindAddr) ? null : settings.bindAddr),
+    settingFinding(isUnspecifiedInAnyForm(settings.bindAddr) ? null : settings.bindAddr),
     configured,
   );
   for (const name of ['HOST_IP', 'NODE_IP']) {
@@ -177,7 +177,7 @@ export function describeHostAddress({ ipv4, ipv6, source, detail, reach, missing
  */
 function publishedOn(facts: EnvironmentFacts, port: number): Finding<string> {
   const specific = (publishedPorts(facts) ?? []).find(
-    (each) => each.containerPort === port && !isUnspecified(each.hostIp) && !isLoopback(each.hostIp),
+    (each) => each.containerPort === port && !isUnspecifiedInAnyForm(each.hostIp) && !isLoopbackLiteral(each.hostIp),
   );
   return specific === undefined
     ? { state: 'absent', why: `port ${port} is not published on one address of the host` }

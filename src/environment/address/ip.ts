@@ -1,5 +1,6 @@
 /** Classifies IP addresses that are given as strings. */
 import { BlockList, isIP } from 'node:net';
+import { isUnspecified } from '../../lib/index.ts';
 
 /** Builds the block list lazily, because a normal startup does not need it. */
 function lazyBlockList(networks: readonly string[]): () => BlockList {
@@ -38,23 +39,24 @@ const check = (list: BlockList, address: string): boolean =>
 /** Uses Consul's definition of private, which includes loopback and link-local addresses. */
 export const isPrivateIpv4 = (address: string): boolean => isIP(address) === 4 && check(privateIpv4(), address);
 export const isPublicIpv6 = (address: string): boolean => isIP(address) === 6 && !check(notPublicIpv6(), address);
-export const isLoopback = (address: string): boolean => check(loopback(), address);
+/** Parses the address, so it accepts every form of a loopback IP address and never a host name. */
+export const isLoopbackLiteral = (address: string): boolean => check(loopback(), address);
 
 /** Returns whether `address` is in a CIDR network such as `172.17.0.0/16`. */
 export function inNetwork(address: string, network: string): boolean {
   return check(blockList([network]), address);
 }
 
-/** Returns whether the address is a wildcard: `0.0.0.0`, `::` or empty. */
-export function isUnspecified(address: string): boolean {
-  return ['', '0.0.0.0', '::', '[::]', '0:0:0:0:0:0:0:0'].includes(address);
+/** Also accepts the bracketed and the uncompressed form of `::`, which users may write in settings. */
+export function isUnspecifiedInAnyForm(address: string): boolean {
+  return isUnspecified(address) || address === '[::]' || address === '0:0:0:0:0:0:0:0';
 }
 
 /** Returns the reason why other hosts cannot reach `address`, or undefined if it can be advertised. */
 export function whyNotAdvertisable(address: string): string | undefined {
-  if (isUnspecified(address)) return `"${address}" names no single address`;
+  if (isUnspecifiedInAnyForm(address)) return `"${address}" names no single address`;
   if (isIP(address) === 0) return `"${address}" is not an IP address`;
-  if (isLoopback(address)) return `${address} is loopback`;
+  if (isLoopbackLiteral(address)) return `${address} is loopback`;
   if (check(linkLocal(), address)) return `${address} is link-local`;
   return undefined;
 }

@@ -4,7 +4,7 @@
  * is sent.
  */
 import type { EnvironmentFacts, PublishedPort } from '../environment-facts.ts';
-import { isLoopback } from './ip.ts';
+import { isLoopbackLiteral } from './ip.ts';
 
 /** A problem in the environment and its fix. */
 export interface EnvironmentWarning {
@@ -61,7 +61,7 @@ function checkPort(
 ): PortCheck {
   const bindingFor = (protocol: 'tcp' | 'udp'): PublishedPort | undefined => {
     const bindings = published.filter((each) => each.containerPort === port && each.protocol === protocol);
-    return bindings.find(({ hostIp }) => !isLoopback(hostIp)) ?? bindings[0];
+    return bindings.find(({ hostIp }) => !isLoopbackLiteral(hostIp)) ?? bindings[0];
   };
   const tcp = bindingFor('tcp');
   const udp = needsUdp ? bindingFor('udp') : undefined;
@@ -93,7 +93,7 @@ function checkPort(
   } else {
     hostPort = tcp.hostPort;
   }
-  const onLoopback = [tcp, udp].find((each) => each !== undefined && isLoopback(each.hostIp));
+  const onLoopback = [tcp, udp].find((each) => each !== undefined && isLoopbackLiteral(each.hostIp));
   if (onLoopback !== undefined) {
     hostPort = null;
     warnings.push({

@@ -8,14 +8,14 @@ import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
 import type { AdvertiseDecision } from './advertise.ts';
 import { isContainerBridge } from './container-bridges.ts';
 import { type HostAddressDecision, hostAddressFix } from './host-address.ts';
-import { inNetwork, isLoopback } from './ip.ts';
+import { inNetwork, isLoopbackLiteral } from './ip.ts';
 import type { EnvironmentWarning } from './published-ports.ts';
 
 /** Returns the members that are neither on this machine nor on one of its local container networks. */
 export function onOtherHosts(members: readonly string[], facts: EnvironmentFacts): readonly string[] {
   const isNatted = isBehindNat(detectNetworkMode(facts).mode);
   const isLocalMember = (member: string): boolean =>
-    isLoopback(member) ||
+    isLoopbackLiteral(member) ||
     facts.interfaces.some(
       ({ name, address, prefixLength }) =>
         address === member ||

@@ -4,7 +4,7 @@
  * the error is reported, because falling back would use the permissions of another identity. No message from this
  * module contains a key.
  */
-import { isLoopback } from '../address/ip.ts';
+import { isLoopbackLiteral } from '../address/ip.ts';
 import { within } from '../probe-deps.ts';
 import type { AwsDeps } from './api.ts';
 import { type Ec2Metadata, hopLimitFix, openEc2Metadata } from './ec2-metadata.ts';
@@ -104,7 +104,7 @@ async function fetchTaskCredentials(deps: AwsDeps, url: string, signal: AbortSig
   try {
     const { protocol, hostname } = new URL(url);
     const host = hostname.replace(/^\[|\]$/g, '');
-    if (protocol !== 'https:' && !taskRoleHosts.includes(host) && !isLoopback(host)) {
+    if (protocol !== 'https:' && !taskRoleHosts.includes(host) && !isLoopbackLiteral(host)) {
       throw new Error('AWS_CONTAINER_CREDENTIALS_FULL_URI must be https, loopback, or an address of ECS or EKS');
     }
     const file = text(variables['AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE']);

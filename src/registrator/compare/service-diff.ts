@@ -7,7 +7,7 @@ import type { RegisteredService } from '../backend.ts';
 import { controlKeys } from '../labels/parse.ts';
 import { managedCheckId } from '../mapping/checks.ts';
 import { flagSetting, labelSetting, type Decision, type Setting } from '../mapping/decisions.ts';
-import { isLoopback } from '../mapping/ip.ts';
+import { isLoopbackHost } from '../mapping/ip.ts';
 import { hidden, looksSecret } from '../mapping/secrets.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { metaKeys } from '../reconcile/ownership.ts';
@@ -126,7 +126,7 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
       const because = `registrator gives the container's address with the port of the host, where nobody answers; ${portolanReason}`;
       findings.push({ ...finding, because, set: [labelSetting(`${prefix}IP`, existing.address)] });
     } else {
-      const because = isLoopback(existing.address)
+      const because = isLoopbackHost(existing.address)
         ? `registrator looked up the name of this host and found an address that only this host can reach; ${portolanReason}`
         : `registrator has it from -ip, or from the name of this host; ${portolanReason}`;
       findings.push({ ...finding, because, set: settingsFor(existing.address) });

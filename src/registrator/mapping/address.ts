@@ -4,6 +4,7 @@
  * network. A host address is never combined with a container port or vice versa, and unreachable ports are not
  * registered.
  */
+import { isUnspecified } from '../../lib/index.ts';
 import type { ServiceAddress } from '../../model/index.ts';
 import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
 import type { EffectiveVariables } from '../labels/parse.ts';
@@ -11,7 +12,7 @@ import type { HostAddress } from '../options.ts';
 import type { Settings } from '../settings.ts';
 import type { HostBinding } from './bindings.ts';
 import { flagSetting, labelSetting, publishSetting, type Decision, type Setting, type Skipped } from './decisions.ts';
-import { isLoopback, isUnspecified, isUnusableAddress } from './ip.ts';
+import { isLoopbackHost, isUnusableAddress } from './ip.ts';
 import { chooseNetwork, lanNetworksOf } from './networks.ts';
 import type { Candidate } from './service-candidate.ts';
 
@@ -149,7 +150,7 @@ function findLocation(
     return refusal;
   }
   const bound = (binding?.ipv4 ?? binding?.ipv6)!;
-  if (isLoopback(bound.address) && !settings.loopback) {
+  if (isLoopbackHost(bound.address) && !settings.loopback) {
     return {
       reason: `bound to ${bound.address}, which only this host can reach`,
       hint: 'publish it on another address, or allow loopback bindings',
@@ -181,7 +182,7 @@ function locateOnHost(
       tagged,
     });
   const specific = binding && [binding.ipv4, binding.ipv6].find((each) => each && !isUnspecified(each.address));
-  if (ip !== '' && !(specific && isLoopback(specific.address))) return at(ip, '-ip', flagSetting('ip', ip));
+  if (ip !== '' && !(specific && isLoopbackHost(specific.address))) return at(ip, '-ip', flagSetting('ip', ip));
   const set = labelSetting('SERVICE_IP');
   if (specific) {
     const both = binding?.ipv4 && binding.ipv6;

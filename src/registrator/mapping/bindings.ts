@@ -4,7 +4,8 @@
  */
 import { isIP } from 'node:net';
 import type { PortBinding } from '../../interfaces/index.ts';
-import { isLoopback, isUnspecified } from './ip.ts';
+import { isUnspecified } from '../../lib/index.ts';
+import { isLoopbackHost } from './ip.ts';
 
 /** At least one IP family is present. */
 export interface HostBinding {
@@ -41,5 +42,5 @@ export function pairBindings(bindings: readonly PortBinding[]): HostBinding[] {
 
 /** A wildcard never pairs with a specific address, and loopback never pairs with a non-loopback address. */
 function sameKind(a: string, b: string): boolean {
-  return isUnspecified(a) === isUnspecified(b) && isLoopback(a) === isLoopback(b);
+  return isUnspecified(a) === isUnspecified(b) && isLoopbackHost(a) === isLoopbackHost(b);
 }
