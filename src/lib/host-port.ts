@@ -3,10 +3,23 @@ export function hostPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Parses the result of {@link hostPort} and removes any brackets. Returns undefined if the text is invalid. */
-export function splitHostPort(text: string): { readonly host: string; readonly port: number } | undefined {
-  const colon = text.lastIndexOf(':');
-  const host = text.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
-  const port = Number(text.slice(colon + 1));
-  return host === '' || !Number.isInteger(port) ? undefined : { host, port };
+interface HostPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+const portMax = 65_535;
+
+/** Parses `host:port` or `[v6]:port`, and returns undefined for other input. The host may be empty. */
+export function splitHostPort(text: string): HostPort | undefined {
+  const match = /^(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(text);
+  if (match === null) return undefined;
+  const port = Number(match[3]);
+  return port > portMax ? undefined : { host: match[1] ?? match[2] ?? '', port };
+}
+
+/** Parses the Raft address of a server. The host is required, and an IPv6 host may lack its brackets. */
+export function splitServerAddress(text: string): HostPort | undefined {
+  const parts = splitHostPort(text) ?? splitHostPort(text.replace(/^(.*):/, '[$1]:'));
+  return parts?.host === '' ? undefined : parts;
 }

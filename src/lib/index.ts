@@ -14,7 +14,7 @@ export { type Reservation, SharedBudget } from './shared-budget.ts';
 export { sortSliced } from './collections/sliced-sort.ts';
 export { TailBuffer } from './collections/tail-buffer.ts';
 export { CacheGeneration } from './cache-generation.ts';
-export { hostPort, splitHostPort } from './host-port.ts';
+export { hostPort, splitHostPort, splitServerAddress } from './host-port.ts';
 export { crc32c } from './checksums/crc32c.ts';
 export { compatibleVersion, portolanRevision, portolanVersion } from './version.ts';
 export { Crc64 } from './checksums/crc64.ts';

@@ -3,7 +3,7 @@
  * held and retried. An election takes seconds, so most clients do not notice it.
  */
 import { type Clock, type Logger, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
-import { splitHostPort } from '../lib/index.ts';
+import { splitServerAddress } from '../lib/index.ts';
 import { CallError } from '../model/index.ts';
 import {
   type AnyCallName,
@@ -343,7 +343,7 @@ function targetDatacenter(method: RoutedName, request: Routed): string | undefin
 
 /** Builds the address of a leader that is not yet in the gossip pool. */
 function addressOnly(address: string, datacenter: string): RpcServerAddress | undefined {
-  const deps = splitHostPort(address);
+  const deps = splitServerAddress(address);
   return deps && { name: address, datacenter, address: deps.host, port: deps.port };
 }
 

@@ -19,7 +19,7 @@ import type {
   TlsClient,
   TlsServer,
 } from '../../interfaces/index.ts';
-import { hostPort, splitHostPort } from '../../lib/index.ts';
+import { hostPort, splitServerAddress } from '../../lib/index.ts';
 import {
   CallError,
   type ConfigEntryBody,
@@ -116,7 +116,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     clock: options.raftClock,
     logger: logger.named('server.raft'),
     dial: async ({ id, address: to }) => {
-      const parts = splitHostPort(to);
+      const parts = splitServerAddress(to);
       if (parts === undefined) throw new Error(`server ${id} has no address to dial: ${JSON.stringify(to)}`);
       return await rpc.dial({ name: id, datacenter, address: parts.host, port: parts.port }, selectors.raft);
     },

@@ -46,11 +46,3 @@ export function dialErrorText(error: unknown, target: string): string {
   if (code === 'ECONNRESET') return message === 'socket hang up' ? 'EOF' : 'read: connection reset by peer';
   return certificateTexts[code] ?? message;
 }
-
-/** Parses `host:port` or `[v6]:port`, and returns undefined for other input. */
-export function splitHostPort(text: string): { readonly host: string; readonly port: number } | undefined {
-  const match = /^(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(text);
-  if (match === null) return undefined;
-  const port = Number(match[3]);
-  return port > 65_535 ? undefined : { host: match[1] ?? match[2] ?? '', port };
-}

@@ -6,8 +6,8 @@ import { isIP, type Socket } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import type { Clock } from '../../interfaces/index.ts';
+import { splitHostPort } from '../../lib/index.ts';
 import type { CheckRunner } from '../runner.ts';
-import { splitHostPort } from './dial-error.ts';
 import { type CheckTls, secureContextOf } from './tls-options.ts';
 
 /** Status codes by number, as Go prints them. */

@@ -1,7 +1,8 @@
 /** HTTP/2 ping checks pass if the server accepts the connection and acknowledges a PING frame. */
 import type { Clock } from '../../interfaces/index.ts';
+import { splitHostPort } from '../../lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
-import { dialErrorText, splitHostPort } from './dial-error.ts';
+import { dialErrorText } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
 import { openHttp2Session } from './target-socket.ts';
 import type { CheckTls } from './tls-options.ts';

@@ -1,7 +1,8 @@
 /** TCP checks connect, optionally with TLS, and close the connection at once. */
 import type { Clock } from '../../interfaces/index.ts';
+import { splitHostPort } from '../../lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
-import { dialErrorText, splitHostPort } from './dial-error.ts';
+import { dialErrorText } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
 import { connectToTarget, type TargetTls } from './target-socket.ts';
 

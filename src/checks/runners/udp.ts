@@ -5,8 +5,9 @@
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns';
 import type { Clock } from '../../interfaces/index.ts';
+import { splitHostPort } from '../../lib/index.ts';
 import type { CheckResult, CheckRunner } from '../runner.ts';
-import { dialErrorText, splitHostPort } from './dial-error.ts';
+import { dialErrorText } from './dial-error.ts';
 import { runProbe } from './network-probe.ts';
 
 export function udpRunner(options: {

@@ -6,6 +6,7 @@ import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { connect, isIP, isIPv6 } from 'node:net';
 import type { Clock } from '../../interfaces/index.ts';
+import { splitHostPort } from '../../lib/index.ts';
 import { messageBytesMax } from '../wire/message-writer.ts';
 import { headerBytes } from '../wire/message.ts';
 import type { Transport } from '../wire/truncate.ts';
@@ -42,7 +43,7 @@ class RecursorError extends Error {
 export async function resolveRecursors(texts: readonly string[]): Promise<Recursor[]> {
   const recursors = new Map<string, Recursor>();
   for (const text of texts) {
-    const { host, port } = splitHostPort(text);
+    const { host, port } = parseRecursorAddress(text);
     let address = host;
     if (isIP(host) === 0) {
       try {
@@ -63,15 +64,13 @@ export async function resolveRecursors(texts: readonly string[]): Promise<Recurs
   return [...recursors.values()];
 }
 
-function splitHostPort(text: string): { host: string; port: number } {
+function parseRecursorAddress(text: string): { host: string; port: number } {
   if (isIP(text) !== 0) return { host: text, port: dnsPort };
-  const match = /^(?:\[([^\]]*)\]|([^:[\]/]+))(?::(\d{1,5}))?$/.exec(text);
-  const host = match?.[1] ?? match?.[2];
-  const port = Number(match?.[3] ?? dnsPort);
-  if (host === undefined || host === '' || port < 1 || port > 65_535) {
+  const parts = splitHostPort(text) ?? splitHostPort(`${text}:${dnsPort}`);
+  if (parts === undefined || !/^[^[\]/]+$/.test(parts.host) || parts.port === 0) {
     throw new RecursorError(`Invalid recursor address: ${text}: expected IP, IP:port or [IPv6]:port`);
   }
-  return { host, port };
+  return parts;
 }
 
 /** Sends queries to recursors with bounded concurrency. Closing it aborts all exchanges. */

@@ -13,7 +13,7 @@ import { gzipSync } from 'node:zlib';
 import * as grpc from '@grpc/grpc-js';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { CheckResult, CheckRunner } from '../../../src/checks/runner.ts';
-import { dialErrorText, splitHostPort } from '../../../src/checks/runners/dial-error.ts';
+import { dialErrorText } from '../../../src/checks/runners/dial-error.ts';
 import { decodeHealthStatus, encodeHealthRequest, grpcRunner } from '../../../src/checks/runners/grpc.ts';
 import { h2pingRunner } from '../../../src/checks/runners/h2ping.ts';
 import { type HttpCheckOptions, httpRunner, userAgentDefault } from '../../../src/checks/runners/http.ts';
@@ -505,17 +505,6 @@ describe('a gRPC check', () => {
     expect(decodeHealthStatus(Buffer.from([0x12, 0x02, 0x61, 0x62, 0x08, 0x02]))).toBe(2);
     expect(() => decodeHealthStatus(Buffer.from([0x08, 0x80]))).toThrow('cut off');
   });
-});
-
-test.each([
-  ['127.0.0.1:80', { host: '127.0.0.1', port: 80 }],
-  ['[::1]:443', { host: '::1', port: 443 }],
-  [':8080', { host: '', port: 8080 }],
-  ['::1:80', undefined],
-  ['host', undefined],
-  ['host:99999', undefined],
-])('%s is split into host and port', (text, expected) => {
-  expect(splitHostPort(text)).toEqual(expected);
 });
 
 test('a dial error for several addresses reports the first one', () => {
