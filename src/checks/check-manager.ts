@@ -4,10 +4,9 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock, DockerEngine, Logger, Metrics, ProcessRunner, Random } from '../interfaces/index.ts';
-import { redactUrlPasswords } from '../lib/index.ts';
+import { Limiter, redactUrlPasswords } from '../lib/index.ts';
 import { checkTypeOf, type CheckDefinition, type CheckStatus } from '../model/index.ts';
 import { AliasCheck, type AliasSource } from './alias.ts';
-import { Limiter } from './concurrency-limiter.ts';
 import { IntervalCheck } from './interval-check.ts';
 import { outputBytesDefault, outputLimit } from './output-limit.ts';
 import type { CheckRunner } from './runner.ts';
@@ -234,6 +233,10 @@ class CheckManager implements Checks {
     return { kind: 'interval', check };
   }
 
+  /**
+   * The limit prevents 200 containers that start together from causing 200 simultaneous execs. Each check type has its
+   * own limiter, so that hung checks of one type do not starve the others.
+   */
   #limiter(type: string): Limiter {
     const limiter = this.#limiters.get(type) ?? new Limiter(this.#deps.options?.runsMax ?? runsMaxPerType);
     this.#limiters.set(type, limiter);

@@ -1,7 +1,7 @@
 /** Runs a check periodically within the concurrency limit, applies the thresholds and reports the status. */
 import type { Clock, Logger, Metrics, Timer } from '../interfaces/index.ts';
+import type { Limiter } from '../lib/index.ts';
 import type { CheckStatus } from '../model/index.ts';
-import type { Limiter } from './concurrency-limiter.ts';
 import type { CheckResult, CheckRunner } from './runner.ts';
 import type { Schedule } from './schedule.ts';
 import { superviseRun } from './supervised-run.ts';

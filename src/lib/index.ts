@@ -8,6 +8,7 @@ export { Heap } from './collections/heap.ts';
 export { flattenString } from './flatten-string.ts';
 export { invariant, unreachable } from './invariant.ts';
 export { isLoopback, isUnspecified } from './ip-address.ts';
+export { Limiter } from './limiter.ts';
 export { multiErrorText } from './multi-error.ts';
 export { PeerBudget } from './peer-budget.ts';
 export { type Reservation, SharedBudget } from './shared-budget.ts';

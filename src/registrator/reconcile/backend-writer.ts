@@ -4,6 +4,7 @@
  * which container may write.
  */
 import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/index.ts';
+import { Limiter } from '../../lib/index.ts';
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService, IdOwners, RegistrationBackend } from '../backend.ts';
 import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks.ts';
@@ -11,7 +12,7 @@ import type { DesiredService } from '../mapping/service-builder.ts';
 import { BackendCache } from './backend-cache.ts';
 import { checkConflict, conflictOf, type WriterIdentity } from './conflicts.ts';
 import { ownershipOf, withDigest } from './ownership.ts';
-import { Limiter, withDeadline } from './retry.ts';
+import { withDeadline } from './retry.ts';
 
 /** The timeout of one backend request, in ms. */
 const backendTimeoutMs = 10_000;
@@ -269,7 +270,7 @@ export class BackendWriter {
         const limiter = new Limiter(shutdownConcurrency);
         await Promise.all(
           remaining.map((registered) =>
-            limiter.run(true, () => call('deregistration', (signal) => backend.deregister(registered.id, signal))),
+            limiter.run(() => call('deregistration', (signal) => backend.deregister(registered.id, signal))),
           ),
         );
         logger.info('deregistered the containers of this host', { services: remaining.length });

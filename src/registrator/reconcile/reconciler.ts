@@ -21,7 +21,7 @@ import {
   type Random,
   type Timer,
 } from '../../interfaces/index.ts';
-import { ChangeIndex } from '../../lib/index.ts';
+import { ChangeIndex, Limiter } from '../../lib/index.ts';
 import type { RegistrationBackend } from '../backend.ts';
 import { type ContainerFacts, containerName, isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
@@ -47,7 +47,7 @@ import { Claims } from './claims.ts';
 import { backendMessages, engineMessages, ConnectionTracker, type ConnectionStatus } from './connection-status.ts';
 import { ContainerState, type Verdict } from './container-state.ts';
 import { leftoverContainer, ownershipOf } from './ownership.ts';
-import { Backoff, Limiter } from './retry.ts';
+import { Backoff } from './retry.ts';
 
 /**
  * The number of containers that are processed concurrently. It hides latency without overloading the engine or the
@@ -510,7 +510,7 @@ class Reconciler implements Registrator {
     const record = this.#recordOf(id);
     if (event !== undefined) record.eventMs ??= Number(event.timeNano) / 1e6;
     record.again = true;
-    record.working ??= this.#limiter.run(urgent, () => this.#work(record));
+    record.working ??= this.#limiter.run(() => this.#work(record), { urgent });
   }
 
   async #work(record: ContainerRecord): Promise<void> {

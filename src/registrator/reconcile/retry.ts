@@ -68,35 +68,3 @@ export function withDeadline<T>(
     );
   });
 }
-
-/**
- * Runs at most `max` tasks concurrently. Urgent tasks (events) have priority over background tasks (full
- * reconciliation).
- */
-export class Limiter {
-  readonly #max: number;
-  #running = 0;
-  readonly #urgent: (() => void)[] = [];
-  readonly #background: (() => void)[] = [];
-
-  constructor(max: number) {
-    this.#max = max;
-  }
-
-  /** Runs the task immediately if a slot is free, and queues it otherwise. */
-  async run(urgent: boolean, task: () => Promise<void>): Promise<void> {
-    if (this.#running >= this.#max) {
-      await new Promise<void>((resolve) => (urgent ? this.#urgent : this.#background).push(resolve));
-    } else {
-      this.#running++;
-    }
-    try {
-      await task();
-    } finally {
-      const next = this.#urgent.shift() ?? this.#background.shift();
-      // The slot passes to the next queued task, or is released if the queue is empty.
-      if (next === undefined) this.#running--;
-      else next();
-    }
-  }
-}

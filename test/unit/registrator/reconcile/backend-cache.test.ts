@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { RegisteredService } from '../../../../src/registrator/index.ts';
 import { BackendCache } from '../../../../src/registrator/reconcile/backend-cache.ts';
-import { Limiter } from '../../../../src/registrator/reconcile/retry.ts';
 import { idOf, map } from '../support.ts';
 
 const [service] = map({ publish: { '80': ['8080'] } }).services;
@@ -54,26 +53,4 @@ describe('the backend cache', () => {
     await cache.refresh(async () => new Map([[registered.id, { ...registered, ...change }]]));
     expect(cache.isUpToDate(service!)).toBe(false);
   });
-});
-
-test('the limiter runs urgent tasks first and releases the slot of a failed task', async () => {
-  const limiter = new Limiter(1);
-  const order: string[] = [];
-  let release = (): void => undefined;
-  const first = limiter.run(false, () => new Promise((resolve) => (release = resolve)));
-  const rest = [
-    limiter.run(false, async () => void order.push('background')),
-    limiter.run(true, async () => void order.push('urgent')),
-    limiter
-      .run(true, async () => {
-        order.push('failed');
-        throw new Error('x');
-      })
-      .catch(() => undefined),
-  ];
-  release();
-  await Promise.all([first, ...rest]);
-  expect(order).toEqual(['urgent', 'failed', 'background']);
-  await limiter.run(false, async () => void order.push('again'));
-  expect(order.at(-1)).toBe('again');
 });
