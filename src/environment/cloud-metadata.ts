@@ -5,7 +5,7 @@
 import { isIP } from 'node:net';
 import { openEc2Metadata } from './aws/ec2-metadata.ts';
 import { absent, type CloudFacts, type CloudHint, type Finding, found } from './environment-facts.ts';
-import { type HttpRequest, type ProbeDeps, within } from './probe-deps.ts';
+import { type HttpRequest, type ProbeDeps, withProbeTimeout } from './probe-deps.ts';
 
 const base = 'http://169.254.169.254';
 /**
@@ -68,7 +68,7 @@ function getMetadata(
   path: string,
   headers: Readonly<Record<string, string>>,
 ): ReturnType<HttpRequest> {
-  return within(deps.clock, exchangeMs, outer, (signal) =>
+  return withProbeTimeout(deps.clock, exchangeMs, outer, (signal) =>
     deps.http({ method: 'GET', url: `${base}${path}`, headers, signal }),
   );
 }

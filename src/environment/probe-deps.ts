@@ -1,5 +1,5 @@
 /** Defines the dependencies of the probes and their shared timeout helper. */
-import { type Clock, type DockerEngine, sleep } from '../interfaces/index.ts';
+import { type Clock, type DockerEngine, withTimeout } from '../interfaces/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 
 /** Sends one HTTP request without a proxy. Rejects if there is no response or `signal` aborts. */
@@ -33,28 +33,12 @@ export interface ProbeDeps {
 /** A probe timed out. A retry may succeed. */
 export class ProbeTimeoutError extends Error {}
 
-/**
- * Runs `work` with a signal that aborts after `limitMs` or when `outer` aborts. Rejects at that point even if `work`
- * ignores the signal.
- */
-export async function within<T>(
+/** Runs `work` with {@link withTimeout}, and rejects with a {@link ProbeTimeoutError} on timeout. */
+export function withProbeTimeout<T>(
   clock: Clock,
   limitMs: number,
-  outer: AbortSignal,
+  signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const done = new AbortController();
-  const limit = new AbortController();
-  const signal = AbortSignal.any([outer, limit.signal]);
-  const expired = sleep(clock, limitMs, AbortSignal.any([outer, done.signal])).then(() => {
-    const error = new ProbeTimeoutError(`no answer within ${limitMs} ms`);
-    limit.abort(error);
-    throw error;
-  });
-  try {
-    return await Promise.race([work(signal), expired]);
-  } finally {
-    done.abort(new Error('done'));
-    expired.catch(() => {});
-  }
+  return withTimeout(clock, limitMs, () => new ProbeTimeoutError(`no answer within ${limitMs} ms`), signal, work);
 }

@@ -25,7 +25,7 @@ import {
   skipped,
 } from './environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from './network-mode.ts';
-import { ProbeTimeoutError, type ProbeDeps, within } from './probe-deps.ts';
+import { ProbeTimeoutError, type ProbeDeps, withProbeTimeout } from './probe-deps.ts';
 
 export interface CollectOptions {
   /** The advertise address is already configured, so no external source is queried for it. */
@@ -200,7 +200,7 @@ async function probeDocker(
   const { docker, clock } = deps;
   if (docker === null) return skipped('no Docker engine is configured');
   try {
-    return await within(clock, limitMs, signal, async (signal) => {
+    return await withProbeTimeout(clock, limitMs, signal, async (signal) => {
       const [version, info] = await Promise.all([docker.version(signal), docker.info(signal)]);
       let inspected = await inspectFirst(docker, container.candidates, signal);
       const file = inspected === undefined ? await ecsFile : undefined;

@@ -12,6 +12,7 @@ export { type Random, shuffled } from './random.ts';
 export type { Endpoint, Stream, StreamEvents, StreamListener, StreamNetwork } from './stream.ts';
 export type { Disk, DiskFile } from './disk.ts';
 export type { TerminalSession, Terminal, TerminalEvents } from './terminal.ts';
+export { withTimeout } from './timeout.ts';
 export type { TlsClient, TlsServer, TlsStream } from './tls.ts';
 export {
   runSync,

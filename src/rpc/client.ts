@@ -67,7 +67,7 @@ export function createRpcClient<T extends MethodTable>(options: {
       seq += 1n;
       // Encode first, so that an unencodable request does not use up a stream.
       const message = encodeRequest(method, seq, shape.request as Shape<unknown, unknown>, request);
-      const body = await withDeadline(clock, { signal, timeoutMs }, (limits) =>
+      const body = await withRpcDeadline(clock, { signal, timeoutMs }, (limits) =>
         exchange({ pool, to, budget }, message, limits),
       );
       return (await decodeReply(clock, reply ?? shape.reply, method, body)) as ShapeOf<T[typeof method]['reply']>;
@@ -89,7 +89,7 @@ export async function callOnce<R extends Shape<unknown, never>, S extends Shape<
     method.request as Shape<unknown, never> as Shape<unknown, unknown>,
     request,
   );
-  const body = await withDeadline(clock, { signal, timeoutMs }, async (limits) => {
+  const body = await withRpcDeadline(clock, { signal, timeoutMs }, async (limits) => {
     const destroy = (): void => stream.destroy();
     const lease = { stream, release: destroy, end: destroy, destroy, lose: destroy };
     return sendRequest(lease, message, new PeerBudget(replyBytesMax), limits);
@@ -125,7 +125,7 @@ async function decodeReply(
 type OnCancel = (cancel: (error: RpcError) => void) => void;
 
 /** Runs `work` and rejects immediately when the signal is aborted or the timeout expires. */
-function withDeadline<T>(
+function withRpcDeadline<T>(
   clock: Clock,
   { signal, timeoutMs }: { readonly signal: AbortSignal | undefined; readonly timeoutMs: number },
   work: (onCancel: OnCancel) => Promise<T>,

@@ -2,7 +2,7 @@
  * Sends signed requests to AWS services, resolves their endpoints and explains their errors. EC2 uses the query
  * protocol (form request, XML response), and ECS uses the JSON protocol.
  */
-import { type ProbeDeps, within } from '../probe-deps.ts';
+import { type ProbeDeps, withProbeTimeout } from '../probe-deps.ts';
 import { type AwsCredentials, signRequest } from './sigv4.ts';
 import { parseXml, textAt } from './xml.ts';
 
@@ -77,7 +77,7 @@ export async function callAws(
   const signed = signRequest(request, scope, client.credentials);
   let response: Awaited<ReturnType<typeof http>>;
   try {
-    response = await within(clock, requestTimeoutMs, client.signal, (signal) =>
+    response = await withProbeTimeout(clock, requestTimeoutMs, client.signal, (signal) =>
       http({ ...request, headers: signed, signal }),
     );
   } catch (error) {

@@ -5,7 +5,7 @@
  * module contains a key.
  */
 import { isLoopbackLiteral } from '../address/ip.ts';
-import { within } from '../probe-deps.ts';
+import { withProbeTimeout } from '../probe-deps.ts';
 import type { AwsDeps } from './api.ts';
 import { type Ec2Metadata, hopLimitFix, openEc2Metadata } from './ec2-metadata.ts';
 import { readEcsTask } from './ecs-metadata.ts';
@@ -111,7 +111,7 @@ async function fetchTaskCredentials(deps: AwsDeps, url: string, signal: AbortSig
     const authorization =
       (file === undefined ? undefined : text((await readFile(file))?.trim())) ??
       text(variables['AWS_CONTAINER_AUTHORIZATION_TOKEN']);
-    const { status, body } = await within(clock, taskRoleTimeoutMs, signal, (limit) =>
+    const { status, body } = await withProbeTimeout(clock, taskRoleTimeoutMs, signal, (limit) =>
       http({
         method: 'GET',
         url,

@@ -7,7 +7,7 @@
  * counts as a hop. The request then times out without an error response.
  */
 import type { Clock } from '../../interfaces/index.ts';
-import { type HttpRequest, within } from '../probe-deps.ts';
+import { type HttpRequest, withProbeTimeout } from '../probe-deps.ts';
 
 const base = 'http://169.254.169.254';
 /** The requested token lifetime, in seconds. The token is used only for a few immediate requests. */
@@ -42,7 +42,7 @@ export async function openEc2Metadata(
     path: string,
     headers: Readonly<Record<string, string>>,
   ): ReturnType<HttpRequest> =>
-    within(clock, options.exchangeMs, signal, (limit) =>
+    withProbeTimeout(clock, options.exchangeMs, signal, (limit) =>
       http({ method, url: `${base}${path}`, headers, signal: limit }),
     );
 

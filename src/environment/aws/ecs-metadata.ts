@@ -13,7 +13,7 @@ import {
   type PublishedPort,
   skipped,
 } from '../environment-facts.ts';
-import { type ProbeDeps, within } from '../probe-deps.ts';
+import { type ProbeDeps, withProbeTimeout } from '../probe-deps.ts';
 
 /** The polling interval for the file, in ms. The file is complete about one second after the container starts. */
 const filePollMs = 100;
@@ -73,7 +73,7 @@ export async function readEcsTask(
   const base = variables['ECS_CONTAINER_METADATA_URI_V4'] ?? variables['ECS_CONTAINER_METADATA_URI'];
   if (base === undefined) return skipped('ECS_CONTAINER_METADATA_URI_V4 is not set');
   try {
-    const { status, body } = await within(deps.clock, endpointTimeoutMs, outer, (signal) =>
+    const { status, body } = await withProbeTimeout(deps.clock, endpointTimeoutMs, outer, (signal) =>
       deps.http({ method: 'GET', url: `${base}/task`, headers: {}, signal }),
     );
     const document = status === 200 ? parseObject(body) : undefined;

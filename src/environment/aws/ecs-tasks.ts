@@ -3,7 +3,7 @@
  * information about the task's network interface.
  */
 import type { Clock } from '../../interfaces/index.ts';
-import { type HttpRequest, within } from '../probe-deps.ts';
+import { type HttpRequest, withProbeTimeout } from '../probe-deps.ts';
 
 const introspectionPort = 51_678;
 /** The request timeout, in ms. The ECS agent is local and responds from memory. */
@@ -30,7 +30,7 @@ export function ecsTaskAddresses(
       if (host === undefined) continue;
       const url = `http://${host}:${introspectionPort}/v1/tasks?dockerid=${containerId}`;
       try {
-        const { status, body } = await within(deps.clock, requestTimeoutMs, outer, (signal) =>
+        const { status, body } = await withProbeTimeout(deps.clock, requestTimeoutMs, outer, (signal) =>
           deps.http({ method: 'GET', url, headers: {}, signal }),
         );
         const address = status === 200 ? addressIn(body, containerId) : undefined;

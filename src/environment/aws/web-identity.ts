@@ -2,7 +2,7 @@
  * Exchanges a web identity token file, such as EKS provides to pods, for role credentials. The STS action
  * AssumeRoleWithWebIdentity is the only AWS request that is not signed.
  */
-import { within } from '../probe-deps.ts';
+import { withProbeTimeout } from '../probe-deps.ts';
 import { type AwsDeps, endpointOf, describeErrorResponse } from './api.ts';
 import type { AwsCredentials } from './sigv4.ts';
 import { parseXml, textAt } from './xml.ts';
@@ -32,7 +32,7 @@ export async function assumeRole(
       WebIdentityToken: token,
     }).toString();
     const headers = { 'Content-Type': 'application/x-www-form-urlencoded; charset=utf-8', Accept: 'application/xml' };
-    const response = await within(deps.clock, requestTimeoutMs, signal, (limit) =>
+    const response = await withProbeTimeout(deps.clock, requestTimeoutMs, signal, (limit) =>
       deps.http({ method: 'POST', url, headers, body, signal: limit }),
     );
     if (response.status !== 200)

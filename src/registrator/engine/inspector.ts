@@ -15,7 +15,7 @@ import { isImageId } from '../mapping/naming.ts';
 import { ingressNetwork } from '../mapping/networks.ts';
 import { isEcsPause } from '../mapping/unpublished.ts';
 import type { RegistratorOptions } from '../options.ts';
-import { withDeadline } from '../reconcile/retry.ts';
+import { withRequestTimeout } from '../reconcile/request-timeout.ts';
 import type { Settings } from '../settings.ts';
 import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf, swarmLabels } from './container-facts.ts';
 
@@ -182,7 +182,7 @@ export class EngineInspector {
   }
 
   #request<T>(what: string, request: (signal: AbortSignal) => Promise<T>, signal = this.#stopping): Promise<T> {
-    return withDeadline(this.#clock, engineTimeoutMs, `engine ${what}`, signal, request);
+    return withRequestTimeout(this.#clock, engineTimeoutMs, `engine ${what}`, signal, request);
   }
 }
 

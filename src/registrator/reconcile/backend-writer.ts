@@ -12,7 +12,7 @@ import type { DesiredService } from '../mapping/service-builder.ts';
 import { BackendCache } from './backend-cache.ts';
 import { checkConflict, conflictOf, type WriterIdentity } from './conflicts.ts';
 import { ownershipOf, withDigest } from './ownership.ts';
-import { withDeadline } from './retry.ts';
+import { withRequestTimeout } from './request-timeout.ts';
 
 /** The timeout of one backend request, in ms. */
 const backendTimeoutMs = 10_000;
@@ -245,7 +245,7 @@ export class BackendWriter {
   async #request<T>(what: string, request: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { backend, clock, stopping } = this.#deps;
     try {
-      return await withDeadline(clock, backendTimeoutMs, `${backend.name} (${what})`, stopping, request);
+      return await withRequestTimeout(clock, backendTimeoutMs, `${backend.name} (${what})`, stopping, request);
     } catch (error) {
       if (isErrorResponse(error)) throw error;
       this.#deps.lost(error as Error);
@@ -258,7 +258,7 @@ export class BackendWriter {
     const { backend, clock, logger } = this.#deps;
     const never = new AbortController().signal;
     const call = <T>(what: string, request: (signal: AbortSignal) => Promise<T>): Promise<T> =>
-      withDeadline(clock, backendTimeoutMs, what, never, request);
+      withRequestTimeout(clock, backendTimeoutMs, what, never, request);
     let remaining: RegisteredService[] = [...this.#cache.all()];
     let problem: Error | undefined;
     for (let attempt = 0; attempt < shutdownAttempts; attempt++) {

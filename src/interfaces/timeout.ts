@@ -1,0 +1,41 @@
+import type { Clock } from './clock.ts';
+
+/**
+ * Runs a request with a timeout. On timeout, the request is aborted and the promise rejects, even if the request
+ * ignores the signal.
+ */
+export function withTimeout<T>(
+  clock: Clock,
+  timeoutMs: number,
+  timeoutError: () => Error,
+  signal: AbortSignal,
+  request: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    if (signal.aborted) {
+      reject(signal.reason as Error);
+      return;
+    }
+    const controller = new AbortController();
+    const abort = (reason: Error): void => {
+      controller.abort(reason);
+      settle();
+      reject(reason);
+    };
+    const onAbort = (): void => abort(signal.reason as Error);
+    const timer = clock.after(timeoutMs, () => abort(timeoutError()));
+    const settle = (): void => {
+      timer.cancel();
+      signal.removeEventListener('abort', onAbort);
+    };
+    signal.addEventListener('abort', onAbort, { once: true });
+    const run = async (): Promise<void> => {
+      try {
+        resolve(await request(controller.signal));
+      } finally {
+        settle();
+      }
+    };
+    run().catch(reject);
+  });
+}
