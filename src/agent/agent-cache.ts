@@ -7,7 +7,7 @@
  * With ACLs, an entry is valid only for the permissions that it was fetched with. Every read resolves its token, and a
  * blocking read does so again after the wait.
  */
-import { type Clock, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
+import { Backoff, type Clock, type Metrics, type Random, sleep, type Timer } from '../interfaces/index.ts';
 import {
   type CacheControl,
   type CachedCall,
@@ -365,7 +365,7 @@ export class AgentCache implements CachedCaller {
   async #refresh(entry: Entry, options: QueryOptions): Promise<void> {
     const { clock, random } = this.#options;
     const { signal } = entry.dropped;
-    let failures = 0;
+    const backoff = new Backoff(random, retryMs, retryMsMax);
     while (!signal.aborted) {
       const MinQueryIndex = entry.value!.index;
       let pauseMs = 0;
@@ -374,7 +374,7 @@ export class AgentCache implements CachedCaller {
         const reply = await entry.fetch({ ...options, MinQueryIndex, MaxQueryTime: refreshWaitNs }, signal);
         if (entry.token !== null) await this.#revalidate(entry.key, entry.token);
         if (signal.aborted) return;
-        failures = 0;
+        backoff.reset();
         this.#store(entry, reply);
         if (entry.value!.index <= MinQueryIndex) pauseMs = idlePauseMs;
       } catch (error) {
@@ -382,7 +382,7 @@ export class AgentCache implements CachedCaller {
         // A token that the servers reject must not read the old value either.
         if (isAclDenial(error as Error)) return this.#drop(entry, error as Error);
         entry.lostContactMs ??= clock.monotonicMs();
-        pauseMs = Math.min(retryMsMax, retryMs * 2 ** failures++) * (0.5 + random.next() / 2);
+        pauseMs = backoff.next();
       }
       if (pauseMs > 0) await sleep(clock, pauseMs, signal).catch(() => undefined);
     }

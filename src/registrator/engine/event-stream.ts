@@ -3,8 +3,14 @@
  * backoff whenever the stream ends. The caller lists the containers each time the subscription opens. An event only
  * identifies the container to inspect.
  */
-import { type Clock, type DockerEngine, type EngineEvent, type Random, sleep } from '../../interfaces/index.ts';
-import { Backoff } from '../reconcile/retry.ts';
+import {
+  Backoff,
+  type Clock,
+  type DockerEngine,
+  type EngineEvent,
+  type Random,
+  sleep,
+} from '../../interfaces/index.ts';
 
 /** The initial and maximum reconnect delays, in ms. */
 const reconnectFirstMs = 100;

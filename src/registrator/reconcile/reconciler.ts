@@ -10,15 +10,16 @@
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import {
+  Backoff,
   type Clock,
   type ContainerInspect,
   type DockerEngine,
   type EngineEvent,
-  runSliced,
   type Logger,
   type Metrics,
   pacer,
   type Random,
+  runSliced,
   type Timer,
 } from '../../interfaces/index.ts';
 import { ChangeIndex, Limiter } from '../../lib/index.ts';
@@ -47,7 +48,6 @@ import { Claims } from './claims.ts';
 import { backendMessages, engineMessages, ConnectionTracker, type ConnectionStatus } from './connection-status.ts';
 import { ContainerState, type Verdict } from './container-state.ts';
 import { leftoverContainer, ownershipOf } from './ownership.ts';
-import { Backoff } from './retry.ts';
 
 /**
  * The number of containers that are processed concurrently. It hides latency without overloading the engine or the

@@ -1,5 +1,4 @@
-/** Provides retry backoff. */
-import type { Random } from '../../interfaces/index.ts';
+import type { Random } from './random.ts';
 
 /** Exponential backoff with jitter. Each delay is between 50% and 100% of the current step. */
 export class Backoff {
