@@ -1,4 +1,5 @@
 /** Suggests corrections for misspelled keys and for values of the wrong type. */
+import { editDistance } from '../../lib/index.ts';
 import type { Schema } from '../schema/schema.ts';
 
 /** Returns the schema key that is closest to `key`, if any is close enough. */
@@ -7,8 +8,10 @@ export function likelyKey(schema: Schema, key: string): string | undefined {
   const squeezed = lower.replaceAll('_', '');
   let best: { key: string; distance: number } | undefined;
   for (const candidate of Object.keys(schema)) {
-    const distance = squeezed === candidate.replaceAll('_', '') ? 0 : editDistance(lower, candidate);
-    if (distance <= Math.max(1, Math.floor(candidate.length / 4)) && distance < (best?.distance ?? Infinity)) {
+    const distanceMax = Math.max(1, Math.floor(candidate.length / 4));
+    const distance =
+      squeezed === candidate.replaceAll('_', '') ? 0 : editDistance(lower, candidate, distanceMax, { swapCost: 2 });
+    if (distance <= distanceMax && distance < (best?.distance ?? Infinity)) {
       best = { key: candidate, distance };
     }
   }
@@ -36,19 +39,4 @@ export function suggestFix(type: string, value: unknown, path: string): string |
     return `remove the quotes: ${value.trim()}`;
   }
   return undefined;
-}
-
-/** Returns the Levenshtein distance. `a` is truncated to 64 characters, which is longer than any known key. */
-function editDistance(a: string, b: string): number {
-  const from = a.slice(0, 64);
-  let row = Array.from({ length: b.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= from.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const substituted = row[j - 1]! + Number(from[i - 1] !== b[j - 1]);
-      next.push(Math.min(substituted, row[j]! + 1, next[j - 1]! + 1));
-    }
-    row = next;
-  }
-  return row[b.length]!;
 }
