@@ -45,7 +45,7 @@ export interface ClientRequest {
    * Marks a GET that has a small response and is the only request of the process. It bypasses the Node.js HTTP client,
    * which takes as long to load as the rest of a quick command takes to run.
    */
-  readonly isLone?: true;
+  readonly isSimpleGet?: true;
 }
 
 export interface ClientResponse {
@@ -114,12 +114,12 @@ export class AgentClient {
    * @throws AgentConnectionError if there is no response.
    */
   async request(method: string, path: string, options: ClientRequest = {}): Promise<ClientResponse> {
-    if (options.isLone) {
+    if (options.isSimpleGet) {
       const startedMs = this.#clock.monotonicMs();
       const timeoutMs = options.timeoutMs ?? requestTimeoutMs;
       const response = await this.#trySimpleGet(path, options, timeoutMs);
       if (response !== undefined) return response;
-      const { isLone: _, ...others } = options;
+      const { isSimpleGet: _, ...others } = options;
       const remainingMs = Math.max(1, timeoutMs - (this.#clock.monotonicMs() - startedMs));
       return this.request(method, path, { ...others, timeoutMs: remainingMs });
     }

@@ -267,16 +267,16 @@ export class RaftNode {
   }
 
   /** Returns the current state and its log position, for a caller that stores it elsewhere. */
-  capture(): Promise<{ readonly point: SnapshotPoint; readonly pieces: AsyncIterable<Uint8Array> }> {
+  capture(): Promise<{ readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> }> {
     return this.#snapshotter.capture();
   }
 
   /**
    * Replaces the state of the whole cluster with an archive and resolves when a majority has it. It works only on the
    * leader and aborts the commands in flight.
-   * @param archive.pieces Returns a new iterator over the whole state on each call.
+   * @param archive.chunks Returns a new iterator over the whole state on each call.
    */
-  async restore(archive: { readonly index: number; pieces(): AsyncIterable<Uint8Array> }): Promise<void> {
+  async restore(archive: { readonly index: number; chunks(): AsyncIterable<Uint8Array> }): Promise<void> {
     const { index } = await this.#submit((id) => ({ kind: 'restoreBegin', id, archiveIndex: archive.index }), true);
     const { term } = this.#core;
     const restoreError = new RaftError('restore-in-progress', 'the state was replaced by a snapshot meanwhile');
@@ -286,10 +286,10 @@ export class RaftNode {
       const { configuration, index: configurationIndex } = this.#core.configuration;
       const sink = await this.#options.snapshots.create({ index, term, configuration, configurationIndex });
       try {
-        for await (const chunk of archive.pieces()) await sink.write(chunk);
+        for await (const chunk of archive.chunks()) await sink.write(chunk);
         await this.#applier.exclusively(async () => {
           this.#assertLeader(term);
-          await this.#options.stateMachine.restore(archive.pieces());
+          await this.#options.stateMachine.restore(archive.chunks());
           replaced = true;
           this.#assertLeader(term);
           await sink.commit();

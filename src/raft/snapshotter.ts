@@ -74,7 +74,7 @@ export class Snapshotter {
     if (this.#isTaking) throw new RaftError('invalid', 'a snapshot is being taken already');
     this.#isTaking = true;
     try {
-      const { point, pieces: chunks } = await this.capture();
+      const { point, chunks } = await this.capture();
       const sink = await this.#options.snapshots.create(point);
       let meta: SnapshotMeta;
       try {
@@ -92,7 +92,7 @@ export class Snapshotter {
   }
 
   /** Returns the current state and its log position. */
-  capture(): Promise<{ readonly point: SnapshotPoint; readonly pieces: AsyncIterable<Uint8Array> }> {
+  capture(): Promise<{ readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> }> {
     const { applier, clock, stateMachine } = this.#options;
     return applier.exclusively(async () => {
       const preparing = stateMachine.preparing?.();
@@ -135,7 +135,7 @@ export class Snapshotter {
       const sink = await snapshots.create({ ...position, configuration, configurationIndex });
       let meta: SnapshotMeta;
       try {
-        for await (const chunk of sliceSnapshotStream(body?.pieces ?? [], clock)) await sink.write(chunk);
+        for await (const chunk of sliceSnapshotStream(body?.chunks ?? [], clock)) await sink.write(chunk);
         if (sink.size !== request.Size) throw new Error('short read');
         meta = await sink.commit();
       } catch (error) {
@@ -158,7 +158,7 @@ export class Snapshotter {
     }
   }
 
-  #capture(): { readonly point: SnapshotPoint; readonly pieces: AsyncIterable<Uint8Array> } {
+  #capture(): { readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> } {
     const { applier, core, stateMachine } = this.#options;
     const index = applier.appliedIndex;
     const term = core.termOf(index);
@@ -174,7 +174,7 @@ export class Snapshotter {
       );
     }
     const point = { index, term, configuration: committed.configuration, configurationIndex: committed.index };
-    return { point, pieces: stateMachine.snapshot() };
+    return { point, chunks: stateMachine.snapshot() };
   }
 
   /** Yields to the event loop periodically, because writing a large state takes seconds. */

@@ -77,7 +77,7 @@ export class ServerSnapshots implements Snapshots {
     const [remoteServer] = await this.#forwarding.locate(target.datacenter, { stale: target.stale }, signal);
     if (remoteServer !== undefined) return await this.#forward(remoteServer, 'save', target, [], signal);
     await this.#requireAclWrite(target.token);
-    const { meta, pieces: chunks } = await this.#log.save();
+    const { meta, chunks } = await this.#log.save();
     this.#logger.info('saving a snapshot', { index: meta.Index, bytes: meta.Size });
     const { lastContactNs, leaderAddress } = this.#log;
     return {
@@ -106,7 +106,7 @@ export class ServerSnapshots implements Snapshots {
       // The token's rights can change during a long upload.
       await this.#requireAclWrite(target.token);
       this.#logger.info('restoring a snapshot', { index: meta.Index, bytes: meta.Size });
-      await this.#log.restore({ meta, pieces: () => sliceSnapshotStream(state, this.#clock) });
+      await this.#log.restore({ meta, chunks: () => sliceSnapshotStream(state, this.#clock) });
     } finally {
       this.#unpackedBytes -= bytes;
     }

@@ -29,7 +29,7 @@ export interface HostRow {
 export interface HostView {
   readonly rows: readonly HostRow[];
   /** The containers that are intentionally not registered. */
-  readonly meant: readonly { readonly name: string; readonly reason: string }[];
+  readonly excluded: readonly { readonly name: string; readonly reason: string }[];
   /** The number of containers that are not running. */
   readonly ended: number;
 }
@@ -119,7 +119,7 @@ export function hostView(input: {
     .map((group) => ({ ...group, worst: worstOf(group.own.map(({ state }) => state)) }))
     .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs);
   for (const { own } of sorted) rows.push(...own);
-  return { rows, meant: excluded, ended };
+  return { rows, excluded, ended };
 }
 
 /** Returns a short summary of a check's output. */

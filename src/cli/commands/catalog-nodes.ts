@@ -27,13 +27,13 @@ export const catalogNodes = command({
             'Error listing nodes for service',
             client().json<readonly ServiceNode[]>('GET', `/v1/catalog/service/${values.service}`, {
               query,
-              isLone: true,
+              isSimpleGet: true,
             }),
           )
         ).map((found): Node => ({ ...found, Meta: found.NodeMeta }))
       : await attempt(
           'Error listing nodes',
-          client().json<readonly Node[]>('GET', '/v1/catalog/nodes', { query, isLone: true }),
+          client().json<readonly Node[]>('GET', '/v1/catalog/nodes', { query, isSimpleGet: true }),
         );
     if (json) writeJson(io, nodes);
     else if (nodes.length === 0) warn('No nodes match the given query - try expanding your search.');

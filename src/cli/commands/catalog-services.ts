@@ -31,7 +31,7 @@ export const catalogServices = command({
         client().json<{ readonly Services: Readonly<Record<string, NodeService>> } | null>(
           'GET',
           `/v1/catalog/node/${values.node}`,
-          { query, isLone: true },
+          { query, isSimpleGet: true },
         ),
       );
       for (const { Service, Tags } of Object.values(found?.Services ?? {})) {
@@ -42,7 +42,7 @@ export const catalogServices = command({
         'Error listing services',
         client().json<Readonly<Record<string, readonly string[]>>>('GET', '/v1/catalog/services', {
           query,
-          isLone: true,
+          isSimpleGet: true,
         }),
       );
       for (const [name, tags] of Object.entries(found)) services.set(name, [...tags]);

@@ -25,14 +25,14 @@ export const health = command({
     if (values.leader !== true) {
       await attempt(
         'Error querying agent',
-        requireAlive(client().ok('GET', '/', { timeoutMs: healthTimeoutMs, isLone: true })),
+        requireAlive(client().ok('GET', '/', { timeoutMs: healthTimeoutMs, isSimpleGet: true })),
       );
       out('The agent answers');
       return 0;
     }
     const leader = await attempt(
       'Error querying agent',
-      client().json<string>('GET', '/v1/status/leader', { timeoutMs: healthTimeoutMs, isLone: true }),
+      client().json<string>('GET', '/v1/status/leader', { timeoutMs: healthTimeoutMs, isSimpleGet: true }),
     );
     if (leader === '') throw new CliError('The agent answers but the cluster has no leader');
     out(`Leader: ${leader}`);

@@ -39,7 +39,7 @@ export const members = command({
       'Error retrieving members',
       client().json<readonly Member[] | null>('GET', '/v1/agent/members', {
         query: { segment: values.segment ?? '_all', ...(values.wan && { wan: '1' }) },
-        isLone: true,
+        isSimpleGet: true,
       }),
     );
     // A client agent has no WAN pool and returns null.

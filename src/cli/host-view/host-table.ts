@@ -12,9 +12,9 @@ const wideWidthMin = 140;
 export const isWide = (width: number): boolean => width >= wideWidthMin && width !== Infinity;
 
 const port: Column<HostRow> = { head: 'PORT', text: (line) => line.port };
-const service: Column<HostRow> = { head: 'SERVICE', isSoft: true, text: nameOf };
+const service: Column<HostRow> = { head: 'SERVICE', canShrink: true, text: nameOf };
 const address: Column<HostRow> = { head: 'ADDRESS', text: addressOf };
-const tags: Column<HostRow> = { head: 'TAGS', isSoft: true, text: (line) => tagsOf(line).join(',') };
+const tags: Column<HostRow> = { head: 'TAGS', canShrink: true, text: (line) => tagsOf(line).join(',') };
 const check: Column<HostRow> = { head: 'CHECK', text: checkSummary };
 
 function checkSummary({ checks, state }: HostRow): string {
@@ -22,17 +22,14 @@ function checkSummary({ checks, state }: HostRow): string {
   return worst === undefined ? 'no check' : summarizeOutput(worst).trimEnd();
 }
 
-export function drawHostTable(
-  { rows: lines, meant: excluded, ended }: HostView,
-  renderOptions: RenderOptions,
-): SplitTable {
+export function drawHostTable({ rows: lines, excluded, ended }: HostView, renderOptions: RenderOptions): SplitTable {
   /** A column for a container attribute. It is shown only in the first row of a container with several ports. */
   const containerColumn = (head: string, text: (container: NonNullable<HostRow['container']>) => string) => ({
     head,
     text: ({ isFirst, container }: HostRow) => (isFirst && container !== undefined ? text(container) : ''),
   });
-  const container = { ...containerColumn('CONTAINER', ({ name }) => name), isSoft: true };
-  const image = { ...containerColumn('IMAGE', (it) => it.image), isSoft: true };
+  const container = { ...containerColumn('CONTAINER', ({ name }) => name), canShrink: true };
+  const image = { ...containerColumn('IMAGE', (it) => it.image), canShrink: true };
   const age = (since: number): string => formatDuration(renderOptions.nowMs - since);
   const up = containerColumn('UP', ({ startedAt }) => (startedAt === '' ? '' : age(Date.parse(startedAt))));
   const health: Column<HostRow> = {

@@ -82,7 +82,7 @@ export function containerPage(host: Host, target: string, renderOptions: RenderO
   const lines = matchingRows(host, target);
   if (lines.length === 0) {
     const hasName = ({ name }: { readonly name: string }): boolean => name === target;
-    const [excluded, ended] = [host.view.meant.find(hasName), host.ended.find(hasName)];
+    const [excluded, ended] = [host.view.excluded.find(hasName), host.ended.find(hasName)];
     if (excluded !== undefined)
       return paragraph(`${target} is left out on purpose: ${excluded.reason}.`, renderOptions.width);
     if (ended === undefined) return undefined;

@@ -35,7 +35,7 @@ export interface Column<T> {
   readonly head: string;
   readonly text: (item: T) => string;
   /** Whether the column shrinks when the table is too wide. */
-  readonly isSoft?: boolean;
+  readonly canShrink?: boolean;
   /** Whether the text starts with the state, which is coloured if it is warning or critical. */
   readonly isHealth?: boolean;
 }
@@ -126,10 +126,10 @@ export function drawSplitTable<T>(
 }
 
 /** Shrinks the widest shrinkable column one cell at a time until the table fits. */
-function fit(columns: readonly { readonly isSoft?: boolean }[], widths: number[], available: number): void {
+function fit(columns: readonly { readonly canShrink?: boolean }[], widths: number[], available: number): void {
   for (const [index, width] of widths.entries()) widths[index] = Math.min(width, Math.max(available, shrunkMin));
   for (let missing = widths.reduce((sum, width) => sum + width, 0) - available; missing > 0; missing--) {
-    const shrinkable = widths.map((width, index) => (columns[index]!.isSoft ? width : 0));
+    const shrinkable = widths.map((width, index) => (columns[index]!.canShrink ? width : 0));
     const widest = Math.max(...shrinkable);
     if (widest <= shrunkMin) return;
     widths[shrinkable.indexOf(widest)]!--;

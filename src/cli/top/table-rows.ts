@@ -84,7 +84,7 @@ export function hostListing(host: Host): Listing {
       });
       // A filtered list omits the footer about excluded and stopped containers.
       const isUnfiltered = indexes.length === view.rows.length;
-      return drawHostTable(isUnfiltered ? view : { rows: lines, meant: [], ended: 0 }, renderOptions);
+      return drawHostTable(isUnfiltered ? view : { rows: lines, excluded: [], ended: 0 }, renderOptions);
     },
   };
 }
@@ -152,7 +152,7 @@ export function servicesListing(datacenter: string, cluster: Cluster, queryTarge
         {
           left: [{ head: 'INSTANCES', text: (it) => `${it.Instances} on ${count(it.Nodes, 'node')}` }],
           right: [
-            { head: 'SERVICE', text: ({ Name }) => Name, isSoft: true },
+            { head: 'SERVICE', text: ({ Name }) => Name, canShrink: true },
             { head: 'HEALTH', text: healthOf, isHealth: true },
           ],
           tail: { head: 'TAGS', text: ({ Tags }) => Tags.join(',') },
@@ -193,7 +193,7 @@ export function nodesListing(datacenter: string, cluster: Cluster): Listing {
       drawSplitTable(
         indexes.map((place) => nodes[place]!),
         {
-          left: [{ head: 'NODE', text: ({ Node }) => Node, isSoft: true }],
+          left: [{ head: 'NODE', text: ({ Node }) => Node, canShrink: true }],
           right: [
             { head: 'ADDRESS', text: ({ Address }) => Address },
             { head: 'HEALTH', text: stateOf, isHealth: true },

@@ -115,7 +115,7 @@ export class NetworkTransport implements RaftTransport {
       const timeoutMs = requestTimeoutMs * Math.max(1, body.size / snapshotBytesPerTimeout);
       const response = connection.call(request, timeoutMs);
       // A response that arrives before the body is complete is a rejection and contains the reason.
-      await Promise.race([connection.sendBody(body.pieces), response]);
+      await Promise.race([connection.sendBody(body.chunks), response]);
       return await response;
     } finally {
       this.#snapshots.delete(connection);

@@ -141,7 +141,7 @@ export class Sender {
       SnapshotVersion: meta.Version,
       Term: term,
     };
-    const body = { size: meta.Size, pieces: snapshots.read(meta) };
+    const body = { size: meta.Size, chunks: snapshots.read(meta) };
     const message = await transport.call(to, { rpc: 'installSnapshot', request }, body);
     this.#options.emit({ kind: 'response', requestId, message, sentIndex: meta.Index });
   }

@@ -249,7 +249,7 @@ class IncomingSnapshotBody implements SnapshotBody {
     this.#onRead();
   }
 
-  get pieces(): AsyncIterable<Uint8Array> {
+  get chunks(): AsyncIterable<Uint8Array> {
     return this.#read();
   }
 

@@ -11,7 +11,7 @@ export interface RaftPeer {
 /** The streamed state of a snapshot, exactly `size` bytes. */
 export interface SnapshotBody {
   readonly size: number;
-  readonly pieces: AsyncIterable<Uint8Array>;
+  readonly chunks: AsyncIterable<Uint8Array>;
 }
 
 /** A response with its error text. A non-empty `error` means that the request failed on the remote server. */

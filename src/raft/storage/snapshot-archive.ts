@@ -64,18 +64,18 @@ export interface ArchiveContent {
  * @throws Error with Consul's messages, such as `unexpected file "X" in snapshot` or `hash check failed for "X"`.
  */
 export async function readArchive(tar: AsyncIterable<Uint8Array>): Promise<ArchiveContent> {
-  const members = new Map<string, { readonly hash: Hash; readonly pieces: Uint8Array[]; bytes: number }>();
+  const members = new Map<string, { readonly hash: Hash; readonly chunks: Uint8Array[]; bytes: number }>();
   let current = '';
   const reader = new TarReader({
     onFile: (name) => {
       if (![metaName, stateName, sumsName].includes(name)) throw new Error(`unexpected file "${name}" in snapshot`);
       current = name;
-      members.set(name, { hash: createHash('sha256'), pieces: [], bytes: 0 });
+      members.set(name, { hash: createHash('sha256'), chunks: [], bytes: 0 });
     },
     onData: (chunk) => {
       const member = members.get(current)!;
       member.hash.update(chunk);
-      member.pieces.push(Buffer.from(chunk));
+      member.chunks.push(Buffer.from(chunk));
       member.bytes += chunk.length;
       if (current !== stateName && member.bytes > smallBytesMax) {
         throw new Error(`"${current}" in the snapshot is larger than ${smallBytesMax} bytes`);
@@ -84,7 +84,7 @@ export async function readArchive(tar: AsyncIterable<Uint8Array>): Promise<Archi
   });
   for await (const chunk of tar) reader.push(chunk);
   reader.end();
-  const text = (name: string): string => Buffer.concat(members.get(name)?.pieces ?? []).toString('utf8');
+  const text = (name: string): string => Buffer.concat(members.get(name)?.chunks ?? []).toString('utf8');
   const sums = new Map(
     text(sumsName)
       .split('\n')
@@ -101,5 +101,5 @@ export async function readArchive(tar: AsyncIterable<Uint8Array>): Promise<Archi
   if (state.bytes !== meta.Size) {
     throw new Error(`the snapshot's state has ${state.bytes} bytes, its meta.json says ${meta.Size}`);
   }
-  return { meta, state: state.pieces };
+  return { meta, state: state.chunks };
 }

@@ -48,7 +48,7 @@ export interface CommandLog {
 export interface SavedState {
   readonly meta: SnapshotMeta;
   /** Streams the state from the beginning. It has `meta.Size` bytes. */
-  readonly pieces: () => AsyncIterable<Uint8Array>;
+  readonly chunks: () => AsyncIterable<Uint8Array>;
 }
 
 /** Extends the log with the consensus operations that leader duties and snapshots need. */

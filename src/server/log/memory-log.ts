@@ -135,10 +135,10 @@ export class MemoryLog implements Consensus {
       { index, term, configuration, configurationIndex },
       size,
     );
-    return { meta, pieces: () => streamOf(chunks) };
+    return { meta, chunks: () => streamOf(chunks) };
   }
 
-  async restore({ meta, pieces: chunks }: SavedState): Promise<void> {
+  async restore({ meta, chunks }: SavedState): Promise<void> {
     const restore = new SnapshotRestore();
     for await (const chunk of chunks()) restore.push(chunk);
     this.#store.replace(restore.finish().tables, Math.max(this.lastIndex, meta.Index) + 1);

@@ -150,11 +150,11 @@ export class RaftLog implements Consensus {
     // changes.
     if (this.#node.isLeader) await this.barrier();
     const meta = await this.#newestSnapshot();
-    return { meta, pieces: () => this.#snapshots.read(meta) };
+    return { meta, chunks: () => this.#snapshots.read(meta) };
   }
 
-  async restore({ meta, pieces: chunks }: SavedState): Promise<void> {
-    await withCallErrors(this.#node.restore({ index: meta.Index, pieces: chunks }));
+  async restore({ meta, chunks }: SavedState): Promise<void> {
+    await withCallErrors(this.#node.restore({ index: meta.Index, chunks }));
   }
 
   /** Counts role changes. A follower that switches to another leader is not counted. */

@@ -76,7 +76,7 @@ function HostTable(props: {
   readonly events: TimelineView['events'];
 }): JSX.Element {
   const { name, selected, view, lines: shown } = props;
-  const { rows: lines, meant: excluded, ended } = shown;
+  const { rows: lines, excluded, ended } = shown;
   const at = selected === '' ? 0 : selectedRowIndex(lines, selected);
   const line = lines[at];
   const heights = useMemo(() => lines.map(() => rowPx), [lines]);

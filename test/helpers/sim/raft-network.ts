@@ -73,14 +73,14 @@ export class RaftNetwork {
   async #call(from: string, to: string, request: RaftRequest, body?: SnapshotBody): Promise<RaftResponse> {
     const { random } = this.#options;
     const chunks: Uint8Array[] = [];
-    if (body !== undefined) for await (const chunk of body.pieces) chunks.push(chunk);
+    if (body !== undefined) for await (const chunk of body.chunks) chunks.push(chunk);
     return await new Promise<RaftResponse>((resolve, reject) => {
       const timer = this.#options.clock.after(this.#options.timeoutMs, () => reject(new Error('no answer in time')));
       const deliver = (delayFactor: number): void =>
         this.#travel(from, to, delayFactor, () => {
           const handler = this.#handlers.get(to);
           if (handler === undefined) return;
-          const copy = body && { size: body.size, pieces: all(chunks) };
+          const copy = body && { size: body.size, chunks: all(chunks) };
           handler(request, copy).then(
             (response) =>
               this.#travel(to, from, 1, () => {

@@ -56,7 +56,7 @@ test('sends one HTTP/1.0 request with the token and the query', async () => {
   const agent = await server('HTTP/1.1 404 Not Found\r\nX-Consul-Index: 7\r\nContent-Length: 2\r\n\r\n[]');
   const response = await clientOf(addressOf(agent), 't-1').request('GET', '/v1/kv/a b', {
     query: { recurse: true },
-    isLone: true,
+    isSimpleGet: true,
   });
   expect(response).toMatchObject({ status: 404, headers: { 'x-consul-index': '7' }, body: Buffer.from('[]') });
   expect(agent.asked).toEqual([
@@ -68,13 +68,13 @@ test('connects to an agent over a Unix socket', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'lone-get-'));
   closers.push(() => rmSync(folder, { recursive: true }));
   const agent = await server('HTTP/1.0 200 OK\r\nContent-Length: 1\r\n\r\n1', join(folder, 'socket'));
-  expect(await clientOf(addressOf(agent)).json('GET', '/', { isLone: true })).toBe(1);
+  expect(await clientOf(addressOf(agent)).json('GET', '/', { isSimpleGet: true })).toBe(1);
   expect(agent.asked).toHaveLength(1);
 });
 
 test('accepts a response that is delimited by the end of the connection', async () => {
   const agent = await server('HTTP/1.0 200 OK\r\n\r\n[1]');
-  expect(await clientOf(addressOf(agent)).json('GET', '/', { isLone: true })).toEqual([1]);
+  expect(await clientOf(addressOf(agent)).json('GET', '/', { isSimpleGet: true })).toEqual([1]);
   expect(agent.asked).toHaveLength(1);
 });
 
@@ -84,7 +84,7 @@ test.each([
 ])('reads $bytes bytes $how', async ({ bytes, asked: requests }) => {
   const body = Array.from({ length: bytes / 10 }, (_, at) => String(at).padStart(10)).join('');
   const agent = await server(`HTTP/1.0 200 OK\r\n\r\n${body}`);
-  const response = await clientOf(addressOf(agent)).request('GET', '/', { isLone: true });
+  const response = await clientOf(addressOf(agent)).request('GET', '/', { isSimpleGet: true });
   expect(response.body.toString()).toBe(body);
   expect(agent.asked).toHaveLength(requests);
 });
@@ -93,12 +93,12 @@ test('reports a refused connection with the usual message', async () => {
   const agent = await server(null);
   const address = addressOf(agent);
   await new Promise((resolve) => agent.server.close(resolve));
-  await expect(clientOf(address).request('GET', '/', { isLone: true })).rejects.toThrow('connection refused');
+  await expect(clientOf(address).request('GET', '/', { isSimpleGet: true })).rejects.toThrow('connection refused');
 });
 
 test('falls back to the HTTP client for a chunked response', async () => {
   const agent = await server('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\n[1]\r\n0\r\n\r\n');
-  expect(await clientOf(addressOf(agent)).json('GET', '/', { isLone: true })).toEqual([1]);
+  expect(await clientOf(addressOf(agent)).json('GET', '/', { isSimpleGet: true })).toEqual([1]);
   expect(agent.asked.map((text) => text.split('\r\n', 1)[0])).toEqual(['GET / HTTP/1.0', 'GET / HTTP/1.1']);
 });
 
@@ -107,12 +107,12 @@ test.each([
   ['is not HTTP', 'SSH-2.0-OpenSSH_9.2\r\n', /malformed HTTP response$/],
 ])('reports the usual error when the response %s', async (_, response, text) => {
   const agent = await server(response);
-  await expect(clientOf(addressOf(agent)).request('GET', '/', { isLone: true })).rejects.toThrow(text);
+  await expect(clientOf(addressOf(agent)).request('GET', '/', { isSimpleGet: true })).rejects.toThrow(text);
 });
 
 test('times out when the agent does not respond', async () => {
   const agent = await server(null);
-  await expect(clientOf(addressOf(agent)).request('GET', '/', { isLone: true, timeoutMs: 50 })).rejects.toThrow(
+  await expect(clientOf(addressOf(agent)).request('GET', '/', { isSimpleGet: true, timeoutMs: 50 })).rejects.toThrow(
     'context deadline exceeded',
   );
 });
@@ -120,6 +120,6 @@ test('times out when the agent does not respond', async () => {
 test('does not allow header injection through the token', async () => {
   const agent = await server('HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n');
   const client = clientOf(addressOf(agent), 'a\r\nX-Other: b');
-  await expect(client.request('GET', '/', { isLone: true })).rejects.toThrow();
+  await expect(client.request('GET', '/', { isSimpleGet: true })).rejects.toThrow();
   expect(agent.asked).toEqual([]);
 });

@@ -171,7 +171,7 @@ test('a stalled snapshot transfer is aborted', async () => {
   let failure: unknown;
   transport.serve(async (_, body) => {
     try {
-      for await (const chunk of body!.pieces) expect(chunk.length).toBeGreaterThan(0);
+      for await (const chunk of body!.chunks) expect(chunk.length).toBeGreaterThan(0);
     } catch (error) {
       failure = error;
       throw error;

@@ -196,7 +196,7 @@ describe('a single server', () => {
     const chunks = async function* chunks(): AsyncGenerator<Uint8Array> {
       yield Buffer.from('["restored"]');
     };
-    await cluster.settle(node.restore({ index: 500, pieces: chunks }));
+    await cluster.settle(node.restore({ index: 500, chunks }));
     expect(cluster.machines.get('a')!.applied).toEqual(['restored']);
     expect(node.stats()).toMatchObject({ last_snapshot_index: '501' });
     await cluster.write('new');
@@ -213,7 +213,7 @@ describe('a single server', () => {
     const chunks = async function* chunks(): AsyncGenerator<Uint8Array> {
       yield Buffer.from('no state');
     };
-    await expect(cluster.settle(node.restore({ index: 1, pieces: chunks }))).rejects.toThrow('JSON');
+    await expect(cluster.settle(node.restore({ index: 1, chunks }))).rejects.toThrow('JSON');
     await cluster.write('new');
     expect(cluster.machines.get('a')!.applied).toEqual(['old', 'new']);
   });
@@ -304,7 +304,7 @@ describe('three servers', () => {
     const chunks = async function* (): AsyncGenerator<Uint8Array> {
       yield state;
     };
-    await cluster.settle((await cluster.leader()).restore({ index: 500, pieces: chunks }));
+    await cluster.settle((await cluster.leader()).restore({ index: 500, chunks }));
     await cluster.clock.advance(1000);
     expect(bytesPerSlice.reduce((sum, bytes) => sum + bytes)).toBe(state.length);
     expect(Math.max(...bytesPerSlice)).toBeLessThanOrEqual(16 * 1024);
@@ -333,7 +333,7 @@ describe('three servers', () => {
     const chunks = async function* chunks(): AsyncGenerator<Uint8Array> {
       yield Buffer.from('["restored"]');
     };
-    await cluster.settle((await cluster.leader()).restore({ index: 90, pieces: chunks }));
+    await cluster.settle((await cluster.leader()).restore({ index: 90, chunks }));
     await cluster.write('new');
     await cluster.clock.advance(5000);
     for (const machine of cluster.machines.values()) expect(machine.applied).toEqual(['restored', 'new']);

@@ -54,7 +54,7 @@ test("problems are sorted first, then the newest, and a container's ports stay t
     ['new', 'passing'],
     ['old', 'passing'],
   ]);
-  expect(view.meant.map(({ name }) => name)).toEqual(['agent']);
+  expect(view.excluded.map(({ name }) => name)).toEqual(['agent']);
   expect(view.ended).toBe(1);
   expect(summarizeHost(view, true)).toBe('1 service is critical and 1 port is not registered. The other 3 pass.');
 });

@@ -230,10 +230,10 @@ describe('a snapshot', () => {
   test('is transferred over a dedicated connection, which is then closed', async () => {
     const got: Uint8Array[] = [];
     const { client, dialled, settle } = connected(async (_, body) => {
-      for await (const chunk of body!.pieces) got.push(chunk);
+      for await (const chunk of body!.chunks) got.push(chunk);
       return installed;
     }, 4096);
-    const response = client.call(peer, snapshot(state.length), { size: state.length, pieces: inChunks(state, 65_536) });
+    const response = client.call(peer, snapshot(state.length), { size: state.length, chunks: inChunks(state, 65_536) });
     await settle();
     expect((await response).response).toMatchObject({ Success: true });
     expect(Buffer.concat(got).equals(state)).toBe(true);
@@ -261,13 +261,13 @@ describe('a snapshot', () => {
     let failure: Error | undefined;
     const { client, dialled, settle } = connected(async (_, body) => {
       try {
-        for await (const chunk of body!.pieces) void chunk;
+        for await (const chunk of body!.chunks) void chunk;
       } catch (error) {
         failure = error as Error;
       }
       return installed;
     }, 4096);
-    const response = client.call(peer, snapshot(10), { size: 10, pieces: inChunks(Buffer.from('12345'), 5) });
+    const response = client.call(peer, snapshot(10), { size: 10, chunks: inChunks(Buffer.from('12345'), 5) });
     response.catch(() => {});
     await settle();
     dialled[0]!.destroy();

@@ -147,7 +147,7 @@ describe('the leader’s log', () => {
     const second = await runToCompletion(log.save());
     expect(second.meta.Index).toBeGreaterThan(first.meta.Index);
     let size = 0;
-    for await (const chunk of second.pieces()) size += chunk.length;
+    for await (const chunk of second.chunks()) size += chunk.length;
     expect(size).toBe(second.meta.Size);
     expect(second.meta.Configuration.Servers).toMatchObject([{ ID: id }]);
   });
