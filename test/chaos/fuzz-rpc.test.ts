@@ -871,7 +871,7 @@ describe('the Raft transport', () => {
           await meter.measured(async () => {
             const peer = { id: 'b', address: '10.0.0.2:8300' };
             const size = draw.integer(200_000);
-            const body = draw.chance(0.1) ? { size, pieces: zeroChunks(size) } : undefined;
+            const body = draw.chance(0.1) ? { size, chunks: zeroChunks(size) } : undefined;
             const request = body === undefined ? draw.pick(requests) : snapshotRequest(size);
             transport.call(peer, request, body).then(
               () => (state.settled = true),

@@ -28,7 +28,7 @@ test('the limiter runs urgent tasks first and releases the slot of a failed task
   const limiter = new Limiter(1);
   const order: string[] = [];
   let release = (): void => undefined;
-  const first = limiter.run(() => new Promise((resolve) => (release = resolve)));
+  const first = limiter.run(() => new Promise<void>((resolve) => (release = resolve)));
   const rest = [
     limiter.run(async () => void order.push('background')),
     limiter.run(async () => void order.push('urgent'), { urgent: true }),
