@@ -47,7 +47,7 @@ export interface Columns<T> {
   readonly tail?: Column<T>;
   readonly stateOf: (item: T) => State;
   /** Text that replaces all columns on the right. */
-  readonly instead?: (item: T) => string | undefined;
+  readonly rightOverride?: (item: T) => string | undefined;
   /** Text for an extra line, aligned with the second column on the right. */
   readonly below?: (item: T) => string;
 }
@@ -73,7 +73,7 @@ export function drawSplitTable<T>(
   renderOptions: RenderOptions,
 ): SplitTable {
   const { glyphs, width, range: [from, to] = [0, items.length] } = renderOptions;
-  const { left, right, tail, stateOf, instead: rightOverride, below } = layout;
+  const { left, right, tail, stateOf, rightOverride, below } = layout;
   const columns = [...left, ...right];
   const overrides = items.map((item) => rightOverride?.(item));
   const texts = items.map((item) => columns.map(({ text }) => printable(text(item))));
