@@ -95,7 +95,7 @@ export class Snapshotter {
   capture(): Promise<{ readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> }> {
     const { applier, clock, stateMachine } = this.#options;
     return applier.exclusively(async () => {
-      const preparing = stateMachine.preparing?.();
+      const preparing = stateMachine.prepareSnapshot?.();
       if (preparing !== undefined) await runSliced(clock, preparing);
       return this.#capture();
     });

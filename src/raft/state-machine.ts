@@ -8,7 +8,7 @@ export interface StateMachine {
    */
   apply(entry: LogEntry): unknown;
   /** Precomputes in time slices what {@link snapshot} needs synchronously. No entries are applied in the meantime. */
-  preparing?(): Iterator<void, void>;
+  prepareSnapshot?(): Iterator<void, void>;
   /** Streams the state as of this call. Later commands must not affect the output. */
   snapshot(): AsyncIterable<Uint8Array>;
   /**

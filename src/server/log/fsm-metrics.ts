@@ -69,7 +69,7 @@ export class MeasuredState implements StateMachine {
     return result;
   }
 
-  preparing(): Iterator<void, void> {
+  prepareSnapshot(): Iterator<void, void> {
     return this.#state.prepareSnapshot();
   }
 
