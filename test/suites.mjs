@@ -8,6 +8,10 @@ const checks = [
   { name: 'format', command: ['oxfmt', '--check', ...sourceFolders] },
   { name: 'unused code', command: ['knip'] },
 ];
+/** One process transforms each source file once. Without the flag, vitest would use only one of two cores. */
+const unit = { name: 'unit/', command: ['vitest', 'run', 'test/unit/', '--maxWorkers=100%'] };
+const smokeFiles = ['smoke', 'lazy-loading', 'containers/registration'].map((name) => `test/e2e/${name}.test.ts`);
+const smoke = { name: 'e2e smoke', command: ['vitest', 'run', ...smokeFiles, '--no-file-parallelism'] };
 const manual = { name: 'manual', command: [process.execPath, 'test/manual/run.mjs'] };
 
 /** Each step runs its files one at a time, because files that start real programs use fixed ports. */
@@ -37,17 +41,14 @@ const soakFuzz = { ...soak, PORTOLAN_FUZZ: process.env.PORTOLAN_FUZZ ?? '1000000
 const tiers = {
   fast: {
     concurrency: 4,
-    steps: [
-      ...interleave(shards('golden/', 3), shards('e2e/', 2), shards('unit/', 2)),
-      suite('simulation/'),
-      ...checks,
-    ],
+    steps: [unit, suite('simulation/'), ...shards('golden/', 3), smoke, ...checks],
   },
   system: {
     // With more than three on two cores, real programs miss each other's deadlines.
     concurrency: 3,
     steps: [
       ...interleave(shards('chaos/', 3), shards('engine/', 3), shards('interop/', 3)),
+      ...shards('e2e/', 2),
       manual,
       // Its statistical assertions need the full number of seeds.
       suite('simulation/memberlist-faults', soak),

@@ -8,7 +8,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest, RouteHandlerMethod 
 import type { Clock, Logger } from '../interfaces/index.ts';
 import { type ByteString, byteStringToUtf8, SharedBudget } from '../lib/index.ts';
 import type { FastPath } from './cache/fast-path-interface.ts';
-import type { Endpoint } from './endpoint.ts';
+import type { Endpoint, Handler } from './endpoint.ts';
 import { errorResponseOf } from './error-response.ts';
 import type { Exchange } from './exchange.ts';
 import { methodOf, pathOf, patternAt, routeOf, routingMethod, urlOf } from './go-routing.ts';
@@ -78,6 +78,7 @@ export class Dispatcher {
   /** @param guard throws if the client is not authorized. */
   route(app: FastifyInstance, endpoint: Endpoint, guard?: (request: ApiRequest) => Promise<void>): void {
     const { pattern } = endpoint;
+    const handlers: Readonly<Record<string, Handler>> = endpoint.methods;
     const suffixAt = pattern.endsWith('/') ? pattern.length : Infinity;
     const context = { ...this.#context, bodyLimit: () => bodyLimitOf(pattern, this.#options()) };
     this.#endpoints.set(pattern, endpoint);
@@ -115,7 +116,7 @@ export class Dispatcher {
       },
       ...(guard === undefined ? {} : { preHandler: ({ apiRequest }) => guard(apiRequest) }),
       handler: ({ exchange, apiRequest }, reply) => {
-        const result = (endpoint.anyMethod ?? endpoint.methods[exchange.method]!)(apiRequest);
+        const result = (endpoint.anyMethod ?? handlers[exchange.method]!)(apiRequest);
         if (result instanceof Promise) return result.then((later) => this.#send(exchange, reply, later));
         this.#send(exchange, reply, result);
       },

@@ -221,7 +221,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       signal,
       (options) =>
         new Promise((resolve, reject) => {
-          modem.dial({ ...dialOptions, ...options }, (error, data) => (error ? reject(error as Error) : resolve(data)));
+          modem.dial({ ...dialOptions, ...options }, (error, data) => (error ? reject(error) : resolve(data)));
         }),
     );
   }

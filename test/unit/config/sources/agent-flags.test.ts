@@ -12,7 +12,7 @@ const specs: Readonly<Record<string, Spec>> = {
   list: 'strings',
   'colon-map': 'map',
 };
-const sources = ['dev', 'config-file', 'config-dir', 'config-format', 'hcl'];
+const sources = ['dev', 'config-file', 'config-dir', 'config-format', 'hcl', 'hcl-env'];
 
 describe('settingsOfFlags', () => {
   test.each(Object.entries(agentFlags).filter(([name]) => !sources.includes(name)))(
