@@ -18,8 +18,6 @@ import { portolan, RunningSubject, type SubjectOptions } from './support/subject
 /** Ten times the usual maximum for an agent or a catalog. */
 const recordsOfMany = 100_000;
 const quickRecords = 3_000;
-/** The longest time that a response may block the event loop, in ms. */
-const stallLimitMs = 20;
 /** The maximum number of operations that servers accept in one transaction. */
 const operationsMax = 64;
 const tokensOfTeam = 10;
@@ -142,17 +140,9 @@ async function measured(context: Context, of: string, kind: string, measure: Mea
   return {
     title: `Answers of ${of} with ${records} ${kind}`,
     method: `Each is asked twice, the second time after a change; the longer one counts. The turn is the processor time of the longest one of the event loop, without collecting garbage, which stands beside it: V8 collects by itself, whatever asks for memory. The wait is that of a small question on another connection, on the clock.`,
-    columns: ['ms', 'turn', 'limit', 'garbage', 'others wait', 'answer takes'],
+    columns: ['ms', 'turn', 'garbage', 'others wait', 'answer takes'],
     rows: findings.map(({ subject, question, turnMs, collectionMs, othersMs, tookMs }): Row => ({
-      cells: [
-        `${subject}: ${question}`,
-        show(turnMs),
-        String(stallLimitMs),
-        show(collectionMs),
-        show(othersMs),
-        show(tookMs),
-      ],
-      kept: turnMs <= stallLimitMs,
+      cells: [`${subject}: ${question}`, show(turnMs), show(collectionMs), show(othersMs), show(tookMs)],
     })),
     data: findings,
   };

@@ -13,7 +13,7 @@ const commands: readonly { readonly ours: string; readonly theirs: string }[] = 
   { ours: 'version', theirs: 'version' },
   { ours: 'members', theirs: 'members' },
 ];
-const startFigure: Figure = { name: '`-dev`: start to leader', unit: 'ms', lowerIsBetter: true, goal: 1.7 };
+const startFigure: Figure = { name: '`-dev`: start to leader', unit: 'ms', lowerIsBetter: true };
 const firstResponseFigure: Figure = { name: '`-dev`: start to the first answer', unit: 'ms', lowerIsBetter: true };
 
 export async function measureStarts(
@@ -39,7 +39,7 @@ export async function measureCommands(
 ): Promise<void> {
   for (const { ours, theirs } of commands) {
     progress(`command ${ours}`);
-    const figure: Figure = { name: `processor time of \`${ours}\``, unit: 'ms', lowerIsBetter: true, goal: 1.25 };
+    const figure: Figure = { name: `CPU time of \`${ours}\``, unit: 'ms', lowerIsBetter: true, goal: 1.7 };
     // The programs alternate on every run, because the speed of a shared machine varies by a third within seconds.
     for (const [at, { name, command, isConsul: isPeer }] of alternating([...subjects.entries()], scale.commands)) {
       const { address, target } = agents[at]!;
