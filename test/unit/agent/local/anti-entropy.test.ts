@@ -95,7 +95,8 @@ const identity = {
 };
 
 function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParameters<typeof AntiEntropy>[0]> = {}) {
-  const clock = new VirtualClock();
+  // A round of many items is a longer chain of promises than the clock's default number of microtask rounds.
+  const clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
   const random = new SeededRandom(1);
   const servers = new FakeServers();
   const { logger, lines } = recordingLogger();
