@@ -11,6 +11,7 @@ export default defineConfig({
   test: {
     isolate: false,
     include: ['test/**/*.test.ts'],
+    setupFiles: ['test/helpers/seed-properties.ts'],
     env: { DOCKER_HOST: noEngine, DOCKER_CONTEXT: '', PORTOLAN_TEST_ENGINE: process.env['DOCKER_HOST'] ?? '' },
     // The timeouts, in ms, are sized for suites that use a real engine. Unit tests finish much sooner.
     testTimeout: 60_000,

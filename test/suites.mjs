@@ -57,7 +57,13 @@ const tiers = {
   },
   soak: {
     concurrency: 2,
-    steps: [suite('e2e/write-fuzz', soakFuzz), suite('chaos/fuzz', soakFuzz), suite('simulation/', soak)],
+    steps: [
+      suite('e2e/write-fuzz', soakFuzz),
+      suite('chaos/fuzz', soakFuzz),
+      suite('simulation/', soak),
+      suite('unit/', soak),
+      suite('e2e/acl/write-authorization', soak),
+    ],
   },
 };
 

@@ -27,6 +27,11 @@ export const isOneSeed = (env['PORTOLAN_SEED'] ?? '') !== '';
 /** Returns the seeds for a test that runs once per seed. */
 export function seedsOf({ quick, soak }: { readonly quick: number; readonly soak: number }): readonly number[] {
   if (isOneSeed) return [seedOr(0)];
-  const count = countFrom('PORTOLAN_SEEDS', isSoak ? soak : quick);
+  const count = countFrom('PORTOLAN_SEEDS', sizeOf({ quick, soak }));
   return Array.from({ length: count }, (_, at) => at + 1);
+}
+
+/** Returns the size of a test for this kind of run. */
+export function sizeOf({ quick, soak }: { readonly quick: number; readonly soak: number }): number {
+  return isSoak ? soak : quick;
 }

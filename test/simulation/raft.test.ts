@@ -9,7 +9,7 @@ function optionsOf(seed: number): RaftClusterOptions {
   return { seed, preVote: seed % 3 === 0, members: seed % 2 === 0 ? 5 : 3 };
 }
 
-const seeds = seedsOf({ quick: 100, soak: 1_000 });
+const seeds = seedsOf({ quick: 40, soak: 1_000 });
 
 /** Each seed takes about 0.15 s; a slow machine may take many times that. */
 const timeoutMs = 60_000 + seeds.length * 2000;

@@ -327,7 +327,7 @@ describe('a snapshot', () => {
   });
 });
 
-const seeds = seedsOf({ quick: 20, soak: 100 });
+const seeds = seedsOf({ quick: 4, soak: 100 });
 
 test(
   `acknowledged writes survive random crashes and all servers converge (${seeds.length} seeds)`,

@@ -17,7 +17,7 @@ const effectiveShareMin = 0.15;
 /** The time limit of one seed on a busy machine, in ms. */
 const timeoutMs = 300_000;
 
-test.each(seedsOf({ quick: 1, soak: 2 }))(
+test.each(seedsOf({ quick: 1, soak: 20 }))(
   'no write changes or refers to an object that its token may not write (PORTOLAN_SEED=%i)',
   async (seed) => {
     const agent = await startAclAgent(agentNode);

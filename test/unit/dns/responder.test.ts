@@ -13,6 +13,7 @@ import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { decodeReply } from './dns-client.ts';
 import { FakeCatalog } from './fake-catalog.ts';
+import { sizeOf } from '../../helpers/settings.ts';
 
 function setUp(changes: Partial<DnsOptions> = {}, dependencies: Partial<ResponderDependencies> = {}) {
   const catalog = new FakeCatalog();
@@ -323,7 +324,7 @@ describe('a resolver', () => {
   });
 });
 
-test('100,000 corrupt packets cause no crash and no malformed response', async () => {
+test('corrupt packets cause no crash and no malformed response', async () => {
   const { catalog, responder } = setUp();
   catalog.register(web);
   catalog.register({ ...web, Node: 'x', Service: { ...web.Service, ID: 'x', Address: 'db.example.test' } });
@@ -342,7 +343,7 @@ test('100,000 corrupt packets cause no crash and no malformed response', async (
   ];
   seeds.at(-1)!.writeUInt16BE(1, 10);
   let replies = 0;
-  for (let i = 0; i < 100_000; i++) {
+  for (let i = 0; i < sizeOf({ quick: 20_000, soak: 100_000 }); i++) {
     const packet = Buffer.from(seeds[random.integer(seeds.length)]!);
     for (let changes = random.integer(4); changes >= 0; changes--) {
       packet[random.integer(packet.length)] = random.integer(256);

@@ -18,6 +18,7 @@ import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { decodeReply } from './dns-client.ts';
 import { silentMetrics } from './silent-metrics.ts';
+import { countFrom, sizeOf } from '../../helpers/settings.ts';
 
 const quietLogger: Logger = { ...silentLogger, wants: (level) => level !== 'debug', named: () => quietLogger };
 const client = '127.0.0.1:5353';
@@ -130,7 +131,7 @@ const names = [
   '0a000001.addr.consul',
   'example.com',
 ];
-const streams = Number(process.env['PORTOLAN_FUZZ'] ?? 12);
+const streams = countFrom('PORTOLAN_FUZZ', sizeOf({ quick: 4, soak: 12 }));
 const steps = 400;
 
 describe('cached responses', () => {

@@ -15,6 +15,7 @@ import { expect, test } from 'vitest';
 import { CallError } from '../../../src/model/index.ts';
 import { type IndexedResult, type Command, StateStore } from '../../../src/state/index.ts';
 import { check, service } from './helpers.ts';
+import { sizeOf } from '../../helpers/settings.ts';
 
 const nodeNames = ['n1', 'n2', 'N3'];
 const serviceNames = ['web', 'api'];
@@ -267,6 +268,6 @@ test('results match a simple model, watchers get no missed or spurious notificat
         }
       }
     }),
-    { numRuns: 300 },
+    { numRuns: sizeOf({ quick: 100, soak: 300 }) },
   );
 });

@@ -10,6 +10,7 @@ import {
   MsgpackTruncated,
   type MsgpackValue,
 } from '../../../../src/codec/index.ts';
+import { countFrom, sizeOf } from '../../../helpers/settings.ts';
 
 const folder = 'test/fixtures/rpc';
 const recorded: readonly (readonly [string, Buffer])[] = readdirSync(folder).flatMap((file) => {
@@ -132,7 +133,7 @@ describe('a stream', () => {
   );
 });
 
-const runs = Number(process.env['PORTOLAN_FUZZ'] ?? 2000);
+const runs = countFrom('PORTOLAN_FUZZ', sizeOf({ quick: 500, soak: 2000 }));
 
 describe('arbitrary input', () => {
   const bytes = fc.oneof(
