@@ -152,6 +152,9 @@ class Round {
         Timeout: '500ms',
       });
     }
+    // Likewise, the first gRPC check loads its library.
+    const grpcCheck = { Name: 'target-grpc', GRPC: targets.address('garbage'), Interval: '1s', Timeout: '500ms' };
+    await client.require('PUT', '/v1/agent/check/register', grpcCheck);
   }
 
   async #send(inputs: number): Promise<void> {
@@ -169,7 +172,7 @@ class Round {
     await waitUntil('a result from the check of each target', async () => {
       const { text } = await this.#parts.client.require('GET', '/v1/agent/checks');
       const checks = JSON.parse(text) as Record<string, { Output: string } | undefined>;
-      return allBehaviours.every((behaviour) => Boolean(checks[`target-${behaviour}`]?.Output));
+      return [...allBehaviours, 'grpc'].every((behaviour) => Boolean(checks[`target-${behaviour}`]?.Output));
     });
   }
 
