@@ -31,7 +31,7 @@ export class MsgpackStream {
   #elements = 0;
 
   /**
-   * @param valueBytesMax a longer value is an error, so that a peer cannot make us collect without end.
+   * @param valueBytesMax the maximum size of a value, so that a peer cannot cause unbounded buffering.
    * @param elementsMax a value with more list elements and map entries is an error.
    */
   constructor(valueBytesMax: number, elementsMax = Infinity) {

@@ -134,7 +134,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
     mode,
     modeWhy,
     nat,
-    ladder: selector,
+    selector,
     checks,
     ownWhy: local.why,
     ownError: local.error,
@@ -147,13 +147,13 @@ function buildDecision(state: {
   readonly mode: NetworkMode;
   readonly modeWhy: string;
   readonly nat: boolean;
-  readonly ladder: AddressSelector;
+  readonly selector: AddressSelector;
   readonly checks: ReturnType<typeof checkPublishedPorts>;
   readonly ownWhy: string;
   readonly ownError: string;
 }): AdvertiseDecision {
   const { facts, settings, mode, nat, checks } = state;
-  const { rungs: candidates, chosen } = state.ladder;
+  const { rungs: candidates, chosen } = state.selector;
   const warnings: EnvironmentWarning[] = [...sourceWarnings(facts, candidates)];
 
   // A machine with only a loopback interface can still run a single-node agent, as with Consul.

@@ -19,11 +19,11 @@ function timeline() {
       return [{ at: 5, kind: 'started', container: 'web' }] as never;
     },
   };
-  return { door: api, changes, asked: filters };
+  return { api, changes, filters };
 }
 
 test('filters events by time and container', async () => {
-  const { door: api, asked: filters } = timeline();
+  const { api, filters } = timeline();
   const { get } = await start({}, {}, { timeline: api });
   const { status, body } = await get('/v1/agent/timeline?container=web&since=1000');
   expect([status, JSON.parse(body)]).toEqual([200, { events: [{ at: 5, kind: 'started', container: 'web' }] }]);
@@ -32,7 +32,7 @@ test('filters events by time and container', async () => {
 });
 
 test('a request with the current index blocks until the next event', async () => {
-  const { door: api, changes } = timeline();
+  const { api, changes } = timeline();
   const { get } = await start({}, {}, { timeline: api });
   const index = (await get('/v1/agent/timeline')).headers['X-Consul-Index']!;
   const next = get(`/v1/agent/timeline?index=${index}`);
@@ -43,7 +43,7 @@ test('a request with the current index blocks until the next event', async () =>
 });
 
 test('requires agent:read', async () => {
-  const { door: api } = timeline();
+  const { api } = timeline();
   const acl = {
     enabled: true,
     defaultToken: () => '',
