@@ -482,7 +482,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         const failed = pool.start('ours', 'nowhere', address, { start_join: [lan('127.0.0.119')] });
         expect(await failed.program.ended()).toBe(1);
         expect(failed.program.log).toMatch(
-          /\[ERROR\] agent: Error starting agent: error=.*\n.*Failed to join 127\.0\.0\.119/,
+          /\[ERROR\] agent: Error starting agent: error=.*\\n.*Failed to join 127\.0\.0\.119/,
         );
         expect(failed.program.log).not.toContain('agent running!');
         const client = pool.start('ours', 'starter', address, { start_join: [lan(serverAddress)] });

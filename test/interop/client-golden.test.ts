@@ -33,6 +33,13 @@ const startMs = 90_000;
 /** The timeout for all scenarios of both programs on a busy machine (ms). */
 const replayTimeoutMs = 1_800_000;
 
+/** Consul 1.8.7 stores a chunked value of any size (CVE-2025-11374). Portolan refuses it, as later versions do. */
+const chunkedValueIsRefused = {
+  '  step 7: PUT /v1/kv/limits/chunked  (without a Content-Length the limit is not applied to plain writes)':
+    expect.objectContaining({ status: '413' }),
+  '  step 8: GET /v1/kv/limits/?keys': { body: expect.stringContaining('2 elements') },
+};
+
 const scenarios = readdirSync(join(fixtures, 'http'))
   .map((file) => file.replace(/\.json$/, ''))
   .filter((name) => !notForClients.has(name));
@@ -61,7 +68,7 @@ describeWith('client agents of a Consul server', { consul: realConsul() }, ({ co
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   test.each(scenarios)('%s', (name) => {
-    expect(plain(ours.get(name))).toEqual(plain(real.get(name)));
+    expect(plain(ours.get(name))).toEqual(name === 'size-limits' ? chunkedValueIsRefused : plain(real.get(name)));
   });
 });
 

@@ -383,7 +383,8 @@ describeWith('three Consul servers with TLS', { consul: realConsul() }, ({ consu
     rmSync(directory, { recursive: true, force: true });
   });
 
-  test('save and restore snapshots', { timeout: 60_000 }, async () => {
+  // Consul syncs each of the 200 snapshots to disk, which took over a minute on a busy machine.
+  test('save and restore snapshots', { timeout: 300_000 }, async () => {
     const identity = { ca: files.ca, cert: files.clientCert, key: files.clientKey };
     const tls = { client: createTlsClient({ identity: () => identity }), verify: true, serverName: () => null };
     const dialer = createRpcDialer({ network, tls });
