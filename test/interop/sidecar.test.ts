@@ -287,9 +287,10 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         line('watch -type=key -key=cli/watched'),
         line('watch -type=keyprefix -prefix=cli/'),
         line('watch -type=none'),
-        line('exec -wait=1s -node=^[pr] echo hello', { sorted: true }),
-        line('exec -wait=1s -service=seen -node=p2 false', { sorted: true }),
-        line('exec -wait=1s -node=^p2$ -', { input: 'echo from; echo input >&2' }),
+        // On a busy machine, an acknowledgement can take more than a second.
+        line('exec -wait=3s -node=^[pr] echo hello', { sorted: true }),
+        line('exec -wait=3s -service=seen -node=p2 false', { sorted: true }),
+        line('exec -wait=3s -node=^p2$ -', { input: 'echo from; echo input >&2' }),
         line('exec -wait=1s -node=unknown echo hello'),
         line('maint'),
         line('maint -enable -reason=because'),
