@@ -8,10 +8,11 @@ interface Package {
   readonly bin: Readonly<Record<string, string>>;
   readonly files: readonly string[];
   readonly scripts: Readonly<Record<string, string>>;
+  readonly bundleDependencies: readonly string[];
   readonly dependencies: Readonly<Record<string, string>>;
 }
 const root = resolve(import.meta.dirname, '../..');
-const { bin, files, scripts, dependencies } = JSON.parse(
+const { bin, files, scripts, dependencies, bundleDependencies } = JSON.parse(
   readFileSync(resolve(root, 'package.json'), 'utf8'),
 ) as Package;
 
@@ -20,6 +21,7 @@ test("an install from a git URL runs only the prepare script, which works around
   const preparing = ['build', 'install', 'postinstall', 'preinstall', 'prepack', 'prepare'];
   expect(preparing.filter((name) => name in scripts)).toEqual(['build', 'prepare']);
   expect(scripts['prepare']).toBe('node deploy/build/prepare.mjs');
+  expect(bundleDependencies).not.toEqual([]);
 });
 
 test('the executable exists without a build, and the package includes the sources to build from', () => {
