@@ -78,9 +78,9 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     expect(await host.checks()).not.toHaveProperty(['service:late']);
   });
 
-  test.skipIf(isStandalone)(
-    'a service that a file defines at a restart does not inherit the checks of a container',
-    async () => {
+  // The stand-alone registrator does not read the agent's files.
+  if (!isStandalone) {
+    test('a service that a file defines at a restart does not inherit the checks of a container', async () => {
       await host.register('moved', { name: 'moved', ports: { 80: 8010 }, labels: { SERVICE_ID: 'moved', ...ttl } });
       await logged('service=moved');
       host.agent.configure({ ...config, services: [...config.services, { id: 'moved', name: 'by-file' }] });
@@ -88,8 +88,8 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
       await remove('moved');
       expect((await host.services())['moved']).toMatchObject({ Service: 'by-file' });
       expect(await host.checks()).not.toHaveProperty(['service:moved']);
-    },
-  );
+    });
+  }
 
   test('the name and the ID of the servers are reserved', async () => {
     host.engine.run({ name: 'by-id', ports: { 80: 8002 }, labels: { SERVICE_ID: 'consul' } });
