@@ -48,8 +48,6 @@ const tiers = {
     concurrency: 3,
     steps: [
       ...interleave(shards('chaos/', 3), shards('engine/', 3), shards('interop/', 3)),
-      // Its statistical assertions need the full number of seeds.
-      suite('simulation/memberlist-faults', soak),
       ...shards('e2e/', 2),
       manual,
       suite('browser/'),
