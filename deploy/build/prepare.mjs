@@ -2,9 +2,6 @@
 // clone and runs this file in it. With -g, npm first links the package's directory to that clone, then writes the
 // package through the link and deletes the clone. It reports success but leaves a broken command. This script replaces
 // the link with a real directory, so the installed files survive.
-//
-// That link would also replace the dependencies that npm unpacks at the same time. npm unpacks a package that has
-// `bundleDependencies` before all others, so package.json lists one small package there.
 import { copyFileSync, lstatSync, mkdirSync, readFileSync, realpathSync, unlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
