@@ -11,6 +11,7 @@ import type { LogSystem } from '../../platform/log/logger.ts';
 import { openTelemetry, type Telemetry } from '../../platform/metrics/telemetry.ts';
 import type { CurrentConfig } from '../current-config.ts';
 import type { AgentLifecycle } from '../lifecycle.ts';
+import { ProblemList } from '../problems/problem-list.ts';
 import { type Addresses, findAddresses } from '../startup/addresses.ts';
 import { resolveNodeId } from '../startup/node-id.ts';
 
@@ -33,6 +34,8 @@ export interface AgentContext extends ProcessContext {
   readonly config: Config;
   readonly telemetry: Telemetry;
   readonly metrics: Metrics;
+  /** Components receive this list as a `ProblemReporter`. */
+  readonly problems: ProblemList;
   /** The data directory, if there is one. */
   readonly files: FileStore | undefined;
   readonly nodeId: string;
@@ -48,6 +51,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
   const { config } = settings;
   const telemetry = openTelemetry(config.telemetry, clock, logger);
   const { metrics } = telemetry.system;
+  const problems = new ProblemList(clock, logger);
 
   const files = config.dataDir === null ? undefined : await openDataDirectory(config.dataDir);
   const hostId = config.disableHostNodeId ? undefined : await readHostId();
@@ -58,7 +62,7 @@ export async function createContext(base: ProcessContext): Promise<AgentContext>
   const addresses = await findAddresses(config, probes, logger);
 
   const shell = env.SHELL || '/bin/sh';
-  return { ...base, config, telemetry, metrics, files, nodeId, engines, probes, addresses, shell };
+  return { ...base, config, telemetry, metrics, problems, files, nodeId, engines, probes, addresses, shell };
 }
 
 function createEngines(

@@ -1,0 +1,91 @@
+/** The agent's list of current problems. The log, the HTTP API and the metrics all report this one list. */
+import type { Clock, Logger, ProblemCode, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import { type ProblemKind, problemKinds } from './kinds.ts';
+
+/** The limit is per code, so that many blocked registrations cannot hide the loss of the leader. */
+const problemsPerCodeMax = 32;
+/** The maximum length of a cause or remedy, in characters. Causes quote errors from other programs. */
+const textLengthMax = 1000;
+
+interface CurrentProblem extends ProblemKind {
+  readonly code: ProblemCode;
+  readonly subject: string;
+  readonly cause: string;
+  readonly remedy: string;
+  /** The wall time at which the problem was first raised. */
+  readonly sinceMs: number;
+}
+
+interface Entry {
+  problem: CurrentProblem;
+  readonly raisedAtMs: number;
+  /** Set while the problem is hidden by its grace period. */
+  grace?: Timer | undefined;
+}
+
+export class ProblemList implements ProblemReporter {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  /** The entries by code and subject, with the codes in the order of {@link problemKinds}. */
+  readonly #entries = new Map(Object.keys(problemKinds).map((code) => [code, new Map<string, Entry>()]));
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** The problems whose grace period has passed. */
+  get current(): readonly CurrentProblem[] {
+    const entries = [...this.#entries.values()].flatMap((bySubject) => [...bySubject.values()]);
+    return entries.filter(({ grace }) => grace === undefined).map(({ problem }) => problem);
+  }
+
+  /** A problem beyond the limit of its code is dropped. It is listed when it is raised again and there is room. */
+  raise({ code, subject = '', cause, remedy, graceMs = 0 }: ProblemReport): void {
+    const bySubject = this.#entries.get(code)!;
+    const texts = { cause: truncate(cause), remedy: truncate(remedy) };
+    const existing = bySubject.get(subject);
+    if (existing !== undefined) {
+      existing.problem = { ...existing.problem, ...texts };
+      if (existing.grace !== undefined && graceMs === 0) this.#publish(existing);
+      return;
+    }
+    if (bySubject.size >= problemsPerCodeMax) return;
+    const entry: Entry = {
+      problem: { ...problemKinds[code], code, subject, ...texts, sinceMs: this.#clock.wallMs() },
+      raisedAtMs: this.#clock.monotonicMs(),
+    };
+    bySubject.set(subject, entry);
+    if (graceMs === 0) this.#publish(entry);
+    else entry.grace = this.#clock.after(graceMs, () => this.#publish(entry));
+  }
+
+  clear(code: ProblemCode, subject = ''): void {
+    const bySubject = this.#entries.get(code)!;
+    const entry = bySubject.get(subject);
+    if (entry === undefined) return;
+    bySubject.delete(subject);
+    if (entry.grace !== undefined) {
+      entry.grace.cancel();
+      return;
+    }
+    const duration = `${Math.round((this.#clock.monotonicMs() - entry.raisedAtMs) / 1000)}s`;
+    this.#logger.info(`Problem resolved: ${entry.problem.title}`, { ...identity(entry.problem), duration });
+  }
+
+  #publish(entry: Entry): void {
+    entry.grace?.cancel();
+    entry.grace = undefined;
+    const { title, severity, cause, remedy } = entry.problem;
+    const fields = { ...identity(entry.problem), cause, fix: remedy };
+    this.#logger[severity === 'critical' ? 'error' : 'warn'](`Problem detected: ${title}`, fields);
+  }
+}
+
+function identity({ code, subject }: CurrentProblem): Record<string, string> {
+  return subject === '' ? { code } : { code, subject };
+}
+
+function truncate(text: string): string {
+  return text.length > textLengthMax ? `${text.slice(0, textLengthMax - 3)}...` : text;
+}

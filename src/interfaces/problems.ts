@@ -1,0 +1,49 @@
+/** The kinds of problems. The codes appear in the log, the HTTP API and a metric label, so they must not change. */
+export type ProblemCode =
+  /** The datacenter has no leader. No subject. */
+  | 'no_leader'
+  /** A server cannot reach another server. The subject is the other server's name or address. */
+  | 'peer_unreachable'
+  /** The disk is full, hung, failing or missing. The subject is the directory. */
+  | 'disk_failure'
+  /** Servers of two clusters are in one gossip pool. The subject, if any, is a server of the other cluster. */
+  | 'clusters_joined'
+  /** The subject is the address of the Docker daemon. */
+  | 'docker_unreachable'
+  /** Replication from the primary datacenter has stopped. The subject is the kind of data. */
+  | 'replication_stalled'
+  /** A client knows no live server. No subject. */
+  | 'no_known_server'
+  /** A client knows servers, but its requests reach none of them. No subject. */
+  | 'servers_unreachable'
+  /** The subject of the three certificate problems identifies the certificate. */
+  | 'certificate_expired'
+  | 'certificate_not_yet_valid'
+  | 'certificate_expiring'
+  /** ACLs reject a registration. The subject is the node, service or check. */
+  | 'registration_blocked'
+  /** Two agents have the same node ID. The subject is the name of the other node. */
+  | 'duplicate_node_id';
+
+export interface ProblemReport {
+  readonly code: ProblemCode;
+  /** Distinguishes problems with the same code. The default is the empty string. */
+  readonly subject?: string;
+  /** Why the problem exists, in full sentences. Operators see it, so it must not contain a secret. */
+  readonly cause: string;
+  /** What the operator should do, in full sentences. */
+  readonly remedy: string;
+  /** Hides the problem until it has lasted this long, for conditions that are normal when they are brief. */
+  readonly graceMs?: number;
+}
+
+/**
+ * Receives the conditions that an operator must know about. The implementation logs the start and the end of each, so
+ * callers do not. Both methods are idempotent and cheap.
+ */
+export interface ProblemReporter {
+  /** Starts a problem, or updates the cause and remedy of the current problem with the same code and subject. */
+  raise(report: ProblemReport): void;
+  /** Ends the problem with this code and subject, if there is one. */
+  clear(code: ProblemCode, subject?: string): void;
+}

@@ -1,0 +1,60 @@
+import { describe, expect, it } from 'vitest';
+import { ProblemList } from '../../../../src/agent/problems/problem-list.ts';
+import { recordingLogger } from '../../../helpers/logger.ts';
+import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
+
+function createList() {
+  const clock = new VirtualClock();
+  const { logger, lines } = recordingLogger();
+  return { clock, lines, list: new ProblemList(clock, logger) };
+}
+
+const noLeader = { code: 'no_leader', cause: 'No quorum.', remedy: 'Start a server.' } as const;
+
+describe('the problem list', () => {
+  it('logs a problem once when it starts and once when it ends, and lists its latest cause', () => {
+    const { clock, lines, list } = createList();
+    list.raise(noLeader);
+    list.raise({ ...noLeader, cause: 'Still no quorum.' });
+    expect(list.current).toMatchObject([{ code: 'no_leader', cause: 'Still no quorum.' }]);
+    clock.advanceSync(3000);
+    list.clear('no_leader');
+    list.clear('no_leader');
+    expect(list.current).toEqual([]);
+    expect(lines).toEqual([
+      'ERROR Problem detected: No cluster leader code=no_leader cause=No quorum. fix=Start a server.',
+      'INFO Problem resolved: No cluster leader code=no_leader duration=3s',
+    ]);
+  });
+
+  it('neither lists nor logs a problem that ends within its grace period', () => {
+    const { clock, lines, list } = createList();
+    list.raise({ ...noLeader, graceMs: 5000 });
+    clock.advanceSync(4999);
+    expect(list.current).toEqual([]);
+    list.clear('no_leader');
+    clock.advanceSync(5000);
+    expect(lines).toEqual([]);
+  });
+
+  it('does not restart the grace period when a problem is raised again', () => {
+    const { clock, list } = createList();
+    const sinceMs = clock.wallMs();
+    list.raise({ ...noLeader, graceMs: 5000 });
+    clock.advanceSync(3000);
+    list.raise({ ...noLeader, graceMs: 5000 });
+    clock.advanceSync(2000);
+    expect(list.current).toMatchObject([{ code: 'no_leader', sinceMs }]);
+  });
+
+  it('limits the problems of each code and the length of their texts', () => {
+    const { list } = createList();
+    for (let index = 0; index < 100; index++) {
+      list.raise({ code: 'registration_blocked', subject: `web-${index}`, cause: 'x'.repeat(5000), remedy: '' });
+    }
+    list.raise(noLeader);
+    expect(list.current).toHaveLength(33);
+    expect(list.current[0]?.code).toBe('no_leader');
+    expect(list.current[1]?.cause).toHaveLength(1000);
+  });
+});
