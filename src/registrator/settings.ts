@@ -2,7 +2,7 @@
 import { parseTemplate, type Template, TemplateError } from './labels/go-template.ts';
 import { parseSelectorTerm, type SelectorTerm } from './labels/selector.ts';
 import { sampleDocument } from './labels/template-context.ts';
-import { isUnusableAddress } from './mapping/ip.ts';
+import { isUnusableAddress } from './mapping/addresses/ip.ts';
 import type { RegistratorOptions } from './options.ts';
 
 /** The minimum resync interval, in ms. With a shorter interval, full reconciliations would be most of the work. */

@@ -5,9 +5,9 @@
 import { type CheckDefinition, checkTypeOf } from '../../model/index.ts';
 import type { RegisteredService } from '../backend.ts';
 import { controlKeys } from '../labels/parse.ts';
-import { managedCheckId } from '../mapping/checks.ts';
+import { managedCheckId } from '../mapping/checks/checks.ts';
 import { flagSetting, labelSetting, type Decision, type Setting } from '../mapping/decisions.ts';
-import { isLoopbackHost } from '../mapping/ip.ts';
+import { isLoopbackHost } from '../mapping/addresses/ip.ts';
 import { hidden, looksSecret } from '../mapping/secrets.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { metaKeys } from '../reconcile/ownership.ts';

@@ -3,7 +3,7 @@
  * documents, so equal facts always produce equal services.
  */
 import type { ContainerInspect, NetworkInspect } from '../../interfaces/index.ts';
-import type { ContainerPort } from '../mapping/container-port.ts';
+import type { ContainerPort } from '../mapping/ports/container-port.ts';
 
 export interface ContainerFacts {
   readonly inspect: ContainerInspect;

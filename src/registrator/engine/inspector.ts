@@ -10,10 +10,10 @@ import {
   EngineError,
   type NetworkInspect,
 } from '../../interfaces/index.ts';
-import { containerPort } from '../mapping/container-port.ts';
+import { containerPort } from '../mapping/ports/container-port.ts';
 import { isImageId } from '../mapping/naming.ts';
-import { ingressNetwork } from '../mapping/networks.ts';
-import { isEcsPause } from '../mapping/unpublished.ts';
+import { ingressNetwork } from '../mapping/addresses/networks.ts';
+import { isEcsPause } from '../mapping/ports/unpublished.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { withRequestTimeout } from '../reconcile/request-timeout.ts';
 import type { Settings } from '../settings.ts';

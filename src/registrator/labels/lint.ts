@@ -6,10 +6,10 @@
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { editDistance } from '../../lib/index.ts';
 import { labelsOf } from '../engine/container-facts.ts';
-import { checkWords } from '../mapping/checks.ts';
-import { formatPorts } from '../mapping/container-port.ts';
+import { checkWords } from '../mapping/checks/checks.ts';
+import { formatPorts } from '../mapping/ports/container-port.ts';
 import type { Notes } from '../mapping/notes.ts';
-import { type Candidate, hostPortsOf } from '../mapping/service-candidate.ts';
+import { type Candidate, hostPortsOf } from '../mapping/ports/service-candidate.ts';
 import { type EffectiveVariables, controlKeys, type Variable, type Variables, variablePrefix } from './parse.ts';
 
 /** Returns a message with a suggested fix for each variable of a service that is neither metadata nor a known key. */

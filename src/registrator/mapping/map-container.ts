@@ -8,15 +8,15 @@ import { lintTyposSliced } from '../labels/lint.ts';
 import { type EffectiveVariables, isTrue, readVariablesSliced } from '../labels/parse.ts';
 import { skippedMax } from '../limits.ts';
 import type { Settings } from '../settings.ts';
-import { addressFromLabels, internalOf } from './address.ts';
+import { addressFromLabels, internalOf } from './addresses/address.ts';
 import { containerSkipReason, oneOffSkipReason } from './container-filter.ts';
-import { parsePortList, parsePorts, formatPorts } from './container-port.ts';
+import { parsePortList, parsePorts, formatPorts } from './ports/container-port.ts';
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
 import { needsPortSuffix } from './naming.ts';
 import { Notes, printable } from './notes.ts';
-import { findCandidatesSliced } from './port-candidates.ts';
+import { findCandidatesSliced } from './ports/port-candidates.ts';
 import { type DesiredService, ServiceBuilder } from './service-builder.ts';
-import type { Candidate } from './service-candidate.ts';
+import type { Candidate } from './ports/service-candidate.ts';
 
 export interface Mapping {
   readonly services: readonly DesiredService[];

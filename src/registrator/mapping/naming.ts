@@ -15,7 +15,7 @@ import {
 import { type EffectiveVariables, isPortSpecific } from '../labels/parse.ts';
 import type { NameSource, NamingPolicy } from '../options.ts';
 import type { Settings } from '../settings.ts';
-import type { Candidate } from './service-candidate.ts';
+import type { Candidate } from './ports/service-candidate.ts';
 
 export interface ChosenName {
   readonly names: readonly string[];

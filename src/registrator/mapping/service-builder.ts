@@ -25,17 +25,17 @@ import {
 } from '../limits.ts';
 import { ownershipMeta, withDigest } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
-import { locate, type ServiceLocation } from './address.ts';
-import type { HostBinding } from './bindings.ts';
-import { checkTargetOf, type Endpoint } from './check-target.ts';
-import { buildChecks, type BuiltChecks, type ManagedCheck } from './checks.ts';
+import { locate, type ServiceLocation } from './addresses/address.ts';
+import type { HostBinding } from './ports/bindings.ts';
+import { checkTargetOf, type Endpoint } from './checks/check-target.ts';
+import { buildChecks, type BuiltChecks, type ManagedCheck } from './checks/checks.ts';
 import { flagSetting, labelSetting, type Decision, type Setting, type Skipped } from './decisions.ts';
 import { buildMeta } from './meta.ts';
 import { defaultId, namesFor, orchestratorName } from './naming.ts';
-import { chooseNetwork } from './networks.ts';
+import { chooseNetwork } from './addresses/networks.ts';
 import type { Notes } from './notes.ts';
 import { withoutUrlPasswords } from './secrets.ts';
-import type { Candidate } from './service-candidate.ts';
+import type { Candidate } from './ports/service-candidate.ts';
 import { splitTags, unique } from './tags.ts';
 
 export interface DesiredService {

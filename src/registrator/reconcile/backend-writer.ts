@@ -7,7 +7,7 @@ import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/i
 import { Limiter } from '../../lib/index.ts';
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService, IdOwners, RegistrationBackend } from '../backend.ts';
-import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks.ts';
+import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { BackendCache } from './backend-cache.ts';
 import { checkConflict, conflictOf, type WriterIdentity } from './conflicts.ts';

@@ -35,11 +35,11 @@ import {
   matchesContainerRef,
   isRelevant,
 } from '../explain.ts';
-import { managedCheckId } from '../mapping/checks.ts';
+import { managedCheckId } from '../mapping/checks/checks.ts';
 import { type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
 import { Notes } from '../mapping/notes.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
-import { notPublished } from '../mapping/unpublished.ts';
+import { notPublished } from '../mapping/ports/unpublished.ts';
 import type { HostAddress, RegistratorOptions } from '../options.ts';
 import { deepEqualSliced } from '../deep-equal.ts';
 import { type Settings, settingsOf } from '../settings.ts';

@@ -14,7 +14,7 @@ import { unsupportedKeys } from '../../../src/config/schema/unsupported.ts';
 import { settingsOfFlags } from '../../../src/config/sources/agent-flags.ts';
 import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/labels/help.ts';
 import { controlKeys } from '../../../src/registrator/labels/parse.ts';
-import { checkWords } from '../../../src/registrator/mapping/checks.ts';
+import { checkWords } from '../../../src/registrator/mapping/checks/checks.ts';
 
 /** The definition keys, which have separate tables. */
 const definitions = ['service', 'services', 'check', 'checks', 'watches', 'registrator', 'sidecar_service'];

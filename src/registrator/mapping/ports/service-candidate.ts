@@ -1,8 +1,8 @@
 /** A port that may become a service, and how it can be reached. */
-import type { Variable } from '../labels/parse.ts';
+import type { Variable } from '../../labels/parse.ts';
 import type { HostBinding } from './bindings.ts';
 import type { ContainerPort } from './container-port.ts';
-import type { Skipped } from './decisions.ts';
+import type { Skipped } from '../decisions.ts';
 
 export interface Candidate extends ContainerPort {
   readonly reach: Reach;

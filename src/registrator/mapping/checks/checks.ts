@@ -7,19 +7,19 @@
  * are TTL checks, the only type that every Consul agent lets a client update. The reconciler refreshes them well before
  * their long TTL, so they expire only if no registrator is watching the containers.
  */
-import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
-import type { ContainerInspect } from '../../interfaces/index.ts';
-import type { CheckDefinition, CheckStatus } from '../../model/index.ts';
-import { hasHealthcheck, shortId } from '../engine/container-facts.ts';
-import { type EffectiveVariables, isTrue, type Variable } from '../labels/parse.ts';
-import { needsShell, splitWords } from '../labels/shell-words.ts';
-import { checksPerServiceMax, commandLengthMax } from '../limits.ts';
-import type { Settings } from '../settings.ts';
-import { labelSetting, type Decision } from './decisions.ts';
+import { GoDurationError, parseGoDurationMs } from '../../../codec/index.ts';
+import type { ContainerInspect } from '../../../interfaces/index.ts';
+import type { CheckDefinition, CheckStatus } from '../../../model/index.ts';
+import { hasHealthcheck, shortId } from '../../engine/container-facts.ts';
+import { type EffectiveVariables, isTrue, type Variable } from '../../labels/parse.ts';
+import { needsShell, splitWords } from '../../labels/shell-words.ts';
+import { checksPerServiceMax, commandLengthMax } from '../../limits.ts';
+import type { Settings } from '../../settings.ts';
+import { labelSetting, type Decision } from '../decisions.ts';
 import { mirrorHealth } from './health-mirror.ts';
-import { truncateToBytes } from './meta.ts';
-import { printable } from './notes.ts';
-import { hidden, withoutUrlPasswords } from './secrets.ts';
+import { truncateToBytes } from '../meta.ts';
+import { printable } from '../notes.ts';
+import { hidden, withoutUrlPasswords } from '../secrets.ts';
 
 /** A check whose status the registrator sets, with its current status and output. */
 export interface ManagedCheck {

@@ -3,9 +3,9 @@
  * as two bindings, and this module merges them.
  */
 import { isIP } from 'node:net';
-import type { PortBinding } from '../../interfaces/index.ts';
-import { isUnspecified } from '../../lib/index.ts';
-import { isLoopbackHost } from './ip.ts';
+import type { PortBinding } from '../../../interfaces/index.ts';
+import { isUnspecified } from '../../../lib/index.ts';
+import { isLoopbackHost } from '../addresses/ip.ts';
 
 /** At least one IP family is present. */
 export interface HostBinding {

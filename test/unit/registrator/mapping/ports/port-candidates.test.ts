@@ -1,11 +1,11 @@
 // Tests which ports become services and at which address, for every way to publish a port. The titles mention
 // differences from gliderlabs/registrator.
 import { describe, expect, test } from 'vitest';
-import type { NetworkInspect } from '../../../../src/interfaces/index.ts';
-import type { HostAddress, RegistratorOptions } from '../../../../src/registrator/index.ts';
-import { pairBindings } from '../../../../src/registrator/mapping/bindings.ts';
-import { containerPort, parsePorts } from '../../../../src/registrator/mapping/container-port.ts';
-import { type ContainerSpec, hostAddress, map, endpointsOf } from '../support.ts';
+import type { NetworkInspect } from '../../../../../src/interfaces/index.ts';
+import type { HostAddress, RegistratorOptions } from '../../../../../src/registrator/index.ts';
+import { pairBindings } from '../../../../../src/registrator/mapping/ports/bindings.ts';
+import { containerPort, parsePorts } from '../../../../../src/registrator/mapping/ports/container-port.ts';
+import { type ContainerSpec, hostAddress, map, endpointsOf } from '../../support.ts';
 
 const two: ContainerSpec = { image: 'acme/two', expose: ['80', '443'] };
 

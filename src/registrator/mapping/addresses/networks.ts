@@ -3,10 +3,10 @@
  * macvlan and ipvlan, where the container has its own LAN address. It also lists none for an internal bridge or
  * overlay, which is unreachable from outside. Only inspecting the network distinguishes the two cases.
  */
-import type { ContainerInspect } from '../../interfaces/index.ts';
-import { composeLabels, type ContainerFacts, labelsOf, networkModeOf } from '../engine/container-facts.ts';
-import type { EffectiveVariables } from '../labels/parse.ts';
-import type { Settings } from '../settings.ts';
+import type { ContainerInspect } from '../../../interfaces/index.ts';
+import { composeLabels, type ContainerFacts, labelsOf, networkModeOf } from '../../engine/container-facts.ts';
+import type { EffectiveVariables } from '../../labels/parse.ts';
+import type { Settings } from '../../settings.ts';
 
 /**
  * The drivers whose addresses only the host and its containers can reach. Other drivers attach the container to the

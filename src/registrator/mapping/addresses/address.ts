@@ -4,17 +4,17 @@
  * network. A host address is never combined with a container port or vice versa, and unreachable ports are not
  * registered.
  */
-import { isUnspecified } from '../../lib/index.ts';
-import type { ServiceAddress } from '../../model/index.ts';
-import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
-import type { EffectiveVariables } from '../labels/parse.ts';
-import type { HostAddress } from '../options.ts';
-import type { Settings } from '../settings.ts';
-import type { HostBinding } from './bindings.ts';
-import { flagSetting, labelSetting, publishSetting, type Decision, type Setting, type Skipped } from './decisions.ts';
+import { isUnspecified } from '../../../lib/index.ts';
+import type { ServiceAddress } from '../../../model/index.ts';
+import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf } from '../../engine/container-facts.ts';
+import type { EffectiveVariables } from '../../labels/parse.ts';
+import type { HostAddress } from '../../options.ts';
+import type { Settings } from '../../settings.ts';
+import type { HostBinding } from '../ports/bindings.ts';
+import { flagSetting, labelSetting, publishSetting, type Decision, type Setting, type Skipped } from '../decisions.ts';
 import { isLoopbackHost, isUnusableAddress } from './ip.ts';
 import { chooseNetwork, lanNetworksOf } from './networks.ts';
-import type { Candidate } from './service-candidate.ts';
+import type { Candidate } from '../ports/service-candidate.ts';
 
 export interface ServiceLocation {
   readonly address: string;

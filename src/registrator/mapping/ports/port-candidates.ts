@@ -2,14 +2,14 @@
  * Finds the container ports that may become services and determines how each is reached: through host bindings,
  * directly on the host network, at the container's LAN address, or only inside a container network.
  */
-import { mapSliced, type PortBinding, filterSliced } from '../../interfaces/index.ts';
-import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../engine/container-facts.ts';
-import { portsMax } from '../limits.ts';
+import { mapSliced, type PortBinding, filterSliced } from '../../../interfaces/index.ts';
+import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../../engine/container-facts.ts';
+import { portsMax } from '../../limits.ts';
 import { pairBindings } from './bindings.ts';
 import { type ContainerPort, portMatcher, parsePortList, sortPorts } from './container-port.ts';
-import { publishSetting, type Skipped } from './decisions.ts';
+import { publishSetting, type Skipped } from '../decisions.ts';
 import { chooseDeclared, type PortSelection, type PortSettings } from './declared-port.ts';
-import { lanNetworksOf } from './networks.ts';
+import { lanNetworksOf } from '../addresses/networks.ts';
 import type { Candidate, Reach } from './service-candidate.ts';
 import { isPauseOf, notPublished, whyUnpublished, withoutNetwork } from './unpublished.ts';
 

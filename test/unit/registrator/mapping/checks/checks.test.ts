@@ -1,10 +1,10 @@
 // Tests the checks that variables and labels define, including those that gliderlabs/registrator does not support.
 import { describe, expect, test } from 'vitest';
-import type { CheckDefinition } from '../../../../src/model/index.ts';
-import type { ManagedCheck, Mapping, RegistratorOptions } from '../../../../src/registrator/index.ts';
-import { needsShell, splitWords } from '../../../../src/registrator/labels/shell-words.ts';
-import { checkWords } from '../../../../src/registrator/mapping/checks.ts';
-import { type ContainerSpec, idOf, map } from '../support.ts';
+import type { CheckDefinition } from '../../../../../src/model/index.ts';
+import type { ManagedCheck, Mapping, RegistratorOptions } from '../../../../../src/registrator/index.ts';
+import { needsShell, splitWords } from '../../../../../src/registrator/labels/shell-words.ts';
+import { checkWords } from '../../../../../src/registrator/mapping/checks/checks.ts';
+import { type ContainerSpec, idOf, map } from '../../support.ts';
 
 const publish = { '80': ['8080'] };
 const id = 'service:reghost:w1:80';

@@ -2,11 +2,11 @@
  * Explains why a container port is not published on the host, and suggests fixes that suit the container's network mode
  * and orchestrator.
  */
-import type { ContainerInspect } from '../../interfaces/index.ts';
-import { type ContainerFacts, containerName, ecsLabels, labelsOf, swarmLabels } from '../engine/container-facts.ts';
+import type { ContainerInspect } from '../../../interfaces/index.ts';
+import { type ContainerFacts, containerName, ecsLabels, labelsOf, swarmLabels } from '../../engine/container-facts.ts';
 import type { ContainerPort } from './container-port.ts';
-import { labelSetting, publishSetting, type Skipped } from './decisions.ts';
-import { ingressNetwork, onlyInternalNetworks } from './networks.ts';
+import { labelSetting, publishSetting, type Skipped } from '../decisions.ts';
+import { ingressNetwork, onlyInternalNetworks } from '../addresses/networks.ts';
 
 /** The prefix of the most common skip reason, which is logged at debug level. */
 export const notPublished = 'not published on the host';

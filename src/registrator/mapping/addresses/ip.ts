@@ -1,5 +1,5 @@
 /** Classifies the addresses that remote clients cannot connect to. */
-import { isLoopback, isUnspecified } from '../../lib/index.ts';
+import { isLoopback, isUnspecified } from '../../../lib/index.ts';
 
 /** Also accepts `localhost`, because labels and flags can contain host names. */
 export function isLoopbackHost(host: string): boolean {

@@ -4,10 +4,10 @@
  * this name is always intended for the registrator. An environment variable may belong to the application (often as the
  * port of another service), so it does not override a usable exposed port.
  */
-import type { Variable } from '../labels/parse.ts';
-import { servicesMax } from '../limits.ts';
+import type { Variable } from '../../labels/parse.ts';
+import { servicesMax } from '../../limits.ts';
 import { type ContainerPort, portMatcher, parsePortList, sortPorts, formatPorts } from './container-port.ts';
-import { labelSetting, type Skipped } from './decisions.ts';
+import { labelSetting, type Skipped } from '../decisions.ts';
 import { type Candidate, hostPortsOf, type Reach } from './service-candidate.ts';
 
 /** One more than can be registered, so that the note about the limit appears. */

@@ -3,13 +3,13 @@
  * must not direct them to endpoints that only the agent can reach, such as its API on loopback.
  */
 import { BlockList, isIP } from 'node:net';
-import { hostPort, isUnspecified } from '../../lib/index.ts';
-import { type ContainerFacts, networkModeOf } from '../engine/container-facts.ts';
-import type { Settings } from '../settings.ts';
-import type { ServiceLocation } from './address.ts';
-import type { HostBinding } from './bindings.ts';
-import { isOwnContainer } from './container-filter.ts';
-import type { Candidate } from './service-candidate.ts';
+import { hostPort, isUnspecified } from '../../../lib/index.ts';
+import { type ContainerFacts, networkModeOf } from '../../engine/container-facts.ts';
+import type { Settings } from '../../settings.ts';
+import type { ServiceLocation } from '../addresses/address.ts';
+import type { HostBinding } from '../ports/bindings.ts';
+import { isOwnContainer } from '../container-filter.ts';
+import type { Candidate } from '../ports/service-candidate.ts';
 
 export interface Endpoint {
   readonly facts: ContainerFacts;

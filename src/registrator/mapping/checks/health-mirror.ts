@@ -2,13 +2,13 @@
  * Mirrors a container's HEALTHCHECK as a check of its services. The health is unknown until the first result, which
  * takes one interval. That can be long, so the output explains how to keep the service discoverable in the meantime.
  */
-import { formatGoDurationMs } from '../../codec/index.ts';
-import type { ContainerInspect } from '../../interfaces/index.ts';
-import type { CheckStatus } from '../../model/index.ts';
-import type { EffectiveVariables } from '../labels/parse.ts';
-import { healthStartingStatuses } from '../options.ts';
-import type { Settings } from '../settings.ts';
-import { flagSetting, labelSetting, type Decision } from './decisions.ts';
+import { formatGoDurationMs } from '../../../codec/index.ts';
+import type { ContainerInspect } from '../../../interfaces/index.ts';
+import type { CheckStatus } from '../../../model/index.ts';
+import type { EffectiveVariables } from '../../labels/parse.ts';
+import { healthStartingStatuses } from '../../options.ts';
+import type { Settings } from '../../settings.ts';
+import { flagSetting, labelSetting, type Decision } from '../decisions.ts';
 
 /** The engine's default interval, in ms. A wait of up to this length needs no explanation. */
 const intervalMsDefault = 30_000;
