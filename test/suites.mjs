@@ -61,6 +61,9 @@ const tiers = {
       suite('simulation/', soak),
       suite('unit/', soak),
       suite('e2e/acl/write-authorization', soak),
+      suite('engine/recovery', soak),
+      suite('chaos/servers', soak),
+      suite('chaos/linearizability', soak),
     ],
   },
 };

@@ -38,8 +38,11 @@ const packets = fuzzRequests * 5;
 const packetsPerIteration = 32;
 /** One in this many inputs is a stream. */
 const streamShare = 50;
-/** The maximum CPU time of one event loop iteration (ms). */
-const iterationLimitMs = 50;
+/**
+ * The maximum CPU time of one event loop iteration (ms). An iteration takes under 25 ms, but garbage collection of the
+ * test runner's own heap is counted too.
+ */
+const iterationLimitMs = 250;
 /** Runs with at least this many packets print their progress. */
 const longRun = 1_000_000;
 const rounds = 10;

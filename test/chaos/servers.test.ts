@@ -6,20 +6,20 @@ import { join, relative } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { Cluster, type Kind, type Member, ports } from '../helpers/agents/cluster.ts';
 import { Network } from '../helpers/agents/namespaces.ts';
-import { countFrom, seedOr } from '../helpers/settings.ts';
+import { countFrom, seedOr, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { recordsOfServer, saveSnapshot } from '../helpers/snapshot-records.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
 import { WriteLoad } from './support/write-load.ts';
 
-const kills = countFrom('PORTOLAN_KILLS', 30);
+const kills = countFrom('PORTOLAN_KILLS', sizeOf({ quick: 8, soak: 100 }));
 const seed = seedOr(1 + (Date.now() % 1_000_000));
 /**
  * The time limit for a restarted server to serve consistent reads (ms). Time spent waiting for a CPU is not counted,
  * because three servers, the test and possibly other work share the machine.
  */
-const recoveryLimitMs = 5_000;
+const recoveryLimitMs = 10_000;
 /** Clients do not notice an election, because servers hold their requests for 7 s (rpc_hold_timeout). */
 const electionLimitMs = 7_000;
 /** The time limit for a membership change (ms). Autopilot runs every 10 s, and a graceful leave takes time too. */

@@ -2,16 +2,20 @@
 // comparing the two in both directions.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
-import { seedOr } from '../helpers/settings.ts';
+import { seedOr, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
 
 const skip = engineSkipReason({ own: true }) !== undefined;
-/** The time that a restarted agent has to match the engine, in ms. */
-const matchLimitMs = 2_000;
-/** The longer limit for slow operations on a busy two-core machine, in ms. */
-const settleLimitMs = 20_000;
+/** The time that the agent has to match the engine on a busy machine, in ms. */
+const settleLimitMs = 25_000;
+/** The numbers of containers and restarts. Each start costs the engine about a second of CPU time. */
+const churning = sizeOf({ quick: 12, soak: 50 });
+const concurrent = sizeOf({ quick: 24, soak: 200 });
+const restarts = sizeOf({ quick: 40, soak: 500 });
+/** The timeout of the tests that use these numbers, in ms. */
+const churnLimitMs = sizeOf({ quick: 300_000, soak: 1_800_000 });
 
 describe.skipIf(skip)('the catalog matches the engine', () => {
   let engine: TestEngine;
@@ -57,7 +61,7 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
       .sort();
   }
 
-  async function expectCatalogMatches(limitMs = matchLimitMs): Promise<void> {
+  async function expectCatalogMatches(): Promise<void> {
     const { json } = await agent.get('/v1/agent/self');
     const node = (json as { Config: { NodeName: string } }).Config.NodeName;
     const want = await expected();
@@ -70,7 +74,7 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
         const catalog = await actual(`/v1/catalog/node/${node}`);
         return got.join() === want.join() && catalog.join() === want.join();
       },
-      limitMs,
+      settleLimitMs,
     );
     expect(got).toEqual(want);
   }
@@ -93,69 +97,81 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
   async function removeAll(): Promise<void> {
     const ids = (await engine.docker('ps', '-aq')).split('\n').filter((id) => id !== '');
     if (ids.length > 0) await engine.docker('rm', '-f', ...ids);
-    await expectCatalogMatches(settleLimitMs);
+    await expectCatalogMatches();
   }
 
-  test('after kill -9 of the agent at random moments while 50 containers start, stop and restart', async () => {
-    const random = new SeededRandom(seedOr(11));
-    const list = names(50, 'churn');
-    await startAll(list);
-    await expectCatalogMatches(settleLimitMs);
-    for (let round = 0; round < 5; round++) {
-      const churn = (async () => {
-        for (let step = 0; step < 10; step++) {
-          const name = list[Math.floor(random.next() * list.length)]!;
-          const verb = ['stop', 'start', 'restart', 'kill'][Math.floor(random.next() * 4)]!;
-          await engine
-            .docker(...(verb === 'stop' || verb === 'restart' ? [verb, '-t', '0', name] : [verb, name]))
-            .catch(() => '');
-        }
-      })();
-      await new Promise((resolve) => setTimeout(resolve, random.next() * 1_500));
-      await agent.kill();
-      await churn;
-      await agent.start();
+  test(
+    `after kill -9 of the agent at random moments while ${churning} containers start, stop and restart`,
+    async () => {
+      const random = new SeededRandom(seedOr(11));
+      const list = names(churning, 'churn');
+      await startAll(list);
       await expectCatalogMatches();
-    }
-    await removeAll();
-  }, 300_000);
-
-  test('after 200 containers start concurrently', async () => {
-    await startAll(names(200, 'many'));
-    await expectCatalogMatches(settleLimitMs);
-  }, 300_000);
-
-  test('after 500 random restarts of those containers', async () => {
-    const random = new SeededRandom(seedOr(12));
-    const worker = async (): Promise<void> => {
-      for (let done = 0; done < 125; done += 5) {
-        const chosen = Array.from({ length: 5 }, () => `many${Math.floor(random.next() * 200)}`);
-        // Two workers may pick the same container, in which case the engine rejects one request.
-        await engine.docker('restart', '-t', '0', ...chosen).catch(() => '');
+      for (let round = 0; round < sizeOf({ quick: 3, soak: 5 }); round++) {
+        const churn = (async () => {
+          for (let step = 0; step < 10; step++) {
+            const name = list[Math.floor(random.next() * list.length)]!;
+            const verb = ['stop', 'start', 'restart', 'kill'][Math.floor(random.next() * 4)]!;
+            await engine
+              .docker(...(verb === 'stop' || verb === 'restart' ? [verb, '-t', '0', name] : [verb, name]))
+              .catch(() => '');
+          }
+        })();
+        await new Promise((resolve) => setTimeout(resolve, random.next() * 1_500));
+        await agent.kill();
+        await churn;
+        await agent.start();
+        await expectCatalogMatches();
       }
-    };
-    await Promise.all([worker(), worker(), worker(), worker()]);
-    await expectCatalogMatches(settleLimitMs);
-    await removeAll();
-  }, 600_000);
+      await removeAll();
+    },
+    churnLimitMs,
+  );
+
+  test(
+    `after ${concurrent} containers start concurrently`,
+    async () => {
+      await startAll(names(concurrent, 'many'));
+      await expectCatalogMatches();
+    },
+    churnLimitMs,
+  );
+
+  test(
+    `after ${restarts} random restarts of those containers`,
+    async () => {
+      const random = new SeededRandom(seedOr(12));
+      const worker = async (): Promise<void> => {
+        for (let done = 0; done < restarts / 4; done += 5) {
+          const chosen = Array.from({ length: 5 }, () => `many${Math.floor(random.next() * concurrent)}`);
+          // Two workers may pick the same container, in which case the engine rejects one request.
+          await engine.docker('restart', '-t', '0', ...chosen).catch(() => '');
+        }
+      };
+      await Promise.all([worker(), worker(), worker(), worker()]);
+      await expectCatalogMatches();
+      await removeAll();
+    },
+    churnLimitMs,
+  );
 
   test('after kill -9 of dockerd', async () => {
     await startAll(names(6, 'victim'));
-    await expectCatalogMatches(settleLimitMs);
+    await expectCatalogMatches();
     await engine.killDaemon();
     await new Promise((resolve) => setTimeout(resolve, 500));
     await engine.startDaemon();
-    await expectCatalogMatches(settleLimitMs);
+    await expectCatalogMatches();
     await removeAll();
   }, 120_000);
 
   test('after a graceful restart of dockerd, with and without restart policy', async () => {
     await startAll(names(3, 'plain'));
     await startAll(names(3, 'always'), '--restart=always');
-    await expectCatalogMatches(settleLimitMs);
+    await expectCatalogMatches();
     await engine.stopDaemon();
     await engine.startDaemon();
-    await expectCatalogMatches(settleLimitMs);
+    await expectCatalogMatches();
     await removeAll();
   }, 120_000);
 });

@@ -1,5 +1,8 @@
-/** The polling interval in real time (ms). */
-const pollMs = 20;
+/** The bounds of the polling interval (ms). It grows with the wait, because each poll takes CPU time from the agents. */
+const pollMinMs = 20;
+const pollMaxMs = 250;
+/** The polling interval as a share of the time waited so far. */
+const pollShare = 0.1;
 
 /**
  * Polls until `condition` returns a value other than undefined or false. After `limitMs` it throws an error that names
@@ -10,13 +13,15 @@ export async function waitUntil<T>(
   condition: () => T | undefined | false | Promise<T | undefined | false>,
   limitMs = 30_000,
 ): Promise<T> {
-  const end = performance.now() + limitMs;
+  const startMs = performance.now();
   for (;;) {
     const value = await condition();
     if (value !== undefined && value !== false) return value;
-    if (performance.now() > end) {
+    const waitedMs = performance.now() - startMs;
+    if (waitedMs > limitMs) {
       throw new Error(`timed out after ${limitMs} ms waiting for ${typeof what === 'string' ? what : what()}`);
     }
+    const pollMs = Math.min(pollMaxMs, Math.max(pollMinMs, waitedMs * pollShare));
     await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 }

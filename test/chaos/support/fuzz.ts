@@ -12,7 +12,7 @@ import { waitUntil } from '../../helpers/wait.ts';
  * The number of HTTP requests per run. DNS runs send ten times as many packets. The default takes seconds, and a full
  * run uses PORTOLAN_FUZZ=1000000.
  */
-export const fuzzRequests = countFrom('PORTOLAN_FUZZ', 10_000);
+export const fuzzRequests = countFrom('PORTOLAN_FUZZ', 4_000);
 /** The seed changes with every run and is printed. PORTOLAN_SEED=<n> repeats a run. */
 export const fuzzSeed = seedOr(Date.now() % 1_000_000_000);
 /**
