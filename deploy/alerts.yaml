@@ -1,4 +1,4 @@
-# Defines alerting rules for Prometheus. docs/operations.md describes how to scrape the metrics.
+# Defines alerting rules for Prometheus. docs/operations/monitoring.md describes how to scrape the metrics.
 groups:
   - name: portolan
     rules:

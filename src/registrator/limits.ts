@@ -1,6 +1,6 @@
 /**
  * Defines the resource limits for one container. Labels and environment variables are untrusted, including those that
- * come from the image. The limits are documented in `docs/limits.md`.
+ * come from the image. The limits are documented in `docs/reference/limits.md`.
  */
 
 /** The maximum number of ports read per container. A TURN server's default range has 16,384. */

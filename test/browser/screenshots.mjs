@@ -1,4 +1,4 @@
-// `npm run screenshots` captures the README's images, docs/screenshot-*.png, from a real run. It requires root, a
+// `npm run screenshots` captures the README's images, docs/images/screenshot-*.png, from a real run. It requires root, a
 // Docker engine binary and Chromium (test/engine/support/install.sh, test/browser/install.sh). The images use the fonts
 // from the packages fonts-inter and fonts-urw-base35 if they are installed.
 import { spawnSync } from 'node:child_process';

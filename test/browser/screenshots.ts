@@ -44,7 +44,7 @@ try {
     await page.getByRole('link', { name: 'web', exact: true }).click();
     await page.getByRole('complementary').getByText('password authentication failed').first().waitFor();
     await page.waitForTimeout(colorScheme === 'light' ? settleMs : 1_000);
-    const path = `docs/screenshot-${colorScheme}.png`;
+    const path = `docs/images/screenshot-${colorScheme}.png`;
     await page.screenshot({ path });
     console.log(path);
   }

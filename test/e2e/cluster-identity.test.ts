@@ -1,4 +1,4 @@
-// Who gets a certificate and who may speak Raft, on a cluster that uses the configuration blocks of docs/security.md.
+// Who gets a certificate and who may speak Raft, on a cluster that is configured as in docs/guides/security.md.
 import { execFile } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -31,7 +31,7 @@ const voteRequest = Buffer.from(
   'hex',
 );
 const directory = mkdtempSync(join(tmpdir(), 'portolan-identity-'));
-const manual = readFileSync(resolve(import.meta.dirname, '../../docs/security.md'), 'utf8');
+const manual = readFileSync(resolve(import.meta.dirname, '../../docs/guides/security.md'), 'utf8');
 const agents: TestAgent[] = [];
 let leader: TestAgent;
 let follower: TestAgent;

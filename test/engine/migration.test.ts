@@ -1,4 +1,4 @@
-// Follows docs/migration.md on one of two hosts, from a Consul client agent with a registrator to Portolan and back. A
+// Follows docs/guides/migration.md on one of two hosts, from a Consul agent with a registrator to Portolan and back. A
 // client continuously queries the servers for the services on both hosts and must never get an empty or wrong response.
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';

@@ -129,7 +129,7 @@ const scripts = {
 
 async function pages() {
   const docs = join(clone, 'docs');
-  for (const name of readdirSync(docs).filter((file) => file.endsWith('.md'))) {
+  for (const name of readdirSync(docs, { recursive: true }).filter((file) => file.endsWith('.md'))) {
     const blocks = commandBlocks(readFileSync(join(docs, name), 'utf8')).filter(({ mark }) => mark in scripts);
     if (blocks.length === 0) continue;
     const agent = blocks.find(({ mark }) => mark === 'run beside')?.detail;

@@ -1,5 +1,5 @@
 /**
- * Describes each configuration key for `docs/configuration.md`, in the manual's order. A test checks that the keys
+ * Describes each configuration key for `docs/reference/configuration.md`, in order. A test checks that the keys
  * match those of `keys.ts` exactly. Keys that have no effect are described in `unsupported.ts` instead.
  */
 
@@ -90,7 +90,7 @@ export const agentKeyHelp: KeyHelp = {
     'http_config.response_headers': 'Headers that are added to every response.',
     'http_config.allow_write_http_from': 'The networks that may send write requests, in CIDR notation. Default: all.',
     'http_config.allowed_origins':
-      'The web origins that may call the agent (CORS), and the host names that browsers may use for it. See [browsers.md](browsers.md).',
+      'The web origins that may call the agent (CORS), and the host names that browsers may use for it. See [CORS](../guides/cors.md).',
     'http_config.use_cache': "Serves requests with `?cached` from the agent's cache.",
     disable_http_unprintable_char_filter: 'Accepts URL paths that contain unprintable characters.',
     default_query_time: 'The default wait time of a blocking query (a request that waits until the data changes).',

@@ -1,5 +1,5 @@
 /**
- * Describes each container label for the manual (`docs/containers.md`), in the manual's order. A test verifies that the
+ * Describes each container label for `docs/reference/labels.md`, in the manual's order. A test verifies that the
  * entries match the keys in `controlKeys` and `checkWords` exactly.
  */
 

@@ -1,4 +1,4 @@
-// Runs Prometheus, configured as in docs/operations.md, against a real agent. It evaluates the alert rules and all
+// Runs Prometheus, configured as in the manual, against a real agent. It evaluates the alert rules and all
 // dashboard queries, and checks that the metrics that they use exist.
 import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ const repository = resolve(import.meta.dirname, '../../..');
 const read = (path: string): string => readFileSync(join(repository, path), 'utf8');
 /** Returns the code block of the manual that contains the given text. */
 const blockWith = (wanted: string): string =>
-  [...read('docs/operations.md').matchAll(/```\w+\n(.*?)```/gs)]
+  [...read('docs/operations/monitoring.md').matchAll(/```\w+\n(.*?)```/gs)]
     .map(([, block]) => block!)
     .find((block) => block.includes(wanted))!;
 
@@ -111,7 +111,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
   });
 
   test('every metric in the manual, the rules and the dashboard exists in the agent', async () => {
-    const named = ['docs/operations.md', 'deploy/alerts.yaml', 'deploy/grafana.json'].map(read).join('\n');
+    const named = ['docs/operations/monitoring.md', 'deploy/alerts.yaml', 'deploy/grafana.json'].map(read).join('\n');
     const { text } = await agent.get('/v1/agent/metrics?format=prometheus');
     const source = readdirSync(join(repository, 'src'), { recursive: true, encoding: 'utf8' })
       .filter((file) => file.endsWith('.ts'))

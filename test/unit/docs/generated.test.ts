@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { insertTables, sourceAndManualNames, registratorDefaultsHold, tables } from './tables.ts';
 
 const docs = resolve(import.meta.dirname, '../../../docs');
-const pages = readdirSync(docs)
+const pages = readdirSync(docs, { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.md'))
   .map((name) => ({ name, text: readFileSync(join(docs, name), 'utf8') }));
 

@@ -1,4 +1,4 @@
-// Draws main-job.txt, the transcript of a real run, as main-job.svg: node .github/images/render.mjs
+// Draws main-job.txt, the transcript of a real run, as main-job.svg: node docs/images/render.mjs
 import { readFileSync, writeFileSync } from 'node:fs';
 
 const here = new URL('.', import.meta.url);
