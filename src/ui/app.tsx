@@ -4,6 +4,7 @@ import { useEffect } from 'preact/hooks';
 import type { AgentSelf } from '../http/index.ts';
 import { Dialogs, openDialog } from './components/dialogs.tsx';
 import { Announcer } from './components/live-region.tsx';
+import { token } from './data/api.ts';
 import { useLive } from './data/live-query.ts';
 import { HostPage } from './pages/host.tsx';
 import { KvPage } from './pages/kv.tsx';
@@ -31,14 +32,14 @@ function navigation(self: string): readonly (readonly [string, string, string])[
     ['Services', 'Services', pageUrl('services')],
     ['Nodes', 'Nodes', pageUrl('nodes')],
     ['Timeline', 'Timeline', pageUrl('nodes', self, 'timeline')],
-    ['Key/value', 'Keys', pageUrl('kv')],
-    ['Operate', 'Operate', pageUrl('operate')],
+    ['Key/Value', 'KV', pageUrl('kv')],
+    ['Operations', 'Ops', pageUrl('operate')],
   ];
 }
 
 function pageOf(self: string): Page {
   const [first, section = '', ...rest] = pathSegments.value;
-  if (first === 'setting') return { navIndex: -1, title: 'This tab', body: <SettingPage /> };
+  if (first === 'setting') return { navIndex: -1, title: 'Settings', body: <SettingPage /> };
   const [name = '', what = '', ...more] = rest;
   const isLocalDatacenter = datacenter.value === settings.datacenter;
   switch (section) {
@@ -56,14 +57,14 @@ function pageOf(self: string): Page {
       return { navIndex: 0, title: selected || self, body: <HostPage node={self} selected={selected} /> };
     }
     case 'kv':
-      return { navIndex: 4, title: 'Keys', body: <KvPage path={rawKey.value} /> };
+      return { navIndex: 4, title: 'Key/Value', body: <KvPage path={rawKey.value} /> };
     case '':
       if (isLocalDatacenter) return { navIndex: 0, title: self, body: <HostPage node={self} selected="" /> };
       return { navIndex: 1, title: 'Services', body: <ServicesPage /> };
     default: {
       const path = section === 'acls' ? `acls/${name || 'tokens'}` : section;
       const kind = kinds[path];
-      if (kind === undefined) return { navIndex: 5, title: 'Operate', body: <OperatePage /> };
+      if (kind === undefined) return { navIndex: 5, title: 'Operations', body: <OperatePage /> };
       const selected = (section === 'acls' ? rest.slice(1) : rest).join('/');
       return {
         navIndex: 5,
@@ -94,7 +95,7 @@ export function App(): JSX.Element {
           </svg>
           Portolan
         </a>
-        <nav aria-label="Pages">
+        <nav aria-label="Main">
           {navigation(name).map(([long, short, target], index) => (
             <a key={long} href={target} aria-current={index === navIndex ? 'page' : undefined}>
               <span class="long">{long}</span>
@@ -103,7 +104,7 @@ export function App(): JSX.Element {
           ))}
         </nav>
         <button class="find" type="button" onClick={() => (openDialog.value = 'find')}>
-          <span>Find</span>
+          <span>Search</span>
           <kbd>/</kbd>
         </button>
         <Datacenters />
@@ -115,16 +116,16 @@ export function App(): JSX.Element {
         <span>Portolan {settings.version}</span>
         <span class="touch">
           <kbd>j</kbd>
-          <kbd>k</kbd>move
+          <kbd>k</kbd>next / previous row
         </span>
         <span class="touch">
-          <kbd>d</kbd>copy the dig line
+          <kbd>d</kbd>copy dig command
         </span>
         <span class="touch">
-          <kbd>?</kbd>all keys
+          <kbd>?</kbd>keyboard shortcuts
         </span>
         <a class="last" href={`${settings.contentPath}setting`}>
-          Token and keys of this tab
+          {token.value === '' ? 'Log in / Settings' : 'Settings'}
         </a>
       </footer>
       <Dialogs />

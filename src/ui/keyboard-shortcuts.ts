@@ -15,14 +15,14 @@ export function setKeysOn(on: boolean): void {
 }
 
 export const keyList: readonly (readonly [string, string])[] = [
-  ['/', 'find a service, node, container or page'],
-  ['j  k', 'next, previous line'],
-  ['enter', 'open the line'],
-  ['esc', 'back, close'],
-  ['d', 'copy the dig line'],
-  ['c', 'copy the curl line'],
-  ['g then h s n t k o', 'go to host, services, nodes, timeline, keys, operate'],
-  ['?', 'this list'],
+  ['/', 'Search'],
+  ['j  k', 'Select the next or previous row'],
+  ['enter', 'Open the selected row'],
+  ['esc', 'Go back, or close the dialog'],
+  ['d', 'Copy the dig command'],
+  ['c', 'Copy the curl command'],
+  ['g then h s n t k o', 'Go to This host, Services, Nodes, Timeline, Key/Value or Operations'],
+  ['?', 'Show keyboard shortcuts'],
 ];
 
 /** How long `g` waits for its second key, in ms. */

@@ -62,7 +62,7 @@ describe.skipIf(skip)('host page with containers', () => {
     await engine.run('--name', 'stock', '-p', '8081:80', '-e', 'SERVICE_NAME=stock', ...check, 'acme/one');
     await page.getByText('1 service is critical').waitFor();
     await page.getByRole('link', { name: 'stock', exact: true }).click();
-    const panel = page.getByRole('complementary', { name: 'Explanation' });
+    const panel = page.getByRole('complementary', { name: 'Details' });
     await panel.getByText('no such shelf', { exact: true }).waitFor();
     await panel.getByText('env SERVICE_NAME').waitFor();
     expect(page.url()).toContain('/containers/stock');
@@ -71,7 +71,7 @@ describe.skipIf(skip)('host page with containers', () => {
   test('an unregistered container shows the setting that would register it', async () => {
     await engine.run('--name', 'worker', '--expose', '9000', 'acme/plain');
     await page.getByRole('row').filter({ hasText: 'worker' }).getByRole('link', { name: 'Not registered' }).click();
-    const panel = page.getByRole('complementary', { name: 'Explanation' });
+    const panel = page.getByRole('complementary', { name: 'Details' });
     await panel.getByText('not published on the host').waitFor();
     await panel.getByText('--publish 9000:9000').waitFor();
   });
@@ -93,15 +93,15 @@ describe.skipIf(skip)('host page with containers', () => {
       await page.keyboard.press('/');
       await page.keyboard.type('work');
       await page.keyboard.press('Enter');
-      await page.getByRole('complementary', { name: 'Explanation' }).getByText('not published on the host').waitFor();
+      await page.getByRole('complementary', { name: 'Details' }).getByText('not published on the host').waitFor();
     }
   });
 
   test('the URL of a removed container does not select another container', async () => {
     await page.goto(`${base}dc1/nodes/${hostname()}/containers/yesterday`);
-    const panel = page.getByRole('complementary', { name: 'Explanation' });
+    const panel = page.getByRole('complementary', { name: 'Details' });
     await panel.getByRole('heading', { name: 'yesterday' }).waitFor();
-    await panel.getByText('It does not run here.').waitFor();
+    await panel.getByText('This container is not running on this host.').waitFor();
     await page.goto(base);
   });
 
@@ -114,7 +114,7 @@ describe.skipIf(skip)('host page with containers', () => {
       await compose('up', '-d');
       const row = page.getByRole('row').filter({ hasText: 'office-printer-1' });
       await row.getByRole('link', { name: 'Not registered' }).click();
-      const panel = page.getByRole('complementary', { name: 'Explanation' });
+      const panel = page.getByRole('complementary', { name: 'Details' });
       await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
       const copied = async (lines: string): Promise<string> => {
         await panel.getByRole('button').filter({ hasText: lines }).click();
@@ -153,9 +153,9 @@ describe.skipIf(skip)('host page with containers', () => {
 
   test('the page reports an unreachable agent, keeps its data and reconnects automatically', async () => {
     await agent.kill();
-    await page.getByText('No answer since').waitFor();
+    await page.getByText('Connection to the agent lost').waitFor();
     await page.getByRole('row').filter({ hasText: 'shop' }).waitFor();
     await agent.start();
-    await page.getByText('No answer since').waitFor({ state: 'detached', timeout: 30_000 });
+    await page.getByText('Connection to the agent lost').waitFor({ state: 'detached', timeout: 30_000 });
   });
 });

@@ -31,10 +31,10 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     if (!response.ok) throw new Error(`${path}: ${response.status} ${text}`);
     return text.startsWith('{') || text.startsWith('[') ? JSON.parse(text) : text;
   };
-  const signIn = async (secret: string): Promise<void> => {
+  const logIn = async (secret: string): Promise<void> => {
     await page.goto(`${base}/ui/setting`);
     await page.getByLabel('ACL token').fill(secret);
-    await page.getByRole('button', { name: 'Use it' }).click();
+    await page.getByRole('button', { name: 'Log in' }).click();
   };
 
   beforeAll(async () => {
@@ -61,7 +61,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
 
   test('without a token, the page shows the required ACL rule', async () => {
     await page.goto(`${base}/ui/`);
-    await page.getByText('Without a token you cannot').waitFor();
+    await page.getByText('Log in to view').waitFor();
     await page.getByText('agent_prefix "" { policy = "read" }').waitFor();
   });
 
@@ -72,7 +72,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       Description: 'dashboard',
       Policies: [{ Name: 'read-all' }],
     })) as { readonly SecretID: string };
-    await signIn(reader.SecretID);
+    await logIn(reader.SecretID);
     await page.getByText('dashboard').waitFor();
     await page.goto(`${base}/ui/dc1/kv/config/web/flags.json/edit`);
     const value = page.getByLabel('Value of flags.json');
@@ -83,16 +83,16 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
   });
 
   test('a concurrent change to a key is not overwritten', async () => {
-    await signIn(master);
+    await logIn(master);
     await page.goto(`${base}/ui/dc1/kv/config/web/flags.json/edit`);
     const value = page.getByLabel('Value of flags.json');
     await value.fill('{"banner": "mine"}');
     await api('PUT', '/v1/kv/config/web/flags.json?flags=18446744073709551615', '{"banner": "theirs"}');
-    await page.getByText('Somebody else changed it while you were writing').waitFor();
+    await page.getByText('This key was modified while you were editing it.').waitFor();
     await page.getByText('{"banner": "theirs"}').waitFor();
     expect(await page.getByRole('button', { name: 'Save', exact: true }).isDisabled()).toBe(true);
-    await page.getByRole('button', { name: 'Save mine over it' }).click();
-    await page.getByText('Somebody else changed it').waitFor({ state: 'detached' });
+    await page.getByRole('button', { name: 'Overwrite' }).click();
+    await page.getByText('This key was modified').waitFor({ state: 'detached' });
     expect(await api('GET', '/v1/kv/config/web/flags.json?raw')).toEqual({ banner: 'mine' });
     // All 64 bits of the flags are preserved.
     const { text } = await agent.get('/v1/kv/config/web/flags.json?token=' + master);
@@ -109,7 +109,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       await api('PUT', '/v1/txn', [{ Node: { Verb: 'set', Node: { Node, Address: '10.9.9.9' } } }, ...services]);
     }
     await page.goto(`${base}/ui/dc1/services`);
-    await page.getByText(`${(manyServices + 1).toLocaleString('en')} services pass`).waitFor();
+    await page.getByText(`${(manyServices + 1).toLocaleString('en')} services are passing`).waitFor();
     expect(await page.locator('.services .row').count()).toBeLessThan(150);
     await page.getByLabel('Filter services').fill(`svc-${manyServices - 1}`);
     await page.getByRole('link', { name: `svc-${manyServices - 1}`, exact: true }).click();
@@ -119,7 +119,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
   test('a host with hundreds of services renders only the visible rows', async () => {
     const ids = Array.from({ length: 300 }, (_, index) => `own-${index}`);
     for (const ID of ids) await api('PUT', '/v1/agent/service/register', { ID, Name: ID, Port: 1 });
-    await signIn(master);
+    await logIn(master);
     await page.goto(`${base}/ui/`);
     await page.getByText('All 300 services pass.').waitFor();
     expect(await page.locator('.host .row').count()).toBeLessThan(100);
@@ -130,7 +130,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
 
   test('a service without a container shows its address and how to add a check', async () => {
     await api('PUT', '/v1/agent/service/register', { Name: 'byhand', Port: 4711 });
-    await signIn(master);
+    await logIn(master);
     await page.setViewportSize({ width: 1200, height: 800 });
     await page.goto(`${base}/ui/`);
     const row = page.getByRole('row').filter({ hasText: 'byhand' });
@@ -141,7 +141,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     const leftCell = page.locator('.host .row.open > .land');
     expect((await rightCell.boundingBox())!.height).toBe((await leftCell.boundingBox())!.height);
     await page.getByRole('link', { name: 'Timeline' }).click();
-    await page.getByText(/^In the last hour .*services? registered/).waitFor();
+    await page.getByText(/^In the last hour: .*services? registered/).waitFor();
     await api('PUT', '/v1/agent/service/deregister/byhand');
   });
 
@@ -150,10 +150,10 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       ...{ Node: 'reef', Address: '10.9.9.7', Service: { Service: 'gull', Port: 1 } },
       Check: { CheckID: 'c', Name: 'c', Status: 'warning', ServiceID: 'gull', Output: 'slow today' },
     });
-    await signIn(master);
+    await logIn(master);
     await page.goto(`${base}/ui/dc1/nodes/reef`);
-    await page.getByText('gull is in warning.').waitFor();
-    await page.getByText('No agent runs there').waitFor();
+    await page.getByText('gull has a warning.').waitFor();
+    await page.getByText('This is an external node.').waitFor();
     await page.setViewportSize({ width: 360, height: 760 });
     await page.goto(`${base}/ui/dc1/nodes`);
     const row = page.getByRole('row').filter({ hasText: 'reef' });
@@ -171,7 +171,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       });
     await register('passing');
     await page.goto(`${base}/ui/dc1/services/tide`);
-    await page.getByText('Its one instance answers').waitFor();
+    await page.getByText('1 instance is available').waitFor();
     expect(await page.locator('.is').textContent()).toBe('passing');
     await register('critical');
     await page
@@ -183,7 +183,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
 
   test('text typed immediately after / goes into the search field', async () => {
     await page.goto(`${base}/ui/dc1/services`);
-    await page.getByText('services pass').waitFor();
+    await page.getByText('services are passing').waitFor();
     // A fast typist's next key event arrives before the next paint.
     const typedInto = await page.evaluate(`(async () => {
       document.body.dispatchEvent(new KeyboardEvent('keydown', { key: '/', bubbles: true }));
@@ -194,27 +194,27 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       });
       return document.activeElement.getAttribute('aria-label');
     })()`);
-    expect(typedInto).toBe('Find');
+    expect(typedInto).toBe('Search');
     await page.keyboard.press('Escape');
   });
 
   test('a service can be found and revisited with the keyboard alone', async () => {
     await page.goto(`${base}/ui/dc1/services`);
-    await page.getByText('services pass').waitFor();
+    await page.getByText('services are passing').waitFor();
     await page.keyboard.press('/');
     await page.keyboard.type('svc-42');
     await page.keyboard.press('Enter');
     await page.getByRole('heading', { name: 'svc-42', exact: true }).waitFor();
     await page.keyboard.press('g');
     await page.keyboard.press('o');
-    await page.getByRole('heading', { name: 'Operate dc1' }).waitFor();
+    await page.getByRole('heading', { name: 'Operations in dc1' }).waitFor();
     await page.keyboard.press('Escape');
     await page.getByRole('heading', { name: 'svc-42', exact: true }).waitFor();
   });
 
   test('j and Tab move between the rows of a host', async () => {
     for (const Name of ['first', 'second', 'third']) await api('PUT', '/v1/agent/service/register', { Name });
-    await signIn(master);
+    await logIn(master);
     await page.goto(`${base}/ui/`);
     const lines = page.locator('.coast a.go');
     await expect.poll(() => lines.count()).toBe(3);
@@ -233,13 +233,13 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.goto(`${base}/ui/dc1/intentions/create`);
     await page.getByRole('button', { name: 'Create' }).click();
     await page.getByRole('link', { name: 'web', exact: true }).click();
-    const record = page.getByLabel('The intention as JSON');
+    const record = page.getByLabel('JSON definition of the intention');
     await record.fill((await record.inputValue()).replace('"allow"', '"deny"'));
     await page.getByRole('button', { name: 'Save' }).click();
-    await page.getByRole('row').filter({ hasText: 'denied' }).waitFor();
+    await page.getByRole('row').filter({ hasText: 'deny' }).waitFor();
     await page.getByRole('button', { name: 'Delete' }).click();
     await page.getByRole('button', { name: 'Yes, delete this intention' }).click();
-    await page.getByText('There is none yet.').waitFor();
+    await page.getByText('There are no intentions.').waitFor();
   });
 
   test('each datacenter is listed with its own problem', async () => {

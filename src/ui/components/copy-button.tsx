@@ -18,7 +18,7 @@ export function CopyButton({ text, children }: { readonly text: string; readonly
     } catch {
       // The clipboard API requires HTTPS or localhost. The fallback selects the text so that the user can copy it.
       getSelection()?.selectAllChildren(button);
-      announce('Selected, copy it with your keyboard');
+      announce('Text selected. Press Ctrl+C or Command+C to copy it.');
     }
   };
   return (

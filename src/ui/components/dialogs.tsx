@@ -27,7 +27,7 @@ export function Dialogs(): JSX.Element | null {
   return (
     <dialog
       ref={dialog}
-      aria-label={dialogName === 'find' ? 'Find' : 'Keys'}
+      aria-label={dialogName === 'find' ? 'Search' : 'Keyboard shortcuts'}
       onClose={close}
       onClick={(event) => event.target === dialog.current && dialog.current?.close()}
     >
@@ -39,7 +39,7 @@ export function Dialogs(): JSX.Element | null {
 function Keys(): JSX.Element {
   return (
     <>
-      <h2>Keys</h2>
+      <h2>Keyboard shortcuts</h2>
       <dl class="keys">
         {keyList.map(([keys, does]) => (
           <div key={keys} class="pair">
@@ -63,8 +63,8 @@ interface Hit {
 }
 
 const pages = (): readonly Hit[] => [
-  { name: 'keys', kind: 'page', target: pageUrl('kv') },
-  { name: 'operate', kind: 'page', target: pageUrl('operate') },
+  { name: 'Key/Value', kind: 'page', target: pageUrl('kv') },
+  { name: 'Operations', kind: 'page', target: pageUrl('operate') },
 ];
 
 const hitsOf = ({ Services, Nodes, Containers }: SummaryView): readonly Hit[] => [
@@ -111,8 +111,8 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
   return (
     <>
       <input
-        aria-label="Find"
-        placeholder="Service, node, container or page"
+        aria-label="Search"
+        placeholder="Search services, nodes, containers and pages"
         value={text}
         onInput={(event) => {
           setText(event.currentTarget.value);
@@ -137,7 +137,7 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
             </a>
           </li>
         ))}
-        {hits.length === 0 && <li class="pair muted">{isWaiting ? 'Asking…' : 'Nothing has this in its name.'}</li>}
+        {hits.length === 0 && <li class="pair muted">{isWaiting ? 'Loading…' : 'No results.'}</li>}
       </ul>
     </>
   );

@@ -16,11 +16,13 @@ function WithoutAcls(): JSX.Element {
   return (
     <div class="note">
       <p>
-        <b>Everybody who reaches this agent may do everything.</b> Tokens begin with this in the configuration of every
-        agent:
+        <b>ACLs are disabled.</b> Every client that can reach this agent has full access. To enable ACLs, add this to
+        the configuration of every agent and restart it:
       </p>
       <pre>{'acl {\n  enabled = true\n  default_policy = "deny"\n}'}</pre>
-      <p>Then, once: portolan acl bootstrap</p>
+      <p>
+        Then run <code>portolan acl bootstrap</code> once to create the first token.
+      </p>
     </div>
   );
 }
@@ -30,11 +32,12 @@ export function Denied({ what, rule }: { readonly what: string; readonly rule: s
   return (
     <div class="note">
       <p>
-        <b>{token.value === '' ? `Without a token you cannot ${what}.` : `Your token may not ${what}.`}</b> It needs:
+        <b>{token.value === '' ? `Log in to ${what}.` : `Your token does not have permission to ${what}.`}</b> Required
+        ACL policy:
       </p>
       <pre>{rule}</pre>
       <p>
-        <a href={`${settings.contentPath}setting`}>Use another token in this tab</a>
+        <a href={`${settings.contentPath}setting`}>{token.value === '' ? 'Log in' : 'Log in with a different token'}</a>
       </p>
     </div>
   );
@@ -77,7 +80,7 @@ export function Loaded<T>(props: {
 function ConnectionLost({ since }: { readonly since: number }): JSX.Element {
   return (
     <p class="lost" role="alert">
-      <b>No answer since {clock(since)}.</b> Asking again; what is shown is from then.
+      <b>Connection to the agent lost at {clock(since)}.</b> The data may be out of date. Reconnecting…
     </p>
   );
 }
@@ -88,5 +91,5 @@ function Loading(): JSX.Element {
     const timer = setTimeout(() => setLong(true), loadingDelayMs);
     return () => clearTimeout(timer);
   }, []);
-  return <p class="pad above muted">{isLong ? `Asking ${location.host}…` : ''}</p>;
+  return <p class="pad above muted">{isLong ? 'Loading…' : ''}</p>;
 }

@@ -18,8 +18,8 @@ export class ApiError extends Error {
   readonly status: number;
 
   constructor(status: number, text: string) {
-    super(text.trim() || `status ${status}`);
-    this.name = 'RefusedError';
+    super(text.trim() || `The request failed with HTTP status ${status}.`);
+    this.name = 'ApiError';
     this.status = status;
   }
 

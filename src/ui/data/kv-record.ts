@@ -20,7 +20,7 @@ export function parseKv(responseText: string): KvRecord {
     readonly ModifyIndex: number;
     readonly Session?: string;
   }[];
-  if (entry === undefined) throw new Error('the agent sent no key');
+  if (entry === undefined) throw new Error('The response contains no KV entry.');
   const bytes = Uint8Array.from(atob(entry.Value ?? ''), (char) => char.charCodeAt(0));
   return {
     key: entry.Key,
@@ -45,12 +45,12 @@ function textOf(bytes: Uint8Array<ArrayBuffer>): string | undefined {
 /** Describes a value, such as `113 bytes, valid JSON`. */
 export function describe({ bytes, text }: KvRecord): string {
   const size = `${bytes.length.toLocaleString('en')} bytes`;
-  if (text === undefined) return `${size}, no plain text`;
+  if (text === undefined) return `${size}, binary`;
   if (!/^\s*[[{]/.test(text)) return size;
   try {
     JSON.parse(text);
     return `${size}, valid JSON`;
   } catch {
-    return `${size}, not valid JSON`;
+    return `${size}, invalid JSON`;
   }
 }

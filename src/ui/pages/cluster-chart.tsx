@@ -64,7 +64,7 @@ function Drawing({
       viewBox={`0 0 ${width} ${height}`}
       height={height}
       role="group"
-      aria-label="All services by name; those in trouble are named"
+      aria-label="Chart of instances per service, sorted by name. Unhealthy services are labelled."
     >
       <path class="ground" d={`${line}V${height}H0Z`} />
       <path class="shoreline" d={line} />

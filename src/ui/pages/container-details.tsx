@@ -39,23 +39,23 @@ export function ContainerDetails(props: {
           <StatusIcon state={line.state} /> <StatusText state={line.state} />{' '}
           {line.since !== undefined && (
             <span class="muted">
-              since {clock(line.since)}, {age(line.since)}
+              since {clock(line.since)} ({age(line.since)})
             </span>
           )}
         </p>
       </div>
       {line.checks.map((check) => (
         <section key={check.CheckID}>
-          <h3>{line.checks.length === 1 ? 'The check says' : `${check.Name} says`}</h3>
-          <pre class={check.Status === 'critical' ? 'quote' : 'quote calm'}>{check.Output.trim() || 'nothing'}</pre>
+          <h3>{line.checks.length === 1 ? 'Health check output' : `Output of ${check.Name}`}</h3>
+          <pre class={check.Status === 'critical' ? 'quote' : 'quote calm'}>{check.Output.trim() || '(no output)'}</pre>
         </section>
       ))}
       {line.checks.length === 0 && (
         <section>
-          <h3>No check</h3>
+          <h3>No health check</h3>
           <p>
-            It counts as passing for as long as it is registered. {line.container ? 'A label' : 'Its definition'} gives
-            it one:
+            A service without a health check is always reported as passing. To add a check,{' '}
+            {line.container ? 'set this container label' : 'add this to the service definition'}:
           </p>
           <div class="snip">
             <CopyButton
@@ -70,16 +70,16 @@ export function ContainerDetails(props: {
       )}
       <PrecedingEvents line={line} events={events} node={node} />
       <section>
-        <h3>Ask for it</h3>
+        <h3>Query this service</h3>
         <QueryExamples name={name} />
         <p class="muted">
           <a href={pageUrl('services', name)}>All instances of {name}</a>
-          {line.state === 'critical' && '. This one is left out of the answers while it is critical.'}
+          {line.state === 'critical' && '. This instance is excluded from DNS responses while it is critical.'}
         </p>
       </section>
       {line.service !== undefined && (
         <section>
-          <h3>Why it is registered like this; open a line to change it</h3>
+          <h3>Registration details (expand a row to see how to change it)</h3>
           <div class="why">
             {line.service.decisions.map((decision) => (
               <Reason key={decision.what} decision={decision} line={line} />
@@ -94,7 +94,7 @@ export function ContainerDetails(props: {
 
 const Back = ({ node }: { readonly node: string }): JSX.Element => (
   <p class="back">
-    <a href={pageUrl('nodes', node)}>All containers of {node}</a>
+    <a href={pageUrl('nodes', node)}>All containers on {node}</a>
   </p>
 );
 
@@ -112,9 +112,11 @@ export function MissingContainer(props: {
     <div>
       <Back node={node} />
       <h2 class="sea-name">{name.replace(/^=/, '')}</h2>
-      <p>{reason === undefined ? 'It does not run here.' : `Left out on purpose: ${reason}.`}</p>
+      <p>
+        {reason === undefined ? 'This container is not running on this host.' : `This container is ignored: ${reason}.`}
+      </p>
       <p class="muted">
-        <a href={pageUrl('nodes', node, 'timeline')}>What happened on {node}</a>
+        <a href={pageUrl('nodes', node, 'timeline')}>Timeline of {node}</a>
       </p>
     </div>
   );
@@ -131,7 +133,7 @@ function Reason({ decision, line }: { readonly decision: Decision; readonly line
         <span class="b">{because}</span>
       </summary>
       <div class="snip">
-        {set.length === 0 && 'Nothing changes this one.'}
+        {set.length === 0 && 'This value is not configurable.'}
         {set.map((setting) => (
           <div key={setting.name + (setting.effect ?? '')}>
             {setting.effect !== undefined && <p class="muted">{capitalize(setting.effect)}:</p>}
@@ -154,11 +156,11 @@ function NotRegistered({ line, back }: { readonly line: HostRow; readonly back: 
         <h2>{container.name}</h2>
         <p>
           <StatusIcon state="none" /> <b>not registered</b>{' '}
-          {line.since !== undefined && <span class="muted">since it started at {clock(line.since)}</span>}
+          {line.since !== undefined && <span class="muted">(started at {clock(line.since)})</span>}
         </p>
       </div>
       <section>
-        <h3>Why</h3>
+        <h3>Reason</h3>
         <p>
           {line.port === '' ? '' : `Port ${line.port}: `}
           {line.port === '' ? capitalize(reason) : reason}.
@@ -166,13 +168,13 @@ function NotRegistered({ line, back }: { readonly line: HostRow; readonly back: 
       </section>
       {set.length === 0 && (
         <section>
-          <h3>To change it</h3>
+          <h3>How to fix</h3>
           <p>{capitalize(hint)}.</p>
         </section>
       )}
       {set.map((setting, index) => (
         <section key={setting.name + index}>
-          <h3>{setting.effect === undefined ? 'To change it' : `This ${setting.effect}`}</h3>
+          <h3>{setting.effect === undefined ? 'How to fix' : `This ${setting.effect}`}</h3>
           <div class="snip">
             <CopyButton text={snippetOf(setting, container)} />
           </div>
@@ -180,7 +182,7 @@ function NotRegistered({ line, back }: { readonly line: HostRow; readonly back: 
       ))}
       {apply !== undefined && set.length > 0 && (
         <section>
-          <h3>Then</h3>
+          <h3>Apply the change</h3>
           <p>
             <CopyButton text={apply} />
           </p>
@@ -196,7 +198,7 @@ function Notes({ line }: { readonly line: HostRow }): JSX.Element | null {
   if (notes.length === 0) return null;
   return (
     <section>
-      <h3>Worth a look</h3>
+      <h3>Warnings</h3>
       <ul class="lines">
         {notes.map((note) => (
           <li key={note}>{capitalize(note)}</li>
@@ -220,7 +222,7 @@ function PrecedingEvents(props: {
   if (before.length === 0) return null;
   return (
     <section>
-      <h3>Just before</h3>
+      <h3>Preceding events</h3>
       {before.map(({ event, seconds }) => (
         <p key={event.index}>
           {event.container || event.service} {describeEvent(event)} {seconds} s earlier.

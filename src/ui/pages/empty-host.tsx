@@ -39,18 +39,18 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
               children: (
                 <div class="first">
                   <div>
-                    <p class="label">Type this in a shell</p>
+                    <p class="label">To register your first service, start a container:</p>
                     <div class="snip">
                       <CopyButton text="docker run -d --name hello -p 8080:80 nginx" />
                     </div>
                   </div>
                   <div>
-                    <p class="label">or add it to a compose file, with a name and a check of your own</p>
+                    <p class="label">Or use a Compose file, with a service name and a health check:</p>
                     <div class="snip">
                       <CopyButton text={compose} />
                     </div>
                   </div>
-                  <p class="label">Then a line like this appears within a second, with its reasons:</p>
+                  <p class="label">The service then appears here, as in this example:</p>
                 </div>
               ),
             },
@@ -65,7 +65,7 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
                   <>
                     <b>hello</b>
                     <small>
-                      <span class="again">, </span>the container
+                      <span class="again">, </span>container name
                     </small>
                   </>
                 ),
@@ -77,7 +77,7 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
                   <>
                     <DividerIcon state="passing" />
                     <b>nginx</b>
-                    <small>named after the image</small>
+                    <small>derived from the image name</small>
                   </>
                 ),
               },
@@ -95,7 +95,7 @@ export function EmptyHost({ title, address }: { readonly title: JSX.Element; rea
                 children: (
                   <>
                     <span class="is">passing</span>
-                    <small>until a check says otherwise</small>
+                    <small>no health check</small>
                   </>
                 ),
               },

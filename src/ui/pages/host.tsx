@@ -51,7 +51,7 @@ export function HostPage(props: { readonly node: string; readonly selected: stri
     services.refresh();
   }, [timeline.data]);
   return (
-    <Loaded live={registrator} what="see this host's containers" rule={agentRule}>
+    <Loaded live={registrator} what="view this host's containers" rule={agentRule}>
       {(view) => {
         const lines = hostView({
           containers: view.engines.flatMap(({ containers }) => containers),
@@ -93,20 +93,20 @@ function HostTable(props: {
       <p class="facts">
         {address !== undefined && (
           <span>
-            {view.hostAddress.reach === 'this-host' ? 'This host and its containers reach it' : 'Others reach it'} at{' '}
-            {address} ({view.hostAddress.source})
+            Host address: {address} ({view.hostAddress.source})
+            {view.hostAddress.reach === 'this-host' && ', reachable only from this host and its containers'}
           </span>
         )}
         {view.engines.map(({ status, error }) => (
           <span key={status.engine.name}>
             {status.engine.state === 'up' && error === undefined
-              ? `Docker answers at ${status.engine.name}`
-              : `Docker does not answer: ${error ?? status.engine.lastError ?? 'connecting'}`}
+              ? `Connected to Docker at ${status.engine.name}`
+              : `Not connected to Docker: ${error ?? status.engine.lastError ?? 'connecting'}`}
           </span>
         ))}
         {view.engines.length === 0 && (
           <span>
-            This agent registers no containers; <code>-registrator</code> makes it
+            Container registration is disabled. Enable it with <code>-registrator</code>.
           </span>
         )}
       </p>
@@ -117,7 +117,11 @@ function HostTable(props: {
     <div class={selected === '' ? 'split' : 'split detail'}>
       <div class="list">
         {title}
-        <SplitTable kind="host" label="Containers and their services, problems first, then newest" head={head}>
+        <SplitTable
+          kind="host"
+          label="Containers and their services, sorted by health and then by start time"
+          head={head}
+        >
           <div ref={ref} class="rest" role="presentation" style={{ height: `${above}px` }} />
           {lines.slice(first, last).map((each, index) => (
             <HostTableRow key={each.key} line={each} node={name} on={first + index === at} />
@@ -134,7 +138,7 @@ function HostTable(props: {
                     <div class="muted">
                       {excluded.length > 0 && (
                         <details>
-                          <summary>Left out on purpose: {formatList(excluded.map((each) => each.name))}</summary>
+                          <summary>Ignored containers: {formatList(excluded.map((each) => each.name))}</summary>
                           <ul>
                             {excluded.map((each) => (
                               <li key={each.name}>
@@ -153,7 +157,7 @@ function HostTable(props: {
           )}
         </SplitTable>
       </div>
-      <aside class="panel follows" aria-label="Explanation">
+      <aside class="panel follows" aria-label="Details">
         {line === undefined ? (
           <MissingContainer
             name={selected}
@@ -273,7 +277,7 @@ function HostTableRow({
             <Health
               state={state}
               since={since === undefined ? '' : age(since)}
-              line={worst === undefined ? 'no check' : summarizeOutput(worst)}
+              line={worst === undefined ? 'no health check' : summarizeOutput(worst)}
             />
           ),
         },
@@ -287,12 +291,11 @@ const stateWord = ({ Status }: HealthCheck) => (Status === 'critical' || Status 
 /** Renders the summary sentence with its leading clause in the colour of the worst state. */
 function Sentence({ view, text }: { readonly view: HostView; readonly text: string }): JSX.Element {
   const { critical, warning } = countStates(view);
-  const words =
-    /^\d+ services? (?:is|are) critical/.exec(text)?.[0] ?? /^\d+ services? (?:is|are) in warning/.exec(text)?.[0];
+  const words = critical + warning > 0 ? text.split(/[,.]\s|\.$| and /)[0] : undefined;
   if (words === undefined) return <b>{text}</b>;
   return (
     <>
-      <b class={critical > 0 ? 'crit' : warning > 0 ? 'warn' : ''}>{words}</b>
+      <b class={critical > 0 ? 'crit' : 'warn'}>{words}</b>
       {text.slice(words.length)}
     </>
   );

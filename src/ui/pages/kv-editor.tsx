@@ -25,8 +25,8 @@ export function KvEditor({ name }: { readonly name: string }): JSX.Element {
   if (live.error?.status === 404) {
     return (
       <p>
-        <b>{name} does not exist.</b> It may have been deleted a moment ago.{' '}
-        <a href={kvPath(name.slice(0, name.lastIndexOf('/') + 1))}>Its folder</a>
+        <b>The key {name} does not exist.</b> It may have been deleted.{' '}
+        <a href={kvPath(name.slice(0, name.lastIndexOf('/') + 1))}>Back to folder</a>
       </p>
     );
   }
@@ -61,7 +61,7 @@ function Value({ record, canWrite }: { readonly record: KvRecord; readonly canWr
       const path = `${kvApi(record.key)}&cas=${version}&flags=${record.flags}`;
       const { text } = await apiRequest(path, { method: 'PUT', body });
       if (text.trim() !== 'true') {
-        setProblem('Somebody changed it in this moment. Look at their value, then save again.');
+        setProblem('The key was not saved because another client modified it. Review the new value and save again.');
         refresh(kvApi(record.key));
         return;
       }
@@ -78,7 +78,7 @@ function Value({ record, canWrite }: { readonly record: KvRecord; readonly canWr
     try {
       const { text } = await apiRequest(`${kvApi(record.key)}&cas=${record.version}`, { method: 'DELETE' });
       if (text.trim() === 'true') navigate(kvPath(record.key.slice(0, record.key.lastIndexOf('/') + 1)));
-      else setProblem('It was changed in this moment, and is still there.');
+      else setProblem('The key was not deleted because another client modified it.');
     } catch (error) {
       setProblem((error as Error).message);
     }
@@ -87,28 +87,28 @@ function Value({ record, canWrite }: { readonly record: KvRecord; readonly canWr
     <div class="stack">
       <div>
         <p class="back">
-          <a href={kvPath(record.key.slice(0, record.key.lastIndexOf('/') + 1))}>Its folder</a>
+          <a href={kvPath(record.key.slice(0, record.key.lastIndexOf('/') + 1))}>Back to folder</a>
         </p>
         <h2>{short}</h2>
         <p class="muted">
-          {describe(record)}, version {record.version}
+          {describe(record)}, modify index {record.version}
           {record.flags !== '0' && `, flags ${record.flags}`}
           {record.session !== '' && ', locked by a session'}
         </p>
       </div>
-      {!canWrite && <Denied what="change this" rule={writeRule(record.key)} />}
+      {!canWrite && <Denied what="edit this key" rule={writeRule(record.key)} />}
       {hasRemoteChange && isChanged && (
         <div class="note" role="alert">
           <p>
-            <b>Somebody else changed it while you were writing</b>, to version {record.version}:
+            <b>This key was modified while you were editing it.</b> Current value (modify index {record.version}):
           </p>
-          <pre>{record.text ?? `${bytes(record.bytes.length)} that are no text`}</pre>
+          <pre>{record.text ?? `Binary data (${bytes(record.bytes.length)})`}</pre>
           <p class="bar">
             <button class="button quiet" type="button" onClick={acceptRemote}>
-              Take theirs
+              Discard my changes
             </button>
             <button class="button quiet" type="button" onClick={() => void put(draft, record.version)}>
-              Save mine over it
+              Overwrite
             </button>
           </p>
         </div>
@@ -137,7 +137,7 @@ function Value({ record, canWrite }: { readonly record: KvRecord; readonly canWr
               >
                 Save
               </button>
-              <span class="muted">Only if it is still version {base.version}</span>
+              <span class="muted">Saves only if the modify index is still {base.version}</span>
             </>
           )}
           <button
@@ -150,7 +150,7 @@ function Value({ record, canWrite }: { readonly record: KvRecord; readonly canWr
         </div>
       )}
       <section>
-        <h3>The same from a shell</h3>
+        <h3>CLI command</h3>
         <ul class="lines">
           <li>
             <CopyButton
@@ -194,7 +194,8 @@ function Binary(props: {
         </button>
         {canWrite && (
           <label>
-            Replace by a file: <input type="file" onChange={(event) => void replace(event.currentTarget.files?.[0])} />
+            Replace with a file:{' '}
+            <input type="file" onChange={(event) => void replace(event.currentTarget.files?.[0])} />
           </label>
         )}
       </p>
@@ -213,7 +214,7 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
       // `cas=0` creates the key only if it does not exist.
       const { text } = await apiRequest(`${kvApi(key)}&cas=0`, { method: 'PUT', body: value });
       if (text.trim() === 'true') navigate(key.endsWith('/') ? kvPath(key) : `${kvPath(key)}/edit`);
-      else setProblem(`${key} exists already.`);
+      else setProblem(`The key ${key} already exists.`);
     } catch (error) {
       setProblem((error as Error).message);
     }
@@ -227,9 +228,9 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
       }}
     >
       <h2>New key{folder === '' ? '' : ` in ${folder}`}</h2>
-      {!canWrite && <Denied what="create keys here" rule={writeRule(key)} />}
+      {!canWrite && <Denied what="create keys in this folder" rule={writeRule(key)} />}
       <p>
-        <label for="new-key">Name; a slash at its end makes a folder</label>
+        <label for="new-key">Key or folder (to create a folder, end the name with /)</label>
         <input id="new-key" class="field" value={name} onInput={(event) => setName(event.currentTarget.value)} />
       </p>
       <textarea

@@ -27,12 +27,12 @@ export function KvPage({ path }: { readonly path: string }): JSX.Element {
     <div class={action === undefined ? 'split even' : 'split even detail'}>
       <div class="list">
         <div class="title">
-          <h1>Keys</h1>
+          <h1>Key/Value</h1>
           <p>
             <Crumbs folder={folder} />
           </p>
         </div>
-        <Loaded live={live} what="list keys here" rule={`key_prefix "${folder}" { policy = "list" }`}>
+        <Loaded live={live} what="list the keys in this folder" rule={`key_prefix "${folder}" { policy = "list" }`}>
           {(found) => <Keys folder={folder} keys={found} selected={action === 'edit' ? place : ''} />}
         </Loaded>
       </div>
@@ -42,7 +42,7 @@ export function KvPage({ path }: { readonly path: string }): JSX.Element {
         ) : action === 'create' ? (
           <NewKey key={folder} folder={folder} />
         ) : (
-          <p class="muted">Open a key to see its value. Saving changes it only if nobody else did meanwhile.</p>
+          <p class="muted">Select a key to view or edit its value.</p>
         )}
       </section>
     </div>
@@ -78,7 +78,7 @@ function Keys(props: {
   return (
     <div class="pad">
       {keys.length === 0 ? (
-        <p class="muted">No key is here yet.</p>
+        <p class="muted">This folder has no keys.</p>
       ) : (
         <table class="plain">
           <tbody>

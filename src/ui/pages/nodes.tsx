@@ -40,7 +40,7 @@ const rowPx = 57;
 
 export function NodesPage(): JSX.Element {
   return (
-    <Loaded live={useSummary()} what="see nodes" rule={rule}>
+    <Loaded live={useSummary()} what="view nodes" rule={rule}>
       {(data) => <Nodes nodes={data.Nodes} />}
     </Loaded>
   );
@@ -75,17 +75,17 @@ function Nodes({ nodes }: { readonly nodes: readonly NodeSummary[] }): JSX.Eleme
           {failing.length + warned.length === 0 ? (
             <b>
               {nodes.length === 1
-                ? 'The one node is well.'
-                : `All ${nodes.length.toLocaleString('en')} nodes are well.`}
+                ? '1 node is healthy.'
+                : `All ${nodes.length.toLocaleString('en')} nodes are healthy.`}
             </b>
           ) : (
-            rest > 0 && `The other ${rest === 1 ? 'one is' : `${rest.toLocaleString('en')} are`} well.`
+            rest > 0 && `${count(rest, 'other node is', 'other nodes are')} healthy.`
           )}
         </p>
       </div>
       <SplitTable
         kind="nodes"
-        label="Nodes, problems first"
+        label="Nodes, sorted by health"
         count={sorted.length + 1}
         head={[
           { place: 'land', children: 'Node' },
@@ -143,7 +143,7 @@ function NodeRow(props: {
           children: (
             <>
               <DividerIcon state={state} />
-              {formatList(node.Services, node.ServiceCount) || 'none yet'}
+              {formatList(node.Services, node.ServiceCount) || 'no services'}
             </>
           ),
         },
@@ -159,7 +159,7 @@ function NodeRow(props: {
 
 /** Shows the agent's product and role, based on its gossip tags. */
 function AgentOf({ member }: { readonly member: Member | undefined }): JSX.Element {
-  if (member === undefined) return <span class="muted">no agent, registered from outside</span>;
+  if (member === undefined) return <span class="muted">no agent (external node)</span>;
   const { role, build = '' } = member.Tags;
   // A Portolan agent's build tag holds the compatible Consul version, followed by `:portolan`.
   const [version, product] = build.split(':');
@@ -178,7 +178,7 @@ export function NodePage({ name }: { readonly name: string }): JSX.Element {
   const dc = encodeURIComponent(datacenter.value);
   const node = useLive<NodeInfo>(`/v1/internal/ui/node/${encodeURIComponent(name)}?dc=${dc}`);
   return (
-    <Loaded live={node} what={`see ${name}`} rule={rule}>
+    <Loaded live={node} what={`view the node ${name}`} rule={rule}>
       {(data) => <OneNode node={data} />}
     </Loaded>
   );
@@ -208,13 +208,13 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
               </b>
             ) : failing.length > 0 ? (
               <b class={stateClasses[worst!.state]}>
-                {formatList(failing.map(({ service }) => service.Service))} {failing.length === 1 ? 'is' : 'are'}{' '}
-                {worst!.state === 'critical' ? 'critical' : 'in warning'}.
+                {formatList(failing.map(({ service }) => service.Service))} {failing.length === 1 ? 'has' : 'have'}{' '}
+                {worst!.state === 'critical' ? 'a critical check' : 'a warning'}.
               </b>
             ) : services.length === 0 ? (
-              `${hasAgent ? 'It answers and has' : 'It has'} no services yet.`
+              `This node ${hasAgent ? 'is healthy and has' : 'has'} no services.`
             ) : (
-              `${services.length === 1 ? 'Its one service passes' : `All ${services.length} services pass`}.`
+              `${services.length === 1 ? '1 service is passing' : `All ${services.length} services are passing`}.`
             )}
           </p>
           <p class="facts">
@@ -223,9 +223,9 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
         </div>
         <SplitTable
           kind="host"
-          label={`Services of ${node.Node}`}
+          label={`Services on ${node.Node}`}
           head={[
-            { place: 'land', children: 'Here' },
+            { place: 'land', children: 'Service ID' },
             { place: 'port', children: 'Port' },
             { place: 'name', children: 'Service' },
             { place: 'addr', children: 'Address' },
@@ -256,14 +256,16 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
                 },
                 {
                   place: 'health last',
-                  children: <Health state={state} line={own[0] === undefined ? 'no check' : summarizeOutput(own[0])} />,
+                  children: (
+                    <Health state={state} line={own[0] === undefined ? 'no health check' : summarizeOutput(own[0])} />
+                  ),
                 },
               ]}
             />
           ))}
         </SplitTable>
       </div>
-      <aside class="panel" aria-label={`More about ${node.Node}`}>
+      <aside class="panel" aria-label={`Details of ${node.Node}`}>
         {ofNode.map((check) => (
           <section key={check.CheckID}>
             <h3>{check.Name}</h3>
@@ -274,8 +276,8 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
         ))}
         {hasAgent ? (
           <section>
-            <h2>What only {node.Node} knows</h2>
-            <p>Its containers, the reasons for their names and addresses, and what is not registered. Ask there:</p>
+            <h2>Containers on {node.Node}</h2>
+            <p>Container details are available only from the agent on that node. To list its containers, run:</p>
             <ul class="lines">
               <li>
                 <CopyButton text={`ssh ${node.Node} portolan ps`} />
@@ -283,7 +285,7 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
             </ul>
           </section>
         ) : (
-          <p>No agent runs there: what the catalog knows of it was registered from outside.</p>
+          <p>This is an external node. It runs no agent and was registered through the catalog API.</p>
         )}
         {Object.keys(node.Meta ?? {}).length > 0 && (
           <section>
@@ -296,7 +298,7 @@ function OneNode({ node }: { readonly node: NodeInfo }): JSX.Element {
           </section>
         )}
         <p class="muted">
-          {count(services.length, 'service')}, asked through {settings.datacenter}
+          {count(services.length, 'service')}, queried through datacenter {settings.datacenter}
         </p>
       </aside>
     </div>

@@ -38,7 +38,7 @@ export function OperatePage(): JSX.Element {
     health.error?.status === 429 ? { data: JSON.parse(health.error.message) as Autopilot } : health;
   return (
     <>
-      <Loaded live={live} what="see the servers" rule='operator = "read"'>
+      <Loaded live={live} what="view the servers" rule='operator = "read"'>
         {(data) => <Servers health={data} />}
       </Loaded>
       <Datacenters />
@@ -78,7 +78,7 @@ function Datacenters(): JSX.Element | null {
           { place: 'land', children: 'Datacenter' },
           { place: 'port', children: 'Servers' },
           { place: 'name', children: 'Leader' },
-          { place: 'addr', children: 'Policies and settings' },
+          { place: 'addr', children: 'Replication' },
           { place: 'health last', children: 'Health' },
         ]}
       >
@@ -120,23 +120,20 @@ function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
   return (
     <>
       <div class="title">
-        <h1>Operate {datacenter.value}</h1>
+        <h1>Operations in {datacenter.value}</h1>
         <p class="say">
-          {servers.length === 1 ? 'One server' : `${servers.length} servers`}
-          {leader === undefined ? <b class="crit">, nobody leads</b> : `, ${leader.Name} leads`}.{' '}
+          {count(servers.length, 'server')}.{' '}
+          {leader === undefined ? <b class="crit">The cluster has no leader.</b> : `The leader is ${leader.Name}.`}{' '}
           {unhealthy.length > 0 && (
             <b class="crit">
-              {unhealthy.map(({ Name }) => Name).join(', ')} {unhealthy.length === 1 ? 'is' : 'are'} not well.{' '}
+              {unhealthy.map(({ Name }) => Name).join(', ')} {unhealthy.length === 1 ? 'is' : 'are'} unhealthy.{' '}
             </b>
           )}
           <b>
             {tolerance === 0
-              ? servers.length === 1
-                ? 'Without it nothing can be written.'
-                : 'None may fail.'
-              : `${tolerance === 1 ? 'One' : tolerance} may fail`}
+              ? 'The cluster cannot tolerate a server failure.'
+              : `The cluster can tolerate ${count(tolerance, 'server failure')}.`}
           </b>
-          {tolerance > 0 && ' without loss.'}
         </p>
       </div>
       <SplitTable
@@ -144,9 +141,9 @@ function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
         label="Servers"
         head={[
           { place: 'land', children: 'Server' },
-          { place: 'port', children: 'Votes' },
-          { place: 'name', children: 'Part' },
-          { place: 'addr', children: 'Log' },
+          { place: 'port', children: 'Voter' },
+          { place: 'name', children: 'Role' },
+          { place: 'addr', children: 'Raft index' },
           { place: 'health last', children: 'Health' },
         ]}
       >
@@ -166,20 +163,24 @@ function Servers({ health }: { readonly health: Autopilot }): JSX.Element {
                   </>
                 ),
               },
-              { place: 'port', children: server.Voter ? 1 : 0 },
+              { place: 'port', children: server.Voter ? 'yes' : 'no' },
               {
                 place: 'name',
                 children: (
                   <>
                     <DividerIcon state={server.Healthy ? 'passing' : 'critical'} />
-                    {server.Leader ? 'leads' : server.Voter ? `follows, heard ${server.LastContact} ago` : 'catches up'}
+                    {server.Leader
+                      ? 'leader'
+                      : server.Voter
+                        ? `follower, last contact ${server.LastContact} ago`
+                        : 'non-voter'}
                     <small>stable since {clock(Date.parse(server.StableSince))}</small>
                   </>
                 ),
               },
               {
                 place: 'addr',
-                children: `entry ${server.LastIndex.toLocaleString('en')}${
+                children: `${server.LastIndex.toLocaleString('en')}${
                   server.LastIndex < newest ? `, ${count(newest - server.LastIndex, 'entry', 'entries')} behind` : ''
                 }`,
               },

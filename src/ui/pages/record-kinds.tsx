@@ -42,13 +42,16 @@ const acl = { resource: 'acl', rule: { read: 'acl = "read"', write: 'acl = "writ
 export const kinds: Readonly<Record<string, RecordKind>> = {
   sessions: {
     title: 'Sessions',
-    about: 'who holds locks, and until when',
+    about: 'Sessions that clients use to hold locks',
     singular: 'session',
     list: '/v1/session/list',
     columns: [
       ['Session', (entry) => text('Name')(entry) || id(entry)],
       ['Node', text('Node')],
-      ['Ends', (entry) => (entry['TTL'] ? `${text('TTL')(entry)} after its last renewal` : 'with its checks')],
+      [
+        'Expires',
+        (entry) => (entry['TTL'] ? `${text('TTL')(entry)} after the last renewal` : 'when a health check fails'),
+      ],
     ],
     keyOf: id,
     remove: (key) => ({ method: 'PUT', path: `/v1/session/destroy/${key}` }),
@@ -57,14 +60,14 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   },
   intentions: {
     title: 'Intentions',
-    about: 'who may call whom through the mesh',
+    about: 'Rules that allow or deny connections between services',
     singular: 'intention',
     list: '/v1/connect/intentions',
     columns: [
-      ['From', text('SourceName')],
-      ['To', text('DestinationName')],
-      ['Verdict', (entry) => (entry['Action'] === 'deny' ? <b>denied</b> : 'allowed')],
-      ['About', text('Description')],
+      ['Source', text('SourceName')],
+      ['Destination', text('DestinationName')],
+      ['Action', (entry) => (entry['Action'] === 'deny' ? <b>deny</b> : 'allow')],
+      ['Description', text('Description')],
     ],
     keyOf: id,
     create: {
@@ -79,12 +82,12 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   },
   queries: {
     title: 'Prepared queries',
-    about: 'names with rules of their own: failover, nearness, tags',
+    about: 'Stored service queries with failover, tag filters and sorting by latency',
     singular: 'query',
     list: '/v1/query',
     columns: [
       ['Name', (entry) => text('Name')(entry) || id(entry)],
-      ['Asks for', (entry) => text('Service')(entry['Service'] as Entry)],
+      ['Service', (entry) => text('Service')(entry['Service'] as Entry)],
     ],
     keyOf: id,
     create: {
@@ -99,7 +102,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   },
   'config-entries': {
     title: 'Config entries',
-    about: 'defaults, routers, splitters and gateways of the mesh',
+    about: 'Service mesh configuration: defaults, routers, splitters and gateways',
     singular: 'config entry',
     list: '/v1/config/',
     columns: [
@@ -119,13 +122,16 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   },
   'acls/tokens': {
     title: 'Tokens',
-    about: 'who may do what',
+    about: 'ACL tokens that authenticate clients and agents',
     singular: 'token',
     list: '/v1/acl/tokens',
     columns: [
       ['Token', (entry) => text('Description')(entry) || text('AccessorID')(entry)],
-      ['May', (entry) => [names('Policies')(entry), names('Roles')(entry)].filter(Boolean).join(', ') || 'nothing'],
-      ['Scope', (entry) => (entry['Local'] === true ? 'this datacenter' : 'all datacenters')],
+      [
+        'Policies and roles',
+        (entry) => [names('Policies')(entry), names('Roles')(entry)].filter(Boolean).join(', ') || 'none',
+      ],
+      ['Scope', (entry) => (entry['Local'] === true ? 'local' : 'global')],
     ],
     keyOf: text('AccessorID'),
     read: (key) => `/v1/acl/token/${key}`,
@@ -140,12 +146,12 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   },
   'acls/policies': {
     title: 'Policies',
-    about: 'sets of rules for tokens and roles',
+    about: 'Sets of ACL rules for tokens and roles',
     singular: 'policy',
     list: '/v1/acl/policies',
     columns: [
       ['Policy', text('Name')],
-      ['About', text('Description')],
+      ['Description', text('Description')],
     ],
     keyOf: id,
     read: (key) => `/v1/acl/policy/${key}`,
@@ -160,7 +166,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   },
   'acls/roles': {
     title: 'Roles',
-    about: 'the same policies for several tokens',
+    about: 'Named sets of policies that tokens can share',
     singular: 'role',
     list: '/v1/acl/roles',
     columns: [
@@ -176,12 +182,12 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
   },
   'acls/auth-methods': {
     title: 'Auth methods',
-    about: 'whose word is taken for who somebody is',
+    about: 'External identity providers that clients can log in with',
     singular: 'auth method',
     list: '/v1/acl/auth-methods',
     columns: [
-      ['Method', text('Name')],
-      ['Kind', text('Type')],
+      ['Name', text('Name')],
+      ['Type', text('Type')],
     ],
     keyOf: text('Name'),
     read: (key) => `/v1/acl/auth-method/${key}`,

@@ -30,19 +30,19 @@ export function RecordsPage(props: {
       <div class="list">
         <div class="title">
           <p>
-            <a href={pageUrl('operate')}>Operate</a>
+            <a href={pageUrl('operate')}>Operations</a>
           </p>
           <h1>{kind.title}</h1>
         </div>
-        <Loaded live={list} what={`see ${kind.title.toLowerCase()}`} rule={kind.rule.read}>
+        <Loaded live={list} what={`view ${kind.title.toLowerCase()}`} rule={kind.rule.read}>
           {(entries) => (
             <List path={path} kind={kind} entries={entries ?? []} selected={selected} canWrite={canWrite} />
           )}
         </Loaded>
       </div>
-      <section class={selected === '' ? 'panel follows' : 'panel'} aria-label={`One ${kind.singular}`}>
+      <section class={selected === '' ? 'panel follows' : 'panel'} aria-label={`Selected ${kind.singular}`}>
         {selected === '' ? (
-          list.data != null && <p class="muted">Open one to read it whole.</p>
+          list.data != null && <p class="muted">Select a row to view its details.</p>
         ) : selected === 'create' ? (
           <Editor key="create" path={path} kind={kind} id="" entry={kind.create?.template ?? {}} canWrite={canWrite} />
         ) : (
@@ -73,7 +73,7 @@ function List(props: {
     <div class="pad">
       <p class="say">
         {entries.length === 0
-          ? `There is none yet.`
+          ? `There are no ${kind.title.toLowerCase()}.`
           : `${count(entries.length, kind.singular, kind.title.toLowerCase())}.`}
       </p>
       {entries.length > 0 && (
@@ -108,7 +108,7 @@ function List(props: {
       )}
       {!canWrite && (
         <div class="above">
-          <Denied what="change these" rule={kind.rule.write} />
+          <Denied what={`edit ${kind.title.toLowerCase()}`} rule={kind.rule.write} />
         </div>
       )}
     </div>
@@ -125,7 +125,7 @@ function SelectedRecord(props: {
   const { kind, id, entries } = props;
   const listed = entries.find((entry) => kind.keyOf(entry) === id);
   if (kind.read !== undefined) return <FullRecord {...props} read={kind.read(id)} />;
-  if (listed === undefined) return <p>{`This ${kind.singular} is not there, or no more.`}</p>;
+  if (listed === undefined) return <p>{`This ${kind.singular} does not exist. It may have been deleted.`}</p>;
   return <Editor {...props} entry={listed} />;
 }
 
@@ -138,7 +138,7 @@ function FullRecord(props: {
 }): JSX.Element {
   const whole = useLive<Entry>(inDatacenter(props.read));
   return (
-    <Loaded live={whole} what={`see this ${props.kind.singular}`} rule={props.kind.rule.read}>
+    <Loaded live={whole} what={`view this ${props.kind.singular}`} rule={props.kind.rule.read}>
       {(entry) => <Editor {...props} entry={entry} />}
     </Loaded>
   );
@@ -191,7 +191,7 @@ function Editor(props: {
         <h2>{isNew ? `New ${kind.singular}` : kind.columns[0]![1](entry) || id}</h2>
       </div>
       <textarea
-        aria-label={`The ${kind.singular} as JSON`}
+        aria-label={`JSON definition of the ${kind.singular}`}
         spellcheck={false}
         readOnly={!canWrite || write === undefined}
         value={draft}

@@ -46,7 +46,7 @@ export function ServicePage({ name, selected }: { readonly name: string; readonl
   return (
     <Loaded
       live={instances}
-      what={`see ${name}`}
+      what={`view the service ${name}`}
       rule={`service "${name}" { policy = "read" }\nnode_prefix "" { policy = "read" }`}
     >
       {(data) =>
@@ -61,7 +61,7 @@ function NoInstances({ name }: { readonly name: string }): JSX.Element {
     <div class="title">
       <h1 class="sea-name">{name}</h1>
       <p class="say">
-        <b>No instance is registered.</b> It appears here by itself when one comes.
+        <b>This service has no instances.</b> New instances appear here automatically.
       </p>
       <p>
         <a href={pageUrl('services')}>All services</a>
@@ -91,17 +91,17 @@ function Instances(props: {
             <Sentence instances={sorted} />
           </p>
           <p class="facts">
-            <span>tags {tags.join(', ') || 'none'}</span>
+            <span>Tags: {tags.join(', ') || 'none'}</span>
             <span>
               {sources.includes('portolan')
-                ? 'registered by Portolan, from containers'
-                : `registered ${sources.some(Boolean) ? `by ${formatList(sources.filter(Boolean))}` : 'over the API or from a file'}`}
+                ? 'Registered from containers by Portolan'
+                : `Registered ${sources.some(Boolean) ? `by ${formatList(sources.filter(Boolean))}` : 'through the API or a configuration file'}`}
             </span>
           </p>
         </div>
         <SplitTable
           kind="host"
-          label="Instances, problems first"
+          label="Instances, sorted by health"
           head={[
             { place: 'land', children: 'Node' },
             { place: 'port', children: 'Port' },
@@ -120,37 +120,35 @@ function Instances(props: {
                 { place: 'port' },
                 {
                   place: 'name wide last',
-                  children: (
-                    <span class="muted">
-                      and {count(sorted.length - shownMax, 'more that passes', 'more that pass')}
-                    </span>
-                  ),
+                  children: <span class="muted">and {count(sorted.length - shownMax, 'more instance')}</span>,
                 },
               ]}
             />
           )}
         </SplitTable>
       </div>
-      <aside class="panel" aria-label={`How to reach ${name}`}>
+      <aside class="panel" aria-label={`Details of ${name}`}>
         <section>
-          <h2>How to reach it</h2>
+          <h2>Query this service</h2>
           <QueryExamples
             name={name}
             more={ports.size === 1 && port !== 0 ? [`http://${name}.service.${settings.domain}:${port}/`] : []}
           />
-          {ports.size > 1 && <p class="muted">Its instances have different ports: clients need the SRV answer.</p>}
+          {ports.size > 1 && (
+            <p class="muted">The instances use different ports, so DNS clients must query SRV records.</p>
+          )}
         </section>
         <section>
-          <h3>DNS answers now, in changing order</h3>
+          <h3>Current DNS records (returned in random order)</h3>
           <pre>
             {available
               .slice(0, udpRecordsMax)
               .map((each) => `${addressOf(each).padEnd(15)} port ${each.Service.Port}`)
-              .join('\n') || 'nobody'}
+              .join('\n') || '(no healthy instances)'}
           </pre>
           {available.length > udpRecordsMax && (
             <p class="muted">
-              and {available.length - udpRecordsMax} more; over UDP {udpRecordsMax} at a time
+              and {available.length - udpRecordsMax} more. A UDP response contains up to {udpRecordsMax} records.
             </p>
           )}
         </section>
@@ -161,10 +159,10 @@ function Instances(props: {
             Checks.filter(({ Status }) => Status !== 'passing').map((check) => (
               <section key={`${Node.Node}/${check.CheckID}`}>
                 <h3>
-                  {check.Name} on {Node.Node} says
+                  Output of {check.Name} on {Node.Node}
                 </h3>
                 <pre class={check.Status === 'critical' ? 'quote' : 'quote calm'}>
-                  {check.Output.trim() || 'nothing'}
+                  {check.Output.trim() || '(no output)'}
                 </pre>
               </section>
             )),
@@ -237,21 +235,21 @@ function Sentence({ instances }: { readonly instances: readonly Instance[] }): J
       <>
         <b>
           {critical.length === all
-            ? 'Nobody answers.'
-            : `${all - critical.length} of ${count(all, 'instance')} answer.`}
+            ? 'No instances are available.'
+            : `${all - critical.length} of ${count(all, 'instance')} ${all - critical.length === 1 ? 'is' : 'are'} available.`}
         </b>{' '}
         <b class="crit">
           {critical.length} on {nodes} {critical.length === 1 ? 'is' : 'are'} critical
         </b>{' '}
-        and left out.
+        and excluded from DNS responses.
       </>
     );
   }
-  const summary = all === 1 ? 'Its one instance answers' : `All ${all} instances answer`;
+  const summary = all === 1 ? '1 instance is available' : `All ${all} instances are available`;
   if (warning === 0) return <>{summary}.</>;
   return (
     <>
-      {summary}, <b class="warn">{warning} in warning</b>.
+      {summary}. <b class="warn">{count(warning, 'instance has a warning', 'instances have warnings')}</b>.
     </>
   );
 }

@@ -23,7 +23,7 @@ const failingRowPx = 57;
 
 export function ServicesPage(): JSX.Element {
   return (
-    <Loaded live={useSummary()} what="see services" rule='service_prefix "" { policy = "read" }'>
+    <Loaded live={useSummary()} what="view services" rule='service_prefix "" { policy = "read" }'>
       {(data) => <Services data={data} />}
     </Loaded>
   );
@@ -54,7 +54,7 @@ function Services({ data }: { readonly data: SummaryView }): JSX.Element {
   const nodes = data.Nodes.filter(({ Instances }) => Instances > 0).length;
   const instances = services.reduce((sum, each) => sum + each.instances, 0);
   useEffect(
-    () => announceThrottled(`${critical} critical, ${warning} in warning, ${passing} passing`),
+    () => announceThrottled(`${critical} critical, ${warning} warning, ${passing} passing`),
     [critical, warning, passing],
   );
   return (
@@ -67,24 +67,22 @@ function Services({ data }: { readonly data: SummaryView }): JSX.Element {
               {count(critical, 'service')} {critical === 1 ? 'is' : 'are'} critical
             </b>
           )}
-          {critical > 0 && warning > 0 && ', '}
-          {warning > 0 && (
-            <b class="warn">
-              {critical > 0 ? warning : `${count(warning, 'service')} ${warning === 1 ? 'is' : 'are'}`} in warning
-            </b>
-          )}
+          {critical > 0 && warning > 0 && '. '}
+          {warning > 0 && <b class="warn">{count(warning, 'service has a warning', 'services have warnings')}</b>}
           {critical + warning > 0 && '. '}
           {critical + warning === 0 ? (
-            <b>{passing === 1 ? 'The one service passes.' : `All ${passing.toLocaleString('en')} services pass.`}</b>
+            <b>
+              {passing === 1 ? '1 service is passing.' : `All ${passing.toLocaleString('en')} services are passing.`}
+            </b>
           ) : (
-            `${count(passing, 'service passes', 'services pass')}.`
+            `${count(passing, 'service is passing', 'services are passing')}.`
           )}
         </p>
         <p class="facts">
           <span>
             {count(instances, 'instance')} on {count(nodes, 'node')}
             {services.length >= chartServicesMin &&
-              '. Along the coast lies every service, a to z; the higher, the more instances'}
+              '. The chart shows the number of instances of each service, from A to Z.'}
           </span>
         </p>
       </div>
@@ -93,7 +91,7 @@ function Services({ data }: { readonly data: SummaryView }): JSX.Element {
         <input
           id="filter"
           aria-label="Filter services"
-          placeholder="Name, tag:v2, node:host-2"
+          placeholder="Filter by name, tag:v2 or node:host-2"
           value={filter}
           onInput={(event) => setQuery('filter', event.currentTarget.value)}
         />
@@ -122,7 +120,7 @@ function ServiceRows({ rows }: { readonly rows: readonly ServiceRow[] }): JSX.El
   return (
     <SplitTable
       kind="services"
-      label="Services, problems first"
+      label="Services, sorted by health"
       count={rows.length + 1}
       head={[
         { place: 'land', children: 'Instances' },
@@ -183,7 +181,7 @@ function ServiceRows({ rows }: { readonly rows: readonly ServiceRow[] }): JSX.El
               place: 'name wide',
               children: (
                 <>
-                  No service fits. <a href={pageUrl('services')}>Show all</a>
+                  No services match the filter. <a href={pageUrl('services')}>Show all</a>
                 </>
               ),
             },

@@ -22,7 +22,7 @@ export function TimelinePage({ node }: { readonly node: string }): JSX.Element {
   const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
   useEffect(() => checks.refresh(), [timeline.data]);
   return (
-    <Loaded live={timeline} what="see what happened here" rule='agent_prefix "" { policy = "read" }'>
+    <Loaded live={timeline} what="view this host's timeline" rule='agent_prefix "" { policy = "read" }'>
       {({ events }) => <Timeline node={node} events={events} checks={Object.values(checks.data ?? {})} />}
     </Loaded>
   );
@@ -43,15 +43,17 @@ function Timeline(props: {
   const turned = new Set(recent.filter(({ to: state }) => state === 'critical').map(({ service }) => service)).size;
   const words = [
     ...(started > 0 ? [`${count(started, 'container')} started`] : []),
-    ...(ended > 0 ? [`${ended} ended`] : []),
+    ...(ended > 0 ? [`${count(ended, 'container')} exited`] : []),
     ...(registered > 0 ? [`${count(registered, 'service')} registered`] : []),
-    ...(turned > 0 ? [`${count(turned, 'service')} turned critical`] : []),
+    ...(turned > 0 ? [`${count(turned, 'service')} became critical`] : []),
   ];
   return (
     <>
       <div class="title">
-        <h1>What happened on {node}</h1>
-        <p class="say">{words.length === 0 ? 'Nothing in the last hour.' : `In the last hour ${formatList(words)}.`}</p>
+        <h1>Timeline of {node}</h1>
+        <p class="say">
+          {words.length === 0 ? 'No changes in the last hour.' : `In the last hour: ${formatList(words)}.`}
+        </p>
       </div>
       <Lanes events={events} checks={checks} from={from} />
       <SplitTable
@@ -74,7 +76,7 @@ function Timeline(props: {
             cells={[
               { place: 'land' },
               { place: 'port' },
-              { place: 'name wide last', children: 'Nothing since this agent started.' },
+              { place: 'name wide last', children: 'No events since the agent started.' },
             ]}
           />
         )}
@@ -116,8 +118,8 @@ function EventRow({ event, node }: { readonly event: TimelineEvent; readonly nod
               </span>
               {event.kind === 'turned' && event.to !== 'passing' && (
                 <pre class="muted">
-                  {event.previousOutput ? `before  ${event.previousOutput.trim()}\n` : ''}
-                  {event.output ? `now     ${event.output.trim()}` : ''}
+                  {event.previousOutput ? `previous output: ${event.previousOutput.trim()}\n` : ''}
+                  {event.output ? `current output:  ${event.output.trim()}` : ''}
                 </pre>
               )}
             </>
@@ -142,7 +144,11 @@ function Lanes(props: {
   const quarter = hourMs / 4;
   const ticks = [1, 2, 3].map((part) => from + part * quarter);
   return (
-    <div class="coast lanes" role="img" aria-label="States over the last hour; the list below says the same in words">
+    <div
+      class="coast lanes"
+      role="img"
+      aria-label="Service health over the last hour. The table below lists the same events."
+    >
       <div class="row lane">
         <div class="land" />
         <div class="track">

@@ -14,23 +14,23 @@ interface TokenSelf {
 export function SettingPage(): JSX.Element {
   const [secret, setSecret] = useState('');
   const self = useLive<TokenSelf>('/v1/acl/token/self');
-  const rights = [...(self.data?.Policies ?? []), ...(self.data?.Roles ?? [])].map(({ Name }) => Name);
+  const grants = [...(self.data?.Policies ?? []), ...(self.data?.Roles ?? [])].map(({ Name }) => Name);
   return (
     <>
       <div class="title">
-        <h1>This tab</h1>
+        <h1>Settings</h1>
         <p class="say">
           {self.data !== undefined ? (
             <>
-              You are <b>{self.data.Description || 'a token without a description'}</b>, with{' '}
-              {rights.join(', ') || 'no policy'}.
+              Current token: <b>{self.data.Description || '(no description)'}</b>. Policies and roles:{' '}
+              {grants.join(', ') || 'none'}.
             </>
           ) : self.error !== undefined && /disabled/i.test(self.error.message) ? (
-            <b>Access control is off: everybody may do everything.</b>
+            <b>ACLs are disabled. All clients have full access.</b>
           ) : token.value === '' ? (
-            'You are nobody in particular.'
+            'You are not logged in.'
           ) : (
-            <b class="crit">The agent does not know this token.</b>
+            <b class="crit">This token is invalid or has expired.</b>
           )}
         </p>
       </div>
@@ -55,15 +55,15 @@ export function SettingPage(): JSX.Element {
             onInput={(event) => setSecret(event.currentTarget.value)}
           />
           <button class="button" type="submit">
-            Use it
+            Log in
           </button>
           {token.value !== '' && (
             <button class="button quiet" type="button" onClick={() => setToken('')}>
-              Forget it
+              Log out
             </button>
           )}
         </p>
-        <p class="muted">It stays in this tab and is gone when the tab is closed.</p>
+        <p class="muted">The token is stored only in this browser tab and is removed when you close the tab.</p>
         <p class="above">
           <label>
             <input
@@ -71,7 +71,7 @@ export function SettingPage(): JSX.Element {
               checked={keysOn.value}
               onChange={(event) => setKeysOn(event.currentTarget.checked)}
             />{' '}
-            Single keys work, as <kbd>/</kbd> and <kbd>j</kbd>
+            Enable keyboard shortcuts, such as <kbd>/</kbd> and <kbd>j</kbd>
           </label>
         </p>
       </form>
