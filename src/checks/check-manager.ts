@@ -161,7 +161,7 @@ class CheckManager implements Checks {
     const { clock, logger } = this.#deps;
     await new Promise<void>((resolve) => {
       const limit = clock.after(stopWaitMs, () => {
-        logger.warn('checks still run at the end; see whether their commands go away, or whether the engine hangs', {
+        logger.warn('checks are still running at shutdown; their commands or the Docker daemon may be hung', {
           checks: this.#ending.size,
         });
         resolve();

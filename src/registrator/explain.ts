@@ -162,11 +162,13 @@ function composeOf(labels: Readonly<Record<string, string>>): Pick<ContainerExpl
 
 function notRunning(name: string, state: string, exitCode: number | undefined): Skipped {
   const skipped = { port: '', set: [], meant: true };
-  if (state === 'running') return { ...skipped, reason: 'the container is stopping', hint: 'let it run' };
-  if (state === 'created') return { ...skipped, reason: 'the container is created, not started', hint: 'start it' };
+  if (state === 'running')
+    return { ...skipped, reason: 'the container is stopping', hint: 'start it again after it has stopped' };
+  if (state === 'created') return { ...skipped, reason: 'the container has not been started', hint: 'start it' };
   const reason = `the container is ${state}${exitCode === undefined ? '' : ` (exit code ${exitCode})`}`;
   // The engine restarts the container automatically, so the hint points to the cause of the exit.
-  if (state === 'restarting') return { ...skipped, reason, hint: `see why it ends: docker logs ${name}`, meant: false };
+  if (state === 'restarting')
+    return { ...skipped, reason, hint: `find out why it exits: docker logs ${name}`, meant: false };
   return { ...skipped, reason, hint: 'start it' };
 }
 
@@ -181,7 +183,7 @@ function formatContainer(container: ContainerExplanation): string {
   for (const service of container.services) {
     lines.push(`  port ${service.containerPort} -> service ${service.name}`);
     const rows = [
-      ['', 'VALUE', 'BECAUSE'],
+      ['', 'VALUE', 'SOURCE'],
       ...service.decisions.map(({ what, value, because }) => [
         // Check IDs start with the service ID, which is already shown above.
         what.replace(/^check service:.*$/, (id) =>
@@ -194,10 +196,7 @@ function formatContainer(container: ContainerExplanation): string {
     lines.push(...table(rows).map((line) => `    ${line}`));
   }
   for (const { port, reason, hint } of container.skipped) {
-    lines.push(
-      `  ${port === '' ? 'not registered' : `port ${port} not registered`}: ${reason}`,
-      `    to change it: ${hint}`,
-    );
+    lines.push(`  ${port === '' ? 'not registered' : `port ${port} not registered`}: ${reason}`, `    hint: ${hint}`);
   }
   for (const note of container.notes) lines.push(`  note: ${note}`);
   return `${lines.join('\n')}\n`;

@@ -13,14 +13,14 @@ export function validateRegistratorOptions(options: RegistratorOptions): readonl
   const problems: string[] = [];
   if (options.hostname === '') problems.push('The host name is empty; set it with -hostname.');
   if (options.ip !== '' && isUnusableAddress(options.ip)) {
-    problems.push(`-ip ${options.ip} is not an address that other hosts can reach; give this host's own address.`);
+    problems.push(`-ip ${options.ip} is not reachable from other hosts; set it to an address of this host.`);
   }
   if (options.resyncMs < resyncMsMin) {
     problems.push(`-resync must be at least ${resyncMsMin / 1000} s, not ${options.resyncMs / 1000} s.`);
   }
   if (!/^[a-z0-9]+([.-][a-z0-9]+)*$/.test(options.namespace)) {
     problems.push(
-      `The label namespace "${options.namespace}" must be lower-case words joined by dots, such as "portolan".`,
+      `The label namespace "${options.namespace}" must consist of lowercase words separated by dots, such as "portolan".`,
     );
   }
   const compile = (what: string, text: string): void => {
@@ -41,7 +41,7 @@ export function validateRegistratorOptions(options: RegistratorOptions): readonl
     }
   }
   if (options.flapsMax < 0 || !Number.isInteger(options.flapsMax)) {
-    problems.push('The number of starts that makes a restart loop must be a whole number, 0 to switch it off.');
+    problems.push('The restart loop threshold must be a non-negative integer; 0 disables the detection.');
   }
   return problems;
 }

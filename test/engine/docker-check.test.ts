@@ -273,7 +273,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
   test('without an engine, the error explains how to fix it', async () => {
     const { engine } = realEngine('unix:///tmp/portolan-no-such.sock');
     await expect(engine.exec('x', { argv: ['true'], ...limits })).rejects.toThrow(
-      /^create exec failed for container x: no Docker engine at .*Start Docker/,
+      /^create exec failed for container x: cannot connect to the Docker daemon at .*Start Docker/,
     );
   });
 });

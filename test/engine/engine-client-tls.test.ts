@@ -84,6 +84,6 @@ describe.skipIf(skipped !== undefined)('an engine with TLS', () => {
   test('plain HTTP and a client without a certificate are rejected with distinct errors', async () => {
     await expect(engine({}).info()).rejects.toThrow(/HTTP request to an HTTPS server/);
     const without = engine({ DOCKER_TLS: '1', DOCKER_CERT_PATH: '/nonexistent' });
-    await expect(without.info()).rejects.toThrow(/no TLS connection/);
+    await expect(without.info()).rejects.toThrow(/the TLS connection .* failed/);
   });
 });

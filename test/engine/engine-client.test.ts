@@ -129,7 +129,7 @@ describe.skipIf(skipped !== undefined)('the engine client', () => {
     expect(await subscription.ended).toBeInstanceOf(EngineError);
     await expect(real.engine.info()).rejects.toMatchObject({
       statusCode: undefined,
-      message: expect.stringMatching(/refuses connections|no such socket/),
+      message: expect.stringMatching(/connection refused|socket does not exist/),
     });
     const refused = real.engine.exec(id, { argv: ['true'], timeoutMs: 1000, outputBytesMax: 10 });
     await expect(refused).rejects.toThrow(/^create exec failed for container [0-9a-f]{64}: /);

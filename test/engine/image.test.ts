@@ -92,7 +92,7 @@ describe.skipIf(skip)('the image', () => {
     }
     await expect(inside('hardened', 'touch', '/usr/local/lib/portolan/x')).rejects.toThrow('Read-only file system');
     const output = await log('hardened');
-    expect(output).toContain('watching the engine');
+    expect(output).toContain('connected to the Docker daemon');
     expect(output.match(/\[WARN\].*/g)).toEqual([exposedApiWarning]);
   });
 
@@ -130,7 +130,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('stop', '-t', stopLimitS, 'bridge');
     expect(await inspect('bridge', '{{.State.ExitCode}}')).toBe('0');
     const end = (await log('bridge')).split('Caught: signal=terminated')[1];
-    expect(end).toMatch(/deregistered the containers of this host: services=1\n(.*\n)*.*Graceful exit completed/);
+    expect(end).toMatch(/deregistered the services of all containers: services=1\n(.*\n)*.*Graceful exit completed/);
     expect(end).not.toMatch(/\[(WARN|ERROR)\]/);
 
     await engine.docker('start', 'bridge');

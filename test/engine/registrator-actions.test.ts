@@ -66,7 +66,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(await fixture.services(container)).toEqual([]);
     const [explained] = await fixture.explain('waiting');
     expect(explained).toMatchObject({ state: 'created', services: [] });
-    expect(explained!.skipped[0]!.reason).toContain('the container is created');
+    expect(explained!.skipped[0]!.reason).toContain('the container has not been started');
     await docker('start', id);
     expect(await fixture.instances(container, 1)).toMatchObject([{ id: '80', port: 8100 }]);
   });
@@ -263,7 +263,7 @@ describe.skipIf(skip)('user actions', () => {
     const first = await fixture.run('holder', '-p', '8112:80', '-l', 'SERVICE_ID=one-id', 'acme/one');
     await fixture.instances(first, 1);
     const second = await fixture.run('claimant', '-p', '8113:80', '-l', 'SERVICE_ID=one-id', 'acme/one');
-    await waitUntil('the warning', () => fixture.agent.log.includes('one-id is held by container holder'));
+    await waitUntil('the warning', () => fixture.agent.log.includes('one-id is already used by container holder'));
     expect(await fixture.services(second)).toEqual([]);
     await docker('rm', '-f', first.id);
     expect(await fixture.instances(second, 1)).toMatchObject([{ id: 'one-id', port: 8113 }]);
@@ -297,7 +297,7 @@ describe.skipIf(skip)('user actions', () => {
         skipped: [{ port: '80/tcp', reason: 'not published on the host' }],
       });
       expect(await fixture.explainText('hidden')).toMatch(
-        /port 80\/tcp not registered: not published on the host\n +to change it: publish it with -p or -P, or set SERVICE_INTERNAL=true/,
+        /port 80\/tcp not registered: not published on the host\n +hint: publish it with -p or -P, or set SERVICE_INTERNAL=true/,
       );
       // Verify that the suggested setting works.
       await docker('rm', '-f', 'hidden');

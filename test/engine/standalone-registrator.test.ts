@@ -313,7 +313,9 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     await agent.kill();
     await docker('rm', '-f', goes);
     await engine!.run('--name', 'comes', '-p', '8416:80', 'acme/one');
-    await waitUntil('the backend outage to be logged', () => running.output.includes('lost the backend'));
+    await waitUntil('the backend outage to be logged', () =>
+      running.output.includes('lost the connection to the registry backend'),
+    );
     await agent.start();
     await waitForServices(published('stays', 8414), published('comes', 8416));
     expect(running.running).toBe(true);

@@ -25,7 +25,7 @@ export function dockerRunner(options: {
     async run(report, signal) {
       const engine = options.engine();
       if (engine === undefined) {
-        report({ status: 'critical', output: 'no Docker engine is configured on this agent; set DOCKER_HOST' });
+        report({ status: 'critical', output: 'no Docker daemon is configured on this agent; set DOCKER_HOST' });
         return;
       }
       try {

@@ -165,7 +165,7 @@ export function decodeHealthStatus(bytes: Uint8Array): number {
       value += (byte & 0x7f) * 2 ** shift;
       if (byte < 0x80) return value;
     }
-    throw new Error('health response: message cut off');
+    throw new Error('health response: truncated message');
   };
   while (at < bytes.length) {
     const key = readVarint();

@@ -26,7 +26,7 @@ export function h2pingRunner(options: {
       }
       const onTimeout = (): CheckResult => ({
         status: 'critical',
-        output: `Failed to send ping to ${target}: no answer in time`,
+        output: `Failed to send ping to ${target}: timed out`,
       });
       await runProbe({ ...options, onTimeout, report, signal }, (end) => {
         const fail = (error: unknown): void => end({ status: 'critical', output: dialErrorText(error, target) });

@@ -26,8 +26,8 @@ export function osServiceRunner(options: {
       const { output, startError, timedOut } = await processRunner.run(argv, { timeoutMs, outputBytesMax, signal });
       const state = Buffer.from(output).toString('utf8').trim();
       if (startError !== undefined || timedOut || !/^[a-z-]+$/.test(state)) {
-        const reason = startError ?? (timedOut ? `no answer in ${timeoutMs} ms` : state.split('\n', 1)[0]);
-        report({ status: 'critical', output: `Service "${name}" cannot be looked at by systemctl: ${reason}` });
+        const reason = startError ?? (timedOut ? `timed out after ${timeoutMs} ms` : state.split('\n', 1)[0]);
+        report({ status: 'critical', output: `Failed to query service "${name}" with systemctl: ${reason}` });
         return;
       }
       const status = statuses[state] ?? 'critical';

@@ -50,7 +50,8 @@ export function readContext(env: Env, name: string): ContextAddress {
   const id = createHash('sha256').update(name).digest('hex');
   const path = join(root, 'meta', id, 'meta.json');
   const text = readOptional(path);
-  if (text === undefined) throw new Error(`there is no such context (no ${path}); see: docker context ls`);
+  if (text === undefined)
+    throw new Error(`no such context (${path} does not exist); list the contexts with "docker context ls"`);
   const endpoints = parseJson(path, text)['Endpoints'] as
     | { readonly docker?: { readonly Host?: string; readonly SkipTLSVerify?: boolean } }
     | undefined;
@@ -79,6 +80,6 @@ function parseJson(path: string, text: Buffer): Readonly<Record<string, unknown>
   try {
     return (JSON.parse(text.toString('utf8')) ?? {}) as Readonly<Record<string, unknown>>;
   } catch (cause) {
-    throw new Error(`${path} is no JSON: ${(cause as Error).message}`, { cause });
+    throw new Error(`${path} is not valid JSON: ${(cause as Error).message}`, { cause });
   }
 }

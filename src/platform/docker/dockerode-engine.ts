@@ -246,7 +246,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       const onTimeout = (): void => {
         const what = `${request.method} ${request.path.split('?')[0]}`;
         const error = new EngineError(
-          `the Docker engine at ${this.endpoint} did not answer ${what} within ${timeoutMs / 1000} s; see whether it hangs: docker ps`,
+          `the Docker daemon at ${this.endpoint} did not respond to ${what} within ${timeoutMs / 1000} s; check it with "docker ps"`,
           undefined,
         );
         cancel.abort(error);
@@ -275,7 +275,7 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     const endpoint = this.#endpoint;
     if (endpoint.departure !== undefined && !this.#hasLoggedFallback) {
       this.#hasLoggedFallback = true;
-      this.#logger.warn('this is not the engine of the docker command; set DOCKER_HOST to say which one is meant', {
+      this.#logger.warn('using a different daemon than the Docker CLI; set DOCKER_HOST to select one', {
         engine: endpoint.url,
         reason: endpoint.departure,
       });
@@ -359,23 +359,23 @@ export function connectionErrorMessage(endpoint: EngineEndpoint, code: string | 
   const { url } = endpoint;
   if (endpoint.kind === 'unix') {
     if (code === 'ENOENT') {
-      return `no Docker engine at ${url}: there is no such socket. Start Docker, or mount the socket's directory into this container, or set DOCKER_HOST`;
+      return `cannot connect to the Docker daemon at ${url}: the socket does not exist. Start Docker, mount the socket into this container, or set DOCKER_HOST`;
     }
     if (code === 'EACCES' || code === 'EPERM') {
-      return `permission denied at ${url}: run with the socket's group (docker run --group-add ${groupOf(endpoint.socketPath)} …, or on the host sudo usermod -aG docker $USER and a new login) or as root`;
+      return `permission denied at ${url}: add the socket's group with "docker run --group-add ${groupOf(endpoint.socketPath)}", or on a host run "sudo usermod -aG docker $USER" and log in again`;
     }
     if (code === 'ECONNREFUSED') {
-      return `the Docker engine at ${url} refuses connections: its daemon does not run, or it made a new socket file after this one was mounted (then restart this container, and mount the directory instead of the file)`;
+      return `cannot connect to the Docker daemon at ${url}: connection refused. Check that the daemon is running`;
     }
   } else if (code === 'ECONNREFUSED' || code === 'ENOTFOUND' || code === 'EHOSTUNREACH' || code === 'ETIMEDOUT') {
-    return `no Docker engine at ${url}: ${message}. See whether DOCKER_HOST is right and the engine listens there`;
+    return `cannot connect to the Docker daemon at ${url}: ${message}. Check DOCKER_HOST and that the daemon listens on that address`;
   } else if (
     /certificate|TLS|SSL/i.test(message) ||
     /^(ERR_TLS|ERR_SSL|UNABLE_TO|DEPTH_ZERO|SELF_SIGNED|CERT_)/.test(code ?? '')
   ) {
-    return `no TLS connection to the Docker engine at ${url}: ${message}. See DOCKER_TLS_VERIFY and the ca.pem, cert.pem and key.pem in DOCKER_CERT_PATH`;
+    return `the TLS connection to the Docker daemon at ${url} failed: ${message}. Check DOCKER_TLS_VERIFY and the files ca.pem, cert.pem and key.pem in DOCKER_CERT_PATH`;
   }
-  return `the connection to the Docker engine at ${url} failed: ${message}`;
+  return `the connection to the Docker daemon at ${url} failed: ${message}`;
 }
 
 /** Whether the path definitely does not exist. An inaccessible path may exist. */

@@ -89,7 +89,7 @@ function endpointAt(given: string, tlsOf: (scheme: string) => EngineTls | undefi
   if (scheme === 'unix') return { kind: 'unix', url: given, socketPath: rest || socketDefault };
   if (scheme === 'ssh' || scheme === 'npipe' || scheme === 'fd') {
     throw new EngineError(
-      `${given}: ${scheme}:// is not supported here; use unix:///path/docker.sock or tcp://host:port`,
+      `${given}: ${scheme}:// is not supported; use unix:///path/docker.sock or tcp://host:port`,
       undefined,
     );
   }
@@ -126,7 +126,7 @@ function tlsOfEnvironment(env: Env, scheme: string): EngineTls | undefined {
       throw new Error('no such file');
     } catch (cause) {
       throw new EngineError(
-        `cannot read ${path}: ${(cause as Error).message}; DOCKER_TLS_VERIFY is set, so DOCKER_CERT_PATH must name a folder with ca.pem, and cert.pem and key.pem where the engine asks for them`,
+        `cannot read ${path}: ${(cause as Error).message}; DOCKER_TLS_VERIFY is set, so DOCKER_CERT_PATH must be a directory with ca.pem, plus cert.pem and key.pem if the daemon requires a client certificate`,
         undefined,
         { cause },
       );

@@ -20,7 +20,7 @@ export class EventStreamParser {
       if (event !== undefined) events.push(event);
       buffer = buffer.subarray(end + 1);
     }
-    if (buffer.length > lineBytesMax) throw new Error(`an event longer than ${lineBytesMax} bytes`);
+    if (buffer.length > lineBytesMax) throw new Error(`a Docker event exceeds ${lineBytesMax} bytes`);
     this.#rest = buffer;
     return events;
   }

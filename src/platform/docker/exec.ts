@@ -184,7 +184,8 @@ export class DockerExec {
     const ended = await this.#kill(started, before);
     if (!ended.gone) this.#recordOrphan(started, ended.by);
     if (reason === 'abort') throw signal?.reason as Error;
-    if (reason === 'broken') throw new EngineError('the connection to the command broke; it was ended', undefined);
+    if (reason === 'broken')
+      throw new EngineError('the connection to the command was lost, so the command was killed', undefined);
     const exited = before.Running === false && typeof before.ExitCode === 'number';
     return {
       exitCode: exited ? (before.ExitCode ?? null) : null,
@@ -214,7 +215,7 @@ export class DockerExec {
     if (this.#processesOf(fullId).length > 0) {
       const failed = this.#killOnHost(inspected.Running === true ? pid : 0, fullId, started.mark);
       if (failed === undefined) return this.#waitForExit(started, 'host: SIGKILL from the host');
-      this.#logger.debug('cannot kill from the host, trying inside the container', { error: failed });
+      this.#logger.debug('cannot kill the command from the host; trying inside the container', { error: failed });
     }
     if (started.terminal !== undefined) {
       started.terminal.write(quitKeys);
@@ -235,7 +236,10 @@ export class DockerExec {
       if (inspected.Running === false) return { gone: true, by };
       await sleep(this.#clock, pollIntervalMs);
     }
-    return { gone: false, by: `${by}, and it still runs after ${exitWaitMs / 1000} s (is the container paused?)` };
+    return {
+      gone: false,
+      by: `${by}, but the command is still running after ${exitWaitMs / 1000} s (is the container paused?)`,
+    };
   }
 
   /** Runs the kill script. Returns undefined on success, and otherwise the reason for the failure. */
@@ -255,10 +259,10 @@ export class DockerExec {
       const reason = await this.#raceEnd(readFrames(stream, output), killExecTimeoutMs, undefined);
       abort.abort();
       stream.destroy();
-      if (reason !== 'ended') return `the killing shell did not end within ${killExecTimeoutMs / 1000} s`;
+      if (reason !== 'ended') return `the kill script did not finish within ${killExecTimeoutMs / 1000} s`;
       const { ExitCode } = await this.#inspect({ containerId, execId });
       if (ExitCode === 0) return undefined;
-      return `the killing shell ended with ${ExitCode}: ${Buffer.from(output.bytes()).toString('utf8').trim()}`;
+      return `the kill script exited with code ${ExitCode}: ${Buffer.from(output.bytes()).toString('utf8').trim()}`;
     } catch (error) {
       // The container was removed, and its processes with it.
       if (error instanceof EngineError && error.statusCode === 404) return undefined;
@@ -268,7 +272,7 @@ export class DockerExec {
 
   #recordOrphan(started: StartedExec, by: string): void {
     this.#metrics.count(['docker', 'exec', 'orphan']);
-    this.#logger.warn('a command in a container could not be ended at its timeout', {
+    this.#logger.warn('failed to kill a command that timed out in a container', {
       container: started.containerId,
       exec: started.execId,
       tried: by,
@@ -288,7 +292,7 @@ export class DockerExec {
       setBounded(this.#orphans, containerId, list);
       return;
     }
-    this.#logger.info('commands left in a container by earlier timeouts were ended', { container: containerId });
+    this.#logger.info('killed commands that had timed out earlier in a container', { container: containerId });
   }
 
   /**
@@ -428,7 +432,7 @@ export class DockerExec {
       }
       if (killed.size === before) return undefined;
     }
-    return 'it forks faster than it can be killed';
+    return 'the command forks faster than it can be killed';
   }
 
   /** Returns "" if the process has exited or is inaccessible. */

@@ -81,7 +81,7 @@ export class EngineInspector {
 
   /** Lists all containers, or only those that are running, paused or restarting. */
   list(which: { readonly all: boolean }): Promise<readonly ContainerSummary[]> {
-    return this.#request('list of containers', (signal) => this.#engine.listContainers(which, signal));
+    return this.#request('container list', (signal) => this.#engine.listContainers(which, signal));
   }
 
   /** Returns undefined if the container does not exist. */
@@ -182,7 +182,7 @@ export class EngineInspector {
   }
 
   #request<T>(what: string, request: (signal: AbortSignal) => Promise<T>, signal = this.#stopping): Promise<T> {
-    return withRequestTimeout(this.#clock, engineTimeoutMs, `engine ${what}`, signal, request);
+    return withRequestTimeout(this.#clock, engineTimeoutMs, `the Docker daemon (${what})`, signal, request);
   }
 }
 

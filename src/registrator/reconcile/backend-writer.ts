@@ -61,7 +61,7 @@ export class BackendWriter {
 
   /** Reloads the cache from the backend. */
   async refresh(): Promise<void> {
-    await this.#cache.refresh(() => this.#request('list of services', (signal) => this.#deps.backend.list(signal)));
+    await this.#cache.refresh(() => this.#request('service list', (signal) => this.#deps.backend.list(signal)));
   }
 
   /**
@@ -111,7 +111,9 @@ export class BackendWriter {
           error instanceof BackendUnavailableError ? undefined : withoutChecks(service, (error as Error).message);
         if (degraded === undefined) throw error;
         // A rejected check must not prevent the service from being registered.
-        problems.push(`${service.id}: the agent refuses its checks, registered without: ${(error as Error).message}`);
+        problems.push(
+          `${service.id}: registered without its checks, which the agent rejected: ${(error as Error).message}`,
+        );
         if (!this.#cache.isUpToDate(degraded)) {
           // The note check has a separate check ID, which may also be in use.
           const holders = await this.#holders(
@@ -264,7 +266,7 @@ export class BackendWriter {
     for (let attempt = 0; attempt < shutdownAttempts; attempt++) {
       if (attempt > 0) await sleep(clock, shutdownRetryMs);
       try {
-        const listed = await call('list of services', (signal) => backend.list(signal));
+        const listed = await call('service list', (signal) => backend.list(signal));
         remaining = [...listed.values()].filter((registered) => engineIds.has(ownershipOf(registered)?.engine ?? ''));
         if (remaining.length === 0) return;
         const limiter = new Limiter(shutdownConcurrency);
@@ -273,13 +275,13 @@ export class BackendWriter {
             limiter.run(() => call('deregistration', (signal) => backend.deregister(registered.id, signal))),
           ),
         );
-        logger.info('deregistered the containers of this host', { services: remaining.length });
+        logger.info('deregistered the services of all containers', { services: remaining.length });
         return;
       } catch (error) {
         problem = error as Error;
       }
     }
-    logger.error('services stay registered; remove them with "portolan services deregister"', {
+    logger.error('failed to deregister services; remove them with "portolan services deregister"', {
       services: remaining.length,
       error: problem?.message,
     });

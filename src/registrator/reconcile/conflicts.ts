@@ -19,7 +19,7 @@ export function conflictOf(service: DesiredService, holders: IdOwners, writer: W
   const existing = holders.service;
   if (existing !== undefined && !mayReplace(service, existing, writer)) {
     const advice = existing.isFromFile === true ? '' : `, or run "portolan services deregister -id=${existing.id}"`;
-    return `service ID ${existing.id} is held by ${ownerName(existing)}; give the container another SERVICE_ID${advice}`;
+    return `service ID ${existing.id} is already used by ${ownerName(existing)}; set a different SERVICE_ID on the container${advice}`;
   }
   for (const { id } of service.definition.checks ?? []) {
     const serviceId = holders.checks.get(id!);
@@ -31,7 +31,7 @@ export function conflictOf(service: DesiredService, holders: IdOwners, writer: W
 /** @param serviceId "" for a node check. */
 export function checkConflict(checkId: string, serviceId: string): string {
   const owner = serviceId === '' ? 'the node' : `service ${serviceId}`;
-  return `check ID ${checkId} is held by ${owner}; give the container another SERVICE_ID`;
+  return `check ID ${checkId} is already used by ${owner}; set a different SERVICE_ID on the container`;
 }
 
 function mayReplace(service: DesiredService, existing: RegisteredService, writer: WriterIdentity): boolean {
@@ -57,6 +57,6 @@ function isLeftover(service: DesiredService, existing: RegisteredService, accept
 function ownerName(existing: RegisteredService): string {
   if (existing.isFromFile === true) return 'a service from a configuration file';
   return ownershipOf(existing) === undefined
-    ? 'a service that no container registered'
-    : 'a container of another engine';
+    ? 'a service that was registered through the API'
+    : 'a container on another Docker daemon';
 }

@@ -25,17 +25,17 @@ interface ConnectionMessages {
 
 export const engineMessages: ConnectionMessages = {
   key: 'engine',
-  up: 'watching the engine',
-  missing: 'no engine yet, its containers are registered when it answers',
-  down: 'lost the engine, services stay as they are; trying again',
+  up: 'connected to the Docker daemon',
+  missing: 'cannot connect to the Docker daemon; retrying',
+  down: 'lost the connection to the Docker daemon; keeping the registered services and retrying',
   logsEachError: true,
 };
 
 export const backendMessages: ConnectionMessages = {
   key: 'backend',
-  up: 'registering',
-  missing: 'no backend yet; trying again',
-  down: 'lost the backend; trying again',
+  up: 'connected to the registry backend',
+  missing: 'cannot connect to the registry backend; retrying',
+  down: 'lost the connection to the registry backend; retrying',
   logsEachError: false,
 };
 

@@ -147,7 +147,7 @@ export class ContainerState {
       case 'keep-critical': {
         const remainingMs = policy.deregister.keepMs - this.#endedSinceMs(inspect, nowMs, wallMs);
         if (remainingMs <= 0) return { kind: 'absent' };
-        const how = restarting ? 'is between two starts' : 'has ended';
+        const how = restarting ? 'is restarting' : 'has exited';
         const oom = inspect?.State?.OOMKilled === true ? ', out of memory' : '';
         const note = `the container ${how}: exit code ${this.#exitCode ?? 'unknown'}${oom}`;
         return { kind: 'kept', note, recheckMs: remainingMs };

@@ -236,7 +236,7 @@ class Reconciler implements Registrator {
   }
 
   async stop(mode: StopMode): Promise<void> {
-    this.#stopping.abort(new Error('the registrator stops'));
+    this.#stopping.abort(new Error('the registrator is stopping'));
     this.#resyncTimer?.cancel();
     this.#backendRetryTimer?.cancel();
     for (const record of this.#records.values()) record.timer?.cancel();
@@ -319,7 +319,7 @@ class Reconciler implements Registrator {
       return old;
     }
     if (old !== undefined && old.engine.id !== engine.id) {
-      this.#logger.warn('the engine has another id now', { before: old.engine.id, after: engine.id });
+      this.#logger.warn('the ID of the Docker daemon has changed', { before: old.engine.id, after: engine.id });
     }
     this.#settings = settingsOf(this.#options, engine);
     return this.#settings;
@@ -460,9 +460,9 @@ class Reconciler implements Registrator {
       if (container === undefined) continue;
       try {
         if (!(await this.#writer.deregister(service.id, undefined))) continue;
-        this.#logger.info('removed a leftover of another registrator', { service: service.id, container });
+        this.#logger.info('removed a stale service of gliderlabs/registrator', { service: service.id, container });
       } catch (error) {
-        this.#logger.warn('could not remove a leftover', { service: service.id, error: (error as Error).message });
+        this.#logger.warn('failed to remove a stale service', { service: service.id, error: (error as Error).message });
         return;
       }
     }
@@ -535,7 +535,7 @@ class Reconciler implements Registrator {
     if (error instanceof BackendUnavailableError || !this.#engineConnection.isUp) return;
     const delayMs = record.backoff.next();
     this.#deps.metrics.count(['registrator', 'error']);
-    this.#logger.warn('could not bring a container up to date; trying again', {
+    this.#logger.warn('failed to update the services of a container; retrying', {
       container: record.name,
       error: error.message,
       retryMs: Math.round(delayMs),
@@ -684,7 +684,9 @@ class Reconciler implements Registrator {
       }
       awaited.add(service.id);
       const other = this.#records.get(holder)?.name ?? shortId(holder);
-      found.push(`service ID ${service.id} is held by container ${other}; give one of them another SERVICE_ID`);
+      found.push(
+        `service ID ${service.id} is already used by container ${other}; set a different SERVICE_ID on one of them`,
+      );
     }
     const writing = {
       container: record.id,

@@ -8,6 +8,6 @@ export function withRequestTimeout<T>(
   signal: AbortSignal,
   request: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const timeoutError = (): Error => new Error(`${what} did not answer within ${timeoutMs / 1000} s`);
+  const timeoutError = (): Error => new Error(`${what} did not respond within ${timeoutMs / 1000} s`);
   return withTimeout(clock, timeoutMs, timeoutError, signal, request);
 }

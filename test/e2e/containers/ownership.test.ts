@@ -59,7 +59,7 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     const imitation = { SERVICE_NAME: 'billing', SERVICE_IP: '192.0.2.99' };
     for (const id of ['from-file', 'from-api']) {
       host.engine.run({ name: id, ports: { 80: 5432 }, labels: { SERVICE_ID: id, ...imitation } });
-      await logged(`service ID ${id} is held by`);
+      await logged(`service ID ${id} is already used by`);
     }
     await stopStandalone();
     await host.agent.restart();
@@ -115,14 +115,14 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     const [first, second] = isReversed ? containers.toReversed() : containers;
     await host.register(first!.labels.SERVICE_ID, first!);
     host.engine.run(second!);
-    await logged(`check ID service:${id}:2 is held by`);
+    await logged(`check ID service:${id}:2 is already used by`);
     await remove(second!.name);
     expect((await host.checks())[`service:${id}:2`]).toMatchObject({ ServiceID: first!.labels.SERVICE_ID });
   });
 
   test('a label does not take a check of the node', async () => {
     host.engine.run({ name: 'disk', ports: { 80: 8006 }, labels: { SERVICE_ID: 'disk', ...ttl } });
-    await logged('check ID service:disk is held by the node');
+    await logged('check ID service:disk is already used by the node');
     await remove('disk');
     expect((await host.checks())['service:disk']).toMatchObject({ ServiceID: '' });
   });

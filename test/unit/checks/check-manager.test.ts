@@ -405,7 +405,7 @@ describe('a docker check', () => {
     checks.remove('d');
     checks = create({ docker: () => undefined });
     add(id);
-    expect(await next()).toBe('d critical: no Docker engine is configured on this agent; set DOCKER_HOST');
+    expect(await next()).toBe('d critical: no Docker daemon is configured on this agent; set DOCKER_HOST');
   });
 });
 
@@ -475,7 +475,7 @@ test.each([
   ['active\n', 0, 'passing: Service "nginx" is healthy'],
   ['activating\n', 3, 'warning: Service "nginx" is activating'],
   ['failed\n', 3, 'critical: Service "nginx" is failed'],
-  ['No bus.\nHost is down\n', 1, 'critical: Service "nginx" cannot be looked at by systemctl: No bus.'],
+  ['No bus.\nHost is down\n', 1, 'critical: Failed to query service "nginx" with systemctl: No bus.'],
 ])('an OS service check maps the systemctl output %j to a status', async (stdout, exitCode, expected) => {
   programs.plan = () => ({ output: Buffer.from(stdout), exitCode });
   checks.add('os', { osService: 'nginx', intervalMs: 1000 }, critical);

@@ -369,7 +369,7 @@ describe('an HTTP/2 ping', () => {
     const silent = `127.0.0.1:${await listen(createTcpServer())}`;
     expect(await once(ping(silent, { timeoutMs: 50 }))).toEqual({
       status: 'critical',
-      output: `Failed to send ping to ${silent}: no answer in time`,
+      output: `Failed to send ping to ${silent}: timed out`,
     });
     expect((await once(ping('no-port'))).status).toBe('critical');
   });
@@ -503,7 +503,7 @@ describe('a gRPC check', () => {
     expect(decodeHealthStatus(Buffer.alloc(0))).toBe(0);
     expect(decodeHealthStatus(Buffer.from([0x08, 0x01]))).toBe(1);
     expect(decodeHealthStatus(Buffer.from([0x12, 0x02, 0x61, 0x62, 0x08, 0x02]))).toBe(2);
-    expect(() => decodeHealthStatus(Buffer.from([0x08, 0x80]))).toThrow('cut off');
+    expect(() => decodeHealthStatus(Buffer.from([0x08, 0x80]))).toThrow('truncated message');
   });
 });
 

@@ -484,7 +484,7 @@ describe('the registry', () => {
     await register('container', { 'portolan-engine': 'e', 'portolan-container': 'c', 'portolan-port': '80/tcp' });
     await register('other', {});
     await clock.advance(0);
-    expect(state.checkRecords.get('container')?.Output).toContain('no Docker engine');
+    expect(state.checkRecords.get('container')?.Output).toContain('no Docker daemon');
     expect(state.checkRecords.get('other')?.Output).toBe('');
   });
 

@@ -97,7 +97,7 @@ describe('requests', () => {
     await clock.advance(engineRequestTimeoutMs);
     expect(error).toMatchObject({
       statusCode: undefined,
-      message: expect.stringContaining('did not answer GET /info within 30 s'),
+      message: expect.stringContaining('did not respond to GET /info within 30 s'),
     });
   });
 
@@ -255,7 +255,7 @@ describe('connection errors', () => {
   test('suggest a fix for a missing socket', async () => {
     await expect(engine(join(dir, 'nothing.sock')).info()).rejects.toMatchObject({
       statusCode: undefined,
-      message: expect.stringMatching(/there is no such socket\. Start Docker, or mount .* or set DOCKER_HOST/),
+      message: expect.stringMatching(/the socket does not exist\. Start Docker, mount .* or set DOCKER_HOST/),
     });
   });
 
@@ -266,7 +266,7 @@ describe('connection errors', () => {
     renameSync(path, join(dir, 'stale.sock'));
     server.close();
     await expect(engine(join(dir, 'stale.sock')).info()).rejects.toMatchObject({
-      message: expect.stringContaining('refuses connections'),
+      message: expect.stringContaining('connection refused'),
     });
     await expect(docker.info()).rejects.toBeInstanceOf(EngineError);
   });
@@ -274,12 +274,12 @@ describe('connection errors', () => {
   test('name the required group if permission is denied', () => {
     const endpoint = engineEndpoint({ DOCKER_HOST: `unix://${dir}/docker.sock` });
     const advice = connectionErrorMessage(endpoint, 'EACCES', 'connect EACCES');
-    expect(advice).toMatch(/^permission denied at unix:.*--group-add \d+ /);
+    expect(advice).toMatch(/^permission denied at unix:.*--group-add \d+"/);
   });
 
   test.each([
-    ['ECONNREFUSED', 'connect ECONNREFUSED', 'See whether DOCKER_HOST is right'],
-    ['SELF_SIGNED_CERT_IN_CHAIN', 'self-signed certificate', 'See DOCKER_TLS_VERIFY'],
+    ['ECONNREFUSED', 'connect ECONNREFUSED', 'Check DOCKER_HOST'],
+    ['SELF_SIGNED_CERT_IN_CHAIN', 'self-signed certificate', 'Check DOCKER_TLS_VERIFY'],
     ['EPIPE', 'write EPIPE', 'failed: write EPIPE'],
   ])('explain %s over TCP', (code, message, advice) => {
     expect(connectionErrorMessage(engineEndpoint({ DOCKER_HOST: 'tcp://h' }), code, message)).toContain(advice);

@@ -43,7 +43,7 @@ describe('the engine endpoint', () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-certs-'));
     try {
       const env = { DOCKER_HOST: 'tcp://h', DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: dir };
-      expect(() => engineEndpoint(env)).toThrow(/ca\.pem.*DOCKER_CERT_PATH must name a folder/);
+      expect(() => engineEndpoint(env)).toThrow(/ca\.pem.*DOCKER_CERT_PATH must be a directory/);
       writeFileSync(join(dir, 'ca.pem'), 'ca');
       expect(engineEndpoint(env)).toMatchObject({ tls: { ca: Buffer.from('ca'), cert: undefined, key: undefined } });
       for (const name of ['cert', 'key']) writeFileSync(join(dir, `${name}.pem`), name);
@@ -111,7 +111,9 @@ describe('the engine endpoint', () => {
         });
       }
       writeFileSync(join(dir, 'config.json'), '{');
-      expect(engineEndpoint({ DOCKER_CONFIG: dir })).toMatchObject({ departure: expect.stringContaining('no JSON') });
+      expect(engineEndpoint({ DOCKER_CONFIG: dir })).toMatchObject({
+        departure: expect.stringContaining('not valid JSON'),
+      });
     });
   });
 

@@ -51,6 +51,6 @@ describe('the event stream', () => {
     const lines = new EventStreamParser();
     expect(() => {
       for (let i = 0; i < 6; i++) lines.push(Buffer.alloc(1 << 20, 0x20));
-    }).toThrow('longer than');
+    }).toThrow('a Docker event exceeds');
   });
 });

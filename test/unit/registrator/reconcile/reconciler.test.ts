@@ -488,7 +488,7 @@ describe('cleanup by ownership', () => {
     await h.settle(200_000);
     expect(ownershipOf(h.backend.services.get('one')!)?.container).toBe(a);
     expect(h.backend.writes).toEqual(['register one']);
-    expect(h.registrator.status().problems[0]?.text).toContain('is held by container a');
+    expect(h.registrator.status().problems[0]?.text).toContain('is already used by container a');
     h.engine.stop(a);
     await h.settle();
     expect(ownershipOf(h.backend.services.get('one')!)?.container).toBe(b);
@@ -719,7 +719,7 @@ describe('explain and status', () => {
       await h.settle(100);
       if (i === 0) {
         const [early] = (await h.registrator.explain('web')).containers;
-        expect(early?.skipped).toMatchObject([{ hint: 'see why it ends: docker logs web', meant: false }]);
+        expect(early?.skipped).toMatchObject([{ hint: 'find out why it exits: docker logs web', meant: false }]);
       }
       if (i < 5) h.engine.startAgain(id);
     }
