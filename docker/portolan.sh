@@ -8,25 +8,25 @@ program=/usr/local/lib/portolan/portolan.cjs
 
 # Sends a GET request to the agent and prints the status code and the last line of the response body. The timeout of nc
 # is below the 30 seconds that the image allows for the whole health check.
-ask() {
+http_get() {
   request="GET $1 HTTP/1.0\r\n\r\n"
   if command -v bash >/dev/null; then
-    bash -c 'exec 3<>/dev/tcp/127.0.0.1/8500 && printf "$1" >&3 && eval "$2" <&3' - "$request" "$read_answer"
+    bash -c 'exec 3<>/dev/tcp/127.0.0.1/8500 && printf "$1" >&3 && eval "$2" <&3' - "$request" "$read_response"
   elif command -v nc >/dev/null; then
-    printf "$request" | nc -w 20 127.0.0.1 8500 | eval "$read_answer"
+    printf "$request" | nc -w 20 127.0.0.1 8500 | eval "$read_response"
   fi 2>/dev/null
 }
-read_answer='read -r _ status _; while read -r line || [ -n "$line" ]; do last=$line; done; echo "$status $last"'
+read_response='read -r _ status _; while read -r line || [ -n "$line" ]; do last=$line; done; echo "$status $last"'
 
 if [ -z "${PORTOLAN_HTTP_ADDR:-}${PORTOLAN_HTTP_SSL:-}${CONSUL_HTTP_ADDR:-}${CONSUL_HTTP_SSL:-}" ]; then
   case $* in
-    health) case $(ask /) in [1-4][0-9][0-9]' '*) yes='The agent answers' ;; esac ;;
+    health) case $(http_get /) in [1-4][0-9][0-9]' '*) success='The agent is running' ;; esac ;;
     'health -leader')
-      answer=$(ask /v1/status/leader)
-      leader=${answer#*\"}
-      case $answer in '200 "'?*'"') yes="Leader: ${leader%\"}" ;; esac
+      response=$(http_get /v1/status/leader)
+      leader=${response#*\"}
+      case $response in '200 "'?*'"') success="Leader: ${leader%\"}" ;; esac
       ;;
   esac
-  [ -z "${yes:-}" ] || { echo "$yes"; exit 0; }
+  [ -z "${success:-}" ] || { echo "$success"; exit 0; }
 fi
 exec node "$program" "$@"

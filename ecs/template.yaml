@@ -4,44 +4,45 @@
 #
 # The user data consists of the settings followed by a copy of user-data.sh. A test checks that the copy is identical.
 AWSTemplateFormatVersion: "2010-09-09"
-Description: ECS container instances with a Portolan agent each
+Description: ECS container instances that each run a Portolan agent
 
 Parameters:
   Image:
     Type: String
-    Description: The agent's image, from where the instances may pull it
+    Description: The Portolan image, in a registry that the instances can pull from
   Role:
     Type: String
     Default: client
     AllowedValues: [client, server]
-    Description: Value of the tag that the instances carry; servers form a cluster of Size members
+    Description: The role of the agents, which is also the value of the TagKey tag. Servers form a cluster of Size members.
   Run:
     Type: String
     Default: user-data
     AllowedValues: [user-data, daemon]
-    Description: user-data starts the agent before any task and is right for servers; daemon lets ECS run, update and count it
+    Description: How the agent runs. With user-data, it starts before any task, as servers require. With daemon, ECS manages it as a daemon service.
   Size:
     Type: Number
     Default: 3
     MinValue: 1
+    Description: The number of instances
   TagKey:
     Type: String
     Default: portolan
-    Description: Key of the tag that clients and servers find servers by
+    Description: The key of the EC2 tag that agents use to discover the servers
   Network:
     Type: String
     Default: host
     AllowedValues: [host, bridge]
-    Description: Network of the agent's container with Run=user-data; servers need host
+    Description: The network mode of the agent's container with Run=user-data. Servers require host.
   Vpc:
     Type: AWS::EC2::VPC::Id
   Subnets:
     Type: List<AWS::EC2::Subnet::Id>
-    Description: Need a way to EC2's API and to the image, through a NAT gateway or VPC endpoints
+    Description: The subnets of the instances. They need outbound access to the EC2 API and the image registry, through a NAT gateway or VPC endpoints.
   Cidr:
     Type: String
     Default: 10.0.0.0/8
-    Description: Where the other members are; gossip and server RPC are open to it
+    Description: The CIDR range of the cluster members. The security group allows gossip and server RPC from this range.
   InstanceType:
     Type: String
     Default: t3.small
@@ -67,7 +68,7 @@ Rules:
           Fn::And:
             - Fn::Equals: [{ Ref: Network }, host]
             - Fn::Equals: [{ Ref: Run }, user-data]
-        AssertDescription: Servers need Network=host and Run=user-data
+        AssertDescription: Servers require Network=host and Run=user-data
 
 Resources:
   Cluster:
@@ -181,9 +182,9 @@ Resources:
                       readonly docker_limit_s=120
                       readonly agent_limit_s=60
 
-                      say() { echo "portolan: $*"; }
+                      log() { echo "portolan: $*"; }
                       die() {
-                        say "$*" >&2
+                        log "$*" >&2
                         exit 1
                       }
 
@@ -195,7 +196,7 @@ Resources:
                           if "$@" >/dev/null 2>&1; then return; fi
                           sleep 1
                         done
-                        say "$what: not within $limit s"
+                        log "timed out after $limit s waiting for $what"
                         return 1
                       }
 
@@ -205,22 +206,22 @@ Resources:
                         grep -qxF "$line" "$file" && return
                         sed -i "/^$key=/d" "$file"
                         echo "$line" >>"$file"
-                        say "$file: $line"
+                        log "$file: $line"
                       }
 
                       # Sends a request to the instance metadata service (IMDSv2). The script runs on the host, so the token arrives even with
                       # the common hop limit of 1.
-                      ask() {
+                      imds_request() {
                         curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused "$@"
                       }
-                      instance() {
-                        ask -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/$1"
+                      instance_metadata() {
+                        imds_request -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/$1"
                       }
 
                       case "$PORTOLAN_NETWORK $PORTOLAN_ARGS" in
-                        'bridge '*' -server'* | 'bridge -server'*) die 'a server needs PORTOLAN_NETWORK=host' ;;
+                        'bridge '*' -server'* | 'bridge -server'*) die 'a server requires PORTOLAN_NETWORK=host' ;;
                         'host '* | 'bridge '*) ;;
-                        *) die "PORTOLAN_NETWORK=$PORTOLAN_NETWORK is not known; use host or bridge" ;;
+                        *) die "invalid PORTOLAN_NETWORK=$PORTOLAN_NETWORK: expected host or bridge" ;;
                       esac
 
                       # 1. Configure the ECS agent: reserve Portolan's ports, and let tasks read their host's address and use IAM roles.
@@ -234,12 +235,12 @@ Resources:
                       ecs_setting ECS_RESERVED_PORTS_UDP '[53,8301,8302,8600]'
 
                       # 2. Look up the instance's address, region and ID, and the gateway of the Docker bridge.
-                      token=$(ask -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' "$metadata/api/token") ||
-                        die 'no metadata service: this is no EC2 instance, or it is switched off (HttpEndpoint of the metadata options)'
-                      address=$(instance local-ipv4)
-                      region=$(instance placement/region)
-                      name=$(instance instance-id)
-                      await "$docker_limit_s" 'Docker answers' docker info || exit 1
+                      token=$(imds_request -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' "$metadata/api/token") ||
+                        die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
+                      address=$(instance_metadata local-ipv4)
+                      region=$(instance_metadata placement/region)
+                      name=$(instance_metadata instance-id)
+                      await "$docker_limit_s" 'the Docker daemon' docker info || exit 1
                       gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
                       # Docker versions before 25 do not report the gateway until the first container has run.
                       [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
@@ -278,24 +279,24 @@ Resources:
                       settings=$(printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}" | sha256sum | cut -d ' ' -f 1)
                       running=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null || true)
                       if [ "$running" = "$settings" ]; then
-                        say 'its settings are as they should be'
+                        log 'the settings are unchanged; keeping the existing container'
                         docker start "$container" >/dev/null
                       else
                         if docker container inspect "$container" >/dev/null 2>&1; then
-                          say 'its settings have changed; it leaves and starts anew'
+                          log 'the settings have changed; recreating the container'
                           docker stop "$container" >/dev/null
                           docker rm "$container" >/dev/null
                         fi
                         docker run -d --label "user-data.settings=$settings" "${run[@]}" "$PORTOLAN_IMAGE" agent "${agent[@]}" >/dev/null
                       fi
-                      answers() { docker exec "$container" portolan health; }
+                      is_healthy() { docker exec "$container" portolan health; }
                       # Succeeds if the agent responds, or if it has restarted so often that further waiting is pointless.
-                      settled() { answers || [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
-                      if ! await "$agent_limit_s" 'the agent answers' settled || ! answers >/dev/null; then
+                      is_healthy_or_crashing() { is_healthy || [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
+                      if ! await "$agent_limit_s" 'the agent' is_healthy_or_crashing || ! is_healthy >/dev/null; then
                         docker logs --tail 50 "$container" >&2
                         exit 1
                       fi
-                      say "$PORTOLAN_IMAGE runs as $name at $address, network $PORTOLAN_NETWORK"
+                      log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"
 
   Instances:
     Type: AWS::AutoScaling::AutoScalingGroup
@@ -383,6 +384,6 @@ Resources:
 
 Outputs:
   Join:
-    Description: What finds the servers
+    Description: The retry_join value that discovers the servers
     Value:
       Fn::Sub: provider=aws tag_key=${TagKey} tag_value=server

@@ -29,9 +29,9 @@ readonly metadata=http://169.254.169.254/latest
 readonly docker_limit_s=120
 readonly agent_limit_s=60
 
-say() { echo "portolan: $*"; }
+log() { echo "portolan: $*"; }
 die() {
-  say "$*" >&2
+  log "$*" >&2
   exit 1
 }
 
@@ -43,7 +43,7 @@ await() {
     if "$@" >/dev/null 2>&1; then return; fi
     sleep 1
   done
-  say "$what: not within $limit s"
+  log "timed out after $limit s waiting for $what"
   return 1
 }
 
@@ -53,22 +53,22 @@ ecs_setting() {
   grep -qxF "$line" "$file" && return
   sed -i "/^$key=/d" "$file"
   echo "$line" >>"$file"
-  say "$file: $line"
+  log "$file: $line"
 }
 
 # Sends a request to the instance metadata service (IMDSv2). The script runs on the host, so the token arrives even with
 # the common hop limit of 1.
-ask() {
+imds_request() {
   curl -sSf --noproxy '*' --connect-timeout 2 --max-time 5 --retry 5 --retry-connrefused "$@"
 }
-instance() {
-  ask -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/$1"
+instance_metadata() {
+  imds_request -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/$1"
 }
 
 case "$PORTOLAN_NETWORK $PORTOLAN_ARGS" in
-  'bridge '*' -server'* | 'bridge -server'*) die 'a server needs PORTOLAN_NETWORK=host' ;;
+  'bridge '*' -server'* | 'bridge -server'*) die 'a server requires PORTOLAN_NETWORK=host' ;;
   'host '* | 'bridge '*) ;;
-  *) die "PORTOLAN_NETWORK=$PORTOLAN_NETWORK is not known; use host or bridge" ;;
+  *) die "invalid PORTOLAN_NETWORK=$PORTOLAN_NETWORK: expected host or bridge" ;;
 esac
 
 # 1. Configure the ECS agent: reserve Portolan's ports, and let tasks read their host's address and use IAM roles.
@@ -82,12 +82,12 @@ ecs_setting ECS_RESERVED_PORTS '[22,53,2375,2376,51678,51679,8300,8301,8302,8500
 ecs_setting ECS_RESERVED_PORTS_UDP '[53,8301,8302,8600]'
 
 # 2. Look up the instance's address, region and ID, and the gateway of the Docker bridge.
-token=$(ask -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' "$metadata/api/token") ||
-  die 'no metadata service: this is no EC2 instance, or it is switched off (HttpEndpoint of the metadata options)'
-address=$(instance local-ipv4)
-region=$(instance placement/region)
-name=$(instance instance-id)
-await "$docker_limit_s" 'Docker answers' docker info || exit 1
+token=$(imds_request -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 300' "$metadata/api/token") ||
+  die 'cannot reach the instance metadata service: run this script on an EC2 instance with HttpEndpoint=enabled'
+address=$(instance_metadata local-ipv4)
+region=$(instance_metadata placement/region)
+name=$(instance_metadata instance-id)
+await "$docker_limit_s" 'the Docker daemon' docker info || exit 1
 gateway=$(docker network inspect bridge --format '{{(index .IPAM.Config 0).Gateway}}')
 # Docker versions before 25 do not report the gateway until the first container has run.
 [ -n "$gateway" ] || gateway=$(ip -4 -o address show docker0 | awk '{ sub("/.*", "", $4); print $4; exit }')
@@ -126,21 +126,21 @@ agent+=(${more[@]+"${more[@]}"})
 settings=$(printf '%s\0' "${run[@]}" "$PORTOLAN_IMAGE" "${agent[@]}" | sha256sum | cut -d ' ' -f 1)
 running=$(docker container inspect --format '{{index .Config.Labels "user-data.settings"}}' "$container" 2>/dev/null || true)
 if [ "$running" = "$settings" ]; then
-  say 'its settings are as they should be'
+  log 'the settings are unchanged; keeping the existing container'
   docker start "$container" >/dev/null
 else
   if docker container inspect "$container" >/dev/null 2>&1; then
-    say 'its settings have changed; it leaves and starts anew'
+    log 'the settings have changed; recreating the container'
     docker stop "$container" >/dev/null
     docker rm "$container" >/dev/null
   fi
   docker run -d --label "user-data.settings=$settings" "${run[@]}" "$PORTOLAN_IMAGE" agent "${agent[@]}" >/dev/null
 fi
-answers() { docker exec "$container" portolan health; }
+is_healthy() { docker exec "$container" portolan health; }
 # Succeeds if the agent responds, or if it has restarted so often that further waiting is pointless.
-settled() { answers || [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
-if ! await "$agent_limit_s" 'the agent answers' settled || ! answers >/dev/null; then
+is_healthy_or_crashing() { is_healthy || [ "$(docker container inspect --format '{{.RestartCount}}' "$container")" -gt 2 ]; }
+if ! await "$agent_limit_s" 'the agent' is_healthy_or_crashing || ! is_healthy >/dev/null; then
   docker logs --tail 50 "$container" >&2
   exit 1
 fi
-say "$PORTOLAN_IMAGE runs as $name at $address, network $PORTOLAN_NETWORK"
+log "started node $name at $address (image $PORTOLAN_IMAGE, network $PORTOLAN_NETWORK)"

@@ -21,7 +21,7 @@ x-agent: &agent
   security_opt: ["no-new-privileges:true"]
   labels:
     SERVICE_IGNORE: "yes" # The agents are not registered as services.
-  networks: [sea]
+  networks: [cluster]
 
 x-server: &server
   <<: *agent
@@ -83,7 +83,7 @@ services:
     ports:
       - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.
     networks:
-      sea:
+      cluster:
         ipv4_address: 172.30.86.2 # The address is fixed because `dns:` below does not accept names.
 
   shop: # The agent checks this service by running a command inside its container.
@@ -97,7 +97,7 @@ services:
       SERVICE_CHECK_TIMEOUT: 10s
     depends_on: &registered { client: { condition: service_healthy } }
     dns: 172.30.86.2
-    networks: [sea]
+    networks: [cluster]
 
   stock: # The image has a HEALTHCHECK, which the agent mirrors as a check.
     build: ../one-box/stock
@@ -105,10 +105,10 @@ services:
       SERVICE_NAME: stock
     depends_on: *registered
     dns: 172.30.86.2
-    networks: [sea]
+    networks: [cluster]
 
 networks:
-  sea:
+  cluster:
     ipam:
       config:
         - subnet: 172.30.86.0/24

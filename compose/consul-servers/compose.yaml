@@ -30,7 +30,7 @@ x-server: &server
     interval: 2s
     timeout: 10s
     start_period: 2m
-  networks: [sea]
+  networks: [cluster]
 
 services:
   server-1:
@@ -80,7 +80,7 @@ services:
     ports:
       - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.
     networks:
-      sea:
+      cluster:
         ipv4_address: 172.30.87.2 # The address is fixed because `dns:` below does not accept names.
 
   shop: # The agent checks this service by running a command inside its container.
@@ -94,7 +94,7 @@ services:
       SERVICE_CHECK_TIMEOUT: 10s
     depends_on: &registered { client: { condition: service_healthy } }
     dns: 172.30.87.2
-    networks: [sea]
+    networks: [cluster]
 
   stock: # The image has a HEALTHCHECK, which the agent mirrors as a check.
     build: ../one-box/stock
@@ -102,10 +102,10 @@ services:
       SERVICE_NAME: stock
     depends_on: *registered
     dns: 172.30.87.2
-    networks: [sea]
+    networks: [cluster]
 
 networks:
-  sea:
+  cluster:
     ipam:
       config:
         - subnet: 172.30.87.0/24

@@ -161,7 +161,7 @@ if (typeof require === 'function' && require('node:fs').existsSync(__dirname + '
 } else {
   import('./parts/${entryFile}').catch((error) => {
     if (!/^Cannot find module .*${entryFile}/.test(error?.message)) throw error;
-    console.error(process.argv[1] + ' is not whole: copy the folder dist/parts of the same build to where it is, as "parts"');
+    console.error(process.argv[1] + ' cannot find its "parts" directory: copy dist/parts from the same build into the directory that contains this file');
     process.exit(1);
   });
 }

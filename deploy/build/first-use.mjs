@@ -33,13 +33,13 @@ function createBuildDirectory() {
   try {
     return mkdtempSync(join(root, '.build-'));
   } catch (error) {
-    console.error(`==> Portolan was installed without its program, and this user may not build it in ${root}`);
-    console.error(`    (${error.message}). Run once as the owner of that folder: sudo portolan version`);
+    console.error(`==> Portolan has not been built yet, and the current user cannot write to ${root}`);
+    console.error(`    (${error.message}). Run it once as the owner of that directory: sudo portolan version`);
     process.exit(1);
   }
 }
 
-console.error('==> Portolan was installed as source: building the program, once. This takes about a minute.');
+console.error('==> Building Portolan from source. This happens only on the first run and takes about a minute.');
 if (existsSync(join(root, 'package-lock.json'))) {
   build(root);
 } else {

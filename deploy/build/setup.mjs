@@ -30,7 +30,7 @@ function newestMtimeMs(dir) {
 
 const [major, minor] = process.versions.node.split('.').map(Number);
 if (major < 20 || (major === 20 && minor < 19)) {
-  console.error(`==> Portolan needs Node.js 20.19 or newer (24 preferred); this is ${process.version}.`);
+  console.error(`==> Portolan requires Node.js 20.19 or later (24 is recommended), but found ${process.version}.`);
   process.exit(1);
 }
 

@@ -73,7 +73,10 @@ test.each(['portolan.js', 'portolan.mjs'])(
     const output = await new Promise((done) => {
       execFile(process.execPath, [alone, 'version'], (error, _stdout, stderr) => done([error?.code, stderr]));
     });
-    expect(output).toEqual([1, expect.stringMatching(/^\S+ is not whole: copy the folder dist\/parts .*\n$/)]);
+    expect(output).toEqual([
+      1,
+      expect.stringMatching(/^\S+ cannot find its "parts" directory: copy dist\/parts .*\n$/),
+    ]);
   },
 );
 

@@ -106,7 +106,9 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
           PORTOLAN_JOIN: joinString,
           PORTOLAN_NETWORK: network,
         });
-        expect(output).toContain(`portolan runs as ${instanceName} at ${instanceAddress}, network ${network}`);
+        expect(output).toContain(
+          `started node ${instanceName} at ${instanceAddress} (image portolan, network ${network})`,
+        );
         expect(await build.engine.docker('inspect', '--format', '{{.HostConfig.NetworkMode}}', 'portolan')).toBe(
           network === 'host' ? 'host' : 'default',
         );
@@ -151,10 +153,12 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         'ECS_RESERVED_PORTS_UDP=[53,8301,8302,8600]',
       ]);
 
-      expect(await instance.userData(settings)).toContain('its settings are as they should be');
+      expect(await instance.userData(settings)).toContain('the settings are unchanged');
       expect([await instance.file('/etc/ecs/ecs.config'), await id()]).toEqual([config, first]);
 
-      expect(await instance.userData({ ...settings, PORTOLAN_ARGS: '-node-meta=quay:7' })).toContain('starts anew');
+      expect(await instance.userData({ ...settings, PORTOLAN_ARGS: '-node-meta=quay:7' })).toContain(
+        'recreating the container',
+      );
       expect(await id()).not.toBe(first);
       await waitForJoin(instanceName);
       await waitUntil('its metadata in the catalog', async () => {
@@ -190,10 +194,10 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     });
 
     test.each([
-      [{ PORTOLAN_NETWORK: 'awsvpc' }, 'PORTOLAN_NETWORK=awsvpc is not known; use host or bridge'],
+      [{ PORTOLAN_NETWORK: 'awsvpc' }, 'invalid PORTOLAN_NETWORK=awsvpc: expected host or bridge'],
       [
         { PORTOLAN_NETWORK: 'bridge', PORTOLAN_ARGS: '-server -bootstrap-expect=3' },
-        'a server needs PORTOLAN_NETWORK=host',
+        'a server requires PORTOLAN_NETWORK=host',
       ],
     ])('%o is rejected', async (settings, reason) => {
       await expect(instance.userData(settings)).rejects.toThrow(reason);

@@ -53,8 +53,8 @@ const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => existsSync(p
 
 test('a responding agent is reported healthy without starting Node.js', async () => {
   status = 301;
-  expect(await run({ bash: '/bin/bash' }, ['health'])).toBe('The agent answers');
-  if (busybox !== undefined) expect(await run({ nc: busybox }, ['health'])).toBe('The agent answers');
+  expect(await run({ bash: '/bin/bash' }, ['health'])).toBe('The agent is running');
+  if (busybox !== undefined) expect(await run({ nc: busybox }, ['health'])).toBe('The agent is running');
 });
 
 test('with -leader, an agent is healthy if its cluster has a leader', async () => {
