@@ -246,7 +246,7 @@ export class AgentCache implements CachedCaller {
       };
       for (const oldest of this.#entries.values()) {
         if (this.#entries.size < cacheEntriesMax) break;
-        this.#drop(oldest, new CallError('the entry was dropped: the cache of the agent is full'));
+        this.#drop(oldest, new CallError('the cache entry was evicted because the agent cache is full'));
       }
       this.#sweep ??= this.#options.clock.after(sweepMs, () => this.#dropUnused());
     } else this.#entries.delete(key);
@@ -265,7 +265,7 @@ export class AgentCache implements CachedCaller {
     const usedSinceMs = this.#options.clock.monotonicMs() - cacheUnusedMs;
     for (const entry of this.#entries.values()) {
       if (entry.lastReadMs > usedSinceMs) break;
-      this.#drop(entry, new CallError('the entry was dropped: nobody has read it'));
+      this.#drop(entry, new CallError('the cache entry expired because it was not read'));
     }
     this.#sweep = this.#entries.size === 0 ? null : this.#options.clock.after(sweepMs, () => this.#dropUnused());
   }
@@ -431,5 +431,5 @@ function keyOf(method: CachedCall, request: CallRequest<CachedCall>): string {
 }
 
 function stopped(): CallError {
-  return new CallError('the agent stops');
+  return new CallError('the agent is shutting down');
 }

@@ -62,7 +62,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     io.stderr.write(`==> ${error.message}\n`);
     // The hint appears only on a terminal, so that scripts get Consul's exact message.
     if (io.isTTY && error.message === 'data_dir cannot be empty') {
-      io.stderr.write('    To try it out: -dev. To keep data: -data-dir=FOLDER\n');
+      io.stderr.write('    Use -dev to try the agent without storing data, or -data-dir=DIRECTORY to store data.\n');
     }
     return 1;
   }

@@ -8,7 +8,7 @@ import type { Logger } from '../interfaces/index.ts';
 /** Logs fatal errors without handling them. @returns a function that removes the listener. */
 export function logCrashes(source: Pick<EventEmitter, 'on' | 'off'>, logger: Logger): () => void {
   const log = (error: unknown, origin: string): void => {
-    logger.error('the agent ends: an error that it does not know how to handle. Restart it, and report this line', {
+    logger.error('the agent is exiting because of an unexpected error. Restart it and report this log line as a bug', {
       origin,
       error,
       ...(error instanceof Error ? { stack: error.stack } : {}),

@@ -63,7 +63,7 @@ export function decodeLzw(input: Uint8Array, limit: number): Uint8Array {
       continue;
     }
     if (code === endCode) return output.subarray(0, written);
-    if (code > high) throw new LzwError(`lzw: code ${code} before its entry`);
+    if (code > high) throw new LzwError(`lzw: code ${code} is used before it is defined`);
     // The new entry is the previous expansion plus the first byte of this one, which are adjacent in the output.
     if (lastOffset >= 0) {
       offsets[high] = lastOffset;

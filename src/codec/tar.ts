@@ -156,7 +156,7 @@ export class TarReader {
       throw new TarError('archive/tar: invalid tar header');
     }
     const name = text(fields.name);
-    if (!regularTypes.has(block[fields.type[0]]!)) throw new TarError(`"${name}" is no regular file`);
+    if (!regularTypes.has(block[fields.type[0]]!)) throw new TarError(`"${name}" is not a regular file`);
     this.#content = size;
     this.#padding = (blockBytes - (size % blockBytes)) % blockBytes;
     this.#events.onFile(name, size);

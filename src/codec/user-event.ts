@@ -15,7 +15,7 @@ export interface UserEventFields {
 
 export class UserEventError extends Error {
   constructor(problem: string) {
-    super(`this is no user event: ${problem}`);
+    super(`invalid user event: ${problem}`);
     this.name = 'UserEventError';
   }
 }
@@ -74,12 +74,12 @@ export function decodeUserEvent(payload: Uint8Array): UserEventFields {
   }
   const bytes = (key: string): Buffer | null => {
     const value = values.get(key) ?? null;
-    if (value !== null && !Buffer.isBuffer(value)) throw new UserEventError(`field ${key} is no string`);
+    if (value !== null && !Buffer.isBuffer(value)) throw new UserEventError(`field ${key} is not a string`);
     return value;
   };
   const text = (key: string): string => bytes(key)?.toString('utf8') ?? '';
   const version = values.get('v') ?? 0;
-  if (typeof version !== 'number') throw new UserEventError('its version is no number');
+  if (typeof version !== 'number') throw new UserEventError('the version is not a number');
   const Payload = bytes('p');
   return {
     ID: text('ID'),
@@ -106,7 +106,7 @@ class Reader {
     const marker = this.#uint(1);
     if (marker >= fixMap && marker < 0x90) return marker & 0x0f;
     if (marker === 0xde) return this.#uint(2);
-    throw new UserEventError('it does not begin with a map');
+    throw new UserEventError('the payload does not start with a map');
   }
 
   scalar(): Scalar {
@@ -133,7 +133,7 @@ class Reader {
       case 0xdb:
         return this.#take(this.#uint(4));
       default:
-        throw new UserEventError(`mark 0x${marker.toString(16)} where a text, bytes or a number was expected`);
+        throw new UserEventError(`expected a string, bytes or a number, found type marker 0x${marker.toString(16)}`);
     }
   }
 
@@ -142,7 +142,7 @@ class Reader {
   }
 
   #take(length: number): Buffer {
-    if (this.#at + length > this.#bytes.length) throw new UserEventError('it ends in the middle');
+    if (this.#at + length > this.#bytes.length) throw new UserEventError('the payload is truncated');
     this.#at += length;
     return this.#bytes.subarray(this.#at - length, this.#at);
   }

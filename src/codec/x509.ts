@@ -238,7 +238,7 @@ function algorithmOf(key: KeyObject): { readonly name: string; readonly hash: st
   const namedCurve = curves[key.asymmetricKeyDetails?.namedCurve ?? ''];
   if (key.asymmetricKeyType === 'ec' && namedCurve !== undefined) return { name: 'ECDSA', hash, namedCurve };
   const kind = key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? 'unknown';
-  throw new CertificateError(`x509: keys that can sign are RSA or elliptic of 256, 384 or 521 bits, not ${kind}`);
+  throw new CertificateError(`x509: a signing key must be RSA, or ECDSA with 256, 384 or 521 bits, not ${kind}`);
 }
 
 async function webKey(key: KeyObject): Promise<webcrypto.CryptoKey> {

@@ -88,12 +88,13 @@ function call([name, ...args]: readonly Argument[], piped: Value | undefined, ho
     return String(argument);
   };
   const list = (): Addresses => {
-    if (piped === undefined || typeof piped === 'string') throw fail(`${name} needs a list of addresses before it`);
+    if (piped === undefined || typeof piped === 'string')
+      throw fail(`${name} requires a list of addresses as its input`);
     return piped;
   };
   const count = (): number => {
     const value = Number(text(0));
-    if (!Number.isSafeInteger(value)) throw fail(`${name} needs a whole number`);
+    if (!Number.isSafeInteger(value)) throw fail(`${name} requires an integer`);
     return value;
   };
   switch (name) {
@@ -226,7 +227,7 @@ function selector(kind: string, parameter: string, fail: Fail): (entry: Interfac
     case 'network': {
       const blocks = parameter.split('|').map((text) => {
         const block = parseCidr(text.trim());
-        if (block === undefined) throw fail(`${JSON.stringify(text)} is no network, expected address/bits`);
+        if (block === undefined) throw fail(`${JSON.stringify(text)} is not a network in CIDR notation (address/bits)`);
         return block;
       });
       return (entry) => within(entry, blocks);

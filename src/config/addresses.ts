@@ -81,7 +81,7 @@ function bindAddress(text: string, host: TemplateHost): string {
     throw error;
   }
   const [word] = words;
-  if (word === undefined) throw empty(text === '' ? '' : 'the template gives no address');
+  if (word === undefined) throw empty(text === '' ? '' : 'the template returned no address');
   if (words.some((address) => address.startsWith('unix://')))
     throw new ConfigError('bind_addr cannot be a unix socket', 'bind_addr');
   if (words.length > 1) {
@@ -90,7 +90,7 @@ function bindAddress(text: string, host: TemplateHost): string {
       'bind_addr',
     );
   }
-  if (ipFamily(word) === 0) throw empty(`${JSON.stringify(word)} is no IP address`);
+  if (ipFamily(word) === 0) throw empty(`${JSON.stringify(word)} is not an IP address`);
   return word;
 }
 

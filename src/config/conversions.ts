@@ -107,7 +107,7 @@ export class Problems {
       .map((text) => text.trim())
       .filter((text) => {
         if (/^(?:[a-z][a-z\d+.-]*:\/\/)?[^\s/?#@]+\/?$/i.test(text)) return true;
-        this.add(`${key}: "${text}" is no origin. Write "https://host", "https://host:port" or "host"`, { key });
+        this.add(`${key}: "${text}" is not a valid origin. Use "https://host", "https://host:port" or "host"`, { key });
         return false;
       });
   }

@@ -108,7 +108,7 @@ export function* warnAboutKindsSliced(services: readonly RawService[], warn: War
     if (kind === '' || serviceKinds.has(kind)) continue;
     const known = [...serviceKinds].join(', ');
     warn(
-      `service ${JSON.stringify(name)}: kind ${JSON.stringify(kind)} is none of ${known}`,
+      `service ${JSON.stringify(name)}: kind ${JSON.stringify(kind)} must be one of ${known}`,
       `services[${index}].kind`,
     );
   }

@@ -177,7 +177,7 @@ export function warnAboutRisks(c: FilledConfig, nodeName: string, warn: Warn): v
     warn(
       expect === 2
         ? 'bootstrap_expect = 2: A cluster with 2 servers will provide no failure tolerance. Use 3 or 5'
-        : 'bootstrap_expect is even number: A cluster with an even number of servers does not achieve optimum fault tolerance. Use one more or one less',
+        : 'bootstrap_expect is even number: A cluster with an even number of servers does not achieve optimum fault tolerance. Use an odd number',
       'bootstrap_expect',
     );
   }
@@ -192,8 +192,8 @@ export function warnAboutRisks(c: FilledConfig, nodeName: string, warn: Warn): v
   const { agent_master: recovery = '', default: defaultToken, master } = c.acl.tokens ?? {};
   if (recovery !== '' && (recovery === master || recovery === defaultToken)) {
     warn(
-      `acl.tokens.agent_master is the same token as acl.tokens.${recovery === master ? 'master' : 'default'}. At this agent it ` +
-        'may then only read nodes and manage the agent, and not register services. Give it a value of its own',
+      `acl.tokens.agent_master is the same token as acl.tokens.${recovery === master ? 'master' : 'default'}. On this agent the token ` +
+        'can only read nodes and manage the agent, and cannot register services. Use a separate token',
       'acl.tokens.agent_master',
     );
   }

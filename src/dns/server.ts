@@ -89,7 +89,7 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
           try {
             listeners.push(...(await listen('0.0.0.0', opened[0].port, listenerDeps)));
           } catch (error) {
-            logger.warn('DNS answers over IPv6 only', { error: messageOf(error) });
+            logger.warn('DNS is listening on IPv6 only', { error: messageOf(error) });
           }
         }
       } catch (error) {

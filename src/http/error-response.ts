@@ -51,7 +51,7 @@ export function errorResponseOf(
   const message = cause instanceof Error ? cause.message : String(cause);
   // The agent's own rate limit is reported with a status and no body.
   if (message === rpcRateLimitExceeded) return empty(429, headers);
-  log(cause instanceof CallError ? 'Request error' : 'Request failed by a defect of the agent');
+  log(cause instanceof CallError ? 'Request error' : 'Request failed because of an internal error');
   return text(statusOf(message), message, headers);
 }
 

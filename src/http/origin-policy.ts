@@ -127,12 +127,12 @@ function hostnameOf(host: string): string {
 }
 
 function originRejectedMessage(page: string): string {
-  const source = page === '' ? 'another origin' : page === noOrigin ? 'no origin (a file, or a sandbox)' : page;
-  return `A web page of ${source} may not use this agent. To allow it: ${setting(page === '' ? 'https://its-host' : page)}`;
+  const source = page === '' ? 'another origin' : page === noOrigin ? 'a local file or sandboxed page' : page;
+  return `Cross-origin requests from ${source} are not allowed. To allow them, set ${setting(page === '' ? 'https://HOST' : page)}`;
 }
 
 function hostRejectedMessage(name: string): string {
-  return `A browser asked for this agent as ${name}, which is none of its names. Use its address, or allow the name: ${setting(name)}`;
+  return `Browser requests for the host name ${name} are not allowed. Use the agent's IP address, or set ${setting(name)}`;
 }
 
 function setting(entry: string): string {

@@ -11,7 +11,7 @@ import { readBody } from './transport/read-body.ts';
 /** The client has disconnected or half-closed its connection, or the server is stopping. */
 export class ClientDisconnectedError extends Error {
   constructor() {
-    super('the client has gone or the HTTP server stops');
+    super('the client disconnected or the HTTP server is shutting down');
     this.name = 'ClientGone';
   }
 }

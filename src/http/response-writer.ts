@@ -104,7 +104,7 @@ export class ResponseWriter {
         gzipped.then(
           (compressed) => this.#enqueue(exchange, result, headers, compressed),
           (error: unknown) => {
-            this.#logger.error('An answer could not be compressed', { error });
+            this.#logger.error('Failed to compress a response', { error });
             hangUp(response);
           },
         );
@@ -162,7 +162,7 @@ export class ResponseWriter {
 
   #writeChunks(response: ServerResponse, chunks: AsyncIterable<Uint8Array>): void {
     pipeline(Readable.from(chunks), response, (error) => {
-      if (error && !response.destroyed) this.#logger.error('An answer was cut off', { error });
+      if (error && !response.destroyed) this.#logger.error('Failed to send a complete response', { error });
     });
   }
 

@@ -159,12 +159,15 @@ export const routePermissions = {
       ['service:read', 'intention:read'],
       "service:read on the entry's name; intention:read instead for service-intentions; nothing for proxy-defaults; lists are filtered",
     ),
-    DELETE: requires(['service:write', 'operator:write', 'intention:write'], 'the right that writing the entry needs'),
+    DELETE: requires(
+      ['service:write', 'operator:write', 'intention:write'],
+      'the same permission as for writing the entry',
+    ),
   },
 
   '/v1/query': { GET: rpc['PreparedQuery.List'], POST: rpc['PreparedQuery.Apply'] },
   '/v1/query/': {
-    GET: requires('query:read', "the query's name; execute needs no right and filters the instances"),
+    GET: requires('query:read', "the query's name; execute needs no permission and filters the instances"),
     PUT: rpc['PreparedQuery.Apply'],
     DELETE: rpc['PreparedQuery.Apply'],
   },

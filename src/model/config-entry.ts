@@ -173,24 +173,24 @@ export function isConfigEntryKind(kind: string): kind is ConfigEntryKind {
 
 /** The kinds that only newer Consul versions support, with their purpose. */
 const newerKinds: ReadonlyMap<string, string> = new Map([
-  ['mesh', 'settings that all mesh proxies share'],
-  ['exported-services', 'services shared with other clusters'],
-  ['sameness-group', 'clusters that stand in for each other'],
-  ['jwt-provider', 'tokens of requests that mesh proxies check'],
-  ['api-gateway', 'ways into the mesh from outside'],
-  ['bound-api-gateway', 'ways into the mesh from outside'],
+  ['mesh', 'global settings for mesh proxies'],
+  ['exported-services', 'services exported to other clusters'],
+  ['sameness-group', 'failover groups of clusters'],
+  ['jwt-provider', 'JWT validation in mesh proxies'],
+  ['api-gateway', 'ingress into the service mesh'],
+  ['bound-api-gateway', 'ingress into the service mesh'],
   ['http-route', 'routes of an api-gateway'],
   ['tcp-route', 'routes of an api-gateway'],
   ['inline-certificate', 'certificates of an api-gateway'],
   ['file-system-certificate', 'certificates of an api-gateway'],
-  ['control-plane-request-limit', 'limits for calls to the servers'],
+  ['control-plane-request-limit', 'rate limits for server requests'],
 ]);
 
 /** Returns the error message for a kind that is not in {@link configEntryKinds}. */
 export function unknownKindText(kind: string): string {
   const purpose = newerKinds.get(kind);
   const text = `invalid config entry kind: ${kind}`;
-  return purpose === undefined ? text : `${text} (${purpose}; only newer versions of Consul have them)`;
+  return purpose === undefined ? text : `${text} (${purpose}; only newer versions of Consul support this kind)`;
 }
 
 /** A config entry without its Raft indexes, which a request may omit. */

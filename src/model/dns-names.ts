@@ -10,7 +10,7 @@ const escapedCharacters = /[();@"\\]/;
 
 /** Returns why DNS cannot find a service with this name, as a sentence fragment, or undefined if it can. */
 export function serviceNameDnsProblem(name: string): string | undefined {
-  return name.includes('.') ? 'it has a dot, which separates names' : labelProblem(name);
+  return name.includes('.') ? 'it contains a dot, which separates DNS labels' : labelProblem(name);
 }
 
 /** Like {@link serviceNameDnsProblem}, for a node name, which may contain dots: `host.example.node.consul`. */
@@ -28,10 +28,10 @@ export function serviceTagDnsProblem(tag: string): string | undefined {
 }
 
 function labelProblem(label: string): string | undefined {
-  if (label === '') return 'a part of it is empty';
-  if (/\s/.test(label)) return 'it has a blank';
+  if (label === '') return 'it contains an empty label';
+  if (/\s/.test(label)) return 'it contains whitespace';
   const invalid = escapedCharacters.exec(label)?.[0] ?? /[^\x21-\x7e]/u.exec(label)?.[0];
-  if (invalid !== undefined) return `it has the character ${JSON.stringify(invalid)}`;
+  if (invalid !== undefined) return `it contains the character ${JSON.stringify(invalid)}`;
   const { length } = label;
-  return length > labelBytesMax ? `it has ${length} letters, and ${labelBytesMax} are the most` : undefined;
+  return length > labelBytesMax ? `it has ${length} characters, and the maximum is ${labelBytesMax}` : undefined;
 }

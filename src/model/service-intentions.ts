@@ -49,7 +49,7 @@ export function serviceIntentionsProblem(entry: ServiceIntentions): string | nul
     const path = `Sources[${i}]`;
     if (!source.Name) return `${path}.Name is required`;
     if (source.Permissions) {
-      return `${path}.Permissions: only proxies of newer versions decide by path, header or method; give an Action`;
+      return `${path}.Permissions: rules that match on path, header or method are not supported; set Action instead`;
     }
     const name = source.Name.toLowerCase();
     if (seen.has(name)) return `${path} defines ${JSON.stringify(source.Name)} more than once`;

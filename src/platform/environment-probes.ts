@@ -42,7 +42,7 @@ export const requestOverHttp: HttpClient = async ({ method, url, headers, body, 
       response.on('data', (chunk: Buffer) => {
         bytes += chunk.length;
         if (bytes > bodyBytesMax)
-          response.destroy(new Error(`${url}: the answer is longer than ${bodyBytesMax} bytes`));
+          response.destroy(new Error(`${url}: the response is longer than ${bodyBytesMax} bytes`));
         else chunks.push(chunk);
       });
       response.on('error', fail);

@@ -28,13 +28,13 @@ export function notifyReady({ logger, variables, command = 'systemd-notify' }: N
     });
     child.unref();
     const fail = (reason: string): void => {
-      logger.warn('systemd was not told that the agent is ready', { command, reason });
+      logger.warn('failed to notify systemd that the agent is ready', { command, reason });
       resolve();
     };
     child.on('error', (error) => fail(error.message));
     child.on('exit', (code, signal) => {
       if (code === 0) resolve();
-      else fail(`it ended with ${signal ?? `exit code ${code}`}`);
+      else fail(`the command exited with ${signal ?? `exit code ${code}`}`);
     });
   });
 }

@@ -6,12 +6,12 @@ import { CallError, type CallName, type CallRequest } from '../model/index.ts';
 import type { ServersCallName } from '../rpc/index.ts';
 
 const validators: { readonly [M in CallName]?: (request: CallRequest<M>) => string | false } = {
-  'Catalog.Register': ({ Checks }) => hasNull(Checks) && 'Checks must not hold null',
-  'Coordinate.Update': ({ Coord }) => isNull(Coord) && 'Coord must be given',
-  'PreparedQuery.Apply': ({ Query }) => isNull(Query) && 'Query must be given',
-  'Intention.Match': ({ Match }) => isNull(Match) && 'Match must be given',
-  'Txn.Apply': ({ Ops }) => hasNull(Ops) && 'Ops must not hold null',
-  'ConnectCA.ConfigurationSet': ({ Config }) => isNull(Config) && 'Config must be given',
+  'Catalog.Register': ({ Checks }) => hasNull(Checks) && 'Checks must not contain null',
+  'Coordinate.Update': ({ Coord }) => isNull(Coord) && 'Coord is required',
+  'PreparedQuery.Apply': ({ Query }) => isNull(Query) && 'Query is required',
+  'Intention.Match': ({ Match }) => isNull(Match) && 'Match is required',
+  'Txn.Apply': ({ Ops }) => hasNull(Ops) && 'Ops must not contain null',
+  'ConnectCA.ConfigurationSet': ({ Config }) => isNull(Config) && 'Config is required',
   // Keyring operations are accepted only on server agents.
   'Internal.KeyringOperation': () => 'keyring operations must run against a server node',
 };

@@ -144,7 +144,7 @@ class ClientRouter implements Router {
   stop(): void {
     this.#rebalanceTimer?.cancel();
     this.#list.clear();
-    this.#stopped.abort(new CallError('the agent stops'));
+    this.#stopped.abort(new CallError('the agent is shutting down'));
   }
 
   async snapshot(

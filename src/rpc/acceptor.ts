@@ -77,7 +77,7 @@ export class RpcAcceptor {
     const from = connection.remote.address;
     const count = this.#perClient.get(from) ?? 0;
     if (this.#closed || count >= this.#perClientMax || this.#connections.size >= connectionsMax) {
-      if (!this.#closed) this.#logger.error('rejecting RPC conn because the limit of connections is reached', { from });
+      if (!this.#closed) this.#logger.error('rejecting RPC conn because the connection limit is reached', { from });
       connection.destroy();
       return;
     }
@@ -116,7 +116,7 @@ export class RpcAcceptor {
     if (this.#grpcClients.size >= grpcClientsMax) this.#grpcClients.clear();
     this.#grpcClients.add(from);
     const level = isKnown ? 'debug' : 'warn';
-    this.#logger[level]('an agent of a newer Consul wants to watch services over gRPC, which is not served', {
+    this.#logger[level]('a newer Consul agent requested gRPC streaming, which is not supported', {
       from,
       fix: 'set use_streaming_backend = false on that agent',
     });
@@ -130,7 +130,7 @@ export class RpcAcceptor {
     if (byte === selectors.tls) return this.#acceptWrappedTls(handover);
     if (byte === selectors.insecure) return this.#acceptInsecure(handover);
     if (byte === selectors.grpc) throw new GrpcUnsupportedError();
-    if (verifyIncoming) throw new Error('a connection without TLS while verify_incoming is set');
+    if (verifyIncoming) throw new Error('rejected a non-TLS connection because verify_incoming is set');
     this.#dispatch(handover, protocolOf(byte), null);
   }
 
@@ -154,13 +154,13 @@ export class RpcAcceptor {
       timeoutMs: this.#handshakeTimeoutMs,
     });
     const protocol = stream.alpn === null ? undefined : alpnProtocols[stream.alpn];
-    if (protocol === undefined) throw new Error('a TLS connection without one of our protocols');
+    if (protocol === undefined) throw new Error('the TLS connection did not negotiate a supported protocol');
     this.#dispatch(stream, protocol, stream);
   }
 
   async #acceptInsecure(handover: HandoverStream): Promise<void> {
     const { tls, handlers } = this.#options;
-    if (tls === null || handlers.insecure === undefined) throw new Error('insecure RPC is not set up here');
+    if (tls === null || handlers.insecure === undefined) throw new Error('insecure RPC is not enabled on this server');
     handlers.insecure(
       await tls.accept(handover, { clientCertificate: 'ignored', timeoutMs: this.#handshakeTimeoutMs }),
     );
@@ -175,7 +175,7 @@ export class RpcAcceptor {
       return;
     }
     const handler = handlers[protocol];
-    if (handler === undefined) throw new Error(`nobody here speaks ${protocol}`);
+    if (handler === undefined) throw new Error(`this server does not support the protocol ${protocol}`);
     handler(stream);
   }
 

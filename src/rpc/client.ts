@@ -117,7 +117,10 @@ async function decodeReply(
   try {
     return await decodeReplySliced(clock, shape, body);
   } catch (error) {
-    throw new RpcError('lost', `cannot read the answer to ${method}: ${error instanceof Error ? error.message : ''}`);
+    throw new RpcError(
+      'lost',
+      `cannot decode the response to ${method}: ${error instanceof Error ? error.message : ''}`,
+    );
   }
 }
 
@@ -212,7 +215,8 @@ function sendRequest(
     const updateBudget = (): void => {
       const grown = input.bufferedBytes - reservedBytes;
       reservedBytes += grown;
-      if (!budget.change(peer, grown)) throw new Error(`the answers of this server exceed ${budget.bytesMax} bytes`);
+      if (!budget.change(peer, grown))
+        throw new Error(`the responses from this server exceed ${budget.bytesMax} bytes`);
     };
     const lost = (cause: string): void =>
       finish(() => {

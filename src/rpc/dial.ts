@@ -46,7 +46,7 @@ export function createRpcDialer({ network, from, tls }: RpcDialerOptions): RpcDi
     if (tls === null) {
       if (insecure) {
         connection.destroy();
-        throw new Error('this call needs TLS, which is not set up: give ca_file');
+        throw new Error('this request requires TLS, which is not configured: set ca_file');
       }
       connection.write(Uint8Array.of(selector));
       return connection;

@@ -126,7 +126,7 @@ class StreamHandler {
         this.#finished = true;
         this.#release();
         this.#drained?.();
-        this.#abort.abort(new Error('the caller is gone'));
+        this.#abort.abort(new Error('the client disconnected'));
       },
     });
   }
@@ -212,7 +212,7 @@ class StreamHandler {
         await yieldToEventLoop(this.#options.clock);
       }
     } catch (error) {
-      this.#options.logger.error('cannot finish an RPC answer', { error });
+      this.#options.logger.error('failed to send a complete RPC response', { error });
       this.#release();
       this.#stream.destroy();
     }
@@ -228,7 +228,7 @@ class StreamHandler {
     this.#reservedBytes = now;
     if (budget.change(remote.address, grown)) this.#unfinished.resize(this.#input.bufferedBytes);
     else
-      this.#abandon('its client asks for more than it takes, or begins more than it ends', {
+      this.#abandon('the client exceeded its RPC buffer limit', {
         bytes_max: budget.bytesMax,
       });
   }
@@ -250,7 +250,7 @@ class StreamHandler {
     if (this.#finished) return Promise.resolve();
     return new Promise((resolve) => {
       const deadline = this.#options.clock.after(writeDeadlineMs, () =>
-        this.#abandon('its client does not read the response', { deadline_ms: writeDeadlineMs }),
+        this.#abandon('the client is not reading the response', { deadline_ms: writeDeadlineMs }),
       );
       this.#drained = () => {
         deadline.cancel();

@@ -232,7 +232,7 @@ export class YamuxSession {
   /** @internal Tracks the received bytes that the streams' readers have not consumed yet. */
   unreadChanged(bytes: number): void {
     this.#unread += bytes;
-    if (this.#unread > unreadBytesMax) this.#violation('more data than anybody reads');
+    if (this.#unread > unreadBytesMax) this.#violation('the limit of unread data is exceeded');
   }
 
   /** @internal Closes the session because of a protocol error by the peer. */
@@ -246,7 +246,7 @@ export class YamuxSession {
 
   #onFrame(head: FrameHead): void {
     if (this.#closed) return;
-    if (head.version !== protocolVersion) return this.#violation(`frame version ${head.version}`);
+    if (head.version !== protocolVersion) return this.#violation(`unsupported frame version ${head.version}`);
     switch (head.type) {
       case frameData:
       case frameWindow:
@@ -257,10 +257,10 @@ export class YamuxSession {
         return;
       case frameGoAway:
         if (head.length === goAwayNormal) this.#remoteGoAway = true;
-        else this.#close(new YamuxError(`the peer went away with code ${head.length}`));
+        else this.#close(new YamuxError(`the peer closed the session with code ${head.length}`));
         return;
       default:
-        return this.#violation(`frame type ${head.type}`);
+        return this.#violation(`unknown frame type ${head.type}`);
     }
   }
 
@@ -272,7 +272,7 @@ export class YamuxSession {
     if (this.#closed || stream === undefined) return;
     if ((head.flags & flagAck) !== 0) stream.onAck();
     if (head.type === frameData) {
-      if (!stream.takeWindow(head.length)) return this.#violation('more data than the window has');
+      if (!stream.takeWindow(head.length)) return this.#violation('the receive window is exceeded');
       return;
     }
     if (!stream.onWindow(head.length)) return this.#violation('a window beyond 2^32');
@@ -281,7 +281,7 @@ export class YamuxSession {
 
   #onFlags(stream: YamuxStream, flags: number): void {
     if ((flags & flagRst) !== 0) stream.onReset();
-    else if ((flags & flagFin) !== 0 && !stream.onFin()) this.#violation('a stream ended twice');
+    else if ((flags & flagFin) !== 0 && !stream.onFin()) this.#violation('a stream was closed twice');
   }
 
   #accept(id: number): void {
@@ -351,7 +351,7 @@ export class YamuxSession {
     if (this.#connection.write(batch) || this.#closed) return;
     this.#full = true;
     if (this.#connection.queuedBytes > queuedBytesMax) {
-      this.#close(new YamuxError('the peer asks and does not read the answers'));
+      this.#close(new YamuxError('the peer sends requests but does not read the responses'));
       return;
     }
     if (this.#writeTimer === undefined) this.#watchWrite();
@@ -589,7 +589,7 @@ class YamuxStream implements Stream {
     this.#consumed += bytes;
     if (this.#consumed < windowUpdateBytes || this.#finReceived) return;
     this.#receiveWindow += this.#consumed;
-    invariant(this.#receiveWindow <= windowBytes, 'a window never grows beyond its start');
+    invariant(this.#receiveWindow <= windowBytes, 'a window must not exceed its initial size');
     this.#session.sendWindow(this.id, 0, this.#consumed);
     this.#consumed = 0;
   }

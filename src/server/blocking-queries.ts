@@ -89,7 +89,7 @@ export class BlockingQueries {
     if (signal?.aborted) return Promise.reject(signal.reason as Error);
     if (this.#waiting.size >= blockingQueriesMax) {
       return Promise.reject(
-        new CallError(`too many blocking queries: ${blockingQueriesMax} wait already; ask again without an index`),
+        new CallError(`too many blocking queries: ${blockingQueriesMax} are already waiting; retry without an index`),
       );
     }
     return this.#wait(minIndex, this.#waitMs(options.MaxQueryTime ?? 0), watch, evaluate, signal, view);

@@ -254,7 +254,7 @@ export class Forwarding {
     let grace: Timer | undefined;
     const abortCall = (): void => {
       isDeposed = true;
-      abort.abort(new Error('another server leads now'));
+      abort.abort(new Error('the leader has changed'));
     };
     const onLeaderChange = (): void => {
       const { leaderAddress } = this.#log;
@@ -326,7 +326,7 @@ export class Forwarding {
       return await withSlowCallProbe(this.#clock, request, call, ping);
     } catch (error) {
       if (!pingFailed.signal.aborted || signal?.aborted === true) throw error;
-      throw new RpcError('lost', 'the server is silent');
+      throw new RpcError('lost', 'the server is not responding');
     }
   }
 }

@@ -40,7 +40,9 @@ export class GracefulLeave {
     try {
       await log.removeServer(self.id);
     } catch (error) {
-      logger.error('failed to leave the configuration; the others will take this server out', { error });
+      logger.error('failed to remove this server from the Raft configuration; the remaining servers will remove it', {
+        error,
+      });
     }
   }
 
@@ -58,7 +60,7 @@ export class GracefulLeave {
     const deadlineMs = clock.monotonicMs() + removalTimeoutMs;
     while (log.peers.includes(address)) {
       if (clock.monotonicMs() >= deadlineMs) {
-        logger.warn('the others have not taken this server out of the configuration yet', { address });
+        logger.warn('timed out waiting for this server to be removed from the Raft configuration', { address });
         return;
       }
       await sleep(clock, removalPollMs);

@@ -161,7 +161,9 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
       requireDatacenter(endpoint, request);
       requireAcl();
       return Promise.reject(
-        new CallError('policies of the kind before Consul 1.4 are not kept here: upgrade the agent that asks for them'),
+        new CallError(
+          'legacy ACL policies (before Consul 1.4) are not supported: upgrade the agent that requests them',
+        ),
       );
     },
   };

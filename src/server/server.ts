@@ -88,7 +88,7 @@ export interface Server {
   stop(): void;
 }
 
-const noHttp: HttpClient = () => Promise.reject(new Error('this server has no way to other web servers'));
+const noHttp: HttpClient = () => Promise.reject(new Error('this server has no HTTP client for outbound requests'));
 
 export function createServer(options: ServerOptions): Server {
   const { datacenter, nodeId, store, log, clock, random, metrics, cluster } = options;

@@ -100,7 +100,7 @@ export class ServerSnapshots implements Snapshots {
         bytes += more;
         this.#unpackedBytes += more;
         if (this.#unpackedBytes > archiveBytesMax) {
-          throw new CallError(`the snapshot, with others that are restored now, exceeds ${archiveBytesMax} bytes`);
+          throw new CallError(`the snapshots that are being restored exceed ${archiveBytesMax} bytes in total`);
         }
       });
       // The token's rights can change during a long upload.

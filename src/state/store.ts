@@ -441,7 +441,7 @@ export class StateStore {
 
   /** Runs a read-only transaction. */
   readTxn(ops: readonly TxnOp[]): TxnResponse {
-    invariant(ops.every(isTxnRead), 'operations outside the log only read');
+    invariant(ops.every(isTxnRead), 'operations outside the Raft log must be read-only');
     return runTxn(this.#tables, new Transaction(this.#lastIndex, this.#watches), ops);
   }
 

@@ -182,7 +182,9 @@ describe('auto_encrypt', () => {
   test('a client without a token gets no certificate and logs what to set', async () => {
     const client = await createClient('web-2', '');
     client.launch();
-    await waitUntil('a response', () => /did not sign.*\n|has signed our/.test(client.log));
+    await waitUntil('a response', () =>
+      /certificate request to a server failed.*\n|received a signed certificate/.test(client.log),
+    );
     expect(client.log).toMatch(/Permission denied.*acl\.tokens\.agent/);
   });
 

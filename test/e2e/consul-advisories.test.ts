@@ -86,7 +86,7 @@ describe('filter expressions', () => {
   });
 
   test('the expression of the previous tests fails for a token that can read the records', async () => {
-    expect((await get('/v1/health/checks/db', expensive('Notes'), managementSecret)).text).toContain('take too long');
+    expect((await get('/v1/health/checks/db', expensive('Notes'), managementSecret)).text).toContain('too expensive');
   });
 
   test.each([

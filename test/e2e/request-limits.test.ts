@@ -191,7 +191,7 @@ test('an event that only exceeds its limit after encoding is not logged as a def
   const response = await agent.put('/v1/event/fire/deploy', 'x'.repeat(415));
   expect(response.text).toContain('limit of 512 bytes after encoding');
   await waitUntil('the log entry', () => agent.log.includes('after encoding'));
-  expect(agent.log).not.toMatch(/defect.*after encoding/);
+  expect(agent.log).not.toMatch(/internal error.*after encoding/);
 });
 
 test('an integer above 2^53 in a config entry is a client error', async () => {

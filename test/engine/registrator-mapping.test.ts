@@ -268,7 +268,7 @@ const rows: readonly Row[] = [
     run: '-p 8026:80 acme/one',
     env: ['SERVICE_TAGS=a\\,b,c,,d=e,f g'],
     services: [{ name: 'one', at: 'host:8026', tags: ['a,b', 'c', 'd=e', 'f g'] }],
-    notes: ['the tag "f g", it has a blank'],
+    notes: ['the tag "f g", it contains whitespace'],
   },
   {
     title: '\\,x\\,,y',

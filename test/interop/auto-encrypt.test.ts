@@ -173,7 +173,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
     try {
       await waitUntil(
         () => `a second attempt (exit code ${client.exitCode}): ${log}`,
-        () => log.split('no server has signed a certificate; trying again').length > 2,
+        () => log.split('no server has signed a certificate; retrying').length > 2,
       );
     } finally {
       client.kill('SIGKILL');

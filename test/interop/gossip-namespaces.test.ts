@@ -124,7 +124,7 @@ const namesOf = (observers: readonly Observer[]): readonly string[] => observers
 const tagsOf = (members: readonly PeerMember[]): unknown =>
   Object.fromEntries(members.map(({ name, tags }) => [name, tags]));
 /** Matches the log lines of Serf, Consul and Portolan about an unresponsive member. */
-const suspicion = /Suspect \S+ has failed|Marking \S+ as failed|suspecting a member|marking as failed/;
+const suspicion = /Suspect \S+ has failed|Marking \S+ as failed|marking a member as suspect|marking as failed/;
 
 describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { timeout: 400_000 }, () => {
   let machines: Machines;

@@ -186,7 +186,9 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterR
       : tlsSettings,
   );
   const fail = (error: Error): void => {
-    logger.error('cannot go on; the next start takes up what is on the disk', { error });
+    logger.error('the server cannot continue and is exiting; it will recover its state from disk at the next start', {
+      error,
+    });
     lifecycle.exit(1);
   };
   const autoEncrypt = config.autoEncrypt.tls

@@ -135,7 +135,7 @@ export class AntiEntropy {
 
   /** Stops immediately and aborts the calls in flight. */
   stop(): void {
-    this.#stopped.abort(new Error('the agent stops'));
+    this.#stopped.abort(new Error('the agent is shutting down'));
     this.#timer?.cancel();
   }
 

@@ -50,8 +50,8 @@ export interface PersistedCheckState {
 export class PersistenceError extends Error {
   constructor(what: string, cause: unknown) {
     super(
-      `${what} in the data directory: ${(cause as Error).message}. It holds until the agent is restarted; ` +
-        'mend the disk, then register again',
+      `${what} in the data directory: ${(cause as Error).message}. The change will be lost when the agent restarts; ` +
+        'fix the disk problem and repeat the request',
       { cause },
     );
     this.name = 'PersistenceError';
@@ -132,7 +132,7 @@ export class Persistence {
     } catch (error) {
       if (this.#stateWriteFailed) return;
       this.#stateWriteFailed = true;
-      this.#logger.error('states of checks cannot be saved; after a restart these checks begin critical', { error });
+      this.#logger.error('failed to save check states; these checks will start as critical after a restart', { error });
     }
   }
 
@@ -158,7 +158,7 @@ export class Persistence {
         CreateIndex: 0,
         ModifyIndex: 0,
       };
-      if (service.ID === '' || service.Service === '') throw new Error('no service in it');
+      if (service.ID === '' || service.Service === '') throw new Error('the file contains no service');
       return { service, ...tokenOf(document) };
     });
   }
@@ -182,7 +182,7 @@ export class Persistence {
         CreateIndex: 0,
         ModifyIndex: 0,
       };
-      if (check.CheckID === '') throw new Error('no check in it');
+      if (check.CheckID === '') throw new Error('the file contains no check');
       const type = document['ChkType'];
       return {
         check,
@@ -208,7 +208,7 @@ export class Persistence {
           continue;
         }
       } catch (error) {
-        this.#logger.warn('unreadable check state ignored; it is written anew with the next update', {
+        this.#logger.warn('ignored an unreadable check state file; the next check update will replace it', {
           file: path,
           error,
         });
@@ -273,7 +273,10 @@ export class Persistence {
 
   async #list(directory: string): Promise<readonly string[]> {
     return this.#files.list(directory).catch((error: unknown) => {
-      this.#logger.error('registrations cannot be read; register again what is missing', { directory, error });
+      this.#logger.error('failed to read the saved registrations; register the missing services and checks again', {
+        directory,
+        error,
+      });
       return [];
     });
   }
@@ -292,7 +295,7 @@ export class Persistence {
         found.push(decode(object(withFloats(parseGoJson(content)))));
       } catch (error) {
         // One corrupt file must not prevent the agent from starting or from loading the other registrations.
-        this.#logger.error('unreadable registration skipped; delete the file, or register again', {
+        this.#logger.error('skipped an unreadable registration; delete the file or register it again', {
           file: path,
           error,
         });

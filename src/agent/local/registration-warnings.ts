@@ -48,17 +48,17 @@ function warningsFor(service: NodeService): readonly RegistrationWarning[] {
     if (seen.has(endpoint)) continue;
     seen.add(endpoint);
     if (port < 0 || port > portMax) {
-      add('Service port does not exist, and DNS will answer with another one', {
+      add('Service port is out of range, so DNS will return a different port', {
         service: service.ID,
         port,
         expected: `0 to ${portMax}`,
       });
     }
     if (isMalformedHost(address)) {
-      add(`Service ${what} will not be found`, {
+      add(`Service ${what} is not a valid IP address or host name`, {
         service: service.ID,
         address,
-        expected: 'an IP address or a host name alone; the port goes into Port',
+        expected: 'an IP address or host name without a port; set the port in Port',
       });
     }
   }

@@ -286,7 +286,7 @@ export class Registry {
       }
       if (isServiceMissing || isReplaced || forbidden) {
         if (forbidden) {
-          this.#logger.warn('check is not allowed any more, purging it', { check: check.CheckID });
+          this.#logger.warn('removing a saved check that the configuration no longer allows', { check: check.CheckID });
         }
         await tolerateDiskError(persistence.removeCheck(check.CheckID));
         continue;
@@ -606,7 +606,7 @@ export class Registry {
         this.#logger.info('Check for service has been critical for too long; deregistered service', { service: id });
       }
     } catch (error) {
-      this.#logger.error('removing critical services failed; tried again with the next scan', { error });
+      this.#logger.error('failed to deregister critical services; will retry at the next scan', { error });
     }
     if (!this.#stopped) this.start();
   }

@@ -74,7 +74,7 @@ export class AutoEncrypt {
     this.#options = options;
     this.#ipAddresses = options.ipAddresses.filter((address) => {
       if (parseIp(address) !== undefined) return true;
-      options.logger.warn(`auto_encrypt.ip_san: ${JSON.stringify(address)} is no IP address and is left out`);
+      options.logger.warn(`auto_encrypt.ip_san: ignoring ${JSON.stringify(address)}, which is not an IP address`);
       return false;
     });
   }
@@ -97,10 +97,10 @@ export class AutoEncrypt {
       try {
         if (await this.#tryAllServers()) return;
       } catch (error) {
-        if (!signal.aborted) logger.error('auto_encrypt: cannot look for servers', { error });
+        if (!signal.aborted) logger.error('auto_encrypt: failed to discover servers', { error });
       }
       if (signal.aborted) return;
-      logger.warn('auto_encrypt: no server has signed a certificate; trying again', { pause: `${pauseMs / 1000}s` });
+      logger.warn('auto_encrypt: no server has signed a certificate; retrying', { pause: `${pauseMs / 1000}s` });
       await sleep(clock, pauseMs * (1 + random.next()), signal).catch(() => undefined);
     }
   }
@@ -138,13 +138,13 @@ export class AutoEncrypt {
         const reply = await sign(address, signingRequest, this.#stop.signal);
         this.#verifyServerHostname = reply.VerifyServerHostname;
         this.#install(key, reply.IssuedCert, reply.ConnectCARoots.Roots, reply.ManualCARoots ?? []);
-        logger.info('auto_encrypt: a server has signed our certificate', { server: address });
+        logger.info('auto_encrypt: received a signed certificate from a server', { server: address });
         return true;
       } catch (error) {
         if (this.#stop.signal.aborted) return false;
         const isDenied = error instanceof Error && /Permission denied|ACL not found/.test(error.message);
         const fix = `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}"`;
-        logger.warn('auto_encrypt: a server did not sign our certificate', {
+        logger.warn('auto_encrypt: a certificate request to a server failed', {
           server: address,
           error,
           ...(isDenied ? { fix } : {}),

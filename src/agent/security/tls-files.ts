@@ -21,7 +21,7 @@ export interface TlsFiles {
 export function readTlsFiles({ tls }: Config): TlsFiles {
   const { caFile, caPath, certFile, keyFile } = tls;
   if ((certFile === '') !== (keyFile === '')) {
-    throw new ConfigError('cert_file and key_file belong together: set both or neither');
+    throw new ConfigError('cert_file and key_file must be set together');
   }
   const files = {
     ca: [
@@ -33,7 +33,7 @@ export function readTlsFiles({ tls }: Config): TlsFiles {
   };
   if (!certificate.test(files.cert) && key.test(files.cert) && certificate.test(files.key)) {
     throw new ConfigError(
-      `cert_file and key_file are exchanged: ${certFile} holds a private key, and ${keyFile} a certificate`,
+      `cert_file and key_file are swapped: ${certFile} contains a private key and ${keyFile} contains a certificate`,
     );
   }
   for (const [setting, path, text] of [
@@ -81,13 +81,13 @@ const key = /-----BEGIN (?:[A-Z0-9]+ )*PRIVATE KEY-----/;
 function problemOf(setting: 'ca_file' | 'cert_file' | 'key_file', path: string, text: string): string | undefined {
   if (setting !== 'key_file') {
     if (certificate.test(text)) return undefined;
-    return `holds ${key.test(text) ? 'a private key and ' : ''}no certificate in PEM form (-----BEGIN CERTIFICATE-----)`;
+    return `contains ${key.test(text) ? 'a private key but ' : ''}no certificate in PEM format (-----BEGIN CERTIFICATE-----)`;
   }
   if (/-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED/.test(text)) {
-    return `is protected by a passphrase, which an agent cannot type. Store it without: openssl pkey -in ${path} -out KEY.pem`;
+    return `is protected by a passphrase, which is not supported. Remove the passphrase: openssl pkey -in ${path} -out KEY.pem`;
   }
   if (key.test(text)) return undefined;
-  return 'holds no private key in PEM form (-----BEGIN PRIVATE KEY-----)';
+  return 'contains no private key in PEM format (-----BEGIN PRIVATE KEY-----)';
 }
 
 function read(setting: string, path: string): string {
@@ -101,5 +101,7 @@ function read(setting: string, path: string): string {
   const command = /\.(?:pfx|p12)$/i.test(path)
     ? `pkcs12 -nodes -in ${path} -out FILE.pem`
     : `${setting === 'key_file' ? 'pkey' : 'x509'} -inform der -in ${path} -out FILE.pem`;
-  throw new ConfigError(`${setting}: ${path} is binary (DER), and PEM is wanted. Convert it: openssl ${command}`);
+  throw new ConfigError(
+    `${setting}: ${path} is in binary (DER) format, but PEM is required. Convert it: openssl ${command}`,
+  );
 }

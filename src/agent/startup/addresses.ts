@@ -70,7 +70,7 @@ export function registersPorts({ registrator }: Config): boolean {
 /** Describes the address of container services for the banner. Returns undefined if the registrator is disabled. */
 export function describeServiceAddress({ registrator }: Config, hostAddress: HostAddressDecision): string | undefined {
   if (registrator.enabled === false) return undefined;
-  if (registrator.internal) return "the containers' own (registrator: internal)";
+  if (registrator.internal) return "each container's address (registrator: internal)";
   return registrator.ip === '' ? describeHostAddress(hostAddress) : `${registrator.ip} (registrator: ip)`;
 }
 

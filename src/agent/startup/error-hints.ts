@@ -21,14 +21,14 @@ export function startupErrorHint(error: unknown, { ports }: Pick<Config, 'ports'
   const [, flag] = Object.entries(flagOfPort).find(([name]) => ports[name as keyof typeof flagOfPort] === port) ?? [];
   if (flag !== undefined) {
     if (error.message.includes('address already in use')) {
-      return `another program has port ${port}, perhaps an agent that runs already: end it, or choose another port with ${flag}`;
+      return `port ${port} is in use, possibly by another agent: stop that process, or choose another port with ${flag}`;
     }
     if (error.message.includes('permission denied') && port < firstUnprivilegedPort) {
-      return `ports below ${firstUnprivilegedPort} take root or CAP_NET_BIND_SERVICE: give the agent that, or choose another port with ${flag}`;
+      return `ports below ${firstUnprivilegedPort} require root or CAP_NET_BIND_SERVICE: grant the capability, or choose another port with ${flag}`;
     }
   }
   if (path !== undefined && (code === 'EACCES' || code === 'EPERM' || code === 'EROFS')) {
-    return 'choose a folder that this user may write with -data-dir, or make this one the user’s own (chown)';
+    return 'choose a directory that this user can write to with -data-dir, or change the owner of this directory (chown)';
   }
   return undefined;
 }

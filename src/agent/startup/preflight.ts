@@ -58,6 +58,9 @@ function requireKey(encrypt: string): void {
     void new Keyring([decodeGoBase64(encrypt)]);
   } catch (error) {
     if (!(error instanceof KeyringError)) throw error;
-    throw new ConfigError(`encrypt has invalid key: ${error.message}. Make one with "portolan keygen"`, 'encrypt');
+    throw new ConfigError(
+      `encrypt has invalid key: ${error.message}. Generate a key with "portolan keygen"`,
+      'encrypt',
+    );
   }
 }

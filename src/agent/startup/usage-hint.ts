@@ -21,7 +21,7 @@ export function usageHint(config: Config, served: readonly string[]): string | u
   const command = `portolan ps${endpoint.url === defaultCliAddress ? '' : ` -http-addr=${endpoint.url.replace(/^http:\/\//, '')}`}`;
   const { ui } = config;
   const hasUi = endpoint.isPage && (ui.enabled || ui.dir !== '');
-  return `    What runs here: ${hasUi ? `${endpoint.url}${ui.contentPath} or ` : ''}${command}`;
+  return `    View services: ${hasUi ? `${endpoint.url}${ui.contentPath} or ` : ''}${command}`;
 }
 
 /** Replaces a wildcard address with the loopback address. */

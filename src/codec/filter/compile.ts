@@ -33,7 +33,7 @@ export function compileFilter(expression: string, fields: FilterFields): Filter 
       return predicate(record);
     } catch (error) {
       if (!(error instanceof GoRegexpBudgetError)) throw error;
-      throw new FilterError('the regular expressions take too long on so many records: use simpler ones', 'field');
+      throw new FilterError('the regular expressions are too expensive for this many records: simplify them', 'field');
     }
   };
   const renew = (): void => {

@@ -231,7 +231,7 @@ class Parser {
 
   /** Consumes required whitespace. */
   #requireSpace(): boolean {
-    return this.#pattern(/[ \t\r\n]+/y, 'a blank') !== undefined;
+    return this.#pattern(/[ \t\r\n]+/y, 'whitespace') !== undefined;
   }
 
   #take(character: string): boolean {

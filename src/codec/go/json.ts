@@ -325,8 +325,8 @@ class Parser {
     if ('}]'.includes(character) && /,\s*$/.test(this.#text.slice(Math.max(0, this.#at - 100), this.#at))) {
       return ': remove the comma before it';
     }
-    if (character === '/' || character === '#') return ': JSON has no comments';
-    return character === "'" ? ': texts have double quotes in JSON' : '';
+    if (character === '/' || character === '#') return ': JSON does not allow comments';
+    return character === "'" ? ': JSON strings must use double quotes' : '';
   }
 
   #error(message: string): GoJsonError {

@@ -25,7 +25,7 @@ export class MsgpackRangeError extends MsgpackError {}
 /** The input ends inside a value. On a stream the rest may still arrive; anywhere else the input is corrupt. */
 export class MsgpackTruncated extends MsgpackError {
   constructor() {
-    super('the bytes end in the middle of a value');
+    super('the input ends in the middle of a value');
     this.name = 'MsgpackTruncated';
   }
 }

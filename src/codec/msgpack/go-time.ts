@@ -26,7 +26,7 @@ export function encodeGoTime(text: string, zone: 'utc' | 'local'): Uint8Array {
   const match = /^(\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2})(?:\.(\d{1,9}))?(Z|[+-]\d{2}:\d{2})$/.exec(text);
   const wallMs = match === null ? Number.NaN : Date.parse(`${match[1]}Z`);
   if (match === null || Number.isNaN(wallMs))
-    throw new MsgpackError(`${JSON.stringify(text)} is no RFC 3339 time`, 'encode');
+    throw new MsgpackError(`${JSON.stringify(text)} is not an RFC 3339 time`, 'encode');
   const offset = match[3]!;
   const minutes =
     offset === 'Z' ? 0 : Number(`${offset[0]}1`) * (Number(offset.slice(1, 3)) * 60 + Number(offset.slice(4)));

@@ -92,7 +92,7 @@ export class MsgpackReader {
     const number = Number(value);
     if (Number.isSafeInteger(number)) return number;
     if (this.#options.stored) return Math.sign(number) * Number.MAX_SAFE_INTEGER;
-    throw new MsgpackRangeError(`the integer ${value} is beyond 2^53`);
+    throw new MsgpackRangeError(`the integer ${value} exceeds 2^53`);
   }
 
   /** An integer from 0 to 2^64 - 1; nil is 0. */
@@ -173,7 +173,7 @@ export class MsgpackReader {
    */
   chargeSlots(slots: number): void {
     this.#slots -= slots;
-    if (this.#slots < 0) throw new MsgpackError('more values than a message of this length may hold');
+    if (this.#slots < 0) throw new MsgpackError('too many values for a message of this length');
   }
 
   /** Reads msgpack that is embedded in a value from this reader. Both readers share one budget. */
@@ -268,7 +268,7 @@ export class MsgpackReader {
     const bytes = Buffer.alloc(this.arrayHeader() ?? 0);
     for (let i = 0; i < bytes.length; i++) {
       const value = this.int();
-      if (value < 0 || value > 0xff) throw new MsgpackError(`a byte is 0 to 255, got ${value}`);
+      if (value < 0 || value > 0xff) throw new MsgpackError(`a byte must be between 0 and 255, got ${value}`);
       bytes[i] = value;
     }
     return bytes;
@@ -381,7 +381,7 @@ const heads: readonly (MsgpackHead | undefined)[] = Array.from({ length: 256 }, 
 /** @throws MsgpackError for ext and other markers that Consul does not use. */
 export function headOf(marker: number): MsgpackHead {
   const found = heads[marker];
-  if (found === undefined) throw new MsgpackError(`the mark 0x${marker.toString(16)} begins no value`);
+  if (found === undefined) throw new MsgpackError(`invalid type marker 0x${marker.toString(16)}`);
   return found;
 }
 
@@ -394,5 +394,5 @@ function typeOf(marker: number): MsgpackType {
   if (marker === 0xc2 || marker === 0xc3) return 'bool';
   if (marker === 0xca || marker === 0xcb) return 'float';
   if (marker >= 0xc4 && marker <= 0xc6) return 'bin';
-  throw new MsgpackError(`the mark 0x${marker.toString(16)} begins no value`);
+  throw new MsgpackError(`invalid type marker 0x${marker.toString(16)}`);
 }

@@ -99,7 +99,7 @@ export class MsgpackStream {
         this.#pending += count * head.perItem;
         this.#elements += count;
         if (this.#elements > this.#elementsMax) {
-          throw new MsgpackError(`a value of more than ${this.#elementsMax} elements`);
+          throw new MsgpackError(`a value has more than ${this.#elementsMax} elements`);
         }
       }
     }
@@ -155,5 +155,5 @@ export class MsgpackStream {
 }
 
 function checkLength(length: number, bytesMax: number): void {
-  if (length > bytesMax) throw new MsgpackError(`a value of more than ${bytesMax} bytes`);
+  if (length > bytesMax) throw new MsgpackError(`a value has more than ${bytesMax} bytes`);
 }

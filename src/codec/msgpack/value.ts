@@ -40,7 +40,7 @@ export function writeValue(writer: MsgpackWriter, value: unknown, depth = 0): vo
       writer.str(key);
       writeValue(writer, item, depth + 1);
     }
-  } else throw new MsgpackError(`a ${typeof value} has no form on the wire`, 'encode');
+  } else throw new MsgpackError(`cannot encode a value of type ${typeof value}`, 'encode');
 }
 
 /** @throws MsgpackError */

@@ -59,8 +59,7 @@ export class MsgpackWriter {
       else this.#int64(value);
       return;
     }
-    if (!Number.isSafeInteger(value))
-      throw new MsgpackRangeError(`an integer on the wire is exact, got ${value}`, 'encode');
+    if (!Number.isSafeInteger(value)) throw new MsgpackRangeError(`expected a safe integer, got ${value}`, 'encode');
     if (value >= 0) {
       if (value < 0x80) this.#byte(value);
       else if (value <= 0xff) this.#withMarker(0xcc, value, 1);
@@ -157,7 +156,7 @@ export class MsgpackWriter {
 
   #int64(value: bigint): void {
     if (value < int64Min || value > uint64Max) {
-      throw new MsgpackRangeError(`an integer on the wire has 64 bits, got ${value}`, 'encode');
+      throw new MsgpackRangeError(`expected a 64-bit integer, got ${value}`, 'encode');
     }
     this.#reserve(9);
     this.#buffer[this.#length] = value >= 0n ? 0xcf : 0xd3;

@@ -25,7 +25,7 @@ function decode(bytes: Uint8Array): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (beginsWith(bytes, [0xef, 0xbb, 0xbf])) return fromUtf8(buffer.subarray(3));
   if (beginsWith(bytes, [0xff, 0xfe, 0, 0]) || beginsWith(bytes, [0, 0, 0xfe, 0xff])) {
-    throw new TextError('it is in UTF-32. Save it as UTF-8');
+    throw new TextError('the text is encoded in UTF-32. Save it as UTF-8');
   }
   if (beginsWith(bytes, [0xff, 0xfe])) return fromUtf16(buffer.subarray(2), false);
   if (beginsWith(bytes, [0xfe, 0xff])) return fromUtf16(buffer.subarray(2), true);
@@ -37,7 +37,8 @@ function decode(bytes: Uint8Array): string {
 }
 
 function fromUtf16(bytes: Buffer, bigEndian: boolean): string {
-  if (bytes.length % 2 !== 0) throw new TextError('it is in UTF-16 and ends within a character. Save it as UTF-8');
+  if (bytes.length % 2 !== 0)
+    throw new TextError('the text is encoded in UTF-16 and ends in the middle of a character. Save it as UTF-8');
   return (bigEndian ? Buffer.from(bytes).swap16() : bytes).toString('utf16le');
 }
 
@@ -50,7 +51,7 @@ function fromUtf8(bytes: Buffer): string {
   const byte = bytes[at]!;
   const latin1Hint = byte >= 0xa0 ? `; in Latin-1 it is "${String.fromCharCode(byte)}"` : '';
   throw new TextError(
-    `it is not UTF-8: line ${line}, column ${column} has the byte 0x${byte.toString(16)}${latin1Hint}. Save it as UTF-8`,
+    `the text is not UTF-8: line ${line}, column ${column} has the byte 0x${byte.toString(16)}${latin1Hint}. Save it as UTF-8`,
   );
 }
 

@@ -214,7 +214,7 @@ class Scanner {
   #heredoc(): string {
     const start = this.#at;
     const opening = this.#match(/<<(-?)([\p{L}\p{Nd}_.-]+)[ \t]*\n/uy);
-    if (opening === undefined) throw this.error("heredoc expected '<<MARK' and a line end", start);
+    if (opening === undefined) throw this.error("heredoc expected '<<MARK' followed by a newline", start);
     const [, indented, mark] = /^<<(-?)(\S+)/.exec(opening)!;
     const lines: string[] = [];
     for (;;) {
@@ -311,10 +311,7 @@ class Parser {
       const before = object[key.text];
       const isText = kind === 'NUMBER' && typeof before === 'string';
       if (before !== undefined && (typeof before === 'object') !== (typeof value === 'object')) {
-        throw this.#scanner.error(
-          `key '${key.text}' stands above already, and only one of the two is a list or block`,
-          at,
-        );
+        throw this.#scanner.error(`key '${key.text}' is defined twice, and only one definition is a list or block`, at);
       }
       mergeValue(object, key.text, isText ? text : value, at, this.#end, this.#positions);
       return;
@@ -322,7 +319,7 @@ class Parser {
     if (this.#is('LBRACE')) {
       if (labels.length + this.#depth > depthMax) throw this.#error(`nested deeper than ${depthMax} levels`);
       if (object[key.text] !== undefined && typeof object[key.text] !== 'object') {
-        throw this.#error(`key '${key.text}' stands above already, and only one of the two is a list or block`);
+        throw this.#error(`key '${key.text}' is defined twice, and only one definition is a list or block`);
       }
       const inner = this.#object();
       const block = labels.reduceRight<HclObject>((within, { text, at }) => {

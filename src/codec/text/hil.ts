@@ -67,7 +67,7 @@ class Parser {
     const parts: (string | Evaluate)[] = [];
     let literal = '';
     while (!ends()) {
-      if (this.#at >= this.#text.length) throw this.#error('unterminated text');
+      if (this.#at >= this.#text.length) throw this.#error('unterminated string');
       if (this.#take('$${')) literal += '${';
       else if (this.#take('${')) {
         parts.push(literal, this.#expression());

@@ -6,24 +6,24 @@
 type Kind = { readonly name: string; readonly fix: string };
 
 const kinds: readonly (readonly [characters: string, kind: Kind])[] = [
-  ['\u00a0\u2007\u202f', { name: 'a no-break space', fix: 'type an ordinary blank' }],
+  ['\u00a0\u2007\u202f', { name: 'a no-break space', fix: 'replace it with a regular space' }],
   ['\u200b\u200c\u200d\u2060\ufeff\u00ad', { name: 'an invisible character', fix: 'delete it' }],
   [
     '\u2000\u2001\u2002\u2003\u2004\u2005\u2006\u2008\u2009\u200a\u3000',
-    { name: 'a wide or narrow space', fix: 'type an ordinary blank' },
+    { name: 'a wide or narrow space', fix: 'replace it with a regular space' },
   ],
-  ['\u2028\u2029\u0085', { name: 'a line separator', fix: 'type an ordinary line end' }],
-  ['“”„‟″«»', { name: 'a typographic quote', fix: 'type "' }],
-  ['‘’‚‛′', { name: 'a typographic quote', fix: 'type \' or "' }],
-  ['‐‑‒–—−', { name: 'a typographic dash', fix: 'type -' }],
-  ['\u001b', { name: "the beginning of a terminal's colour code", fix: 'delete it up to the next m' }],
+  ['\u2028\u2029\u0085', { name: 'a line separator', fix: 'replace it with a regular newline' }],
+  ['“”„‟″«»', { name: 'a typographic quote', fix: 'replace it with "' }],
+  ['‘’‚‛′', { name: 'a typographic quote', fix: 'replace it with \' or "' }],
+  ['‐‑‒–—−', { name: 'a typographic dash', fix: 'replace it with -' }],
+  ['\u001b', { name: 'the start of a terminal colour code', fix: 'delete everything up to and including the next m' }],
   ['\u0000', { name: 'a zero byte', fix: 'delete it' }],
-  ['：', { name: 'a full-width colon', fix: 'type :' }],
-  ['，', { name: 'a full-width comma', fix: 'type ,' }],
+  ['：', { name: 'a full-width colon', fix: 'replace it with :' }],
+  ['，', { name: 'a full-width comma', fix: 'replace it with ,' }],
 ];
 
 /** A backtick is reported only if a parser fails on it, because it is a normal character inside strings. */
-const fence: Kind = { name: 'a mark of a web page or chat', fix: 'remove what they put around the text' };
+const fence: Kind = { name: 'a Markdown backtick', fix: 'remove the Markdown formatting around the text' };
 
 const byCharacter: ReadonlyMap<string, Kind> = new Map(
   kinds.flatMap(([characters, kind]) => Array.from(characters, (character) => [character, kind] as const)),

@@ -96,7 +96,7 @@ function causeOf(text: string, message: string, at: number): string {
 }
 
 const quoteTemplate = (template: string): string =>
-  `a template is a text and needs quotes: ${template.includes('"') ? `'${template}'` : `"${template}"`}`;
+  `a template must be a quoted string: ${template.includes('"') ? `'${template}'` : `"${template}"`}`;
 
 class Reader {
   readonly #text: string;
@@ -129,7 +129,7 @@ class Reader {
     }
     if (isAlias(node)) {
       const target = this.#anchors.get(node.source);
-      if (target === undefined) throw this.#fail(`nothing above is called &${node.source}`, at);
+      if (target === undefined) throw this.#fail(`the anchor &${node.source} is not defined before this alias`, at);
       this.#aliasDepth++;
       const value = this.#nested(target, at);
       this.#aliasDepth--;
@@ -218,7 +218,7 @@ class Reader {
     const value = this.read(node);
     for (const source of Array.isArray(value) ? (value as unknown[]) : [value]) {
       if (typeof source !== 'object' || source === null || Array.isArray(source)) {
-        throw this.#fail('<< takes a map or a list of maps', at);
+        throw this.#fail('<< requires a map or a list of maps', at);
       }
       for (const [key, field] of Object.entries(source)) {
         if (Object.hasOwn(map, key)) continue;

@@ -12,11 +12,11 @@ export const agentKeyHelp: KeyHelp = {
     node_id: 'The ID of this node, a UUID. Default: generated once and stored in `data_dir`.',
     disable_host_node_id: 'Generates a random node ID instead of deriving it from the host.',
     node_meta: 'Key-value metadata for this node.',
-    datacenter: 'Datacenter of this agent.',
+    datacenter: 'The datacenter of this agent.',
     primary_datacenter:
       'The datacenter in which ACL policies, roles, global tokens, config entries and intentions (rules for connections between services) are written. Other datacenters replicate them. Default: `datacenter`.',
     data_dir: 'The directory for state that must survive a restart. Required except with `-dev`.',
-    bind_addr: 'Address to listen on for the cluster.',
+    bind_addr: 'The address to listen on for cluster traffic (gossip and server RPC).',
     advertise_addr:
       'The address at which other nodes reach this agent. Default: detected automatically; `portolan doctor` shows the source.',
     advertise_addr_ipv4: 'The IPv4 address to advertise on a dual-stack host.',
@@ -46,13 +46,13 @@ export const agentKeyHelp: KeyHelp = {
   'Join and leave': {
     retry_join:
       'The cluster members to join. The agent retries until one responds. Accepts IP addresses, DNS names and cloud auto-join queries: `"provider=aws tag_key=K tag_value=V"`.',
-    retry_join_wan: 'The same for servers of other datacenters.',
+    retry_join_wan: 'Like `retry_join`, for the servers of other datacenters.',
     retry_interval: 'The time between attempts of `retry_join`.',
     retry_interval_wan: 'The time between attempts of `retry_join_wan`.',
     retry_max: 'The maximum number of join attempts before the agent exits. 0 means unlimited.',
     retry_max_wan: 'Like `retry_max`, for `retry_join_wan`.',
     start_join: 'The cluster members to join once at startup. Startup fails if none responds.',
-    start_join_wan: 'The same for servers of other datacenters.',
+    start_join_wan: 'Like `start_join`, for the servers of other datacenters.',
     rejoin_after_leave: 'Rejoins the previously known members at startup, even after a graceful leave.',
     leave_on_terminate: 'Leaves the cluster gracefully on SIGTERM. Default: true for client agents.',
     skip_leave_on_interrupt: 'Exits on SIGINT without leaving the cluster. Default: true for servers.',
@@ -60,7 +60,7 @@ export const agentKeyHelp: KeyHelp = {
     reconnect_timeout_wan: 'Like `reconnect_timeout`, for gossip between datacenters.',
   },
   Servers: {
-    server: 'Be a server.',
+    server: 'Runs the agent as a server.',
     bootstrap: 'Lets this server elect itself as leader. Use it for a single server.',
     bootstrap_expect:
       'The number of servers to wait for before the first leader election. It has no effect afterwards.',
@@ -85,7 +85,7 @@ export const agentKeyHelp: KeyHelp = {
     'config_entries.bootstrap':
       'Config entries (cluster-wide settings for services and proxies) to create if no entry of that name exists.',
   },
-  'HTTP and the web interface': {
+  'HTTP and the web UI': {
     'http_config.block_endpoints': 'The path prefixes for which requests are rejected, such as `"/v1/agent"`.',
     'http_config.response_headers': 'Headers that are added to every response.',
     'http_config.allow_write_http_from': 'The networks that may send write requests, in CIDR notation. Default: all.',
@@ -100,7 +100,7 @@ export const agentKeyHelp: KeyHelp = {
     'cache.entry_fetch_rate': 'The maximum number of fetches per second for one cache entry. Default: unlimited.',
     'cache.entry_fetch_max_burst': 'The burst size for `cache.entry_fetch_rate`.',
     ui: 'Serves the web UI. With `-dev`, the default is true.',
-    ui_dir: 'Folder with another web interface.',
+    ui_dir: 'A directory with a custom web UI to serve instead of the built-in one.',
     ui_content_path: 'The URL path of the web UI.',
     enable_debug:
       'Serves the profiling endpoints under `/debug/pprof`, even without ACLs. With `-dev`, the default is true.',
@@ -241,11 +241,11 @@ export const agentKeyHelp: KeyHelp = {
   'Logging, metrics and process': {
     log_level: 'The log level: `trace`, `debug`, `info`, `warn` or `error`.',
     log_json: 'Writes the log as one JSON object per line.',
-    log_file: 'File to log to besides standard output.',
+    log_file: 'A file to write the log to, in addition to standard output.',
     log_rotate_duration: 'The age at which the log file is rotated.',
     log_rotate_bytes: 'The size at which the log file is rotated, in bytes. 0 means unlimited.',
     log_rotate_max_files: 'The number of rotated log files to keep. 0 keeps all.',
-    pid_file: 'File to write the process ID to.',
+    pid_file: 'A file to write the process ID to.',
     disable_update_check: 'Has no effect, because the agent never checks for updates.',
     disable_anonymous_signature: 'Has no effect, because the agent never sends an anonymous signature.',
     'telemetry.prometheus_retention_time':
@@ -316,7 +316,7 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
     'The source of default service names: `image`, `compose`, `swarm`, `ecs`, or `orchestrator` for whichever orchestrator manages the container.',
   label_namespace: 'The prefix of dotted labels, such as `portolan.80.name`.',
   include: 'Registers only containers whose name matches one of these patterns. `*` matches any text.',
-  exclude: 'No containers with such a name.',
+  exclude: 'Ignores containers whose name matches one of these patterns.',
   label_selector:
     'Registers only containers whose labels match all of these terms: `key`, `key=value`, `key!=value`, `!key`, `key in (a,b)`.',
   loopback: 'Also registers ports that are published on 127.0.0.1.',
@@ -324,11 +324,11 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
   health_starting: 'The check status until a `HEALTHCHECK` has a result: `critical`, `warning` or `passing`.',
   delay_until_healthy: 'Delays the registration of a container with a `HEALTHCHECK` until it is healthy.',
   deregister_on_stop: 'Deregisters services when their container receives its stop signal instead of when it exits.',
-  auto_meta: 'Add container, image and engine as metadata.',
+  auto_meta: 'Adds the container, image and Docker engine to the metadata of each service.',
   leave_services: 'Keeps the services in the catalog when the agent leaves the cluster.',
   flap_count: 'The number of starts within `flap_window` that counts as a restart loop. 0 disables the detection.',
   flap_window: 'The period in which starts are counted for `flap_count`.',
-  hostname: 'First part of every service ID. Default: the host name.',
+  hostname: 'The first part of every service ID. Default: the host name.',
   tokens: 'ACL tokens by name. A container selects one with `SERVICE_TOKEN`.',
 };
 
@@ -370,7 +370,7 @@ export const serviceKeyHelp: Readonly<Record<string, string>> = {
   'proxy.expose.checks': 'Lets health checks reach the service without service mesh TLS.',
   'proxy.expose.paths.path': 'An HTTP path that is reachable without service mesh TLS.',
   'proxy.expose.paths.listener_port': 'The port on which the proxy exposes the path.',
-  'proxy.expose.paths.local_path_port': 'Port of the service.',
+  'proxy.expose.paths.local_path_port': 'The port on which the service serves the path.',
   'proxy.expose.paths.protocol': 'The protocol of the exposed path: `http` or `http2`.',
 };
 

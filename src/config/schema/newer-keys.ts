@@ -55,8 +55,8 @@ export function withTlsBlock(c: FilledConfig): FilledConfig {
     const other = given.find(([, listener]) => listener[key] !== value);
     if (other !== undefined) {
       throw new ConfigError(
-        `tls.${other[0]}.${key} differs from what the other listeners have, and this version has one ${key} for all. ` +
-          `Set tls.defaults.${key}, or ${key} at the top`,
+        `tls.${other[0]}.${key} differs from the value of the other listeners, but all listeners must share one ${key}. ` +
+          `Set tls.defaults.${key} or the top-level ${key}`,
         `tls.${other[0]}.${key}`,
       );
     }
@@ -69,8 +69,8 @@ export function withTlsBlock(c: FilledConfig): FilledConfig {
   const httpsVerifies = of(https, 'verify_incoming') ?? false;
   if (grpc.verify_incoming === true && !(rpcVerifies && httpsVerifies)) {
     throw new ConfigError(
-      'tls.grpc.verify_incoming has no counterpart here: gRPC is without TLS in this version. Remove it, and let ' +
-        'addresses.grpc be one that only trusted hosts reach',
+      'tls.grpc.verify_incoming is not supported, because the gRPC port does not use TLS. Remove it, and set ' +
+        'addresses.grpc to an address that only trusted hosts can reach',
       'tls.grpc.verify_incoming',
     );
   }
@@ -94,38 +94,35 @@ export function rejectUnsafeSettings(c: FilledConfig): void {
   };
   const intentions = c.default_intention_policy;
   if (intentions !== undefined && intentions !== '' && intentions !== c.acl.default_policy) {
-    reject(
-      'default_intention_policy',
-      'does not exist in this version: acl.default_policy decides about intentions, too',
-    );
+    reject('default_intention_policy', 'is not supported: acl.default_policy also applies to intentions');
   }
   if (c.partition !== undefined && c.partition !== '' && c.partition !== 'default') {
-    reject('partition', 'is a Consul Enterprise configuration. Remove it, or write "default"');
+    reject('partition', 'is a Consul Enterprise configuration. Remove it, or set it to "default"');
   }
 }
 
 /** Hints by path for removed keys and for definition keys that only newer Consul versions have. */
 const hints: Readonly<Record<string, string>> = {
-  'check.script': 'write args, a list: args = ["/bin/sh", "-c", "…"]',
-  recursor: 'write recursors, a list',
-  statsd_addr: 'write telemetry { statsd_address = "…" }',
-  statsite_addr: 'write telemetry { statsite_address = "…" }',
-  statsite_prefix: 'write telemetry { metrics_prefix = "…" }',
-  dogstatsd_addr: 'write telemetry { dogstatsd_addr = "…" }',
-  dogstatsd_tags: 'write telemetry { dogstatsd_tags = […] }',
-  http_api_response_headers: 'write http_config { response_headers { … } }',
-  retry_join_ec2: 'write retry_join = ["provider=aws tag_key=… tag_value=…"]',
-  retry_join_gce: 'write retry_join = ["provider=gce …"]',
-  retry_join_azure: 'write retry_join = ["provider=azure …"]',
-  'addresses.rpc': 'remove it: the command line uses HTTP',
-  'ports.rpc': 'remove it: the command line uses HTTP; the port of the servers is ports.server',
-  'service.connect.proxy': 'write connect { sidecar_service { } }',
-  'proxy.mode': 'this version has no transparent proxy',
-  'proxy.transparent_proxy': 'this version has no transparent proxy',
-  'upstreams.destination_peer': 'this version has no peerings',
+  'check.script': 'use args, which is a list: args = ["/bin/sh", "-c", "…"]',
+  recursor: 'use recursors, which is a list',
+  statsd_addr: 'use telemetry { statsd_address = "…" }',
+  statsite_addr: 'use telemetry { statsite_address = "…" }',
+  statsite_prefix: 'use telemetry { metrics_prefix = "…" }',
+  dogstatsd_addr: 'use telemetry { dogstatsd_addr = "…" }',
+  dogstatsd_tags: 'use telemetry { dogstatsd_tags = […] }',
+  http_api_response_headers: 'use http_config { response_headers { … } }',
+  retry_join_ec2: 'use retry_join = ["provider=aws tag_key=… tag_value=…"]',
+  retry_join_gce: 'use retry_join = ["provider=gce …"]',
+  retry_join_azure: 'use retry_join = ["provider=azure …"]',
+  'addresses.rpc': 'remove it: the CLI uses the HTTP API',
+  'ports.rpc': 'remove it: the CLI uses the HTTP API, and the server RPC port is ports.server',
+  'service.connect.proxy': 'use connect { sidecar_service { } }',
+  'proxy.mode': 'transparent proxies are not supported',
+  'proxy.transparent_proxy': 'transparent proxies are not supported',
+  'upstreams.destination_peer': 'cluster peering is not supported',
   'upstreams.destination_partition': 'a Consul Enterprise configuration',
-  'upstreams.local_bind_socket_path': 'write local_bind_port; this version binds no upstream to a unix socket',
-  'upstreams.local_bind_socket_mode': 'write local_bind_port; this version binds no upstream to a unix socket',
+  'upstreams.local_bind_socket_path': 'use local_bind_port; upstreams cannot be bound to a Unix socket',
+  'upstreams.local_bind_socket_mode': 'use local_bind_port; upstreams cannot be bound to a Unix socket',
 };
 
 /** Returns the hint for an unsupported key, given its path. */

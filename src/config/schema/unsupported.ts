@@ -22,8 +22,8 @@ const reasons: Readonly<Record<string, Reason>> = {
   disable_anonymous_signature: unless(() => true),
 
   advertise_addr_wan_ipv6: 'set advertise_addr_wan',
-  'unix_sockets.user': 'only unix_sockets.mode',
-  'unix_sockets.group': 'only unix_sockets.mode',
+  'unix_sockets.user': 'only unix_sockets.mode is supported',
+  'unix_sockets.group': 'only unix_sockets.mode is supported',
   'ports.expose_min_port': '',
   'ports.expose_max_port': '',
   'ports.proxy_min_port': '',
@@ -32,22 +32,22 @@ const reasons: Readonly<Record<string, Reason>> = {
   primary_gateways: unless((value) => (value as readonly string[]).length === 0),
   primary_gateways_interval: '',
   protocol: '',
-  raft_protocol: 'it is 3',
+  raft_protocol: 'the Raft protocol version is always 3',
   enable_central_service_config: unless(off),
   auto_config: unless(
     (value) => (value as RawConfig['auto_config'])?.enabled !== true,
-    'give tokens, key and certificates in the configuration, or set auto_encrypt',
+    'set the tokens, gossip key and certificates in the configuration, or use auto_encrypt',
   ),
-  'connect.ca_provider': unless(
-    (value) => value === '' || value === 'consul',
-    "the mesh has this version's own authority",
-  ),
+  'connect.ca_provider': unless((value) => value === '' || value === 'consul', 'only the built-in CA is supported'),
   'connect.ca_config': (_, c) => {
     const unsupported = unsupportedCaSettings(c);
-    return unsupported.length === 0 ? undefined : `there is no ${unsupported.join(', ')}`;
+    return unsupported.length === 0 ? undefined : `the built-in CA does not support ${unsupported.join(', ')}`;
   },
-  'connect.enable_mesh_gateway_wan_federation': unless(off, 'servers refuse it: name others in retry_join_wan'),
-  enable_syslog: unless(off, 'take the log from stdout, or name a log_file'),
+  'connect.enable_mesh_gateway_wan_federation': unless(
+    off,
+    'servers connect to other datacenters directly; list their servers in retry_join_wan and open ports 8300 and 8302',
+  ),
+  enable_syslog: unless(off, 'collect the log from standard output, or set log_file'),
   syslog_facility: '',
   ...Object.fromEntries(
     [
@@ -64,7 +64,10 @@ const reasons: Readonly<Record<string, Reason>> = {
       'check_tags',
       'submission_interval',
       'submission_url',
-    ].map((key) => [`telemetry.circonus_${key}`, 'figures go to statsd, statsite, DogStatsD or Prometheus']),
+    ].map((key) => [
+      `telemetry.circonus_${key}`,
+      'metrics can be sent to statsd, statsite or DogStatsD, or scraped by Prometheus',
+    ]),
   ),
 
   // These keys are internal to Consul, which overwrites them too.
@@ -82,12 +85,15 @@ const reasons: Readonly<Record<string, Reason>> = {
   version_metadata: '',
   build_date: '',
   acl_disabled_ttl: '',
-  snapshot_agent: 'call "snapshot save" from a timer',
+  snapshot_agent: 'run "portolan snapshot save" from cron or a systemd timer',
 
   // Keys of newer Consul versions.
-  ui_config: unless((value) => Object.keys(value as object).length === 0, 'only enabled, dir and content_path'),
-  'ports.grpc_tls': unless(off, 'ports.grpc is the listener, without TLS'),
-  'addresses.grpc_tls': 'addresses.grpc is the listener, without TLS',
+  ui_config: unless(
+    (value) => Object.keys(value as object).length === 0,
+    'only enabled, dir and content_path are supported',
+  ),
+  'ports.grpc_tls': unless(off, 'use ports.grpc, which does not use TLS'),
+  'addresses.grpc_tls': 'use addresses.grpc, which does not use TLS',
   'performance.grpc_keepalive_interval': '',
   'performance.grpc_keepalive_timeout': '',
   'http_config.max_header_bytes': '',
@@ -95,7 +101,7 @@ const reasons: Readonly<Record<string, Reason>> = {
   'limits.rpc_client_timeout': '',
   'dns_config.recursor_strategy': unless(
     (value) => value === '' || value === 'sequential',
-    'recursors are asked in their order',
+    'recursors are always queried in the configured order',
   ),
   'telemetry.disable_compat_1.9': '',
   'telemetry.disable_compat_19': '',
@@ -112,18 +118,18 @@ const reasons: Readonly<Record<string, Reason>> = {
   'tls.https.verify_server_hostname': unless(off),
   'tls.grpc.verify_outgoing': unless(off),
   'tls.grpc.verify_server_hostname': unless(off),
-  advertise_reconnect_timeout: 'set reconnect_timeout on the others',
-  auto_reload_config: unless(off, 'type "portolan reload", or send SIGHUP'),
+  advertise_reconnect_timeout: 'set reconnect_timeout on the other agents',
+  auto_reload_config: unless(off, 'run "portolan reload" or send SIGHUP'),
   cloud: '',
-  disable_kv_key_validation: unless((value) => value === true, 'keys may have any characters'),
+  disable_kv_key_validation: unless((value) => value === true, 'KV keys are never validated'),
   experiments: '',
-  license_path: 'no licence is needed',
-  locality: 'set it on services',
-  log_sublevels: 'log_level holds for all parts',
+  license_path: 'no licence is required',
+  locality: 'set locality on each service',
+  log_sublevels: 'log_level applies to all components',
   peering: unless((value) => (value as RawConfig['peering'])?.enabled === false),
   raft_logstore: '',
   raft_prevote_disabled: '',
-  reporting: 'nothing is reported',
+  reporting: 'the agent sends no usage reports',
   rpc: unless((value) => (value as RawConfig['rpc'])?.enable_streaming === false),
   server_rejoin_age_max: '',
   use_streaming_backend: unless(off),

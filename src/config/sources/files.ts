@@ -58,7 +58,7 @@ export function* parseConfigFileSliced(
   const positions = new SourcePositions();
   const values = yield* parseSliced(file, format, positions);
   for (const { key, first, last } of positions.repeated) {
-    warn(`${path}: ${key} is set in line ${first.line} and again in line ${last.line}: the last one counts`);
+    warn(`${path}: ${key} is set in line ${first.line} and again in line ${last.line}: the last value is used`);
   }
   const options: DecodeOptions = {
     path,
@@ -104,9 +104,9 @@ function* parseSliced(
     }
     if (error instanceof GoJsonError || error instanceof YamlFileError) {
       const hint = error.message.endsWith('after top-level value')
-        ? '. All settings belong into one { … }'
+        ? '. All settings must be inside a single { … }'
         : format === 'json' && /^\s*\w+\s*[={]/.test(text)
-          ? '. This looks like HCL: name the file .hcl'
+          ? '. The content looks like HCL: give the file the extension .hcl'
           : '';
       const position = `(line ${error.line}, column ${error.column})`;
       throw new ConfigError(`failed to parse ${path}: ${error.message} ${position}${hint}`);
@@ -124,7 +124,7 @@ function settingsOf(path: string, value: unknown): unknown {
 function hintForKey(path: string, isNamed: boolean): string | undefined {
   if (!path.includes('.') && isNamed) {
     if (path.toLowerCase() === 'name') {
-      return 'this is what the HTTP API takes. Put it into a service: {"service": {"name": …}}, with keys like enable_tag_override';
+      return 'this is the format of the HTTP API. In a configuration file, use {"service": {"name": …}} with keys such as enable_tag_override';
     }
     if (serviceKeyNames.has(path.toLowerCase())) return '';
   }

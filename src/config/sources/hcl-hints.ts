@@ -14,11 +14,11 @@ export function hclHint(text: string, { line, column, message }: HclError): stri
   const [before = '', here = ''] = [lines[line - 2], lines[line - 1]];
   if (message.endsWith('literal not terminated')) return ': a closing " is missing';
   if (message.endsWith('closing RBRACE got: EOF')) return ': a } is missing';
-  if (message.endsWith('unexpected token: RBRACE')) return ': there is a } too many';
+  if (message.endsWith('unexpected token: RBRACE')) return ': there is an extra }';
   if (message.includes('expected comma or list end')) return ': a comma is missing before it';
   const character = here[column - 1];
-  if (character === "'") return ': texts have double quotes';
-  if (character === ':') return ': write = between key and value';
+  if (character === "'") return ': strings must use double quotes';
+  if (character === ':') return ': use = between the key and the value';
   // The parser reads the `m` of `5m` as the next key, so the error may be reported on the following line.
   const value = unquotedValue.exec(here)?.[1] ?? unquotedValue.exec(before)?.[1];
   if (value === undefined) return '';

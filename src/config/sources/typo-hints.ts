@@ -25,16 +25,16 @@ const duration = /interval|timeout|ttl|_time$|stale|_age$|_after$|window|resync|
 export function suggestFix(type: string, value: unknown, path: string): string | undefined {
   if (type === 'string' && typeof value === 'number') {
     return duration.test(path.slice(path.lastIndexOf('.') + 1))
-      ? `write it with its unit: "${value}s"`
+      ? `add a unit: "${value}s"`
       : `put it in quotes: "${value}"`;
   }
   if (type === 'string' && typeof value === 'boolean') return `put it in quotes: "${value}"`;
   if (type === 'strings' && (typeof value === 'string' || typeof value === 'number')) {
-    return `write a list: [${JSON.stringify(String(value))}]`;
+    return `use a list: [${JSON.stringify(String(value))}]`;
   }
   if (typeof value !== 'string') return undefined;
   if (type === 'bool' && /^(?:true|false)$/i.test(value)) return `remove the quotes: ${value.toLowerCase()}`;
-  if (type === 'bool') return 'write true or false, without quotes';
+  if (type === 'bool') return 'use true or false, without quotes';
   if ((type === 'int' || type === 'float64') && /^\s*-?\d+(?:\.\d+)?\s*$/.test(value)) {
     return `remove the quotes: ${value.trim()}`;
   }

@@ -73,7 +73,7 @@ export class Forwarder {
     const [high, low] = this.#random.bytes(2) as Uint8Array & [number, number];
     const query = questionFor(name, type, (high << 8) | low);
     if (query === null) {
-      this.#logger.error('recursors cannot be asked for a name with a dot inside a label', { name: name.text });
+      this.#logger.error('cannot forward a query for a name that has a dot inside a label', { name: name.text });
       return [];
     }
     for (const recursor of this.#recursors) {

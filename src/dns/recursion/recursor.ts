@@ -50,13 +50,15 @@ export async function resolveRecursors(texts: readonly string[]): Promise<Recurs
         address = (await lookup(host)).address;
       } catch (cause) {
         throw new RecursorError(
-          `Invalid recursor address: ${text}: the host name does not resolve; write an IP address in \`recursors\``,
+          `Invalid recursor address: ${text}: the host name does not resolve; use an IP address in \`recursors\``,
           { cause },
         );
       }
     }
     if (address === '0.0.0.0' || address === '::') {
-      throw new RecursorError(`Invalid recursor address: ${text}: name one resolver, not the unspecified address`);
+      throw new RecursorError(
+        `Invalid recursor address: ${text}: use the address of a DNS server, not the unspecified address`,
+      );
     }
     const key = `${address} ${port}`;
     if (!recursors.has(key)) recursors.set(key, { host: address, port, text });
@@ -111,7 +113,7 @@ export class RecursorClient {
         if (packet.length < headerBytes || packet.readUInt16BE(0) !== query.packet.readUInt16BE(0) || packet[2]! < 0x80)
           return;
         const questions = packet.readUInt16BE(4);
-        if (questions > 1) fail('unreadable answer', undefined);
+        if (questions > 1) fail('malformed response', undefined);
         // Some resolvers omit the question.
         else if (questions === 0 || repeatsQuestion(packet, query)) finish(() => resolve(packet));
       };
@@ -168,7 +170,7 @@ function exchangeTcp({ host, port }: Recursor, query: Buffer, onMessage: OnMessa
       received = received.subarray(end);
     }
     // At most one length-prefixed message can be incomplete here.
-    if (received.length > messageBytesMax + 2) onFail('answer too long', undefined);
+    if (received.length > messageBytesMax + 2) onFail('response too long', undefined);
   });
   return () => {
     socket.removeAllListeners('data');

@@ -20,7 +20,7 @@ const scanIntervalMs = 60_000;
 const scanCooldownMs = 3_000;
 /** The limit on per-address sockets, each of which takes a file descriptor. Load balancers can have thousands. */
 const addressesMax = 512;
-const tooMany = `the host has more than ${addressesMax} addresses; name those that clients ask in addresses.dns`;
+const tooMany = `the host has more than ${addressesMax} addresses; list the addresses that clients use in addresses.dns`;
 
 export interface HostSocketsDependencies {
   readonly clock: Clock;
@@ -170,9 +170,12 @@ class HostSockets implements UdpSocket {
     const [first] = unreported;
     if (first === undefined) return;
     for (const { address } of unreported) this.#logged.add(address);
-    this.#dependencies.logger.warn('Clients may see UDP answers come from another address than they asked', {
-      ...first,
-      addresses: unreported.length,
-    });
+    this.#dependencies.logger.warn(
+      'UDP responses may have a different source address than the one that the client queried',
+      {
+        ...first,
+        addresses: unreported.length,
+      },
+    );
   }
 }

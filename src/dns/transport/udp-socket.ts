@@ -74,7 +74,7 @@ export function openUdpSocket(
       try {
         socket.setRecvBufferSize(receiveBufferBytes);
       } catch (error) {
-        logger.debug('UDP receive buffer stays at its default', { error: String(error) });
+        logger.debug('failed to set the UDP receive buffer size; using the default', { error: String(error) });
       }
       resolve(Object.assign(opened, { port: socket.address().port }));
     });

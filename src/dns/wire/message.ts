@@ -97,7 +97,7 @@ export function receive(packet: Buffer): Received {
       throw new DnsFormatError('section counts out of range');
     }
     const { name, end } = readName(packet, headerBytes);
-    if (end + 4 > packet.length) throw new DnsFormatError('the question is cut off');
+    if (end + 4 > packet.length) throw new DnsFormatError('the question is truncated');
     let at = end + 4;
     let edns: Edns | null = null;
     for (let i = 0; i < answers + authorities + additionals; i++) {
@@ -140,11 +140,11 @@ function readClientSubnet(options: Buffer): ClientSubnet | null {
   let subnet: ClientSubnet | null = null;
   let at = 0;
   while (at < options.length) {
-    if (at + 4 > options.length) throw new DnsFormatError('an EDNS option is cut off');
+    if (at + 4 > options.length) throw new DnsFormatError('an EDNS option is truncated');
     const code = options.readUInt16BE(at);
     const length = options.readUInt16BE(at + 2);
     const data = options.subarray(at + 4, at + 4 + length);
-    if (data.length < length) throw new DnsFormatError('an EDNS option is cut off');
+    if (data.length < length) throw new DnsFormatError('an EDNS option is truncated');
     at += 4 + length;
     if (code !== ednsOptionClientSubnet) continue;
     if (length < 4) throw new DnsFormatError('a client subnet option is too short');
@@ -170,10 +170,10 @@ interface RecordHead {
 
 function readRecordHead(packet: Buffer, offset: number): RecordHead {
   const { end } = readName(packet, offset);
-  if (end + 10 > packet.length) throw new DnsFormatError('a record is cut off');
+  if (end + 10 > packet.length) throw new DnsFormatError('a record is truncated');
   const dataStart = end + 10;
   const dataEnd = dataStart + packet.readUInt16BE(end + 8);
-  if (dataEnd > packet.length) throw new DnsFormatError('a record is cut off');
+  if (dataEnd > packet.length) throw new DnsFormatError('a record is truncated');
   return { type: packet.readUInt16BE(end), class: packet.readUInt16BE(end + 2), dataStart, end: dataEnd };
 }
 

@@ -7,7 +7,7 @@ export type OnOmitted = (error: DnsFormatError) => void;
 
 export function logOmitted(logger: Logger): OnOmitted {
   return (error) =>
-    logger.warn('A record was left out of DNS answers because it cannot be written', { error: error.message });
+    logger.warn('A record was omitted from DNS responses because it cannot be encoded', { error: error.message });
 }
 
 /** Parses a name. If it is not a valid DNS name, reports its record as omitted and returns null. */

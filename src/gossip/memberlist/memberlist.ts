@@ -305,7 +305,7 @@ class MemberlistNode implements Memberlist {
     const { advertise, bind } = this.#options;
     const address = advertise?.address ?? bind.address;
     const bytes = addressBytesOf(address);
-    if (bytes === undefined) throw new Error(`memberlist: ${JSON.stringify(address)} is no IP address`);
+    if (bytes === undefined) throw new Error(`memberlist: ${JSON.stringify(address)} is not an IP address`);
     if (bytes.every((byte) => byte === 0)) {
       throw new Error(`memberlist: ${address} cannot be advertised; set the address at which peers reach this member`);
     }
@@ -371,7 +371,7 @@ class MemberlistNode implements Memberlist {
       case messageType.indirectPing: {
         const request = decodeBody(indirectPing, body);
         const target = request.Target;
-        if (target === null || !isAddress(target)) throw new Error('an indirect ping without target address');
+        if (target === null || !isAddress(target)) throw new Error('an indirect ping has no target address');
         const port = request.Port === 0 ? this.local.port : request.Port;
         this.#prober.serveIndirectPing(request, from, { address: addressTextOf(target), port });
         return;
@@ -477,7 +477,7 @@ class MemberlistNode implements Memberlist {
       case 'ack':
       case 'error':
       case 'other':
-        this.#options.logger.warn('got a stream message that is no request', {
+        this.#options.logger.warn('received a stream message that is not a request', {
           from: remote.address,
           type: request.type,
         });
@@ -516,7 +516,8 @@ class MemberlistNode implements Memberlist {
   async #resolve(text: string): Promise<readonly Endpoint[]> {
     const { host, port } = parseJoinAddress(text, this.local.port);
     if (addressBytesOf(host) !== undefined) return [{ address: host, port }];
-    if (this.#options.resolve === undefined) throw new Error('only IP addresses can be joined here');
+    if (this.#options.resolve === undefined)
+      throw new Error('only IP addresses can be joined, because no resolver is configured');
     const addresses = await this.#options.resolve(host);
     if (addresses.length === 0) throw new Error(`no such host ${host}`);
     return addresses.map((address) => ({ address, port }));

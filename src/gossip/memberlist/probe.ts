@@ -137,14 +137,14 @@ export class Prober {
       }),
       afterWithStallGrace(clock, deadlineMs, () => {
         if (streamAcked) {
-          logger.warn('was able to connect by stream, but packets got no answer: the network may drop UDP', {
+          logger.warn('connected over TCP, but UDP probes failed: the network may be dropping UDP packets', {
             node: target.name,
           });
           this.#finish(-1);
           return;
         }
         this.#finish(failedProbeDelta(nacksExpected, nacksReceived));
-        logger.info('suspecting a member, no answer received', { node: target.name });
+        logger.info('marking a member as suspect, no ack received', { node: target.name });
         this.#deps.onFailed(record);
       }),
     ];

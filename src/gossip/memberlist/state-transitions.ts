@@ -303,7 +303,9 @@ export class StateTransitions {
   /** Raises the local incarnation above the one in the accusation and broadcasts it. */
   #refute(accusedIncarnation: number, statement: string): void {
     if (accusedIncarnation >= incarnationMax) {
-      this.#logger.warn('ignoring a statement about us that cannot be refuted', { statement });
+      this.#logger.warn('cannot refute a message about this node: its incarnation number is at the maximum', {
+        message_type: statement,
+      });
       return;
     }
     const { member } = this.self;
@@ -351,8 +353,8 @@ export class StateTransitions {
   #conflict(existing: MemberlistMember, other: MemberlistMember): void {
     this.#logger.error('conflicting address: another node claims the name of a member', {
       node: existing.name,
-      mine: `${existing.address}:${existing.port}`,
-      theirs: `${other.address}:${other.port}`,
+      existing: `${existing.address}:${existing.port}`,
+      conflicting: `${other.address}:${other.port}`,
       state: existing.state,
     });
     this.#delegate.notifyConflict?.(existing, other);
@@ -392,7 +394,7 @@ export class StateTransitions {
     const { min, max } = versions.protocol;
     if (!isValid || min === 0 || max === 0 || min > max) {
       this.#metrics.count(['memberlist', 'msg', 'malformed']);
-      this.#logger.warn('ignoring an alive message with unusable fields', {
+      this.#logger.warn('ignoring an alive message with invalid fields', {
         node: message.Node.slice(0, nameBytesMax),
       });
       return undefined;

@@ -44,7 +44,10 @@ export class StreamService {
   accept(stream: Stream): void {
     const { clock, logger, security, timeoutMs } = this.#deps;
     if (this.#stopped || this.#incomingCount >= incomingStreamsMax) {
-      logger.warn('too many streams at once, closing one', { from: stream.remote.address, limit: incomingStreamsMax });
+      logger.warn('too many concurrent streams, closing one', {
+        from: stream.remote.address,
+        limit: incomingStreamsMax,
+      });
       stream.destroy();
       return;
     }
@@ -92,7 +95,7 @@ export class StreamService {
    */
   async exchange(to: Endpoint, request: Uint8Array, timeoutMs: number = this.#deps.timeoutMs): Promise<StreamMessage> {
     const reply = await this.#request(to, request, timeoutMs, true);
-    if (reply === undefined) throw new Error('the peer closed the stream without an answer');
+    if (reply === undefined) throw new Error('the peer closed the stream without a response');
     if (reply.type === 'error') throw new Error(`remote error: ${reply.text}`);
     return reply;
   }
@@ -122,7 +125,7 @@ export class StreamService {
       let failure: Error | undefined;
       let reply: StreamMessage | undefined;
       const deadline = clock.after(Math.max(0, startedMs + timeoutMs - clock.monotonicMs()), () => {
-        failure ??= new Error(`no answer within ${timeoutMs} ms`);
+        failure ??= new Error(`no response within ${timeoutMs} ms`);
         stream.destroy();
       });
       stream.subscribe({

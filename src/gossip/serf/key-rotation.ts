@@ -137,7 +137,7 @@ export async function handleKeyQuery(
     else respond(received, await applyKeyOperation(operation, received.payload, deps));
   } catch (error) {
     if (!(error instanceof SerfError)) throw error;
-    deps.logger.error(`serf: failed to answer the query ${received.name}`, { error });
+    deps.logger.error(`serf: failed to respond to the query ${received.name}`, { error });
   }
 }
 
@@ -170,7 +170,7 @@ async function applyKeyOperation(
 }
 
 function decodeKeyRequest(payload: Uint8Array): Uint8Array {
-  if (payload[0] !== messageType.keyRequest) throw new MsgpackError('this is no key request');
+  if (payload[0] !== messageType.keyRequest) throw new MsgpackError('the message is not a key request');
   return decodeShape(keyRequest, payload.subarray(1)).Key ?? new Uint8Array();
 }
 
@@ -211,10 +211,10 @@ export function parseKeyringFile(text: string): readonly Uint8Array[] {
   try {
     list = parseJsonFile(text);
   } catch (error) {
-    throw new Error(`a keyring file is a JSON list of base64 keys: ${(error as Error).message}`, { cause: error });
+    throw new Error(`a keyring file must be a JSON list of base64 keys: ${(error as Error).message}`, { cause: error });
   }
   if (!Array.isArray(list) || list.length === 0 || !list.every((key) => typeof key === 'string')) {
-    throw new Error('a keyring file is a JSON list of base64 keys, the first of which is the primary');
+    throw new Error('a keyring file must be a JSON list of base64 keys, with the primary key first');
   }
   return list.map(decodeGoBase64);
 }

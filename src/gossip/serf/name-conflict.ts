@@ -49,11 +49,11 @@ export async function winsNameConflict(options: {
 
 function decodeResponse({ from, payload }: QueryResponse, logger: Logger) {
   try {
-    if (payload[0] !== messageType.conflictResponse) throw new MsgpackError(`its type is ${payload[0]}`);
+    if (payload[0] !== messageType.conflictResponse) throw new MsgpackError(`unexpected message type ${payload[0]}`);
     return decodeShape(conflictResponse, payload.subarray(1));
   } catch (error) {
     if (!(error instanceof MsgpackError)) throw error;
-    logger.error('serf: failed to read an answer about our name', { from, error });
+    logger.error('serf: failed to decode a name conflict response', { from, error });
     return undefined;
   }
 }

@@ -148,10 +148,10 @@ export class Queries {
   send(name: string, payload: Uint8Array, parameters: QueryParameters = {}): QueryHandle {
     const { timeoutMs = this.defaultTimeoutMs, wantsAcks = false, relayFactor = 0 } = parameters;
     if (this.#open.size >= openQueriesMax) {
-      throw new SerfError(`${openQueriesMax} queries wait for answers already: wait until some are over`);
+      throw new SerfError(`${openQueriesMax} queries are already in progress: try again later`);
     }
     if (!(Number.isInteger(relayFactor) && relayFactor >= 0 && relayFactor <= relayFactorMax)) {
-      throw new SerfError(`a relay factor is 0 to ${relayFactorMax}, got ${relayFactor}`);
+      throw new SerfError(`the relay factor must be between 0 and ${relayFactorMax}, got ${relayFactor}`);
     }
     const { addressBytes, port } = this.#memberlist.localMember;
     const message: QueryMessage = {
@@ -194,7 +194,7 @@ export class Queries {
   handleRelay(body: Uint8Array): void {
     const { header, message } = decodeRelay(body);
     const to = toEndpoint(header.DestAddr.IP, header.DestAddr.Port);
-    if (to === null || message.length === 0) throw new MsgpackError('a relay names no address, or has no message');
+    if (to === null || message.length === 0) throw new MsgpackError('a relay message has no address or no payload');
     this.#memberlist.sendBestEffort(to, message);
   }
 
@@ -282,7 +282,7 @@ export class Queries {
     }
     const to = toEndpoint(Addr, Port);
     if (to === null) {
-      this.#logger.warn('serf: query without an address to answer to', { from: SourceNode });
+      this.#logger.warn('serf: query has no reply address', { from: SourceNode });
       return;
     }
     this.#memberlist.sendBestEffort(to, response);
@@ -315,7 +315,7 @@ export class Queries {
   #dispatchResponse(response: QueryResponseMessage): void {
     const open = this.#open.get(response.LTime);
     if (open === undefined || open.id !== response.ID) {
-      this.#logger.debug('serf: reply for a query that is over or not ours', { from: response.From });
+      this.#logger.debug('serf: received a reply for a finished or unknown query', { from: response.From });
       return;
     }
     open.handle(response);

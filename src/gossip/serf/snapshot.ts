@@ -173,8 +173,11 @@ export class Snapshot {
   }
 
   readonly #report = (error: unknown): void => {
-    this.#logger.error('serf: failed to write the snapshot; a restarted agent may not find the pool by itself', {
-      error,
-    });
+    this.#logger.error(
+      'serf: failed to write the snapshot; the agent may not rejoin the cluster automatically after a restart',
+      {
+        error,
+      },
+    );
   };
 }

@@ -28,9 +28,9 @@ function mayRead(authorizer: Authorizer, event: TimelineEvent, nodeName: string)
 
 async function readTimeline(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { timeline } = api.agent;
-  if (timeline === undefined) throw new HttpError(404, 'This agent keeps no timeline');
+  if (timeline === undefined) throw new HttpError(404, 'This agent does not record a timeline');
   const since = request.query.get('since');
-  if (!/^\d{0,15}$/.test(since)) throw new HttpError(400, 'Invalid since: give milliseconds since 1970');
+  if (!/^\d{0,15}$/.test(since)) throw new HttpError(400, 'Invalid since: expected a Unix timestamp in milliseconds');
   const index = await waitForLocalIndex(api, request, [timeline]);
   const authorizer = await authorize(api, request);
   const events = timeline

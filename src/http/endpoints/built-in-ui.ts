@@ -55,7 +55,7 @@ export class BuiltInUi {
         body = new Body(isAsset ? bytes : this.#fill(bytes.toString()));
       } catch {
         if (isAsset) return text(404, '404 page not found');
-        return text(404, `The files of the web interface are not at ${this.#ui.builtInDir}; run npm run build`);
+        return text(404, `The web UI files were not found in ${this.#ui.builtInDir}; run npm run build`);
       }
       this.#files.set(name, body);
     }

@@ -38,14 +38,14 @@ async function apply(api: EndpointContext, request: ApiRequest): Promise<HttpRes
   } catch (error) {
     if (!(error instanceof GoJsonError || error instanceof ConfigEntryError)) throw error;
     if (error instanceof ConfigEntryError && error.detail !== error.message) {
-      api.logger.warn('refused a config entry', { reason: error.detail });
+      api.logger.warn('rejected a config entry', { reason: error.detail });
     }
     throw badRequest(`Request decoding failed: ${error.message}`);
   }
   if (entry.Kind === serviceIntentionsKind) {
     if (request.query.has('cas')) {
       throw badRequest(
-        `"cas" is not possible for ${serviceIntentionsKind}: they are stored as one intention per source`,
+        `"cas" is not supported for ${serviceIntentionsKind}, because each source is stored as a separate intention`,
       );
     }
     const problem = serviceIntentionsProblem(entry);

@@ -62,7 +62,7 @@ async function stateOf(api: EndpointContext, target: WriteRequest): Promise<Stat
   try {
     return await queryDatacenter(api, target, limit.signal);
   } catch (error) {
-    const why = limit.signal.aborted ? `no answer within ${timeoutMs / 1000} s` : (error as Error).message;
+    const why = limit.signal.aborted ? `no response within ${timeoutMs / 1000} s` : (error as Error).message;
     const nothing = { Leader: '', Servers: 0, Healthy: 0, Copies: null };
     return { view: { Name: target.Datacenter, ...nothing, Error: why }, primary: undefined };
   } finally {
@@ -106,7 +106,7 @@ async function replicationOf(
     const acl = await api.caller.call('ACL.ReplicationStatus', target, signal).catch(() => undefined);
     if (acl?.Enabled !== true) return { Copies: null, primary: undefined };
     const { LastSuccess, LastError, ReplicationType } = acl;
-    const Error = Date.parse(LastError) > Date.parse(LastSuccess) ? 'the last try has failed' : '';
+    const Error = Date.parse(LastError) > Date.parse(LastSuccess) ? 'the last attempt failed' : '';
     return { Copies: [{ What: `ACL ${ReplicationType}`, LastSuccess, Error }], primary: acl.SourceDatacenter };
   }
 }

@@ -19,11 +19,11 @@ const secondsMax = 300;
 
 const index = `/debug/pprof/
 
-heap       figures of the heap and its spaces (JSON)
-goroutine  what the process waits for, by kind
+heap       statistics of the heap and its spaces (JSON)
+goroutine  active handles and requests, by type
 profile    CPU profile of ?seconds=30 (.cpuprofile)
-trace      the same, of ?seconds=1
-cmdline    the command line, without values that can be secret
+trace      CPU profile of ?seconds=1
+cmdline    the command line, without values that may be secret
 `;
 
 export function profilingEndpoints(api: EndpointContext): readonly Endpoint[] {

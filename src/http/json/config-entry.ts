@@ -189,7 +189,7 @@ export function decodeConfigEntry(body: unknown): ConfigEntryBody | ServiceInten
   if (typeof Kind !== 'string') throw new ConfigEntryError('Kind value in payload is not a string');
   if (Kind === serviceIntentionsKind && !hasSources(given)) {
     // Newer Consul versions reject this too. The message is that of Consul 1.8, which lacks this kind.
-    throw new ConfigEntryError(`invalid config entry kind: ${Kind}`, `${Kind} need at least one of Sources`);
+    throw new ConfigEntryError(`invalid config entry kind: ${Kind}`, `${Kind} requires at least one entry in Sources`);
   }
   if (Kind === serviceIntentionsKind) return { Name: '', ...decodeFields(serviceIntentionsFields, given), Kind };
   if (!isConfigEntryKind(Kind)) throw new ConfigEntryError(`invalid config entry kind: ${Kind}`, unknownKindText(Kind));

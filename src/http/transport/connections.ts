@@ -64,7 +64,7 @@ export class Connections {
     const now = this.#clock.monotonicMs();
     if (now - client.warnedAtMs >= warningIntervalMs) {
       client.warnedAtMs = now;
-      this.#logger.warn('Refused a connection of a client that has too many', { from, limit: max });
+      this.#logger.warn('Rejected a connection because the client has too many open connections', { from, limit: max });
     }
     if (this.#refused.size >= refusedMax) {
       socket.destroy();

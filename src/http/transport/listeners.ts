@@ -120,7 +120,7 @@ export class Listeners {
   /** Serves a connection that did not arrive through a listener. */
   accept(connection: Duplex): void {
     const server = this.#first ?? this.#servers[0];
-    invariant(server !== null && server !== undefined, 'there is a server before there are connections');
+    invariant(server !== null && server !== undefined, 'the HTTP server must exist before connections are accepted');
     server.emit('connection', connection);
   }
 
@@ -174,7 +174,8 @@ export class Listeners {
     server.on('connection', (socket) => {
       socket.once('end', () => {
         // The parser reports this too, but not while it is paused for a slow reader.
-        if (this.#pipelining?.isWithinRequest(socket)) this.onClientError(new Error('the request is cut off'), socket);
+        if (this.#pipelining?.isWithinRequest(socket))
+          this.onClientError(new Error('the request is incomplete'), socket);
       });
     });
     // A client that half-closes after its last request still receives its responses.
@@ -186,7 +187,7 @@ export class Listeners {
   #addTls(server: Server): void {
     const { connections, clock, logger } = this.#deps;
     const options = this.#deps.tls();
-    invariant(options !== null, 'an HTTPS listener comes with TLS settings');
+    invariant(options !== null, 'an HTTPS listener must have TLS settings');
     const listeners = server.listeners('connection');
     server.removeAllListeners('connection');
     const acceptor = new TlsAcceptor({

@@ -42,7 +42,7 @@ export function* readConfigFilesSliced(paths: readonly string[], format?: Config
     const names = attempt('Readdir', 'open', path, () => readdirSync(path)).sort();
     if (names.length > directoryFilesMax) {
       throw new ConfigError(
-        `config: ${path} holds ${names.length} files, more than ${directoryFilesMax}. Is it the right one?`,
+        `config: ${path} contains ${names.length} files, more than ${directoryFilesMax}. Check that it is the configuration directory`,
       );
     }
     for (const name of names) {

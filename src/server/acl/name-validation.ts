@@ -78,7 +78,7 @@ export function requireIdentities(
   // servers.
   if (TemplatedPolicies.length > 0) {
     throw new CallError(
-      `Templated policies are not known to these servers; give the ${kind} identities, or a policy with the rules that ` +
+      `These servers do not support templated policies; give the ${kind} service or node identities, or a policy with the rules that ` +
         '"acl templated-policy preview" prints',
     );
   }

@@ -154,10 +154,13 @@ class Resolver implements RemoteResolver {
   #logUnknownTemplate(template: string): void {
     if (this.#loggedTemplates.has(template) || this.#loggedTemplates.size >= loggedTemplatesMax) return;
     this.#loggedTemplates.add(template);
-    this.#logger.warn('a token has a templated policy that this agent does not know; it gives no rights here', {
-      template,
-      fix: 'give the token a policy with the rules written out',
-    });
+    this.#logger.warn(
+      'a token has a templated policy that this agent does not support; the policy grants no permissions on this agent',
+      {
+        template,
+        fix: 'attach a regular policy with the same rules to the token',
+      },
+    );
   }
 
   #isDisabled(): boolean {

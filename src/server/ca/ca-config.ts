@@ -141,7 +141,7 @@ export function requireUsableCaSettings(settings: CaSettings): void {
     throw providerError('cluster_id must be a UUID');
   }
   if (settings['PrivateKeyType'] !== 'rsa' && Number(settings['PrivateKeyBits']) === 224) {
-    throw providerError('a root with a key of 224 bits cannot be made here; take 256');
+    throw providerError('224-bit keys are not supported for the root certificate; use 256 bits');
   }
 }
 
@@ -156,8 +156,8 @@ function requireUsableRoot({ PrivateKey = '', RootCert = '' }: CaSettings): void
   }
   if (RootCert === '') return;
   const certificate = readPem('RootCert', RootCert, (pem) => new X509Certificate(pem));
-  if (!certificate.ca) throw providerError('RootCert is not the certificate of an authority');
-  if (!certificate.checkPrivateKey(key)) throw providerError('PrivateKey is not the key of RootCert');
+  if (!certificate.ca) throw providerError('RootCert is not a CA certificate');
+  if (!certificate.checkPrivateKey(key)) throw providerError('PrivateKey does not match RootCert');
 }
 
 /** Removes the root certificate and key from the settings. Empty values are kept. */

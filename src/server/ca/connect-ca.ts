@@ -161,10 +161,11 @@ export class ConnectCa {
    */
   async signIntermediate(csr: string): Promise<string> {
     const { primary, random } = this.#options;
-    if (!this.#isPrimary) throw new CallError(`not the primary datacenter: ${primary} is, which signs authorities`);
+    if (!this.#isPrimary)
+      throw new CallError(`not the primary datacenter: only ${primary} signs intermediate CA certificates`);
     const config = await this.#requireReady();
     const { id, uri, publicKey } = await parseCsr(csr);
-    if (id?.kind !== 'authority') throw new CallError('SPIFFE ID in CSR must be that of an authority');
+    if (id?.kind !== 'authority') throw new CallError('SPIFFE ID in CSR must be a CA ID');
     requireTrustDomain(id, this.trustDomain() ?? '');
     const { pem } = await this.#sign({
       commonName: `sec-${random.uuid().slice(0, 7)}.consul.ca.${config.ClusterID.slice(0, 8)}.consul`,
@@ -204,8 +205,8 @@ export class ConnectCa {
     const { datacenter } = this.#endpoint;
     throw new CallError(
       this.#isPrimary
-        ? 'no active CA root: ask again when there is a leader'
-        : `no active CA root: the primary datacenter ${primary} has not signed the authority of ${datacenter} yet`,
+        ? 'no active CA root: retry when the cluster has a leader'
+        : `no active CA root: the primary datacenter ${primary} has not signed the intermediate CA of ${datacenter} yet`,
     );
   }
 
@@ -255,8 +256,8 @@ export class ConnectCa {
     const { settings, logger } = this.#options;
     const ignored = differingSettings(settings, stored.Config, this.#state.provider?.RootCert);
     if (ignored.length === 0) return;
-    logger.warn('connect.ca_config is for a new authority; change this one with "connect ca set-config"', {
-      differs: ignored.join(','),
+    logger.warn('connect.ca_config only applies to a new CA; change the existing CA with "connect ca set-config"', {
+      ignored_settings: ignored.join(','),
     });
   }
 
@@ -280,7 +281,7 @@ export class ConnectCa {
     if (this.#isPrimary) return;
     const { primary } = this.#options;
     throw new CallError(
-      `error configuring provider: all datacenters have the root of ${primary}; give PrivateKey and RootCert there`,
+      `error configuring provider: all datacenters share the root certificate of ${primary}; set PrivateKey and RootCert in that datacenter`,
     );
   }
 
@@ -329,7 +330,7 @@ export class ConnectCa {
       Config: { ...config, Config: withoutRoot(settings), ModifyIndex: oldConfig?.ModifyIndex ?? 0 },
     });
     await this.#propose({ Op: 'delete-provider-state', ProviderState: applied === false ? provider : oldProvider });
-    if (applied === false) throw new CallError('the authority was changed by somebody else meanwhile: try again');
+    if (applied === false) throw new CallError('the CA was modified concurrently: try again');
     logger.info('CA rotated to new root', { id: root.ID });
   }
 
@@ -358,9 +359,7 @@ export class ConnectCa {
     this.#pruneTimer?.cancel();
     this.#pruneTimer = this.#endpoint.clock.after(pruneIntervalMs, () => {
       this.#schedulePrune();
-      this.#pruneRoots().catch((error: unknown) =>
-        logger.warn('cannot forget CA roots that are out of use', { error }),
-      );
+      this.#pruneRoots().catch((error: unknown) => logger.warn('failed to prune unused CA roots', { error }));
     });
   }
 
@@ -373,7 +372,7 @@ export class ConnectCa {
     if (remaining.length === roots.length) return;
     const Roots = remaining.length > 1 ? remaining : remaining.map((root) => ({ ...root, IntermediateCerts: null }));
     await this.#propose({ Op: 'set-roots', Index: rootsIndex, Roots });
-    this.#options.logger.info('forgot CA roots that are out of use', { count: roots.length - remaining.length });
+    this.#options.logger.info('pruned unused CA roots', { count: roots.length - remaining.length });
   }
 
   // --- signing ---
@@ -433,7 +432,7 @@ export class ConnectCa {
     const issuerExpiryMs = Date.parse(new X509Certificate(issuer).validTo);
     if (issuerExpiryMs <= nowMs) {
       throw new CallError(
-        `the authority of ${datacenter} ended on ${rfc3339(issuerExpiryMs)}: ${primary} must sign it`,
+        `the intermediate CA of ${datacenter} expired on ${rfc3339(issuerExpiryMs)}: ${primary} must renew it`,
       );
     }
     // A certificate must not outlive its issuer: peers would reject it, and it would not be renewed in time.

@@ -21,7 +21,7 @@ const renewAfter = 0.5;
 type Root = Omit<CARoot, keyof RaftIndex>;
 
 export class SecondaryCa implements Replicator {
-  readonly name = "the mesh's roots";
+  readonly name = 'CA roots';
   readonly #endpoint: Endpoint;
   readonly #primary: Primary;
   readonly #random: Random;
@@ -42,7 +42,7 @@ export class SecondaryCa implements Replicator {
     const wait = after === 0 ? {} : { MinQueryIndex: after, MaxQueryTime: waitNs };
     const primaryRoots = await this.#primary.call('ConnectCA.Roots', { Datacenter, Token, ...wait }, signal);
     const active = primaryRoots.Roots.find(({ ID, Active }) => Active && ID === primaryRoots.ActiveRootID);
-    if (active === undefined) throw new CallError('the primary datacenter has no root for its mesh yet');
+    if (active === undefined) throw new CallError('the primary datacenter has no CA root yet');
     const signed = this.#isSignedBy(active) ? undefined : await this.#sign(active, primaryRoots, signal);
     signal.throwIfAborted();
     await this.#write(primaryRoots, active, signed);
@@ -68,7 +68,7 @@ export class SecondaryCa implements Replicator {
     const pem = await this.#primary.call('ConnectCA.SignIntermediate', { Datacenter, Token, CSR }, signal);
     const certificate = new X509Certificate(pem);
     if (!certificate.verify(new X509Certificate(RootCert).publicKey) || !certificate.checkPrivateKey(key.private)) {
-      throw new CallError('the primary datacenter signed with another root than the one it names: trying again');
+      throw new CallError('the primary datacenter signed with a root other than its active root: retrying');
     }
     const IntermediateCert = `${pem.trim()}\n`;
     return { ID: certificate.fingerprint256.toLowerCase(), PrivateKey: key.pem, RootCert, IntermediateCert };
@@ -95,14 +95,14 @@ export class SecondaryCa implements Replicator {
       type: 'ConnectCA',
       request: { Datacenter, Op: 'set-roots-config', Index: rootsIndex, Roots, Config: { ...config, ClusterID } },
     });
-    if (isDone === false) throw new CallError('the authority was changed by somebody else meanwhile: trying again');
+    if (isDone === false) throw new CallError('the CA was modified concurrently: retrying');
     for (const unused of store.connectCa.snapshot().providers.filter(({ ID }) => ID !== authority.ID)) {
       const request = { Datacenter, Op: 'delete-provider-state', ProviderState: unused } as const;
       await log.propose({ type: 'ConnectCA', request });
     }
-    this.#logger.info('took over the roots of the primary datacenter', {
+    this.#logger.info('updated the CA roots from the primary datacenter', {
       active: active.ID,
-      signed_anew: String(signed !== undefined),
+      intermediate_renewed: String(signed !== undefined),
     });
   }
 

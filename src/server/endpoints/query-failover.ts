@@ -71,7 +71,7 @@ export async function failOver(
     if (found !== undefined) break;
   }
   found ??= await firstFound(requests);
-  settled.abort(new Error('the query has its answer'));
+  settled.abort(new Error('the query has already completed'));
   return { ...(found ?? empty.findLast((reply) => reply !== undefined) ?? own), Failovers: requests.length };
 }
 

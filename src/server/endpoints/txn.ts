@@ -24,7 +24,8 @@ export function txnHandlers(endpoint: Endpoint): Handlers<'Txn.Apply' | 'Txn.Rea
         // A read transaction does not support blocking, so its response has no index.
         const meta = queryMeta(endpoint, 0);
         const { ops, errors } = validateOps(endpoint, request.Ops ?? []);
-        if (!ops.every(isTxnRead)) throw new CallError('Txn.Read takes operations that read; send writes to Txn.Apply');
+        if (!ops.every(isTxnRead))
+          throw new CallError('Txn.Read accepts only read operations; send writes to Txn.Apply');
         if (errors.length > 0) return { ...meta, Results: null, Errors: errors };
         return { ...meta, ...store.readTxn(ops) };
       });

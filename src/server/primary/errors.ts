@@ -10,7 +10,7 @@ const unreachable = /dial tcp \S+:(\d+): (.+)/;
 export function unreachableReason(error: unknown, datacenter: string): string | undefined {
   const text = originalErrorText(error instanceof Error ? error.message : String(error));
   if (isNoRouteError(error)) {
-    return `${text}: gossip knows no live server of ${datacenter}; see primary_datacenter, retry_join_wan and port 8302`;
+    return `${text}: no server of ${datacenter} is alive in WAN gossip; check primary_datacenter, retry_join_wan and port 8302`;
   }
   const [, port, reason] = unreachable.exec(text) ?? [];
   return port && `port ${port} of the servers of ${datacenter} cannot be reached: ${reason}`;
@@ -25,16 +25,16 @@ export function describePrimaryFailure(error: unknown, primary: string): unknown
   const options = { cause: error instanceof CallError ? error.cause : error };
   if (end === 'away' || isNoRouteError(error)) {
     return new CallError(
-      `the primary datacenter ${primary} is out of reach, and this is kept there: nothing was changed. ` +
-        `Try again when "portolan catalog datacenters -detailed" shows that it answers ` +
+      `the primary datacenter ${primary}, which stores this data, is unreachable: nothing was changed. ` +
+        'Try again when "portolan catalog datacenters -detailed" shows that it is reachable ' +
         `(${unreachableReason(error, primary) ?? (error as Error).message})`,
       options,
     );
   }
   if (end === 'lost' || end === 'timeout') {
     return new CallError(
-      `the primary datacenter ${primary} did not answer, and this is kept there: a change may have been made. ` +
-        `Look before you try again (${originalErrorText((error as Error).message)})`,
+      `the primary datacenter ${primary}, which stores this data, did not respond: the change may have been applied. ` +
+        `Check the current state before you retry (${originalErrorText((error as Error).message)})`,
       options,
     );
   }

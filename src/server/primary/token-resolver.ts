@@ -45,7 +45,9 @@ export function createPrimaryTokenResolver(
   if (acl?.enabled !== true || acl.remote === undefined) return undefined;
   const call: ServersCaller['call'] = async (method, request) => {
     const abort = new AbortController();
-    const timer = clock.after(requestTimeoutMs, () => abort.abort(new Error('the primary datacenter does not answer')));
+    const timer = clock.after(requestTimeoutMs, () =>
+      abort.abort(new Error('the primary datacenter is not responding')),
+    );
     try {
       const response = await primary.call(method, request, abort.signal);
       // Older servers omit the field, and a local token of the primary must still be rejected here.

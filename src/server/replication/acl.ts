@@ -243,8 +243,8 @@ function tokens(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicato
         for await (const { Tokens, Redacted } of responses) {
           if (Redacted) {
             throw new CallError(
-              `the token acl.tokens.replication may not see the secrets of tokens in ${primary.datacenter}; ` +
-                'it needs acl = "write" there',
+              `the token acl.tokens.replication is not allowed to read token secrets in ${primary.datacenter}; ` +
+                'it requires acl = "write" in that datacenter',
             );
           }
           const { obsolete, writable, localConflicts } = planTokenWrite(store, Tokens);
@@ -274,7 +274,9 @@ function* globalTokens(tokens: Iterable<ACLToken>): Generator<ACLToken, void> {
  */
 function requireNonEmpty<T>(what: string, records: readonly T[]): readonly T[] {
   if (records.length > 0) return records;
-  throw new CallError(`the primary datacenter has no ACL ${what} at all; those here are kept until it has`);
+  throw new CallError(
+    `the primary datacenter returned no ACL ${what}; the local copies are kept until it returns some`,
+  );
 }
 
 function isSame(local: Hashed, remote: Hashed): boolean {

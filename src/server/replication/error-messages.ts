@@ -10,9 +10,9 @@ export function describeReplicationError(
   const unreachable = unreachableReason(error, datacenter);
   if (unreachable !== undefined) return unreachable;
   const text = originalErrorText(error instanceof Error ? error.message : String(error));
-  if (text === 'ACL not found') return `${datacenter} does not know the token in acl.tokens.replication`;
+  if (text === 'ACL not found') return `the token in acl.tokens.replication does not exist in ${datacenter}`;
   if (text !== 'Permission denied') return text;
   return replicationToken === ''
-    ? `${datacenter} asks for a token: set acl.tokens.replication`
-    : `the token acl.tokens.replication lacks rights in ${datacenter}: acl = "write", operator = "write"`;
+    ? `${datacenter} requires a token: set acl.tokens.replication`
+    : `the token acl.tokens.replication lacks permissions in ${datacenter}: acl = "write", operator = "write"`;
 }

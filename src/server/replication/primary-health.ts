@@ -44,7 +44,7 @@ export class PrimaryHealth {
 
   async #probe(signal: AbortSignal): Promise<void> {
     const limit = new AbortController();
-    const timer = this.#clock.after(probeIntervalMs, () => limit.abort(new Error('no answer')));
+    const timer = this.#clock.after(probeIntervalMs, () => limit.abort(new Error('no response')));
     try {
       await this.#sendProbe(AbortSignal.any([signal, limit.signal]));
       this.#lastSuccessMs = this.#clock.wallMs();

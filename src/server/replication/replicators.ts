@@ -89,11 +89,11 @@ export class ReplicatorRunner {
   /** The status of each replicator. It is empty while this server is not the leader. */
   get states(): readonly ReplicationState[] {
     if (this.#running === undefined) return [];
-    const silence = this.#primaryHealth.silentMs !== undefined ? `${this.#primaryDatacenter} does not answer` : '';
+    const silence = this.#primaryHealth.silentMs !== undefined ? `${this.#primaryDatacenter} is not responding` : '';
     return this.#replicators.map((replicator) => {
       const atMs = this.sameMs(replicator);
       const LastSuccess = atMs === undefined ? '' : new Date(atMs).toISOString();
-      const Error = this.#failing.get(replicator) ?? (atMs === undefined ? 'not asked yet' : silence);
+      const Error = this.#failing.get(replicator) ?? (atMs === undefined ? 'not attempted yet' : silence);
       return { What: replicator.name, LastSuccess, Error };
     });
   }
@@ -205,7 +205,7 @@ export class ReplicatorRunner {
     );
     for (const error of new Set(newlyFailing.map((replicator) => this.#failing.get(replicator)!))) {
       const what = newlyFailing.filter((replicator) => this.#failing.get(replicator) === error);
-      this.#logger.warn(`cannot replicate ${listOf(what)}; trying again until it works`, { datacenter, error });
+      this.#logger.warn(`cannot replicate ${listOf(what)}; retrying`, { datacenter, error });
     }
     const recovered = this.#replicators.filter(
       (replicator) => this.#logged.has(replicator) && !this.#failing.has(replicator),

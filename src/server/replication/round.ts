@@ -97,5 +97,7 @@ export async function requireRights(
   }
   const missing = rights.filter((_, at) => allowed[at]?.Allow !== true).map(({ rule }) => rule);
   if (missing.length === 0) return;
-  throw new CallError(`the token acl.tokens.replication lacks rights in ${primary.datacenter}: ${missing.join(', ')}`);
+  throw new CallError(
+    `the token acl.tokens.replication lacks permissions in ${primary.datacenter}: ${missing.join(', ')}`,
+  );
 }

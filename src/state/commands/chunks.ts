@@ -61,7 +61,7 @@ function encodeExtensions({ operation, sequence, count }: Extensions): Uint8Arra
 /** A log entry has extensions that are not a valid chunk header. */
 export class ChunkError extends Error {
   constructor(problem: string) {
-    super(`the extensions of a log entry are not those of a chunk: ${problem}`);
+    super(`a log entry has invalid chunk extensions: ${problem}`);
     this.name = 'ChunkError';
   }
 }
@@ -77,7 +77,7 @@ function decodeExtensions(bytes: Uint8Array): Extensions {
       value |= BigInt(byte & 0x7f) << shift;
       if (byte < 0x80) return BigInt.asUintN(64, value);
     }
-    throw new ChunkError('a number does not end');
+    throw new ChunkError('a varint is truncated');
   };
   while (at < bytes.length) {
     const tag = Number(varint());
@@ -89,8 +89,9 @@ function decodeExtensions(bytes: Uint8Array): Extensions {
   const operation = fields.get(operationTag) ?? 0n;
   const sequence = Number(fields.get(sequenceTag) ?? 0n);
   const count = Number(fields.get(countTag) ?? 0n);
-  if (count < 1 || count > chunksMax) throw new ChunkError(`${count} chunks; 1 to ${chunksMax} are possible`);
-  if (sequence >= count) throw new ChunkError(`chunk ${sequence} of ${count}`);
+  if (count < 1 || count > chunksMax)
+    throw new ChunkError(`the chunk count ${count} is not between 1 and ${chunksMax}`);
+  if (sequence >= count) throw new ChunkError(`chunk ${sequence} of ${count} is out of range`);
   return { operation, sequence, count };
 }
 

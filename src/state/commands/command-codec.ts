@@ -119,7 +119,7 @@ export function prepareCommand(command: Command): { readonly bytes: Uint8Array; 
     const bytes = encodeCommand(command);
     if (bytes.length > commandBytesMax && command.type !== 'KVS') {
       throw new CallError(
-        `the request cannot be stored: it takes ${bytes.length} bytes, the limit is ${commandBytesMax}`,
+        `the request cannot be stored: its size is ${bytes.length} bytes, the limit is ${commandBytesMax}`,
       );
     }
     return { bytes, decoded: decodeBody(command.type, bytes) };
@@ -137,9 +137,9 @@ function decodeBody(type: CommandName, bytes: Uint8Array, options?: ReadOptions)
 export class UnknownCommandError extends Error {
   constructor(problem: string) {
     super(
-      `cannot apply an entry of the replicated log: ${problem}. It was written by a newer server, or is damaged; ` +
-        'going on would give answers that differ from those of the other servers. Upgrade this server, or remove its ' +
-        'data directory and let it join again',
+      `cannot apply a Raft log entry: ${problem}. It was written by a newer server or is corrupt, and ` +
+        'skipping it would make this server inconsistent with the others. Upgrade this server, or remove its ' +
+        'data directory and let it rejoin the cluster',
     );
     this.name = 'UnknownCommandError';
   }
@@ -152,11 +152,11 @@ export class UnknownCommandError extends Error {
  */
 export function decodeCommand(bytes: Uint8Array): Command | null {
   const first = bytes[0];
-  if (first === undefined) throw new UnknownCommandError('it is empty');
+  if (first === undefined) throw new UnknownCommandError('the entry is empty');
   const type = byNumber.get(first & ~ignorableBit);
   if (type === undefined) {
     if ((first & ignorableBit) !== 0) return null;
-    throw new UnknownCommandError(`command ${first} is not known here`);
+    throw new UnknownCommandError(`unknown command type ${first}`);
   }
   try {
     return decodeBody(type, bytes, { stored: true });

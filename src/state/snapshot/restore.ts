@@ -113,9 +113,9 @@ function restoreRegistration({ tables, at, lastIndex }: Target, given: RecordOf<
   }
   for (const check of [...(given.Check ? [given.Check] : []), ...(given.Checks ?? [])]) {
     const entry = catalog.node(check.Node);
-    if (entry === undefined) throw new CallError(`check ${check.CheckID} is on node ${check.Node}, which is not there`);
+    if (entry === undefined) throw new CallError(`check ${check.CheckID} refers to the missing node ${check.Node}`);
     if (check.ServiceID !== '' && entry.services.get(check.ServiceID.toLowerCase()) === undefined) {
-      throw new CallError(`check ${check.CheckID} is of service ${check.ServiceID}, which is not there`);
+      throw new CallError(`check ${check.CheckID} refers to the missing service ${check.ServiceID}`);
     }
     writeCheck(tables, at(lastIndex), Object.freeze(check));
   }
@@ -157,7 +157,7 @@ export class SnapshotRestore {
   /** @throws SnapshotError if the snapshot is truncated. */
   finish(): Restored {
     if (this.#lastIndex === undefined || this.#type !== undefined || this.#stream.bufferedBytes > 0) {
-      throw new SnapshotError('it ends in the middle of a record; fetch it again');
+      throw new SnapshotError('it ends in the middle of a record; download it again');
     }
     this.#tables.rows.restoring = false;
     return { tables: this.#tables, lastIndex: this.#lastIndex, chunks: this.#chunks };
@@ -171,7 +171,7 @@ export class SnapshotRestore {
     if (this.#type === undefined) {
       const number = new MsgpackReader(value).int();
       this.#type = recordNameOf(number);
-      if (this.#type === undefined) throw new SnapshotError(`records of type ${number} are not known here`);
+      if (this.#type === undefined) throw new SnapshotError(`unknown record type ${number}`);
       return;
     }
     const target: Target = {

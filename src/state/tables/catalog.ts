@@ -366,7 +366,7 @@ class Groups {
 
   remove(name: string, instance: Instance): void {
     const group = this.#groups.get(name);
-    invariant(group !== undefined && group.instances.delete(instance.key), `${instance.key} is in group ${name}`);
+    invariant(group !== undefined && group.instances.delete(instance.key), `${instance.key} must be in group ${name}`);
     instance.groups.splice(instance.groups.indexOf(group), 1);
     group.invalidate(instance.key);
     if (group.instances.size > 0) return;
@@ -571,7 +571,10 @@ export class Catalog {
 
   /** The node must have no services or checks. */
   dropNode(entry: NodeEntry): void {
-    invariant(entry.services.size === 0 && entry.checks.map.size === 0, `node ${entry.key} is empty when it goes`);
+    invariant(
+      entry.services.size === 0 && entry.checks.map.size === 0,
+      `node ${entry.key} must be empty when it is deleted`,
+    );
     this.#nodes.delete(entry.key);
     this.#removeId(entry);
     this.#nodeList.touch(entry.key);
@@ -595,7 +598,7 @@ export class Catalog {
 
   /** The service must have no checks. */
   dropService(instance: Instance): void {
-    invariant(instance.checks.map.size === 0, `service ${instance.key} has no checks when it goes`);
+    invariant(instance.checks.map.size === 0, `service ${instance.key} must have no checks when it is deleted`);
     instance.on.dropInstance(instance.service.ID);
     this.#unlink(instance);
     this.#invalidateServices(instance.on);
@@ -613,7 +616,7 @@ export class Catalog {
       entry.nodeChecks.set(id, check);
     } else {
       const instance = entry.services.get(check.ServiceID.toLowerCase());
-      invariant(instance !== undefined, `service ${check.ServiceID} of check ${check.CheckID} exists`);
+      invariant(instance !== undefined, `service ${check.ServiceID} of check ${check.CheckID} must exist`);
       instance.checks.set(id, check);
     }
     this.#invalidateCheck(entry, check);

@@ -101,7 +101,7 @@ export class SimulatedPool {
       trace() {},
       debug() {},
       info(message, fields) {
-        if (message.startsWith('suspecting a member')) emit('suspected', String(fields?.['node']));
+        if (message.startsWith('marking a member as suspect')) emit('suspected', String(fields?.['node']));
       },
       warn() {},
       error() {},

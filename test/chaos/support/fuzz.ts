@@ -23,7 +23,7 @@ export const fuzzLimitMs = 60_000 + fuzzRequests * 50;
 
 /** Matches text in a response or log that indicates an internal error. */
 export const internalErrorPattern =
-  /Cannot (?:read|set|convert|mix|access|destructure)|is not (?:a function|iterable|a constructor|defined)|Maximum call stack|Invalid (?:array|string) length|invariant|Invalid time value|circular structure|an error that it does not know|UnhandledPromise|(?:Type|Range|Reference|Syntax)Error/;
+  /Cannot (?:read|set|convert|mix|access|destructure)|is not (?:a function|iterable|a constructor|defined)|Maximum call stack|Invalid (?:array|string) length|invariant|Invalid time value|circular structure|because of an unexpected error|UnhandledPromise|(?:Type|Range|Reference|Syntax)Error/;
 
 export class FuzzRandom extends SeededRandom {
   pick<T>(list: readonly T[]): T {

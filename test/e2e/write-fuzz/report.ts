@@ -8,7 +8,7 @@ const excerptLength = 700;
 
 /** The texts of JavaScript's own errors and of the log entries for contained exceptions. */
 const internalError =
-  /defect of the agent|invariant violated|Cannot (?:read|set|convert|destructure|mix) |is not (?:a function|iterable|defined)|Invalid (?:string|array|typed array|time) (?:length|value)|Maximum call stack|is out of range\. It must|The "\w+" argument must|cannot be converted to a BigInt|Failed to run a check|cannot apply|cannot (?:take|finish) |failed to take up|was cut off|could not be compressed|\(node:\d+\) |PROBE forbidden/;
+  /because of an internal error|invariant violated|Cannot (?:read|set|convert|destructure|mix) |is not (?:a function|iterable|defined)|Invalid (?:string|array|typed array|time) (?:length|value)|Maximum call stack|is out of range\. It must|The "\w+" argument must|cannot be converted to a BigInt|Failed to run a check|cannot apply|cannot (?:take|finish) |failed to take up|was cut off|could not be compressed|\(node:\d+\) |PROBE forbidden/;
 
 /** The start and the end of a text, with control characters escaped. */
 export function excerpt(text: string): string {

@@ -258,9 +258,9 @@ test('stop aborts the open queries and rejects further reads', async () => {
   await health();
   const waiting = health({ MinQueryIndex: 5 });
   cache.stop();
-  await expect(waiting).rejects.toThrow('the agent stops');
+  await expect(waiting).rejects.toThrow('the agent is shutting down');
   expect(calls[1]!.signal.aborted).toBe(true);
-  await expect(health()).rejects.toThrow('the agent stops');
+  await expect(health()).rejects.toThrow('the agent is shutting down');
 });
 
 describe('an entry with an ACL token', () => {

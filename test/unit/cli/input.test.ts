@@ -74,7 +74,7 @@ describe('encodings', () => {
     const path = file('latin1.hcl', Buffer.from('key "bär" { policy = "read" }', 'latin1'));
     expect(await run(['acl', 'policy', 'create', '-name=a', `-rules=@${path}`])).toMatchObject({
       exit: 1,
-      stderr: expect.stringContaining(`latin1.hcl: it is not UTF-8: line 1, column 7`) as string,
+      stderr: expect.stringContaining(`latin1.hcl: the text is not UTF-8: line 1, column 7`) as string,
     });
   });
 });

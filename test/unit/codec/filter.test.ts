@@ -267,7 +267,7 @@ describe('the regular expression budget', () => {
 
   test('aborts a filter with 200 worst-case patterns, and is reset by renew', () => {
     const filter = compileFilter(worst, healthCheckFilterFields);
-    const budgetError = /take too long on so many records/;
+    const budgetError = /too expensive for this many records/;
     expect(() => filter(record)).toThrow(budgetError);
     expect(() => filter({ Output: 'x' })).toThrow(budgetError);
     filter.renew();

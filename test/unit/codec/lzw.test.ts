@@ -79,7 +79,9 @@ describe('invalid streams', () => {
 
   test('a code above the next table entry is rejected', () => {
     // 300 in 9 bits, as the first code.
-    expect(() => decodeLzw(Uint8Array.of(300 & 0xff, 300 >> 8, 0), limit)).toThrow('code 300 before its entry');
+    expect(() => decodeLzw(Uint8Array.of(300 & 0xff, 300 >> 8, 0), limit)).toThrow(
+      'code 300 is used before it is defined',
+    );
   });
 
   test('random bytes either decode within the limit or throw an LzwError', () => {

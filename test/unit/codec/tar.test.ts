@@ -48,7 +48,7 @@ describe('invalid input is rejected', () => {
 
   test('a directory', () => {
     const folder = execFileSync('tar', ['-c', '--format=ustar', '-f', '-', '-C', '/', '--no-recursion', 'tmp']);
-    expect(() => read(folder)).toThrow('is no regular file');
+    expect(() => read(folder)).toThrow('is not a regular file');
   });
 
   test('a name longer than 100 bytes', () => {

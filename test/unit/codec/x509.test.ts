@@ -67,7 +67,7 @@ describe('a certificate', () => {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'secp224r1' });
     const options = { ...times, serial: 1n, commonName: 'x', publicKey, isAuthority: true };
     await expect(makeCertificate({ ...options, signingKey: privateKey })).rejects.toThrow(
-      'keys that can sign are RSA or elliptic of 256, 384 or 521 bits, not secp224r1',
+      'a signing key must be RSA, or ECDSA with 256, 384 or 521 bits, not secp224r1',
     );
   });
 });

@@ -79,10 +79,10 @@ describe('expandTemplate', () => {
     ['{{ Frob }}', 'function "Frob" not defined'],
     ['{{ GetPrivateIP', 'unclosed action'],
     ['{{ }}', 'missing value for command'],
-    ['{{ GetAllInterfaces | include "network" "x" }}', '"x" is no network'],
+    ['{{ GetAllInterfaces | include "network" "x" }}', '"x" is not a network'],
     ['{{ GetAllInterfaces | include "name" "(" }}', 'missing closing )'],
     ['{{ GetAllInterfaces | include "frob" "x" }}', 'unknown selector "frob"'],
-    ['{{ GetPrivateIP | limit 1 }}', 'limit needs a list of addresses'],
+    ['{{ GetPrivateIP | limit 1 }}', 'limit requires a list of addresses'],
     ['{{ GetInterfaceIP }}', 'wrong number of args for GetInterfaceIP'],
     ['{{ GetAllInterfaces | sort "constructor" }}', 'unknown sort key'],
   ])('%s is rejected', (template, reason) => {

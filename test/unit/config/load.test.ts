@@ -90,7 +90,7 @@ describe("errors use Consul's wording", () => {
       'origin',
       ['-dev'],
       { 'a.json': '{"http_config": {"allowed_origins": ["ops.example", "https://ops.example/ui/"]}}' },
-      '1 error occurred:\n\t* http_config.allowed_origins: "https://ops.example/ui/" is no origin. Write "https://host", "https://host:port" or "host"\n\t  a.json\n\n',
+      '1 error occurred:\n\t* http_config.allowed_origins: "https://ops.example/ui/" is not a valid origin. Use "https://host", "https://host:port" or "host"\n\t  a.json\n\n',
     ],
     ['port', ['-dev', '-http-port=70000'], {}, '1 error occurred:\n\t* ports.http: invalid port: 70000\n\n'],
     ['same address', ['-dev', '-http-port=8600'], {}, 'HTTP address 127.0.0.1:8600 already configured for DNS'],
@@ -114,7 +114,7 @@ describe("errors use Consul's wording", () => {
       'bind, with the reason',
       ['-dev', '-bind=localhost'],
       {},
-      'bind_addr cannot be empty\n  (bind_addr is "localhost": "localhost" is no IP address)',
+      'bind_addr cannot be empty\n  (bind_addr is "localhost": "localhost" is not an IP address)',
     ],
     ['bootstrap', ['-data-dir=/d', '-bootstrap'], {}, "'bootstrap = true' requires 'server = true'"],
     [
@@ -201,14 +201,14 @@ describe("errors use Consul's wording", () => {
         `2:1: key 'm' expected start of object ('{') or assignment ('='): put it in quotes: "5m"`,
       ],
       ['server = True', '1:10: unknown token: IDENT True: write true'],
-      [`datacenter = 'dc1'`, '1:14: illegal character: texts have double quotes'],
-      ['datacenter: "dc1"', '1:11: illegal character: write = between key and value'],
+      [`datacenter = 'dc1'`, '1:14: illegal character: strings must use double quotes'],
+      ['datacenter: "dc1"', '1:11: illegal character: use = between the key and the value'],
       [
         'retry_join = ["a" "b"]',
         '1:19: error parsing list, expected comma or list end, got: STRING: a comma is missing before it',
       ],
       ['node_name = "a\nserver = true', '1:13: literal not terminated: a closing " is missing'],
-      ['ports {\n}\n}', '3:1: unexpected token: RBRACE: there is a } too many'],
+      ['ports {\n}\n}', '3:1: unexpected token: RBRACE: there is an extra }'],
     ].map(([text, message]): [string, string[], Record<string, string>, string] => [
       `a common HCL mistake: ${text}`,
       ['-dev'],
@@ -219,7 +219,7 @@ describe("errors use Consul's wording", () => {
       'HCL in a JSON file',
       ['-dev'],
       { 'c.json': 'datacenter = "dc1"' },
-      "failed to parse c.json: invalid character 'd' looking for beginning of value (line 1, column 1). This looks like HCL: name the file .hcl",
+      "failed to parse c.json: invalid character 'd' looking for beginning of value (line 1, column 1). The content looks like HCL: give the file the extension .hcl",
     ],
     [
       'an invalid registrator value',
@@ -555,7 +555,7 @@ describe('the resulting config', () => {
     expect(warnings).toEqual([
       '"audit" is a Consul Enterprise configuration and will have no effect (c.hcl)',
       'no effect in this version: ae_interval (c.hcl)',
-      'no effect in this version: snapshot_agent: call "snapshot save" from a timer (c.hcl)',
+      'no effect in this version: snapshot_agent: run "portolan snapshot save" from cron or a systemd timer (c.hcl)',
     ]);
     expect(() => load(['-dev', '-segment=a'])).toThrow('"segment" is a Consul Enterprise configuration');
   });

@@ -139,7 +139,7 @@ describe('responses', () => {
     const { catalog, ask, lines } = setUp();
     catalog.register({ Node: 'm', Address: '10.0.0.1', NodeMeta: { k: 'x'.repeat(300), short: 'y' } });
     expect(await ask('m.node.consul', recordType.TXT)).toMatchObject({ code: 0, answer: { length: 1 } });
-    expect(lines.some((line) => line.startsWith('WARN A record was left out'))).toBe(true);
+    expect(lines.some((line) => line.startsWith('WARN A record was omitted'))).toBe(true);
   });
 
   test('contain at most 64 metadata records of a node', async () => {
@@ -394,7 +394,7 @@ describe('data that DNS cannot represent', () => {
     });
     await ask('web.service.consul', recordType.SRV);
     // The warning is logged once per prepared list, not once per query.
-    const warnings = lines.filter((line) => line.startsWith('WARN A record was left out'));
+    const warnings = lines.filter((line) => line.startsWith('WARN A record was omitted'));
     expect(warnings).toHaveLength(byNode ? 1 : 2);
   });
 

@@ -86,7 +86,7 @@ describe('cross-origin requests are rejected', () => {
       'https://evil.example',
       fetched('cross-site', { 'sec-fetch-mode': 'no-cors', referer: 'https://evil.example/a' }),
     ],
-    ['from an unknown origin', 'https://its-host', fetched('cross-site', { 'sec-fetch-mode': 'no-cors' })],
+    ['from an unknown origin', 'https://HOST', fetched('cross-site', { 'sec-fetch-mode': 'no-cors' })],
     [
       'from a frame',
       'https://evil.example',

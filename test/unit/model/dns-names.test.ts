@@ -8,27 +8,27 @@ describe('DNS name validation', () => {
   });
 
   test.each([
-    ['api.v2.example', 'it has a dot, which separates names'],
-    ['', 'a part of it is empty'],
-    [' web', 'it has a blank'],
-    ['"quoted"', 'it has the character "\\""'],
-    ['müller', 'it has the character "ü"'],
-    ['shop😀', 'it has the character "😀"'],
-    ['a;b', 'it has the character ";"'],
-    ['x'.repeat(80), 'it has 80 letters, and 63 are the most'],
+    ['api.v2.example', 'it contains a dot, which separates DNS labels'],
+    ['', 'it contains an empty label'],
+    [' web', 'it contains whitespace'],
+    ['"quoted"', 'it contains the character "\\""'],
+    ['müller', 'it contains the character "ü"'],
+    ['shop😀', 'it contains the character "😀"'],
+    ['a;b', 'it contains the character ";"'],
+    ['x'.repeat(80), 'it has 80 characters, and the maximum is 63'],
   ])('%j is not a valid service name', (name, problem) => {
     expect(serviceNameDnsProblem(name)).toBe(problem);
   });
 
   test('a node name may contain dots between non-empty labels', () => {
     expect(nodeNameDnsProblem('host.dom.example')).toBeUndefined();
-    expect(nodeNameDnsProblem('host..example')).toBe('a part of it is empty');
+    expect(nodeNameDnsProblem('host..example')).toBe('it contains an empty label');
   });
 
   test('a tag may contain dots between valid labels', () => {
     expect(serviceTagDnsProblem('v1.2')).toBeUndefined();
-    expect(serviceTagDnsProblem('v1..2')).toBe('a part of it is empty');
-    expect(serviceTagDnsProblem(' green')).toBe('it has a blank');
+    expect(serviceTagDnsProblem('v1..2')).toBe('it contains an empty label');
+    expect(serviceTagDnsProblem(' green')).toBe('it contains whitespace');
   });
 
   test.each(['urlprefix-/shop', 'traefik.enable=true', 'traefik.http.routers.a.rule=Host(`a.example`)'])(

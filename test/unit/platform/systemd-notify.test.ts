@@ -42,6 +42,6 @@ test.each([
   ['fails', () => helper('exit 3'), /exit code 3/],
 ])('a systemd-notify that %s only causes a warning', async (_title, command, reason) => {
   const log = await notify({ NOTIFY_SOCKET: '/run/n' }, command());
-  expect(log).toMatch(/\[WARN\] {2}agent: systemd was not told that the agent is ready/);
+  expect(log).toMatch(/\[WARN\] {2}agent: failed to notify systemd that the agent is ready/);
   expect(log).toMatch(reason);
 });

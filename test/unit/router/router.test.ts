@@ -341,8 +341,10 @@ describe('a cancelled call', () => {
     const call = router.caller.call('KVS.Get', read);
     await clock.advance(10);
     router.stop();
-    expect((await settle(clock, call)).value).toBe('CallError: the agent stops');
-    expect((await settle(clock, router.caller.call('KVS.Get', read))).value).toBe('CallError: the agent stops');
+    expect((await settle(clock, call)).value).toBe('CallError: the agent is shutting down');
+    expect((await settle(clock, router.caller.call('KVS.Get', read))).value).toBe(
+      'CallError: the agent is shutting down',
+    );
   });
 });
 

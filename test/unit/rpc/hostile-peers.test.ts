@@ -98,7 +98,7 @@ describe('a server', () => {
       deliver(clientEnd);
     }
     expect(hostile.map(({ near: clientEnd }) => clientEnd.closed)).toEqual([false, false, false, false, true]);
-    expect(lines).toEqual([expect.stringContaining('begins more than it ends from=10.6.6.6')]);
+    expect(lines).toEqual([expect.stringContaining('exceeded its RPC buffer limit from=10.6.6.6')]);
     const other = from('10.0.0.7');
     other.near.write(requestHead);
     other.near.write(Buffer.from('80', 'hex'));
@@ -196,7 +196,7 @@ describe('a client', () => {
     );
     const calls = [1, 2].map(() => client.call(server, 'Test.Ask', {}).then(String, String));
     await settle();
-    expect(await Promise.race(calls)).toContain('the answers of this server exceed 134217728 bytes');
+    expect(await Promise.race(calls)).toContain('the responses from this server exceed 134217728 bytes');
   });
 
   test('rejects an oversized error text', async () => {
@@ -207,7 +207,7 @@ describe('a client', () => {
     const { client, settle } = setUpClient(respondingWith([long, Uint8Array.of(0x80)]));
     const call = client.call(server, 'Test.Ask', {}).then(String, String);
     await settle();
-    expect(await call).toBe('RpcError: rpc error making call: msgpack decode error: a value of more than 65536 bytes');
+    expect(await call).toBe('RpcError: rpc error making call: msgpack decode error: a value has more than 65536 bytes');
   });
 
   test('does not leak connections to a server that sends GoAway on each one', async () => {

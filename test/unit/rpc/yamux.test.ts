@@ -264,8 +264,8 @@ describe('the session', () => {
     ['an unknown version', ['010200000000000000000001']],
     ['an unknown type', ['000400000000000000000000']],
     ['a stream opened twice', [frame('window', syn, 1, 0), frame('window', syn, 1, 0)]],
-    ['a stream ended twice', [frame('window', syn, 1, 0), frame('window', fin, 1, 0), frame('window', fin, 1, 0)]],
-    ['more data than the window', [frame('window', syn, 1, 0), frame('data', 0, 1, 262_145)]],
+    ['a stream was closed twice', [frame('window', syn, 1, 0), frame('window', fin, 1, 0), frame('window', fin, 1, 0)]],
+    ['the receive window is exceeded', [frame('window', syn, 1, 0), frame('data', 0, 1, 262_145)]],
     [
       'a window overflow',
       [frame('window', syn, 1, 0), frame('window', 0, 1, 0xffff_ffff), frame('window', 0, 1, 0xffff_ffff)],
@@ -324,7 +324,7 @@ describe('the session', () => {
       wire.a.write(pings);
       wire.settle();
     }
-    expect(closed()?.error?.message).toBe('the peer asks and does not read the answers');
+    expect(closed()?.error?.message).toBe('the peer sends requests but does not read the responses');
   });
 
   test('closes when writes make no progress for 10 s', async () => {

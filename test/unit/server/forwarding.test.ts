@@ -327,7 +327,7 @@ describe('another datacenter', () => {
     respond = async (_, attempt, signal) =>
       attempt === 1 ? silence(signal) : Promise.reject(new RpcError('timeout', 'i/o deadline reached'));
     const given = await timed(get({ Datacenter: 'dc2' }));
-    expect(given).toEqual({ said: 'rpc error making call: the server is silent', tookMs: 5000 });
+    expect(given).toEqual({ said: 'rpc error making call: the server is not responding', tookMs: 5000 });
     expect(calls).toEqual(['a KVS.Get', 'a Status.Ping']);
     calls = [];
     respond = async (_, attempt) => (attempt === 1 ? sleep(clock, 30_000).then(() => 'late') : {});

@@ -51,7 +51,7 @@ describe('before the proposal', () => {
   });
 
   test.each([
-    ['more values than a request may hold', { Tags: Array.from({ length: 2_200_000 }, () => '') }, /more values/],
+    ['more values than a request may hold', { Tags: Array.from({ length: 2_200_000 }, () => '') }, /too many values/],
     ['more bytes than a follower accepts', { Address: 'x'.repeat(33 * 1024 * 1024) }, /the limit is 33554432/],
   ])('a command with %s is rejected', (_, fields, text) => {
     const request = { Datacenter: 'dc1', Node: 'n', Address: '', Service: service({ Service: 'web', ...fields }) };

@@ -113,7 +113,7 @@ describe('a Consul snapshot', () => {
     ['no data', Buffer.alloc(0), /ends in the middle/],
     ['a truncated record', everyType.subarray(0, 100), /ends in the middle/],
     ['a type byte without its record', everyType.subarray(0, 13), /ends in the middle/],
-    ['an unknown record type', Buffer.from('81a94c617374496e646578010a80', 'hex'), /records of type 10/],
+    ['an unknown record type', Buffer.from('81a94c617374496e646578010a80', 'hex'), /unknown record type 10/],
     ['plain text', Buffer.from('this is no snapshot at all'), /cannot restore the snapshot/],
     ['gzip data', Buffer.from(archive, 'base64'), /cannot restore the snapshot/],
   ])('that consists of %s is rejected', (_, snapshot, text) => {

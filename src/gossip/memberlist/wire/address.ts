@@ -48,7 +48,7 @@ export function networkFilter(networks: readonly string[]): (address: string) =>
   const ranges = networks.map((text): Cidr => {
     const cidr = parseCidr(text);
     if (cidr === undefined)
-      throw new Error(`allowed network ${JSON.stringify(text)} is no network: use the form 10.0.0.0/8`);
+      throw new Error(`allowed network ${JSON.stringify(text)} is not in CIDR notation, such as 10.0.0.0/8`);
     return cidr;
   });
   return (address) => {

@@ -89,6 +89,6 @@ function pad(plain: Uint8Array): Uint8Array {
 
 function unpad(padded: Uint8Array): Uint8Array {
   const count = padded.at(-1) ?? 0;
-  if (count < 1 || count > blockBytes || count > padded.length) throw new DecryptError('The padding is broken');
+  if (count < 1 || count > blockBytes || count > padded.length) throw new DecryptError('The padding is invalid');
   return padded.subarray(0, padded.length - count);
 }

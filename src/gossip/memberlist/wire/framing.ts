@@ -82,7 +82,7 @@ export function checkCrc(framed: Uint8Array): Uint8Array {
   const message = framed.subarray(crcHeaderBytes);
   const expected = ((framed[1]! << 24) | (framed[2]! << 16) | (framed[3]! << 8) | framed[4]!) >>> 0;
   const found = crc32(message);
-  if (expected !== found) throw new FramingError(`invalid checksum: ${expected} was sent, ${found} arrived`);
+  if (expected !== found) throw new FramingError(`invalid checksum: expected ${expected}, got ${found}`);
   return message;
 }
 
@@ -95,7 +95,7 @@ export function compressMessage(message: Uint8Array, options?: { readonly leadin
 export function expandMessage(body: Uint8Array, limit: number): Uint8Array {
   const { Algo, Buf } = decodeBody(compress, body);
   if (Algo !== lzwAlgorithm) throw new FramingError(`unknown compression algorithm ${Algo}`);
-  if (Buf === null) throw new FramingError('an empty compressed message');
+  if (Buf === null) throw new FramingError('the compressed message is empty');
   return decodeLzw(Buf, limit);
 }
 
@@ -108,7 +108,7 @@ export function labelHeader(label: Uint8Array): Uint8Array {
 export function stripLabel(packet: Uint8Array, label: Uint8Array): Uint8Array {
   const { label: found, rest } = splitLabel(packet);
   if (found.length !== label.length || !found.every((byte, at) => byte === label[at])) {
-    throw new FramingError(`the pool label is ${quoteLabel(found)}, ours is ${quoteLabel(label)}`);
+    throw new FramingError(`the gossip label is ${quoteLabel(found)}, expected ${quoteLabel(label)}`);
   }
   return rest;
 }

@@ -99,7 +99,7 @@ export function openPacket(
   const budget = { expandedBytes: expandedBytesMax, messages: messagesMax };
   const open = (message: Uint8Array, depth: number): void => {
     const type = message[0];
-    if (type === undefined) throw new FramingError('an empty message');
+    if (type === undefined) throw new FramingError('the message is empty');
     if (budget.messages-- <= 0) throw new FramingError(`more than ${messagesMax} messages in a packet`);
     if (type !== messageType.compound && type !== messageType.compress) {
       visit(type, message.subarray(1));

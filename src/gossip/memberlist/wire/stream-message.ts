@@ -130,7 +130,7 @@ export class StreamMessageReader {
     if (labelled && (first.length < 2 || this.#head.length < 2 + first[1]!)) return false;
     const label = labelled ? this.#head.take(2 + first[1]!).subarray(2) : new Uint8Array();
     if (Buffer.compare(label, this.#security.label) !== 0) {
-      throw new FramingError('the pool label of the stream is not ours');
+      throw new FramingError('the stream has a different gossip label');
     }
     this.#labelPending = false;
     return true;
@@ -168,7 +168,7 @@ export class StreamMessageReader {
 /** Parses a message that is fully buffered. */
 function parseComplete(bytes: Uint8Array, depth: number): StreamMessage {
   const message = bytes.length === 0 ? undefined : new PlainReader(depth).push(bytes);
-  if (message === undefined) throw new FramingError('the message ends too early');
+  if (message === undefined) throw new FramingError('the message is truncated');
   return message;
 }
 
@@ -199,7 +199,7 @@ class PlainReader {
       case messageType.compress: {
         const value = this.#values.next();
         if (value === undefined) return undefined;
-        if (this.#depth > 0) throw new FramingError('a compressed message inside a compressed one');
+        if (this.#depth > 0) throw new FramingError('compressed messages cannot be nested');
         return parseComplete(expandMessage(value, expandedBytesMax), this.#depth + 1);
       }
       case messageType.ping:
@@ -241,7 +241,7 @@ class PlainReader {
       this.#header = readHeader(value);
       const { nodes, rawBytes } = this.#header;
       if (nodes < 0 || nodes > pushPullNodesMax || rawBytes < 0 || rawBytes > streamPartBytesMax) {
-        throw new FramingError(`a message of ${nodes} nodes and ${rawBytes} bytes is beyond the limits`);
+        throw new FramingError(`a message of ${nodes} nodes and ${rawBytes} bytes exceeds the limits`);
       }
     }
     while (this.#nodes.length < this.#header.nodes) {

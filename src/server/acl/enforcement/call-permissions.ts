@@ -73,7 +73,10 @@ export const callPermissions: { readonly [M in AnyCallName | SnapshotOperation]:
   'Internal.Copies': isPublic('It reports the progress of replication and contains no replicated data.'),
   'Internal.EventFire': requires('event:write', "the event's name"),
   'Internal.KeyringOperation': requires(['keyring:read', 'keyring:write'], 'keyring:read is enough to list keys'),
-  'PreparedQuery.Apply': requires('query:write', 'the old and the new name; a query without a name needs no right'),
+  'PreparedQuery.Apply': requires(
+    'query:write',
+    'the old and the new name; a query without a name needs no permission',
+  ),
   'PreparedQuery.Get': requires('query:read', "the query's name; the ID is enough for a query without a name"),
   'PreparedQuery.List': filteredBy('query:read'),
   'PreparedQuery.Explain': requires('query:read', "the query's name"),
@@ -109,7 +112,10 @@ export const callPermissions: { readonly [M in AnyCallName | SnapshotOperation]:
   'FederationState.ListMeshGateways': instances,
   'ACL.Bootstrap': bootstrap,
   'ACL.BootstrapTokens': bootstrap,
-  'ACL.TokenRead': requires('acl:read', 'a read by accessor; secrets need acl:write; a read by secret needs no right'),
+  'ACL.TokenRead': requires(
+    'acl:read',
+    'a read by accessor; secrets need acl:write; a read by secret needs no permission',
+  ),
   'ACL.TokenClone': aclWrite,
   'ACL.TokenSet': aclWrite,
   'ACL.TokenDelete': aclWrite,

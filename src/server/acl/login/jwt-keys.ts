@@ -206,7 +206,7 @@ function parseJsonObject(text: string, problem: string): Readonly<Record<string,
   try {
     const value = parseGoJson(Buffer.from(text));
     if (typeof value === 'object' && value !== null) return value as Readonly<Record<string, unknown>>;
-    throw new CallError(`${problem}: it is no object`);
+    throw new CallError(`${problem}: the response is not a JSON object`);
   } catch (error) {
     if (error instanceof GoJsonError) throw new CallError(`${problem}: ${error.message}`);
     throw error;

@@ -77,7 +77,7 @@ function readSettings(config: Readonly<Record<string, unknown>>): KubernetesSett
     throw invalidMethod('error parsing kubernetes ca cert: data does not contain any valid RSA or ECDSA certificates');
   }
   if (!/^https?:\/\//i.test(host) || !URL.canParse(host))
-    throw invalidMethod('Config.Host must be a URL of http or https');
+    throw invalidMethod('Config.Host must be an http or https URL');
   const token = setting('ServiceAccountJWT');
   try {
     parseSignedToken(token, 'Config.ServiceAccountJWT is not a valid JWT: ');
@@ -158,7 +158,7 @@ async function callApi(
     });
     const document = parseDocument(response.body);
     if (status >= 200 && status <= 299) return document;
-    throw new CallError(textOf(document['message']) || `the API answered ${status} ${response.statusText}`);
+    throw new CallError(textOf(document['message']) || `the Kubernetes API returned ${status} ${response.statusText}`);
   } finally {
     timer.cancel();
   }

@@ -46,7 +46,9 @@ export function parseRules(text: string, syntax: number = aclSyntax.current): Po
   }
   // Consul agents also parse the stored text, and they reject a byte-order mark.
   if (text.startsWith('\ufeff')) {
-    throw new CallError('Failed to parse ACL rules: At 1:1: illegal character, a byte-order mark: save it without');
+    throw new CallError(
+      'Failed to parse ACL rules: At 1:1: illegal character, a byte-order mark: save the file without it',
+    );
   }
   return rulesOf(parseText(text, false), syntax);
 }

@@ -29,28 +29,28 @@ const templates: readonly Template[] = [
   {
     id: templateId(3),
     name: 'builtin/service',
-    description: 'Register a service and its sidecar, and find others',
+    description: 'Allows registering a service and its sidecar, and discovering other services',
     needsName: true,
     rules: serviceIdentityRules,
   },
   {
     id: templateId(4),
     name: 'builtin/node',
-    description: 'Keep a node in the catalog, as its agent does, and find services',
+    description: 'Allows registering a node and discovering services',
     needsName: true,
     rules: nodeIdentityRules,
   },
   {
     id: templateId(5),
     name: 'builtin/dns',
-    description: 'Answer DNS: read nodes, services and prepared queries',
+    description: 'Allows DNS lookups of nodes, services and prepared queries',
     needsName: false,
     rules: () => rules(wildcardRules('read', 'node', 'service', 'query')),
   },
   {
     id: templateId(6),
     name: 'builtin/nomad-server',
-    description: 'What a server of Nomad needs',
+    description: 'Grants the permissions that a Nomad server requires',
     needsName: false,
     rules: () =>
       rules([...wildcardRules('read', 'agent', 'node'), ...wildcardRules('write', 'service')], { acl: 'write' }),
@@ -58,7 +58,7 @@ const templates: readonly Template[] = [
   {
     id: templateId(8),
     name: 'builtin/api-gateway',
-    description: 'Register an API gateway, and find services',
+    description: 'Allows registering an API gateway and discovering services',
     needsName: true,
     // Consul's template also grants read access to `mesh`, a resource that Portolan does not have.
     rules: (name) => rules([...wildcardRules('read', 'node', 'service'), exactRule('write', 'service', name)]),
@@ -66,7 +66,7 @@ const templates: readonly Template[] = [
   {
     id: templateId(9),
     name: 'builtin/nomad-client',
-    description: 'What a client of Nomad needs',
+    description: 'Grants the permissions that a Nomad client requires',
     needsName: false,
     // Some Consul versions pass a name, which restricts the rules to that agent and node.
     rules: (name) =>
@@ -118,7 +118,7 @@ export function policyFromTemplate(templateName: string, variable: string): ACLP
   if (template === undefined) throw new CallError(`Invalid templated policy Name: ${templateName}`);
   if (template.needsName && !isServiceIdentityName(variable)) {
     throw new CallError(
-      `Invalid name ${JSON.stringify(variable)} for ${templateName}: it needs one of lower-case letters, digits, '-' and '_'`,
+      `Invalid name ${JSON.stringify(variable)} for ${templateName}: a name is required and may contain only lowercase letters, digits, '-' and '_'`,
     );
   }
   const Rules = textOf(template.rules(template.needsName ? variable : ''));

@@ -115,7 +115,7 @@ describe('persisted registrations', () => {
     const write = files.write.bind(files);
     files.write = () => Promise.reject(new Error('ENOSPC: no space left on device, write'));
     await expect(persistence.saveService({ service, token: 'new' })).rejects.toThrow(
-      'a registration could not be saved in the data directory: ENOSPC: no space left on device, write. It holds until',
+      'a registration could not be saved in the data directory: ENOSPC: no space left on device, write. The change will be lost',
     );
     expect(lines.join('\n')).toContain('could not be saved');
     files.write = write;

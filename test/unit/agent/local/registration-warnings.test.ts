@@ -14,11 +14,14 @@ describe('warnings for a service that cannot be discovered or reached', () => {
     [{ name: 'com.acme.sales' }, /^Service name will not be discoverable via DNS: .*"com\.acme\.sales"/],
     [{ name: 'my svc' }, /^Service name will not be discoverable via DNS/],
     [{ tags: ['blue', ' green'] }, /^Service tag will not be discoverable via DNS: .*" green"/],
-    [{ port: 70_000 }, /^Service port does not exist.*70000.*65535/],
-    [{ port: -1 }, /^Service port does not exist/],
-    [{ address: 'http://host:80' }, /^Service address will not be found.*the port goes into Port/],
-    [{ address: 'host:80' }, /^Service address will not be found/],
-    [{ taggedAddresses: { wan: { Address: 'http://x', Port: 1 } } }, /^Service tagged address wan will not be found/],
+    [{ port: 70_000 }, /^Service port is out of range.*70000.*65535/],
+    [{ port: -1 }, /^Service port is out of range/],
+    [{ address: 'http://host:80' }, /^Service address is not a valid IP address or host name.*set the port in Port/],
+    [{ address: 'host:80' }, /^Service address is not a valid IP address or host name/],
+    [
+      { taggedAddresses: { wan: { Address: 'http://x', Port: 1 } } },
+      /^Service tagged address wan is not a valid IP address/,
+    ],
   ])('%j causes a warning', (definition, text) => {
     expect(warnings(definition)).toEqual([expect.stringMatching(text)]);
   });

@@ -22,13 +22,18 @@ test.each<[string, string | Buffer, string | Buffer, RegExp]>([
     'a swapped certificate and key',
     key,
     certificate,
-    /^cert_file and key_file are exchanged: .*cert holds a private key/,
+    /^cert_file and key_file are swapped: .*cert contains a private key/,
   ],
-  ['a DER certificate, as Windows exports it', der, key, /^cert_file: .* is binary \(DER\).*openssl x509 -inform der/],
-  ['a DER key', certificate, der, /^key_file: .* is binary \(DER\).*openssl pkey -inform der/],
+  [
+    'a DER certificate, as Windows exports it',
+    der,
+    key,
+    /^cert_file: .* is in binary \(DER\).*openssl x509 -inform der/,
+  ],
+  ['a DER key', certificate, der, /^key_file: .* is in binary \(DER\).*openssl pkey -inform der/],
   ['a key with a passphrase', certificate, locked, /^key_file: .* is protected by a passphrase.*openssl pkey/],
-  ['a file without a certificate', 'hello', key, /^cert_file: .* holds no certificate in PEM form/],
-  ['a certificate in place of the key', certificate, certificate, /^key_file: .* holds no private key in PEM form/],
+  ['a file without a certificate', 'hello', key, /^cert_file: .* contains no certificate in PEM form/],
+  ['a certificate in place of the key', certificate, certificate, /^key_file: .* contains no private key in PEM form/],
 ])('the error explains %s', (_, cert, secret, message) => {
   writeFileSync(join(dir, 'cert'), cert);
   writeFileSync(join(dir, 'key'), secret);

@@ -32,5 +32,5 @@ test.each<[string, object, string[], string | undefined]>([
   ],
   ['no HTTP listener', { ports: { http: -1 } }, [], undefined],
 ])('the usage hint with %s', (_, settings, served, expected) => {
-  expect(hintFor(settings, ...served)).toBe(expected === undefined ? undefined : `    What runs here: ${expected}`);
+  expect(hintFor(settings, ...served)).toBe(expected === undefined ? undefined : `    View services: ${expected}`);
 });

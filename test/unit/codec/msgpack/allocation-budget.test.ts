@@ -37,7 +37,7 @@ describe('a million values in a megabyte are rejected', () => {
     ],
   ])('%s', (_, shape, bytes) => {
     expect(() => decodeShape(shape, bytes)).toThrow(MsgpackError);
-    expect(() => decodeShape(shape, bytes)).toThrow('more values than a message of this length may hold');
+    expect(() => decodeShape(shape, bytes)).toThrow('too many values for a message of this length');
   });
 });
 

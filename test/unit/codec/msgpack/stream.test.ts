@@ -128,7 +128,7 @@ describe('a stream', () => {
       stream.push(Buffer.from(hex, 'hex'));
       expect(() => {
         while (stream.next() !== undefined);
-      }).toThrow('a value of more than 100 bytes');
+      }).toThrow('a value has more than 100 bytes');
     },
   );
 });

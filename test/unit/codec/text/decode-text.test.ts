@@ -29,7 +29,9 @@ describe('decodeText', () => {
 
   test('invalid UTF-8 is rejected with its position and the Latin-1 character', () => {
     expect(() => decodeText(Buffer.from('a = 1\nöwner = "é"'.normalize(), 'latin1'))).toThrow(
-      new TextError('it is not UTF-8: line 2, column 1 has the byte 0xf6; in Latin-1 it is "ö". Save it as UTF-8'),
+      new TextError(
+        'the text is not UTF-8: line 2, column 1 has the byte 0xf6; in Latin-1 it is "ö". Save it as UTF-8',
+      ),
     );
     expect(() => decodeText(Buffer.concat([Buffer.from('é\né'), Buffer.from([0x80])]))).toThrow('line 2, column 2');
   });

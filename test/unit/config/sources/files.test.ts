@@ -67,7 +67,7 @@ describe('repeated blocks are merged', () => {
   test('a duplicate scalar uses the last value and causes a warning', () => {
     const { config, warnings } = load({ 'a.json': '{"log_level": "WARN",\n "log_level": "ERR"}' });
     expect(config.log.level).toBe('ERR');
-    expect(warnings).toContain('a.json: log_level is set in line 1 and again in line 2: the last one counts');
+    expect(warnings).toContain('a.json: log_level is set in line 1 and again in line 2: the last value is used');
   });
 });
 
@@ -137,16 +137,19 @@ describe('hand-written YAML', () => {
   });
 
   test.each([
+    ['bind_addr: {{ GetPrivateIP }}', 'a template must be a quoted string: "{{ GetPrivateIP }}" (line 1, column 12)'],
+    ['bind_addr: {{ GetInterfaceIP "eth0" }}', `a template must be a quoted string: '{{ GetInterfaceIP "eth0" }}'`],
     [
-      'bind_addr: {{ GetPrivateIP }}',
-      'a template is a text and needs quotes: "{{ GetPrivateIP }}" (line 1, column 12)',
+      'log_level: INFO\nnode_name: “web”',
+      '“web” has a typographic quote (U+201C): replace it with " (line 2, column 12)',
     ],
-    ['bind_addr: {{ GetInterfaceIP "eth0" }}', `a template is a text and needs quotes: '{{ GetInterfaceIP "eth0" }}'`],
-    ['log_level: INFO\nnode_name: “web”', '“web” has a typographic quote (U+201C): type " (line 2, column 12)'],
     ['“node_name”: web', 'a typographic quote'],
-    ['node_name: web\u00a0', 'a no-break space (U+00A0): type an ordinary blank (line 1, column 15)'],
-    ['ports:\n\u00a0\u00a0http: 80', '"http" has a no-break space (U+00A0): type an ordinary blank (line 2, column 1)'],
-    ['```yaml\nnode_name: web\n```', 'a mark of a web page or chat (U+0060): remove what they put around the text'],
+    ['node_name: web\u00a0', 'a no-break space (U+00A0): replace it with a regular space (line 1, column 15)'],
+    [
+      'ports:\n\u00a0\u00a0http: 80',
+      '"http" has a no-break space (U+00A0): replace it with a regular space (line 2, column 1)',
+    ],
+    ['```yaml\nnode_name: web\n```', 'a Markdown backtick (U+0060): remove the Markdown formatting around the text'],
     [`node_meta: ${'{{ '.repeat(20_000)}`, 'nested too deeply'],
     ['- '.repeat(20_000), 'nested too deeply'],
     ['node_name: !vault x', 'tag'],
@@ -165,25 +168,33 @@ describe('an error gives the position, the cause and the fix', () => {
       "'int', got unconvertible type 'string'\n  line 2, column 19: remove the quotes: 8080",
     ],
     ['a.json', '{\n"server": "true"}', 'line 2, column 11: remove the quotes: true'],
-    ['a.hcl', 'check {\n  name = "x"\n  interval = 10\n}', 'line 3, column 14: write it with its unit: "10s"'],
+    ['a.hcl', 'check {\n  name = "x"\n  interval = 10\n}', 'line 3, column 14: add a unit: "10s"'],
     [
       'a.hcl',
       'check {\n  name = "x"\n  script = "y"\n}',
-      'invalid config key check.script\n\t  line 3: write args, a list',
+      'invalid config key check.script\n\t  line 3: use args, which is a list',
     ],
-    ['a.hcl', 'recursor = "1.1.1.1"', 'write recursors, a list'],
-    ['a.hcl', 'log_level = "INFO"\nretry_join_ec2 { tag_key = "x" }', 'line 2: write retry_join = ["provider=aws'],
-    ['a.json', '{"Name": "web", "Port": 80}', 'invalid config key Name\n\t  line 1: this is what the HTTP API takes'],
+    ['a.hcl', 'recursor = "1.1.1.1"', 'use recursors, which is a list'],
+    ['a.hcl', 'log_level = "INFO"\nretry_join_ec2 { tag_key = "x" }', 'line 2: use retry_join = ["provider=aws'],
+    [
+      'a.json',
+      '{"Name": "web", "Port": 80}',
+      'invalid config key Name\n\t  line 1: this is the format of the HTTP API',
+    ],
     [
       'a.json',
       '{"server": true},\n"ports": {}}',
-      'after top-level value (line 1, column 17). All settings belong into one',
+      'after top-level value (line 1, column 17). All settings must be inside a single',
     ],
-    ['a.json', '{"node_name":\u00a0"x"}', 'a no-break space (U+00A0): type an ordinary blank (line 1, column 14)'],
+    [
+      'a.json',
+      '{"node_name":\u00a0"x"}',
+      'a no-break space (U+00A0): replace it with a regular space (line 1, column 14)',
+    ],
     ['a.json', '{"server": true,}', 'remove the comma before it'],
-    ['a.json', '{"server": true // yes\n}', 'JSON has no comments'],
+    ['a.json', '{"server": true // yes\n}', 'JSON does not allow comments'],
     ['a.json', '{"services": [{"name": "a"},\n{"name": "a"}]}', 'a.json, line 2, column 1'],
-    ['a.hcl', 'node_name = “x”', 'a typographic quote (U+201C): type "'],
+    ['a.hcl', 'node_name = “x”', 'a typographic quote (U+201C): replace it with "'],
     ['a.hcl', 'log_level = "INFO"\nretry_interval = "5"', 'missing unit in duration "5"\n\t  a.hcl, line 2, column 18'],
     ['a.hcl', 'check {\n  name = "x"\n  ttl = "5"\n}', 'a.hcl, line 3, column 9'],
     ['a.hcl', 'performance {\n  raft_multiplier = 0\n}', 'Must be between 1 and 10\n  a.hcl, line 2, column 21'],
@@ -294,8 +305,8 @@ describe('configurations for newer Consul versions', () => {
 
   test.each([
     ['tls { defaults { cert_file = "a" } https { cert_file = "b" } }', 'tls.https.cert_file differs'],
-    ['tls { grpc { verify_incoming = true } }', 'tls.grpc.verify_incoming has no counterpart here'],
-    ['default_intention_policy = "deny"', 'default_intention_policy does not exist in this version'],
+    ['tls { grpc { verify_incoming = true } }', 'tls.grpc.verify_incoming is not supported'],
+    ['default_intention_policy = "deny"', 'default_intention_policy is not supported'],
     ['partition = "team"', 'partition is a Consul Enterprise configuration'],
   ])('a setting that is unsafe to ignore is rejected: %s', (text, message) => {
     expect(problemOf('a.hcl', text)).toContain(message);
@@ -313,7 +324,7 @@ describe('configurations for newer Consul versions', () => {
     });
     expect(warnings).toEqual([
       expect.stringContaining('no effect in this version: limits.request_limits (a.hcl, line 2'),
-      expect.stringContaining('no effect in this version: auto_reload_config: type "portolan reload"'),
+      expect.stringContaining('no effect in this version: auto_reload_config: run "portolan reload"'),
     ]);
   });
 });

@@ -109,7 +109,7 @@ describe('a stream', () => {
     ],
     ['an oversized user message', encodeMessage(messageType.user, userHeader, { UserMsgLen: 1 << 30 })],
   ])('with %s is rejected immediately', (_, bytes) => {
-    expect(() => read(bytes)).toThrow('beyond the limits');
+    expect(() => read(bytes)).toThrow('exceeds the limits');
   });
 
   test('with an oversized frame is rejected immediately', () => {
@@ -125,7 +125,7 @@ describe('a stream', () => {
   test('may be compressed only once', () => {
     const once = compressMessage(nackOf(1));
     expect(read(once)).toEqual({ type: 'other', number: 11 });
-    expect(() => read(compressMessage(once))).toThrow('inside a compressed one');
+    expect(() => read(compressMessage(once))).toThrow('cannot be nested');
   });
 });
 

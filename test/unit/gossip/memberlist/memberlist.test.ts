@@ -134,7 +134,9 @@ describe('joining', () => {
     send2(a, aliveOf('z', 1, { Addr: Uint8Array.of(10, 0, 0, 78) }));
     await pool.clock.advance(100);
     expect(a.events).toEqual(['join a', 'join z']);
-    await expect(pool.add('bad', { allowedNetworks: ['10.0.0.0'] })).rejects.toThrow('use the form 10.0.0.0/8');
+    await expect(pool.add('bad', { allowedNetworks: ['10.0.0.0'] })).rejects.toThrow(
+      'CIDR notation, such as 10.0.0.0/8',
+    );
   });
 });
 
@@ -251,7 +253,7 @@ describe('failure detection', () => {
     pool.network.block(b.address, a.address);
     await pool.clock.advance(60_000);
     expect(pool.isConverged()).toBe(true);
-    expect(a.log.join('\n')).not.toContain('suspecting');
+    expect(a.log.join('\n')).not.toContain('marking a member as suspect');
   });
 
   test('falls back to TCP pings when all UDP packets are lost', async () => {
@@ -262,7 +264,7 @@ describe('failure detection', () => {
     pool.network.setLink(b.address, a.address, dead);
     await pool.clock.advance(30_000);
     expect(pool.isConverged()).toBe(true);
-    expect(a.log.join('\n')).toContain('packets got no answer');
+    expect(a.log.join('\n')).toContain('UDP probes failed');
   });
 
   test('treats a suspect message with a later incarnation as a new suspicion', async () => {

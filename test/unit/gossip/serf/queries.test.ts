@@ -140,9 +140,11 @@ describe('a local query', () => {
   test('is rejected if it exceeds a limit', () => {
     const { queries } = setUp();
     expect(() => queries.send('q', new Uint8Array(1024))).toThrow('query exceeds limit of 1024 bytes');
-    expect(() => queries.send('q', bytes(''), { relayFactor: 256 })).toThrow('a relay factor is 0 to 255, got 256');
+    expect(() => queries.send('q', bytes(''), { relayFactor: 256 })).toThrow(
+      'the relay factor must be between 0 and 255, got 256',
+    );
     for (let i = 0; i < 1024; i++) queries.send('q', bytes(''));
-    expect(() => queries.send('q', bytes(''))).toThrow('1024 queries wait for answers already');
+    expect(() => queries.send('q', bytes(''))).toThrow('1024 queries are already in progress');
     queries.stop();
   });
 });

@@ -40,13 +40,13 @@ test('reports the leader and replication status of each datacenter', async () =>
   expect(status).toBe(200);
   const well = { Leader: 'b', Servers: 2, Healthy: 1, Error: '' };
   const none = { Primary: false, Leader: '', Servers: 0, Healthy: 0, Copies: null };
-  const failed = { What: 'ACL policies', LastSuccess: '2026-03-01T11:58:00Z', Error: 'the last try has failed' };
+  const failed = { What: 'ACL policies', LastSuccess: '2026-03-01T11:58:00Z', Error: 'the last attempt failed' };
   expect(JSON.parse(body)).toEqual([
     { Name: 'main', Primary: true, ...well, Copies: [] },
     { Name: 'branch', Primary: false, ...well, Copies: copies },
     { Name: 'consul', Primary: false, ...well, Copies: [failed] },
     { Name: 'gone', ...none, Error: 'Remote DC has no server currently reachable' },
-    { Name: 'silent', ...none, Error: 'no answer within 2 s' },
+    { Name: 'silent', ...none, Error: 'no response within 2 s' },
   ]);
   const asked = calls.filter(({ method }) => method !== 'Catalog.ListDatacenters');
   expect(asked.every(({ request }) => (request as { Token?: string }).Token === 'secret')).toBe(true);

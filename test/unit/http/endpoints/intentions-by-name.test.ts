@@ -168,7 +168,10 @@ describe('intentions as service-intentions config entries', () => {
       },
       'Sources[1] defines "A" more than once',
     ],
-    [{ Sources: [{ Name: 'a', Permissions: [{ Action: 'allow', HTTP: { PathPrefix: '/' } }] }] }, 'Permissions: only'],
+    [
+      { Sources: [{ Name: 'a', Permissions: [{ Action: 'allow', HTTP: { PathPrefix: '/' } }] }] },
+      'Permissions: rules that match',
+    ],
     [{ Sources: [{ Name: 'a', Peer: 'east', Action: 'deny' }] }, 'invalid config key "Sources[0].Peer"'],
   ])('%j is rejected and changes nothing', async (wrong, problem) => {
     await http.put('/v1/config', entry);
@@ -179,7 +182,7 @@ describe('intentions as service-intentions config entries', () => {
 
   test('CAS is rejected because an entry has no single index', async () => {
     const response = await http.put('/v1/config?cas=0', entry);
-    expect(response).toMatchObject({ status: 400, body: expect.stringContaining('"cas" is not possible') as string });
+    expect(response).toMatchObject({ status: 400, body: expect.stringContaining('"cas" is not supported') as string });
     expect(stored()).toEqual([]);
   });
 });

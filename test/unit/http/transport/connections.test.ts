@@ -253,7 +253,7 @@ test("a connection over the client's limit gets a 429, and the client is logged 
     expect(third.read()).toMatch(/\r\n\r\nToo many connections from 127\.0\.0\.1: /);
   }
   expect(harness.lines.filter((line) => line.startsWith('WARN'))).toEqual([
-    `WARN Refused a connection of a client that has too many from=${ends[0]} limit=2`,
+    `WARN Rejected a connection because the client has too many open connections from=${ends[0]} limit=2`,
   ]);
   const silent = open(harness);
   await once(silent.socket, 'connect');

@@ -140,10 +140,10 @@ describe('name and ID', () => {
 
 describe('names and tags that are invalid in DNS are registered with a warning', () => {
   test.each([
-    ['api.v2.example', 'it has a dot'],
-    ['5"disk', 'it has the character'],
-    ['müller', 'it has the character "ü"'],
-    ['x'.repeat(80), 'it has 80 letters'],
+    ['api.v2.example', 'it contains a dot'],
+    ['5"disk', 'it contains the character'],
+    ['müller', 'it contains the character "ü"'],
+    ['x'.repeat(80), 'it has 80 characters'],
   ])('SERVICE_NAME=%s', (name, problem) => {
     const mapping = map({ publish, env: [`SERVICE_NAME=${name}`] });
     expect(mapping.services[0]?.definition.name).toBe(name);
@@ -153,7 +153,7 @@ describe('names and tags that are invalid in DNS are registered with a warning',
   test('SERVICE_TAGS', () => {
     const mapping = map({ publish, env: ['SERVICE_TAGS=blue green,urlprefix-/a b,v1.2,a_b'] });
     expect(mapping.services[0]?.definition.tags).toHaveLength(4);
-    expect(mapping.notes).toEqual([expect.stringContaining('the tag "blue green", it has a blank')]);
+    expect(mapping.notes).toEqual([expect.stringContaining('the tag "blue green", it contains whitespace')]);
   });
 });
 

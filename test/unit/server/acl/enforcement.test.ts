@@ -324,7 +324,8 @@ describe('ACL enforcement', () => {
     const single = await started();
     const policy = { TemplateID: '', TemplateName: 'builtin/dns', TemplateVariables: null, Datacenters: null };
     const ACLToken = { ...emptyToken, TemplatedPolicies: [policy] };
-    const refused = 'Templated policies are not known to these servers; give the token identities, or a policy';
+    const refused =
+      'These servers do not support templated policies; give the token service or node identities, or a policy';
     await expect(single.call('ACL.TokenSet', { Token: master, Create: true, ACLToken })).rejects.toThrow(refused);
   });
 

@@ -175,14 +175,14 @@ describe('the initial CA settings', () => {
     single = singleServer({ connectEnabled: true, connectSettings: { LeafCertTTL: '24h' }, store, logger });
     await single.server.start();
     expect((await single.call('ConnectCA.ConfigurationGet', {})).Config).toMatchObject({ LeafCertTTL: '72h' });
-    expect(warnings).toEqual([[expect.stringContaining('connect ca set-config'), { differs: 'LeafCertTTL' }]]);
+    expect(warnings).toEqual([[expect.stringContaining('connect ca set-config'), { ignored_settings: 'LeafCertTTL' }]]);
   });
 
   test.each([
     [{ LeafCertTTL: '10m' }, 'leaf cert TTL must be greater or equal than 1h0m0s'],
     [{ RootCert: 'x' }, 'must provide a private key when providing a root cert'],
     [{ RootCert: 'x', PrivateKey: '/etc/ca.key' }, 'PrivateKey must be PEM text, not the name of a file'],
-    [{ RootCert: authority.cert, PrivateKey: pem(privateKey) }, 'PrivateKey is not the key of RootCert'],
+    [{ RootCert: authority.cert, PrivateKey: pem(privateKey) }, 'PrivateKey does not match RootCert'],
   ])('%j is rejected', (settings, message) => {
     expect(() => requireUsableCaSettings(settings)).toThrow(message);
   });

@@ -75,7 +75,9 @@ test('while the primary is unreachable, a new secondary has no root and its erro
   all.unreachable.add('main');
   await branch.server.start();
   expect(await rootsOf(branch)).toMatchObject({ ActiveRootID: '', Roots: [] });
-  await expect(leafOf(branch)).rejects.toThrow('the primary datacenter main has not signed the authority of branch');
+  await expect(leafOf(branch)).rejects.toThrow(
+    'the primary datacenter main has not signed the intermediate CA of branch',
+  );
   all.unreachable.clear();
   await waitForRoot();
   expect(await trusts(primary, await leafOf(branch))).toBe(true);
@@ -132,7 +134,9 @@ describe('only the primary owns the root', () => {
     await waitForRoot();
     await configure(branch, { LeafCertTTL: '24h' });
     expect(Date.parse((await leafOf(branch)).ValidBefore) - all.clock.wallMs()).toBe(dayMs);
-    await expect(configure(branch, { PrivateKey: newKey() })).rejects.toThrow('give PrivateKey and RootCert there');
+    await expect(configure(branch, { PrivateKey: newKey() })).rejects.toThrow(
+      'set PrivateKey and RootCert in that datacenter',
+    );
     const response = branch.server.rpc.handler('ConnectCA.SignIntermediate', { Datacenter: 'branch', CSR: '' }, {
       signal: new AbortController().signal,
     } as never);

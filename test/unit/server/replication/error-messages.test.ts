@@ -5,15 +5,15 @@ import { describeReplicationError } from '../../../../src/server/replication/err
 test.each([
   [
     'rpc error making call: rpc error making call: ACL not found',
-    'main does not know the token in acl.tokens.replication',
+    'the token in acl.tokens.replication does not exist in main',
   ],
   [
     'rpc error making call: Permission denied',
-    'the token acl.tokens.replication lacks rights in main: acl = "write", operator = "write"',
+    'the token acl.tokens.replication lacks permissions in main: acl = "write", operator = "write"',
   ],
   [
     'No path to datacenter',
-    'No path to datacenter: gossip knows no live server of main; see primary_datacenter, retry_join_wan and port 8302',
+    'No path to datacenter: no server of main is alive in WAN gossip; check primary_datacenter, retry_join_wan and port 8302',
   ],
   [
     'rpc error getting client: failed to get conn: dial tcp 10.0.0.12:8300: i/o timeout',
@@ -29,5 +29,5 @@ test('the error reports a missing token instead of missing permissions', () => {
     datacenter: 'main',
     replicationToken: '',
   });
-  expect(reason).toBe('main asks for a token: set acl.tokens.replication');
+  expect(reason).toBe('main requires a token: set acl.tokens.replication');
 });

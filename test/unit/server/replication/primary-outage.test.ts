@@ -119,13 +119,13 @@ test('a forwarded write reports that the primary is unreachable and whether the 
   const write = () => branch.call('ACL.PolicySet', { Token: master, Policy });
   all.unreachable.add('main');
   await expect(write()).rejects.toThrow(
-    /^the primary datacenter main is out of reach, and this is kept there: nothing was changed\. Try again when .*no route to host\)$/,
+    /^the primary datacenter main, which stores this data, is unreachable: nothing was changed\. Try again when .*no route to host\)$/,
   );
   all.unreachable.delete('main');
   const ends = write();
   all.unreachable.add('main');
   await expect(ends).rejects.toThrow(
-    'the primary datacenter main did not answer, and this is kept there: a change may',
+    'the primary datacenter main, which stores this data, did not respond: the change may',
   );
   all.unreachable.delete('main');
   await expect(branch.call('ACL.PolicySet', { Token: master, Policy: { ...Policy, Name: '' } })).rejects.toThrow(

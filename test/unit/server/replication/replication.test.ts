@@ -255,7 +255,7 @@ describe('records are not deleted', () => {
     await all.clock.advance(200 * second);
     expect(branch.store.configEntries.all).toHaveLength(2);
     expect(branch.store.intentions.list().result).toHaveLength(2);
-    expect(lines.join('\n')).toContain('lacks rights in main: service_prefix "" { policy = "read" }');
+    expect(lines.join('\n')).toContain('lacks permissions in main: service_prefix "" { policy = "read" }');
   });
 });
 

@@ -66,7 +66,7 @@ test('failed rounds restart from index 0 with backoff, and only the failure and 
   isUnreachable = false;
   await clock.advance(300 * second);
   expect(lines.slice(1)).toEqual([
-    'WARN cannot replicate policies; trying again until it works datacenter=main error=no route',
+    'WARN cannot replicate policies; retrying datacenter=main error=no route',
     'INFO replicating policies again datacenter=main',
   ]);
 });
@@ -80,9 +80,9 @@ test('a waiting replicator counts as up to date while probes of the primary succ
   expect(statusAges()).toEqual([[1, '']]);
   probe = (signal) => sleep(clock, 3600 * second, signal);
   await clock.advance(4 * second);
-  expect(statusAges()).toEqual([[5, 'main does not answer']]);
+  expect(statusAges()).toEqual([[5, 'main is not responding']]);
   await clock.advance(8 * second);
-  expect(statusAges()).toEqual([[13, 'main does not answer']]);
+  expect(statusAges()).toEqual([[13, 'main is not responding']]);
   probe = () => Promise.resolve();
   await clock.advance(4 * second);
   expect(statusAges()[0]![1]).toBe('');
@@ -132,8 +132,8 @@ test('failures with the same cause share one log line, and so do recoveries', as
   await clock.advance(300 * second);
   several.stop();
   expect(recording.lines.slice(1, 3)).toEqual([
-    'WARN cannot replicate policies, roles; trying again until it works datacenter=main error=no rights',
-    'WARN cannot replicate roots; trying again until it works datacenter=main error=no root',
+    'WARN cannot replicate policies, roles; retrying datacenter=main error=no rights',
+    'WARN cannot replicate roots; retrying datacenter=main error=no root',
   ]);
   expect(recording.lines.slice(3).join()).toMatch(/^INFO replicating [a-z, ]+ again datacenter=main/);
 });
@@ -184,7 +184,7 @@ test('the leader reports the last success and the error of each replicator', asy
       : sleep(clock, 300 * second, signal).then(() => Promise.reject(new Error('EOF')));
   };
   runner.start();
-  expect(runner.states).toEqual([{ What: 'policies', LastSuccess: '', Error: 'not asked yet' }]);
+  expect(runner.states).toEqual([{ What: 'policies', LastSuccess: '', Error: 'not attempted yet' }]);
   await clock.advance(second);
   const LastSuccess = new Date(clock.wallMs() - second).toISOString();
   expect(runner.states).toEqual([{ What: 'policies', LastSuccess, Error: '' }]);

@@ -53,9 +53,9 @@ describe('commands in the log', () => {
   });
 
   test.each([
-    ['an unknown command', '7f80', /command 127 is not known here/],
-    ['an enterprise command', '0a80', /command 10 is not known here/],
-    ['an empty entry', '', /it is empty/],
+    ['an unknown command', '7f80', /unknown command type 127/],
+    ['an enterprise command', '0a80', /unknown command type 10/],
+    ['an empty entry', '', /the entry is empty/],
     [
       'a float for an index',
       '0581a9526561 70496e646578cb3ff0000000000000'.replaceAll(' ', ''),

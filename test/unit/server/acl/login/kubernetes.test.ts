@@ -75,7 +75,7 @@ describe('a login with a service account token', () => {
       'lookup failed: unexpected username format',
     ],
     ['that the request is forbidden', { [review]: [403, { message: 'it is forbidden' }] }, 'it is forbidden'],
-    ['status 500 without a message', { [review]: [500, {}] }, 'the API answered 500 Text'],
+    ['status 500 without a message', { [review]: [500, {}] }, 'the Kubernetes API returned 500 Text'],
     [
       'that the account does not exist',
       { [account]: [404, { message: 'serviceaccounts "web" not found' }] },
@@ -115,7 +115,7 @@ test.each([
     { Host, CACert: 'x' },
     'error parsing kubernetes ca cert: data does not contain any valid RSA or ECDSA certificates',
   ],
-  [{ Host: 'x', CACert: ca }, 'Config.Host must be a URL'],
+  [{ Host: 'x', CACert: ca }, 'Config.Host must be an http or https URL'],
   [{ Host, CACert: ca }, 'Config.ServiceAccountJWT is required'],
   [
     { ...validConfig, ServiceAccountJWT: 'a.b.c' },
