@@ -18,7 +18,7 @@ test('each state change is logged once, and an engine that never connected is no
   connection.up();
   connection.up();
   connection.down(gone);
-  expect(lines.map(({ level, message }) => `${level} ${message.split(',', 1)[0]}`)).toEqual([
+  expect(lines.map(({ level, message }) => `${level} ${message.split(';', 1)[0]}`)).toEqual([
     'warn cannot connect to the Docker daemon',
     'info connected to the Docker daemon',
     'warn lost the connection to the Docker daemon',
