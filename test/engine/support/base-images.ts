@@ -8,6 +8,7 @@ import { chown, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { startEngine, type TestEngine } from './dockerd.ts';
+import { defaultEngineKind, dockerConfigDir, engineEnv } from './engine-programs.ts';
 
 const run = promisify(execFile);
 
@@ -25,10 +26,10 @@ const fetchLimitMs = 300_000;
  * CI=true, it throws instead of returning a reason.
  */
 export async function buildSkipReason(): Promise<string | undefined> {
-  for (const [script, folder] of [
-    ['base-images.sh', baseImagesDir],
-    ['compose-plugin.sh', pluginsDir],
-  ] as const) {
+  const scripts: (readonly [string, string])[] = [['base-images.sh', baseImagesDir]];
+  // The unpacked engines include their own plugins.
+  if (defaultEngineKind === 'system') scripts.push(['compose-plugin.sh', pluginsDir]);
+  for (const [script, folder] of scripts) {
     try {
       await run('sh', [join(import.meta.dirname, script), folder], { timeout: fetchLimitMs });
     } catch (error) {
@@ -76,10 +77,12 @@ export class BuildEngine {
     args: readonly string[],
     options: { readonly cwd?: string; readonly env?: Readonly<Record<string, string>> } = {},
   ): Promise<string> {
-    const plugins = existsSync(join(pluginsDir, 'cli-plugins')) ? { DOCKER_CONFIG: pluginsDir } : {};
+    const { kind } = this.engine;
+    const configDir = kind === 'system' ? pluginsDir : dockerConfigDir;
+    const plugins = existsSync(join(configDir, 'cli-plugins')) ? { DOCKER_CONFIG: configDir } : {};
     const { stdout, stderr } = await run('docker', ['-H', this.engine.host, ...args], {
       cwd: options.cwd ?? repository,
-      env: { ...process.env, ...plugins, ...options.env },
+      env: { ...engineEnv(kind), ...plugins, ...options.env },
       maxBuffer: 64 << 20,
     });
     return (stdout + stderr).trim();

@@ -2,7 +2,7 @@
  * Provides a Docker engine for tests. If DOCKER_HOST is set, that engine is used. Otherwise the suite starts a
  * dedicated dockerd with separate data, socket and network namespace, because two daemons in one namespace would
  * overwrite each other's firewall rules. It is reachable at `hostAddress` through a veth pair. Tests never kill the
- * machine's engine.
+ * machine's engine. `engine-programs.ts` selects the version of Docker, or Podman.
  */
 import { execFile, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -11,7 +11,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
+import { defaultEngineKind, engineEnv, type EngineKind, installationStamp, programDirs } from './engine-programs.ts';
 import { importImages } from './images.ts';
+import { configurePodman } from './podman.ts';
 
 const run = promisify(execFile);
 
@@ -28,25 +30,44 @@ const slotsMax = 200;
  * Returns the reason why no engine is available, or undefined if one is. With CI=true it throws instead, because CI
  * must not skip tests.
  */
-export function engineSkipReason(options: { readonly own?: boolean } = {}): string | undefined {
-  const reason = findSkipReason(options.own ?? false);
+export function engineSkipReason(options: Pick<EngineOptions, 'own' | 'kind'> = {}): string | undefined {
+  const reason = findSkipReason(isExternal(options) ? undefined : (options.kind ?? defaultEngineKind));
   if (reason !== undefined && process.env['CI'] === 'true') throw new Error(`engine tests cannot run: ${reason}`);
   if (reason !== undefined) console.log(`engine tests skipped: ${reason}`);
   return reason;
 }
 
-function findSkipReason(own: boolean): string | undefined {
+/** @param kind Undefined for an external engine. */
+function findSkipReason(kind: EngineKind | undefined): string | undefined {
   const tools = ['docker', 'busybox'];
-  if (own || externalEngine === '') {
+  if (kind !== undefined) {
     if (process.getuid?.() !== 0) return 'starting a dockerd needs root; or set DOCKER_HOST';
+    const stamp = installationStamp(kind);
+    if (stamp !== undefined && !existsSync(stamp))
+      return `${kind} is not installed; run test/engine/support/install.sh`;
     tools.push('dockerd', 'ip', 'iptables', 'nsenter');
   }
-  const folders = (process.env['PATH'] ?? '').split(':').concat('/usr/sbin', '/sbin');
+  const folders = (process.env['PATH'] ?? '').split(':').concat('/usr/sbin', '/sbin', programDirs(kind ?? 'system'));
   const missing = tools.filter((tool) => !folders.some((folder) => existsSync(join(folder, tool))));
   return missing.length === 0 ? undefined : `no ${missing.join(', ')} here; run test/engine/support/install.sh`;
 }
 
+interface EngineOptions {
+  /** Always starts a dedicated engine and ignores DOCKER_HOST, for tests that kill the engine. */
+  readonly own?: boolean;
+  /** Starts a dedicated engine of this kind instead of the default one. */
+  readonly kind?: EngineKind;
+  readonly liveRestore?: boolean;
+  /** Additional arguments for dockerd. */
+  readonly args?: readonly string[];
+}
+
+function isExternal({ own, kind }: EngineOptions): boolean {
+  return own !== true && kind === undefined && externalEngine !== '';
+}
+
 export interface TestEngine {
+  readonly kind: EngineKind;
   /** `unix:///…/docker.sock` or DOCKER_HOST. */
   readonly host: string;
   /**
@@ -83,16 +104,12 @@ export interface TestEngine {
   close(): Promise<void>;
 }
 
-/** @param options.own Always starts a dedicated engine and ignores DOCKER_HOST, for tests that kill the engine. */
-export async function startEngine(
-  options: { readonly own?: boolean; readonly liveRestore?: boolean; readonly args?: readonly string[] } = {},
-): Promise<TestEngine> {
-  const engine =
-    options.own !== true && externalEngine !== ''
-      ? new ExternalEngine(externalEngine)
-      : await DedicatedEngine.create(options);
+export async function startEngine(options: EngineOptions = {}): Promise<TestEngine> {
+  const engine = isExternal(options)
+    ? new ExternalEngine(externalEngine, 'system')
+    : await DedicatedEngine.create(options);
   try {
-    await importImages((...args) => engine.docker(...args));
+    await importImages((...args) => engine.docker(...args), engine.kind === 'podman-5');
   } catch (error) {
     await engine.close();
     throw error;
@@ -102,11 +119,13 @@ export async function startEngine(
 
 class ExternalEngine implements TestEngine {
   readonly host: string;
+  readonly kind: EngineKind;
   readonly own: boolean = false;
   readonly #containers: string[] = [];
 
-  constructor(host: string) {
+  constructor(host: string, kind: EngineKind) {
     this.host = host;
+    this.kind = kind;
   }
 
   get hostAddress(): string {
@@ -130,7 +149,10 @@ class ExternalEngine implements TestEngine {
   }
 
   async docker(...args: string[]): Promise<string> {
-    const { stdout } = await run('docker', ['-H', this.host, ...args], { maxBuffer: 64 << 20 });
+    const { stdout } = await run('docker', ['-H', this.host, ...args], {
+      env: engineEnv(this.kind),
+      maxBuffer: 64 << 20,
+    });
     return stdout.trim();
   }
 
@@ -176,13 +198,10 @@ class DedicatedEngine extends ExternalEngine {
   #pid = 0;
   #exited: Promise<void> = Promise.resolve();
 
-  static async create(options: {
-    readonly liveRestore?: boolean;
-    readonly args?: readonly string[];
-  }): Promise<DedicatedEngine> {
+  static async create(options: EngineOptions): Promise<DedicatedEngine> {
     const slot = await takeSlot();
     const dir = await mkdtemp(join(tmpdir(), 'portolan-engine-'));
-    const engine = new DedicatedEngine(dir, slot, [
+    const engine = new DedicatedEngine(options.kind ?? defaultEngineKind, dir, slot, [
       ...(options.liveRestore ? ['--live-restore'] : []),
       ...(options.args ?? []),
     ]);
@@ -195,8 +214,8 @@ class DedicatedEngine extends ExternalEngine {
     return engine;
   }
 
-  private constructor(dir: string, slot: number, args: readonly string[]) {
-    super(`unix://${dir}/docker.sock`);
+  private constructor(kind: EngineKind, dir: string, slot: number, args: readonly string[]) {
+    super(`unix://${dir}/docker.sock`, kind);
     this.#dir = dir;
     this.#slot = slot;
     this.#args = args;
@@ -222,25 +241,35 @@ class DedicatedEngine extends ExternalEngine {
     return this.#pid;
   }
 
+  async #daemonCommand(): Promise<{ argv: readonly string[]; env: NodeJS.ProcessEnv }> {
+    const slot = this.#slot;
+    const env = engineEnv(this.kind);
+    if (this.kind === 'podman-5') {
+      const variables = await configurePodman(this.#dir, `10.214.${slot}.0/24`);
+      return { argv: ['podman', 'system', 'service', '--time=0', this.host], env: { ...env, ...variables } };
+    }
+    const argv = [
+      'dockerd',
+      `--host=${this.host}`,
+      `--data-root=${this.#dir}/data`,
+      `--exec-root=${this.#dir}/exec`,
+      `--pidfile=${this.#dir}/docker.pid`,
+      `--bip=10.214.${slot}.1/24`,
+      `--default-address-pool=base=10.${216 + (slot >> 6)}.${(slot & 63) * 4}.0/22,size=26`,
+      ...this.#args,
+    ];
+    return { argv, env };
+  }
+
   override async startDaemon(): Promise<void> {
     const log = await open(join(this.#dir, 'dockerd.log'), 'a');
-    const slot = this.#slot;
+    const { argv, env } = await this.#daemonCommand();
     // `ip netns exec` is not used, because it mounts a new /sys that hides the cgroups.
-    const child = spawn(
-      'nsenter',
-      [
-        `--net=${this.netns}`,
-        'dockerd',
-        `--host=${this.host}`,
-        `--data-root=${this.#dir}/data`,
-        `--exec-root=${this.#dir}/exec`,
-        `--pidfile=${this.#dir}/docker.pid`,
-        `--bip=10.214.${slot}.1/24`,
-        `--default-address-pool=base=10.${216 + (slot >> 6)}.${(slot & 63) * 4}.0/22,size=26`,
-        ...this.#args,
-      ],
-      { stdio: ['ignore', log.fd, log.fd], detached: true },
-    );
+    const child = spawn('nsenter', [`--net=${this.netns}`, ...argv], {
+      env,
+      stdio: ['ignore', log.fd, log.fd],
+      detached: true,
+    });
     let ended = false;
     this.#exited = new Promise((resolve) => {
       child.once('exit', () => {

@@ -10,8 +10,8 @@ const run = promisify(execFile);
 /** The `docker import --change` lines of each image. All images except `acme/bare` contain busybox and its applets. */
 const images: Readonly<Record<string, readonly string[]>> = {
   'acme/one': ['EXPOSE 80/tcp', 'CMD ["httpd","-f","-p","80","-h","/www"]'],
-  'acme/two': ['EXPOSE 80/tcp 443/tcp', 'CMD ["httpd","-f","-p","80","-h","/www"]'],
-  'acme/udp': ['EXPOSE 53/tcp 53/udp', 'CMD ["sleep","1000000"]'],
+  'acme/two': ['EXPOSE 80/tcp', 'EXPOSE 443/tcp', 'CMD ["httpd","-f","-p","80","-h","/www"]'],
+  'acme/udp': ['EXPOSE 53/tcp', 'EXPOSE 53/udp', 'CMD ["sleep","1000000"]'],
   'acme/plain': ['CMD ["sleep","1000000"]'],
   /** Healthy as long as /tmp/sick does not exist. */
   'acme/health': [
@@ -64,10 +64,10 @@ done
 exec sleep 1000000
 `;
 
-/** Builds the images that the engine does not have yet. */
-export async function importImages(docker: (...args: string[]) => Promise<string>): Promise<void> {
+/** Builds the images that the engine does not have yet. Podman cannot import a HEALTHCHECK, so it lacks that image. */
+export async function importImages(docker: (...args: string[]) => Promise<string>, isPodman = false): Promise<void> {
   const present = new Set((await docker('images', '--format', '{{.Repository}}')).split('\n'));
-  const wanted = Object.entries(images).filter(([name]) => !present.has(name));
+  const wanted = Object.entries(images).filter(([name]) => !present.has(name) && !(isPodman && name === 'acme/health'));
   if (wanted.length === 0) return;
   const dir = await mkdtemp(join(tmpdir(), 'portolan-images-'));
   try {

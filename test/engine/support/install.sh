@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs the dependencies of the engine suites: a Docker engine, a static busybox for building images, the tools that
 # create a network namespace per test engine, and the programs that simulate a host in a container (curl, systemd).
+# It then unpacks Docker 28, Compose 5 and Podman 5 into .cache/engines, unless PORTOLAN_TEST_DOCKER is `system`.
 # The script is idempotent and must run as root on Debian.
 set -eu
 
@@ -11,21 +12,26 @@ command -v iptables >/dev/null 2>&1 || missing="$missing iptables"
 command -v ip >/dev/null 2>&1 || missing="$missing iproute2"
 command -v nft >/dev/null 2>&1 || missing="$missing nftables"
 command -v curl >/dev/null 2>&1 || missing="$missing curl"
+command -v patchelf >/dev/null 2>&1 || missing="$missing patchelf"
 [ -x /usr/lib/systemd/systemd ] || missing="$missing systemd"
 if ! command -v busybox >/dev/null 2>&1 || ldd "$(command -v busybox)" >/dev/null 2>&1; then
   missing="$missing busybox-static"
 fi
-[ -n "$missing" ] || exit 0
-if [ "$(id -u)" != 0 ]; then
-  echo "engine tests: missing$missing; run $0 as root" >&2
-  exit 1
+if [ -n "$missing" ]; then
+  if [ "$(id -u)" != 0 ]; then
+    echo "engine tests: missing$missing; run $0 as root" >&2
+    exit 1
+  fi
+  apt-get update -q
+  # Debian before 13 ships the client inside docker.io.
+  apt-cache show docker-cli >/dev/null 2>&1 || missing=$(echo "$missing" | sed 's/ docker-cli/ docker.io/')
+  # A policy that exits with 101 stops the package from starting a daemon, because the suites start their own.
+  printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
+  chmod +x /usr/sbin/policy-rc.d
+  # shellcheck disable=SC2086
+  DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $missing
+  rm -f /usr/sbin/policy-rc.d
 fi
-apt-get update -q
-# Debian before 13 ships the client inside docker.io.
-apt-cache show docker-cli >/dev/null 2>&1 || missing=$(echo "$missing" | sed 's/ docker-cli/ docker.io/')
-# A policy that exits with 101 stops the package from starting a daemon, because the suites start their own.
-printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
-chmod +x /usr/sbin/policy-rc.d
-# shellcheck disable=SC2086
-DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $missing
-rm -f /usr/sbin/policy-rc.d
+
+support=$(dirname "$0")
+[ "${PORTOLAN_TEST_DOCKER:-}" = system ] || sh "$support/newer-engines.sh" "$support/../../../.cache/engines"
