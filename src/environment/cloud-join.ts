@@ -17,7 +17,7 @@ const lookupTimeoutMs = 30_000;
 
 const addressTypes: readonly AddressType[] = ['private_v4', 'public_v4', 'public_v6'];
 const supported =
-  'supported here: aws (tag_key, tag_value, region, addr_type, access_key_id, secret_access_key, service, ecs_cluster, ecs_family, endpoint). For other clouds write addresses or DNS names of members';
+  'supported providers: aws (tag_key, tag_value, region, addr_type, access_key_id, secret_access_key, service, ecs_cluster, ecs_family, endpoint). For other clouds, list the addresses or DNS names of cluster members';
 const awsKeys = new Set([
   'provider',
   'region',
@@ -56,7 +56,7 @@ export function parseProviderString(entry: string): ReadonlyMap<string, string> 
     const [whole, key, quoted, plain = ''] = match;
     at += whole.length;
     if (key === undefined) continue;
-    if (values.has(key)) throw new Error(`discover: ${key}= is there twice in the join string`);
+    if (values.has(key)) throw new Error(`discover: ${key}= occurs twice in the join string`);
     values.set(key, quoted === undefined ? plain : quoted.replace(/\\([\s\S])/g, '$1'));
   }
   return values;
@@ -80,7 +80,7 @@ export async function resolveJoinAddresses(
 
   const limit = new AbortController();
   const timer = deps.clock.after(lookupTimeoutMs, () =>
-    limit.abort(new Error(`no answer within ${lookupTimeoutMs} ms`)),
+    limit.abort(new Error(`no response within ${lookupTimeoutMs} ms`)),
   );
   try {
     return await discoverAws(values, deps, AbortSignal.any([signal, limit.signal]));
@@ -101,15 +101,15 @@ async function discoverAws(
   const value = (key: string): string | undefined => values.get(key) || undefined;
   const [tagKey, tagValue] = [value('tag_key'), value('tag_value')];
   if (tagKey === undefined || tagValue === undefined) {
-    throw new Error('tag_key=… and tag_value=… say which instances to join; give both');
+    throw new Error('tag_key=… and tag_value=… are both required to select the instances to join');
   }
   const service = value('service') ?? 'ec2';
-  if (service !== 'ec2' && service !== 'ecs') throw new Error(`service=${service} is not known; use ec2 or ecs`);
+  if (service !== 'ec2' && service !== 'ecs') throw new Error(`service=${service} is not supported; use ec2 or ecs`);
 
   const region = value('region') ?? (await findRegion(deps, signal));
   const { credentials, source } = givenCredentials(values) ?? (await findCredentials(deps, region, signal));
   const endpoint = value('endpoint') ?? endpointOf(service, region, deps.variables);
-  deps.logger.debug('Asking for addresses', { service, region, endpoint, tag: `${tagKey}=${tagValue}`, source });
+  deps.logger.debug('Discovering addresses', { service, region, endpoint, tag: `${tagKey}=${tagValue}`, source });
   const client: AwsClient = { ports: deps, service, region, endpoint, credentials, signal };
   const addresses =
     service === 'ec2'
@@ -129,7 +129,7 @@ function givenCredentials(values: ReadonlyMap<string, string>): FoundCredentials
   const secretAccessKey = values.get('secret_access_key') ?? '';
   if (accessKeyId === '' && secretAccessKey === '') return undefined;
   if (accessKeyId === '' || secretAccessKey === '') {
-    throw new Error('access_key_id=… and secret_access_key=… belong together; give both or neither');
+    throw new Error('access_key_id=… and secret_access_key=… must be set together');
   }
   return { credentials: { accessKeyId, secretAccessKey }, source: 'join string' };
 }

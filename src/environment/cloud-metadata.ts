@@ -79,8 +79,8 @@ function getMetadata(
  */
 function addressOf({ status, body }: { readonly status: number; readonly body: string }): string {
   const address = body.trim();
-  if (status !== 200) throw new Error(`answered ${status}`);
-  if (isIP(address) === 0) throw new Error(`answered "${address.slice(0, 80)}", which is not an address`);
+  if (status !== 200) throw new Error(`returned HTTP ${status}`);
+  if (isIP(address) === 0) throw new Error(`returned "${address.slice(0, 80)}", which is not an address`);
   return address;
 }
 
@@ -94,7 +94,8 @@ async function probeGce(deps: ProbeDeps, signal: AbortSignal): Promise<CloudFact
   const response = await getMetadata(deps, signal, '/computeMetadata/v1/instance/network-interfaces/0/ip', {
     'Metadata-Flavor': 'Google',
   });
-  if (response.headers['metadata-flavor'] !== 'Google') throw new Error('the answer is not from Google');
+  if (response.headers['metadata-flavor'] !== 'Google')
+    throw new Error('the response is not from the GCE metadata service');
   return { provider: 'gce', address: addressOf(response), via: 'GCE instance metadata' };
 }
 

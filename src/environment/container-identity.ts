@@ -75,7 +75,7 @@ export function identifyContainer(
   if (variables['ECS_CONTAINER_METADATA_URI_V4'] ?? variables['ECS_CONTAINER_METADATA_URI']) {
     evidence.push('ECS task metadata variable is set');
   }
-  for (const { source } of candidates) evidence.push(`${source} names a container`);
+  for (const { source } of candidates) evidence.push(`${source} contains a container ID`);
   if (files.mountinfo !== undefined && hasOverlayRoot(files.mountinfo))
     evidence.push('the root file system is an overlay');
 

@@ -138,16 +138,21 @@ function missingWarnings({ missing }: HostAddressDecision): EnvironmentWarning[]
 function engineWarnings({ docker }: EnvironmentFacts): EnvironmentWarning[] {
   if (docker.state !== 'absent') return [];
   return docker.silent
-    ? [{ text: `the Docker engine is slow or hangs: ${docker.why}`, fix: 'see how it does: time docker ps' }]
-    : [{ text: 'the Docker engine cannot be used', fix: docker.why }];
+    ? [
+        {
+          text: `the Docker daemon is slow or unresponsive: ${docker.why}`,
+          fix: 'check its response time: time docker ps',
+        },
+      ]
+    : [{ text: 'the Docker daemon is unavailable', fix: docker.why }];
 }
 
 function dnsWarnings(nameservers: readonly string[], { mode }: NetworkModeVerdict): EnvironmentWarning[] {
   if (nameservers.includes('127.0.0.53') && mode === 'host') {
     return [
       {
-        text: 'systemd-resolved listens on 127.0.0.53 port 53: binding the DNS port 53 on every address fails',
-        fix: 'let it forward the zone (systemd 246+: DNS=127.0.0.1:8600, Domains=~consul), or bind DNS to one other address',
+        text: 'systemd-resolved listens on 127.0.0.53 port 53: the agent cannot bind port 53 on all addresses',
+        fix: 'configure it to forward the zone (systemd 246+: DNS=127.0.0.1:8600, Domains=~consul), or bind DNS to one other address',
       },
     ];
   }
@@ -158,7 +163,7 @@ function descriptorWarnings(soft: number | null): EnvironmentWarning[] {
   if (soft === null || soft >= recommendedFileDescriptors) return [];
   return [
     {
-      text: `at most ${soft} open files: connections may be refused under load`,
+      text: `the open file limit is ${soft}: connections may be refused under load`,
       fix: 'raise the limit: LimitNOFILE=65536 in the unit, --ulimit nofile=65536 in docker run',
     },
   ];
@@ -176,10 +181,10 @@ export function formatDoctor(
   const blocks: string[][] = [];
 
   blocks.push([
-    title('Where it runs'),
+    title('Environment'),
     ...table([
       ...Object.entries(report.versions),
-      ...(report.pool === null ? [] : [['Agent here', poolText(report.pool, facts)]]),
+      ...(report.pool === null ? [] : [['Local agent', poolText(report.pool, facts)]]),
       ['Container', containerText(facts)],
       ['Network mode', `${report.network.mode} (${report.network.why})`],
       [
@@ -188,7 +193,7 @@ export function formatDoctor(
       ],
       ['Default route', facts.defaultInterface ?? 'none'],
       [
-        'Docker engine',
+        'Docker daemon',
         findingText(
           facts.docker,
           (docker) =>
@@ -206,7 +211,7 @@ export function formatDoctor(
       [
         'Control groups',
         report.cgroup.version === null
-          ? 'none seen'
+          ? 'not found'
           : `version ${report.cgroup.version}, memory ${bytesText(report.cgroup.memoryMaxBytes)}`,
       ],
       ['Name servers', report.dns.nameservers.join(', ') || 'none'],
@@ -229,13 +234,13 @@ export function formatDoctor(
   const published = hostAddress.ipv4 ?? hostAddress.ipv6 ?? 'none';
   // On a host, or with -advertise, both addresses are the same.
   if (published !== advertise.address) {
-    const inside = hostAddress.reach === 'this-host' ? ' (for this host and its containers)' : '';
+    const inside = hostAddress.reach === 'this-host' ? ' (reachable only from this host and its containers)' : '';
     blocks.push([title(`Address of published ports: ${published}${inside}`), ...candidateTable(hostAddress.rungs)]);
   }
 
   if (report.ports !== null) {
     blocks.push([
-      title('Ports other hosts need'),
+      title('Cluster ports'),
       ...table(
         report.ports.map((check) => [
           check.name,
@@ -249,9 +254,9 @@ export function formatDoctor(
 
   blocks.push(
     report.warnings.length === 0
-      ? [paint('32', 'Nothing to mend.')]
+      ? [paint('32', 'No problems found.')]
       : [
-          title('To mend'),
+          title('Problems'),
           ...report.warnings.flatMap(({ text, fix }) => [`  ${paint('33', '!')} ${text}`, `      fix: ${fix}`]),
         ],
   );
@@ -276,7 +281,7 @@ function findingText<T>(finding: Finding<T>, show: (value: T) => string): string
 
 function poolText({ agent, members }: NonNullable<DoctorSettings['pool']>, facts: EnvironmentFacts): string {
   const count = members.length === 1 ? '1 member' : `${members.length} members`;
-  return `answers at ${agent}; ${count} in its pool, ${onOtherHosts(members, facts).length} on other hosts`;
+  return `running at ${agent}; ${count} in the cluster, ${onOtherHosts(members, facts).length} on other hosts`;
 }
 
 function containerText({ container, docker }: EnvironmentFacts): string {
@@ -284,7 +289,7 @@ function containerText({ container, docker }: EnvironmentFacts): string {
   const known = docker.state === 'found' ? docker.value.container : null;
   const name =
     known === null
-      ? (container.candidates[0]?.id.slice(0, 12) ?? 'id unknown')
+      ? (container.candidates[0]?.id.slice(0, 12) ?? 'ID unknown')
       : `${known.name} (${known.id.slice(0, 12)}, ${known.image})`;
   return `yes: ${name}; ${container.evidence.join(', ')}`;
 }

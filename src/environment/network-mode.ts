@@ -41,12 +41,12 @@ export function detectNetworkMode(facts: EnvironmentFacts): NetworkModeVerdict {
     ...(facts.ecsTask.state === 'found' ? facts.ecsTask.value.networks.map(({ mode }) => mode) : []),
     ...(facts.ecsFile.state === 'found' ? facts.ecsFile.value.networkModes : []),
   ];
-  if (ecsModes.includes('awsvpc')) return { mode: 'awsvpc', why: 'ECS metadata says awsvpc' };
+  if (ecsModes.includes('awsvpc')) return { mode: 'awsvpc', why: 'ECS metadata reports awsvpc' };
   if (!facts.container.inContainer) return { mode: 'host', why: 'not in a container' };
 
   const docker = facts.docker.state === 'found' ? facts.docker.value.container : null;
   if (docker !== null) {
-    const why = `Docker says network mode ${docker.networkMode}`;
+    const why = `Docker reports network mode ${docker.networkMode}`;
     switch (docker.networkMode) {
       case 'host':
         return { mode: 'host', why };
@@ -67,8 +67,8 @@ export function detectNetworkMode(facts: EnvironmentFacts): NetworkModeVerdict {
     return { mode: 'user-bridge', why };
   }
 
-  if (ecsModes.includes('host')) return { mode: 'host', why: 'ECS metadata says host' };
-  if (ecsModes.includes('bridge')) return { mode: 'bridge', why: 'ECS metadata says bridge' };
+  if (ecsModes.includes('host')) return { mode: 'host', why: 'ECS metadata reports host' };
+  if (ecsModes.includes('bridge')) return { mode: 'bridge', why: 'ECS metadata reports bridge' };
   const bridge = facts.interfaceNames.find(isHostOnlyInterface);
   if (bridge !== undefined) return { mode: 'host', why: `interface ${bridge} exists only on a host` };
   if (facts.variables['KUBERNETES_SERVICE_HOST'] !== undefined) {
@@ -76,13 +76,13 @@ export function detectNetworkMode(facts: EnvironmentFacts): NetworkModeVerdict {
   }
   const addresses = facts.interfaces.filter(({ loopback, family }) => !loopback && family === 4);
   if (addresses.length === 0 && !facts.interfaces.some(({ loopback }) => !loopback)) {
-    return { mode: 'none', why: 'there is no interface but loopback' };
+    return { mode: 'none', why: 'loopback is the only interface' };
   }
   const pooled = addresses.find(looksLikeBridge);
   if (pooled !== undefined && addresses.every(looksLikeBridge)) {
     return { mode: 'bridge', why: `${pooled.address} on ${pooled.name} is an address of a container bridge` };
   }
-  return { mode: 'unknown', why: 'no Docker socket, and the interfaces do not tell' };
+  return { mode: 'unknown', why: 'no Docker socket is available, and the interfaces are inconclusive' };
 }
 
 function looksLikeBridge({ name, address }: InterfaceAddress): boolean {

@@ -40,5 +40,5 @@ export function withProbeTimeout<T>(
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  return withTimeout(clock, limitMs, () => new ProbeTimeoutError(`no answer within ${limitMs} ms`), signal, work);
+  return withTimeout(clock, limitMs, () => new ProbeTimeoutError(`no response within ${limitMs} ms`), signal, work);
 }

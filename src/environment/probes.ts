@@ -61,7 +61,7 @@ const longTimeoutMs = 10_000;
 export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
   const limitMs = options.waitLonger === true ? longTimeoutMs + probesTotalMs : probesTotalMs;
-  const timer = deps.clock.after(limitMs, () => total.abort(new Error(`no answer within ${limitMs} ms`)));
+  const timer = deps.clock.after(limitMs, () => total.abort(new Error(`no response within ${limitMs} ms`)));
   try {
     return await collect(deps, options, total);
   } finally {
@@ -81,7 +81,7 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
     deps.readFile('/proc/net/route').then((text) => defaultRouteInterface(text ?? '')),
     cloudHints(deps.readFile, variables),
   ]);
-  const notQueried = skipped('the address does not depend on it');
+  const notQueried = skipped('not needed to determine the address');
   let facts: EnvironmentFacts = {
     interfaces,
     interfaceNames,
@@ -119,8 +119,7 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
   facts = { ...facts, docker, ecsFile: file, ecsTask };
 
   if (clouds === undefined) {
-    const why =
-      options.metadata === 'never' ? 'switched off' : 'neither hardware nor variables look like a cloud that we know';
+    const why = options.metadata === 'never' ? 'disabled' : 'no supported cloud provider was detected';
     return { ...facts, cloud: skipped(why) };
   }
   if (options.thorough !== true && !cloudCanMatter(facts, options)) {
@@ -198,7 +197,7 @@ async function probeDocker(
   signal: AbortSignal,
 ): Promise<Finding<DockerFacts>> {
   const { docker, clock } = deps;
-  if (docker === null) return skipped('no Docker engine is configured');
+  if (docker === null) return skipped('no Docker daemon is configured');
   try {
     return await withProbeTimeout(clock, limitMs, signal, async (signal) => {
       const [version, info] = await Promise.all([docker.version(signal), docker.info(signal)]);

@@ -319,7 +319,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await instance.setHopLimit(1);
       await startTask('task-definition-bridge.json', { metadataFile: false });
       const output = await waitForLog('--http-put-response-hop-limit 2, or set -advertise');
-      expect(output).toMatch(/\[WARN\].*the EC2 metadata token did not arrive/);
+      expect(output).toMatch(/\[WARN\].*the EC2 metadata token request timed out/);
     });
   });
 });

@@ -282,7 +282,7 @@ describe.skipIf(skip)('user actions', () => {
       expect(because.get('name')).toBe('env SERVICE_NAME');
       expect(because.get('tags')).toBe('label SERVICE_TAGS');
       expect(because.get('address')).toContain('advertised address');
-      expect(because.get('port')).toBe('published by the engine');
+      expect(because.get('port')).toBe('published by Docker');
       const text = await fixture.explainText('shown');
       expect(text).toMatch(/^shown \([0-9a-f]{12}, image acme\/one, running\)$/m);
       expect(text).toMatch(/^ {2}port 80\/tcp -> service shop$/m);
@@ -309,7 +309,9 @@ describe.skipIf(skip)('user actions', () => {
       await fixture.run('scripted', '-p', '8115:80', '-e', 'SERVICE_CHECK_SCRIPT=true', 'acme/one');
       const [explained] = await fixture.explain('-script-checks=false', 'scripted');
       expect(explained!.services).toHaveLength(1);
-      expect(explained!.notes.join()).toContain('SERVICE_CHECK_SCRIPT: no check, script checks are off');
+      expect(explained!.notes.join()).toContain(
+        'SERVICE_CHECK_SCRIPT: the check does not run because script checks are disabled',
+      );
     });
 
     test('accepts the same flags as the registrator', async () => {
@@ -320,7 +322,7 @@ describe.skipIf(skip)('user actions', () => {
       const [ip] = await fixture.explain('-ip=192.0.2.1', '-tags=x,{{.Name}}', 'flagged');
       expect(ip!.services).toMatchObject([{ address: '192.0.2.1', port: 8116, tags: ['x', '/flagged'] }]);
       const [explicit] = await fixture.explain('-explicit', 'flagged');
-      expect(explicit!.skipped).toMatchObject([{ reason: '-explicit is on and no name is given' }]);
+      expect(explicit!.skipped).toMatchObject([{ reason: '-explicit is enabled and no service name is set' }]);
     });
   });
 });

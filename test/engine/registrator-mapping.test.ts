@@ -214,7 +214,7 @@ const rows: readonly Row[] = [
       { id: 'shared-id', name: 'two-80', at: 'host:8016' },
       { id: '443', name: 'two-443', at: 'host:8017' },
     ],
-    notes: ['write SERVICE_443_ID'],
+    notes: ['set SERVICE_443_ID'],
   },
   {
     title: 'port-specific TAGS replace the general TAGS',
@@ -230,7 +230,7 @@ const rows: readonly Row[] = [
     run: '-p 8020:80 acme/one',
     env: ['SERVICE_IGNORE=false'],
     skipped: [['80/tcp', 'ignored by env SERVICE_IGNORE']],
-    notes: ['SERVICE_IGNORE=false ignores the port'],
+    notes: ['SERVICE_IGNORE=false excludes the port'],
   },
   {
     title: 'an empty IGNORE does not skip the port or become metadata',
@@ -250,7 +250,7 @@ const rows: readonly Row[] = [
     env: ['SERVICE_=odd', `SERVICE_LONG=${'x'.repeat(600)}`],
     labels: { 'SERVICE_FOO.BAR': '1', 'SERVICE_CONSUL-X': '2' },
     services: [{ name: 'one', at: 'host:8023', meta: { foo_bar: '1', long: 'x'.repeat(512) } }],
-    notes: ['env SERVICE_:', 'SERVICE_FOO.BAR', 'SERVICE_CONSUL-X', 'cut to 512 bytes'],
+    notes: ['env SERVICE_:', 'SERVICE_FOO.BAR', 'SERVICE_CONSUL-X', 'truncated to 512 bytes'],
   },
   // Names and tags.
   {
@@ -268,7 +268,7 @@ const rows: readonly Row[] = [
     run: '-p 8026:80 acme/one',
     env: ['SERVICE_TAGS=a\\,b,c,,d=e,f g'],
     services: [{ name: 'one', at: 'host:8026', tags: ['a,b', 'c', 'd=e', 'f g'] }],
-    notes: ['the tag "f g", it contains whitespace'],
+    notes: ['the tag "f g" cannot be queried through DNS: it contains whitespace'],
   },
   {
     title: '\\,x\\,,y',
@@ -281,7 +281,7 @@ const rows: readonly Row[] = [
     run: '-p 8028:80 acme/one',
     env: ['SERVICE_TAGS=\\\\,z'],
     services: [{ name: 'one', at: 'host:8028', tags: ['\\,z'] }],
-    notes: ['nobody can ask DNS for the tag'],
+    notes: ['cannot be queried through DNS'],
   },
   // Addresses by network mode.
   { title: 'bridge, EXPOSE 80 only: ignored', run: 'acme/one', skipped: [['80/tcp', notPublished]] },
@@ -488,18 +488,18 @@ const rows: readonly Row[] = [
     run: '--network host acme/one sleep 1000000',
     env: ['SERVICE_PORT=9997'],
     services: [{ id: '9997', name: 'one', at: 'host:9997' }],
-    skipped: [['80/tcp', 'env SERVICE_PORT names another port']],
+    skipped: [['80/tcp', 'env SERVICE_PORT selects a different port']],
   },
   {
     title: 'on the host network, -p takes precedence over EXPOSE',
     run: '--network host -p 9996:9996 acme/one sleep 1000000',
     services: [{ id: '9996', name: 'one-9996', at: 'host:9996' }],
-    skipped: [['80/tcp', `${notPublished}, as other ports of the container are`]],
+    skipped: [['80/tcp', `${notPublished}, while other ports of the container are published`]],
   },
   {
     title: 'a port on an internal network is skipped despite -p',
     run: '--network hidden -p 8048:80 acme/one',
-    skipped: [['80/tcp', `${notPublished}: its network is internal, where nothing is published`]],
+    skipped: [['80/tcp', `${notPublished}: Docker does not publish ports on an internal network`]],
   },
   {
     title: 'SERVICE_INTERNAL registers the address on an internal network',
@@ -634,10 +634,10 @@ const rows: readonly Row[] = [
       {
         name: 'one',
         at: 'host:8064',
-        checks: [{ type: 'ttl', status: 'critical', output: 'SERVICE_CHECK_INTERVAL: "bogus" is no duration' }],
+        checks: [{ type: 'ttl', status: 'critical', output: 'SERVICE_CHECK_INTERVAL: "bogus" is not a duration' }],
       },
     ],
-    notes: ['SERVICE_CHECK_INTERVAL: "bogus" is no duration'],
+    notes: ['SERVICE_CHECK_INTERVAL: "bogus" is not a duration'],
   },
   {
     title: 'an unknown check kind registers the service with a warning check',

@@ -60,7 +60,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
   const selector = new AddressSelector();
   /** Skips a host address if there is no NAT or if the gossip port is known to be unpublished. */
   const behindNat = (finding: Finding<string>): Finding<string> => {
-    if (!nat) return { state: 'skipped', why: 'the own interface is reachable' };
+    if (!nat) return { state: 'skipped', why: "the agent's interface is directly reachable" };
     if (!reachable) return { state: 'skipped', why: `port ${settings.ports.serfLan} is not published on the host` };
     return finding;
   };
@@ -104,7 +104,7 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
     pickFinding(
       facts.ecsTask,
       ({ networks }) => networks.find((network) => network.mode === 'awsvpc')?.addresses[0],
-      'not an awsvpc task: the endpoint knows the bridge address only',
+      'not an awsvpc task: the endpoint reports only the bridge address',
     ),
     { detail: 'address of the task (awsvpc)' },
   );
@@ -116,14 +116,16 @@ export function decideAdvertise(facts: EnvironmentFacts, settings: AdvertiseSett
     'published port',
     behindNat(
       isUnspecifiedInAnyForm(specific)
-        ? { state: 'absent', why: `port ${settings.ports.serfLan} is not published on one address of the host` }
+        ? { state: 'absent', why: `port ${settings.ports.serfLan} is not published on a specific host address` }
         : { state: 'found', value: specific },
     ),
-    { detail: 'the host address the gossip port is published on' },
+    { detail: 'the host address of the published gossip port' },
   );
   selector.consider(
     'swarm node address',
-    behindNat(pickFinding(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the engine is in no swarm')),
+    behindNat(
+      pickFinding(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the Docker daemon is not in a swarm'),
+    ),
     { detail: 'Swarm.NodeAddr' },
   );
   if (nat) selector.consider(local.source, local.finding, { detail: local.why });
@@ -165,17 +167,17 @@ function buildDecision(state: {
   const address = chosen?.address ?? (onlyLoopback ? loopback.address : null);
   const source = chosen?.source ?? (onlyLoopback ? `interface ${loopback.name}` : '');
   const why = [
-    ...(chosen?.detail ? [chosen.detail] : onlyLoopback ? ['there is no interface but loopback'] : []),
+    ...(chosen?.detail ? [chosen.detail] : onlyLoopback ? ['loopback is the only interface'] : []),
     ...(facts.container.inContainer ? [`network mode ${mode}: ${state.modeWhy}`] : []),
   ];
 
   if (onlyLoopback) {
     warnings.push({
-      text: 'only loopback is there: no other host can reach this agent',
+      text: 'loopback is the only interface: other hosts cannot reach this agent',
       fix:
         mode === 'none'
           ? 'start the container with --network host, or with a network and -p for the gossip port'
-          : 'set advertise_addr (-advertise) when a network is there',
+          : 'set advertise_addr (-advertise) when a network is available',
     });
   }
   if (nat && address !== null) {
@@ -210,18 +212,18 @@ function natWarnings(
   const isLocal = facts.interfaces.some((each) => each.address === address);
   if (isLocal && mode !== 'unknown') {
     warnings.push({
-      text: `${address} is an address inside the container network: agents on other hosts cannot reach this one there`,
+      text: `${address} is an address inside the container network: agents on other hosts cannot reach it`,
       fix: 'set -advertise (or PORTOLAN_ADVERTISE_ADDR) to the address of the host, or start the container with --network host',
     });
   } else if (isLocal && !isSet) {
     warnings.push({
-      text: `in a container of unknown network mode: agents on other hosts may not reach this one at ${address}`,
-      fix: 'mount the Docker socket read-only so that the agent can look, or set -advertise',
+      text: `the container's network mode is unknown: agents on other hosts may be unable to reach this agent at ${address}`,
+      fix: 'mount the Docker socket read-only so that the agent can detect the network mode, or set -advertise',
     });
   }
   if (facts.docker.state === 'found' && facts.docker.value.rootless) {
     warnings.push({
-      text: 'the engine is rootless: every connection seems to come from the bridge gateway, and host addresses cannot be found out',
+      text: "Docker is rootless: all connections appear to come from the bridge gateway, and the host's address cannot be detected",
       fix: 'set -advertise to the address of the host, or start the container with --network host',
     });
   }
@@ -247,7 +249,7 @@ export function sourceWarnings(
   const isSet = candidates.some(({ source, verdict }) => verdict === 'chosen' && isExplicit(source));
   if (facts.metadataTokenTimedOut && !isSet) {
     warnings.push({
-      text: 'the EC2 metadata token did not arrive: its answer dies at the container bridge when the hop limit is 1',
+      text: 'the EC2 metadata token request timed out: with a hop limit of 1, the response does not reach a container on a bridge network',
       fix: `${hopLimitFix}, or set -advertise`,
     });
   }

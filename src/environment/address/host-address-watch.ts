@@ -103,14 +103,14 @@ export class HostAddressWatch {
       if (!shouldReplace(current, next)) return;
       this.#current = next;
       const fields = { to: formatAddresses(next), source: next.source };
-      if (current.missing !== undefined) this.#logger.info('what this host publishes is reached at', fields);
+      if (current.missing !== undefined) this.#logger.info('detected the host address for published ports', fields);
       else {
-        const text = 'the address of this host has changed; its services follow';
+        const text = 'the host address changed; updating the registered services';
         this.#logger.warn(text, { from: formatAddresses(current), ...fields });
       }
       this.#onChange();
     } catch (error) {
-      this.#logger.warn('looking at the address of this host failed; it stays as it is', { error });
+      this.#logger.warn('failed to refresh the host address; keeping the current address', { error });
     }
   }
 

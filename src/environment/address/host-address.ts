@@ -47,7 +47,7 @@ export interface HostAddressDecision {
 }
 
 /** The advice that all messages about a missing host address share. */
-export const hostAddressFix = "set -advertise to this host's address, or the registrator's ip";
+export const hostAddressFix = "set -advertise to this host's address, or set registrator.ip (-ip)";
 
 const settingNames = ['advertise_addr', 'variable PORTOLAN_ADVERTISE_ADDR', 'bind_addr'];
 
@@ -65,11 +65,11 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
   const selector = new AddressSelector();
   const objection = (address: string): string | undefined =>
     !onHost && facts.interfaces.some((each) => each.address === address)
-      ? 'this container has it, and what the host publishes does not answer there'
+      ? "this is the container's own address, where the host's published ports are not reachable"
       : undefined;
   const configured = { detail: 'set by flag or configuration', objection };
   const unlessOnHost = <T>(finding: Finding<T>): Finding<T> =>
-    onHost ? { state: 'skipped', why: 'this is the host, or its network' } : finding;
+    onHost ? { state: 'skipped', why: 'the agent uses the host network' } : finding;
 
   selector.consider('advertise_addr', settingFinding(settings.advertiseAddr), configured);
   selector.consider('variable PORTOLAN_ADVERTISE_ADDR', variableFinding(facts, 'PORTOLAN_ADVERTISE_ADDR'), {
@@ -101,12 +101,12 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
     detail: facts.cloud.state === 'found' ? facts.cloud.value.via : '',
   });
   selector.consider('published port', unlessOnHost(publishedOn(facts, settings.gossipPort)), {
-    detail: 'the address of the host that the gossip port is published on',
+    detail: 'the host address of the published gossip port',
   });
   selector.consider(
     'swarm node address',
     unlessOnHost(
-      pickFinding(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the engine is in no swarm'),
+      pickFinding(facts.docker, ({ swarmAddress }) => swarmAddress || undefined, 'the Docker daemon is not in a swarm'),
     ),
     { detail: 'Swarm.NodeAddr' },
   );
@@ -115,7 +115,7 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
   selector.consider(
     gateway,
     pickFinding(bridge, (each) => each.gateway || each.gatewayV6, ''),
-    { detail: 'the host as containers see it' },
+    { detail: "the host's address on the container network" },
   );
 
   const { chosen, rungs: candidates } = selector;
@@ -159,15 +159,16 @@ function hostInterfaceAddress(facts: EnvironmentFacts, family: 4 | 6): LocalAddr
   return {
     source: `interface ${bridge.name}`,
     finding: found(bridge.address),
-    why: 'a bridge to containers',
+    why: 'a container bridge',
     error: '',
   };
 }
 
 /** Formats the banner line: `10.1.2.3 (from interface eth0, it has the default route)`. */
 export function describeHostAddress({ ipv4, ipv6, source, detail, reach, missing }: HostAddressDecision): string {
-  if (missing !== undefined) return missing.waits ? 'known when the Docker engine answers' : `none (${missing.reason})`;
-  const what = [`from ${source}`, reach === 'this-host' ? 'reached by this host and its containers only' : detail];
+  if (missing !== undefined)
+    return missing.waits ? 'unknown until the Docker daemon responds' : `none (${missing.reason})`;
+  const what = [`from ${source}`, reach === 'this-host' ? 'reachable only from this host and its containers' : detail];
   return `${ipv4 ?? ipv6} (${what.filter(Boolean).join(', ')})`;
 }
 
@@ -180,7 +181,7 @@ function publishedOn(facts: EnvironmentFacts, port: number): Finding<string> {
     (each) => each.containerPort === port && !isUnspecifiedInAnyForm(each.hostIp) && !isLoopbackLiteral(each.hostIp),
   );
   return specific === undefined
-    ? { state: 'absent', why: `port ${port} is not published on one address of the host` }
+    ? { state: 'absent', why: `port ${port} is not published on a specific host address` }
     : { state: 'found', value: specific.hostIp };
 }
 
@@ -193,9 +194,10 @@ function bridgeOf(facts: EnvironmentFacts, { mode, why }: NetworkModeVerdict): F
   if (docker.state !== 'found') return docker;
   const { container, rootless, endpoint } = docker.value;
   if (rootless) {
-    return { state: 'absent', why: 'the engine is rootless: its bridges end in a network namespace of its own' };
+    return { state: 'absent', why: 'Docker is rootless: its bridges are in a separate network namespace' };
   }
-  if (container === null) return { state: 'absent', why: `the engine at ${endpoint} does not know this container` };
+  if (container === null)
+    return { state: 'absent', why: `the Docker daemon at ${endpoint} does not manage this container` };
   const bridges = container.networks.filter(({ driver, gateway, gatewayV6 }) => {
     // A socket proxy may block network inspection. The detected network mode is then used instead of the driver.
     const isBridge = driver === '' ? mode === 'bridge' || mode === 'user-bridge' : driver === 'bridge';
@@ -203,7 +205,7 @@ function bridgeOf(facts: EnvironmentFacts, { mode, why }: NetworkModeVerdict): F
   });
   const first = bridges.find(({ name }) => name === container.networkMode) ?? bridges[0];
   return first === undefined
-    ? { state: 'absent', why: `no network of this container has the host for a gateway (${why})` }
+    ? { state: 'absent', why: `no network of this container uses the host as its gateway (${why})` }
     : { state: 'found', value: first };
 }
 
@@ -213,6 +215,6 @@ function whyMissing(
   cause: string | Finding<ContainerNetwork>,
 ): string {
   const why = typeof cause === 'string' ? cause : cause.state === 'found' ? `network mode ${mode}` : cause.why;
-  const where = facts.container.inContainer ? 'from inside this container' : 'here';
-  return `where others reach what this host publishes cannot be told ${where}${why === '' ? '' : `: ${why}`}`;
+  const where = facts.container.inContainer ? ' from inside this container' : '';
+  return `the host address for published ports cannot be determined${where}${why === '' ? '' : `: ${why}`}`;
 }

@@ -20,7 +20,12 @@ export function overlayAddress(facts: EnvironmentFacts): LocalAddress | undefine
   const overlay = networks.find(({ name, address }) => name !== 'ingress' && address !== '');
   if (overlay === undefined) return undefined;
   const source = `network ${overlay.name}`;
-  return { source, finding: { state: 'found', value: overlay.address }, why: 'address in the overlay', error: '' };
+  return {
+    source,
+    finding: { state: 'found', value: overlay.address },
+    why: 'address on the overlay network',
+    error: '',
+  };
 }
 
 /**

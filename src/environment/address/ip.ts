@@ -54,7 +54,7 @@ export function isUnspecifiedInAnyForm(address: string): boolean {
 
 /** Returns the reason why other hosts cannot reach `address`, or undefined if it can be advertised. */
 export function whyNotAdvertisable(address: string): string | undefined {
-  if (isUnspecifiedInAnyForm(address)) return `"${address}" names no single address`;
+  if (isUnspecifiedInAnyForm(address)) return `"${address}" is a wildcard address`;
   if (isIP(address) === 0) return `"${address}" is not an IP address`;
   if (isLoopbackLiteral(address)) return `${address} is loopback`;
   if (check(linkLocal(), address)) return `${address} is link-local`;

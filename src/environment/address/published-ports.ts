@@ -71,7 +71,7 @@ function checkPort(
 
   if (tcp === undefined && udp === undefined) {
     warnings.push({
-      text: `${name} port ${port} is not published: agents on other hosts cannot reach this one`,
+      text: `${name} port ${port} is not published: agents on other hosts cannot reach this agent`,
       fix: `start the container with ${flags}, or with --network host`,
     });
   } else if (tcp === undefined) {
@@ -82,12 +82,12 @@ function checkPort(
   } else if (needsUdp && udp === undefined) {
     hostPort = tcp.hostPort;
     warnings.push({
-      text: `${name} port ${port} is published for TCP only: other agents will log at every probe that only the TCP fallback works`,
+      text: `${name} port ${port} is published for TCP only: UDP probes from other agents will fail and fall back to TCP`,
       fix: `add -p ${tcp.hostPort}:${port}/udp`,
     });
   } else if (needsUdp && udp!.hostPort !== tcp.hostPort) {
     warnings.push({
-      text: `${name} port ${port} is published as ${tcp.hostPort}/tcp but ${udp!.hostPort}/udp: a member has one port for both`,
+      text: `${name} port ${port} is published as ${tcp.hostPort}/tcp but ${udp!.hostPort}/udp: gossip requires the same port for TCP and UDP`,
       fix: `publish the same number for both: ${flags} (-P cannot do that)`,
     });
   } else {

@@ -40,18 +40,20 @@ export function poolReachWarning(
   const problems: string[] = [];
   if (hostAddress?.reach === 'this-host') {
     const address = hostAddress.ipv4 ?? hostAddress.ipv6;
-    problems.push(`published ports are registered at ${address} (${hostAddress.source}), which only this host reaches`);
+    problems.push(
+      `published ports are registered at ${address} (${hostAddress.source}), which only this host can reach`,
+    );
   }
   const isLocalAddress = facts.interfaces.some(({ address }) => address === advertise.address);
   const isUnreachable = isBehindNat(advertise.mode) && isLocalAddress && advertise.mode !== 'unknown';
   if (isUnreachable)
-    problems.push(`this agent advertises ${advertise.address}, which ends inside its container network`);
+    problems.push(`this agent advertises ${advertise.address}, which is reachable only inside its container network`);
   if (problems.length === 0) return undefined;
   const fix = isUnreachable
     ? "set -advertise to this host's address, and publish the gossip port for TCP and UDP"
     : hostAddressFix;
   return {
-    text: `agents on other hosts are in the pool (${other}), but ${problems.join(', and ')}`,
-    fix: facts.metadataTokenTimedOut ? `${fix}; or let the instance tell it: ${hopLimitFix}` : fix,
+    text: `the cluster has agents on other hosts (${other}), but ${problems.join(', and ')}`,
+    fix: facts.metadataTokenTimedOut ? `${fix}; or allow access to the EC2 metadata service: ${hopLimitFix}` : fix,
   };
 }

@@ -82,13 +82,15 @@ export async function callAws(
     );
   } catch (error) {
     throw new Error(
-      `${client.endpoint} cannot be reached: ${(error as Error).message}; a network without a way out needs a VPC endpoint for ${client.service}`,
+      `${client.endpoint} cannot be reached: ${(error as Error).message}; a network without outbound access needs a VPC endpoint for ${client.service}`,
       { cause: error },
     );
   }
   if (response.status === 200) return response.body;
   const { code, message } = parseError(response.body);
-  throw new Error(`${client.endpoint} answered ${response.status} ${formatError({ code, message })}${adviceOn(code)}`);
+  throw new Error(
+    `${client.endpoint} returned HTTP ${response.status} ${formatError({ code, message })}${adviceOn(code)}`,
+  );
 }
 
 interface AwsError {
@@ -131,7 +133,7 @@ function adviceOn(code: string): string {
     return ' (allow the role ec2:DescribeInstances, or for service=ecs ecs:ListClusters, ecs:ListTasks, ecs:DescribeTasks)';
   }
   if (['AuthFailure', 'InvalidClientTokenId', 'UnrecognizedClientException'].includes(code)) {
-    return ' (the keys are wrong or expired, or the clock of this host is)';
+    return ' (the keys are invalid or expired, or the clock of this host is wrong)';
   }
   if (['RequestExpired', 'SignatureDoesNotMatch', 'InvalidSignatureException'].includes(code)) {
     return ' (check the secret key and the clock of this host)';

@@ -49,7 +49,7 @@ export async function findCredentials(deps: AwsDeps, region: string, signal: Abo
   if (taskRole !== undefined) return fetchTaskCredentials(deps, taskRole, signal);
   if (variables['AWS_EC2_METADATA_DISABLED'] === 'true') {
     throw new Error(
-      'no AWS credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (the metadata service is switched off by AWS_EC2_METADATA_DISABLED)',
+      'no AWS credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (the metadata service is disabled by AWS_EC2_METADATA_DISABLED)',
     );
   }
   return fetchInstanceCredentials(deps, signal);
@@ -119,11 +119,11 @@ async function fetchTaskCredentials(deps: AwsDeps, url: string, signal: AbortSig
         signal: limit,
       }),
     );
-    if (status !== 200) throw new Error(`answered ${status}`);
+    if (status !== 200) throw new Error(`returned HTTP ${status}`);
     return { credentials: parseRoleCredentials(body), source: 'role of the ECS task' };
   } catch (error) {
     throw new Error(
-      `${where} cannot be had: ${(error as Error).message}; check taskRoleArn of the task definition and, for bridge and host networks, ECS_ENABLE_TASK_IAM_ROLE and ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST in /etc/ecs/ecs.config`,
+      `${where} could not be fetched: ${(error as Error).message}; check taskRoleArn of the task definition and, for bridge and host networks, ECS_ENABLE_TASK_IAM_ROLE and ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST in /etc/ecs/ecs.config`,
       { cause: error },
     );
   }
@@ -139,12 +139,12 @@ async function fetchInstanceCredentials(deps: AwsDeps, signal: AbortSignal): Pro
         throw new Error('the instance has no role; give it an instance profile that allows ec2:DescribeInstances');
       }
       const { status, body } = await metadata.get(`${folder}${encodeURIComponent(role)}`);
-      if (roles.status !== 200 || status !== 200) throw new Error(`answered ${roles.status} and ${status}`);
+      if (roles.status !== 200 || status !== 200) throw new Error(`returned HTTP ${roles.status} and ${status}`);
       return { credentials: parseRoleCredentials(body), source: `role ${role} of the instance` };
     });
   } catch (error) {
     throw new Error(
-      `no AWS credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, this is no ECS task with a role, and EC2 instance metadata: ${(error as Error).message}`,
+      `no AWS credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not set, there is no ECS task role, and the EC2 metadata request failed: ${(error as Error).message}`,
       { cause: error },
     );
   }
@@ -166,7 +166,7 @@ async function withMetadata<T>(
   } catch (error) {
     if (!tokenTimedOut) throw error;
     throw new Error(
-      `${(error as Error).message}. In a bridge container the token's answer dies on the way when the hop limit is 1: ${hopLimitFix}, or start the container with --network host`,
+      `${(error as Error).message}. With a hop limit of 1, the token response does not reach a container on a bridge network. Run ${hopLimitFix}, or start the container with --network host`,
       { cause: error },
     );
   }
@@ -178,11 +178,11 @@ function parseRoleCredentials(body: string): AwsCredentials {
   try {
     document = JSON.parse(body) as Readonly<Record<string, unknown>>;
   } catch {
-    throw new Error('answered something that is not JSON');
+    throw new Error('returned a response that is not JSON');
   }
   const code = text(document['Code']) ?? 'Success';
   const credentials = credentialsOf(document['AccessKeyId'], document['SecretAccessKey'], document['Token']);
-  if (code !== 'Success' || credentials === undefined) throw new Error(`answered without credentials (code ${code})`);
+  if (code !== 'Success' || credentials === undefined) throw new Error(`returned no credentials (code ${code})`);
   return credentials;
 }
 
@@ -201,7 +201,7 @@ export async function findRegion(deps: AwsDeps, signal: AbortSignal): Promise<st
     return await withMetadata(deps, signal, async (metadata) => {
       const { status, body } = await metadata.get('/latest/dynamic/instance-identity/document');
       const region = status === 200 ? (JSON.parse(body) as { readonly region?: unknown }).region : undefined;
-      if (typeof region !== 'string') throw new Error(`the identity document (status ${status}) names no region`);
+      if (typeof region !== 'string') throw new Error(`the identity document (status ${status}) contains no region`);
       return region;
     });
   } catch (error) {

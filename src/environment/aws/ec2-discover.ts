@@ -49,7 +49,7 @@ export async function discoverInstances(
     );
     const root = parseXml(response);
     if (root.name !== 'DescribeInstancesResponse') {
-      throw new Error(`${client.endpoint} answered <${root.name}> instead of <DescribeInstancesResponse>`);
+      throw new Error(`${client.endpoint} returned <${root.name}> instead of <DescribeInstancesResponse>`);
     }
     for (const instance of descend(root, 'reservationSet', 'item', 'instancesSet', 'item')) {
       const address = addressOf(instance, addressType);
@@ -59,7 +59,7 @@ export async function discoverInstances(
     if (nextToken === undefined) return [...addresses];
   }
   throw new Error(
-    `tag ${tagKey}=${tagValue} is on more than ${pagesMax * pageSize} instances; give the servers a tag of their own`,
+    `tag ${tagKey}=${tagValue} is on more than ${pagesMax * pageSize} instances; use a tag that only the servers have`,
   );
 }
 

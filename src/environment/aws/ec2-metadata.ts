@@ -53,10 +53,10 @@ export async function openEc2Metadata(
       'X-aws-ec2-metadata-token-ttl-seconds': tokenTtlSeconds,
     });
     if (response.status === 200) token = response.body;
-    else whyNoToken = `the token request answered ${response.status}`;
+    else whyNoToken = `the token request returned HTTP ${response.status}`;
   } catch (error) {
     // A refused connection means that there is no service. A timeout suggests a hop limit of 1.
-    whyNoToken = `the token request: ${(error as Error).message}`;
+    whyNoToken = `the token request failed: ${(error as Error).message}`;
     if (!signal.aborted && !('code' in (error as Error))) options.onTokenTimeout?.();
   }
   return {
@@ -65,11 +65,13 @@ export async function openEc2Metadata(
       const response = await request('GET', path, token === undefined ? {} : { 'X-aws-ec2-metadata-token': token });
       // A disabled metadata service still responds, with status 403.
       if (response.status === 403) {
-        throw new Error('answered 403: it is switched off for this instance (HttpEndpoint of the metadata options)');
+        throw new Error(
+          'returned HTTP 403: the metadata service is disabled for this instance (HttpEndpoint in the metadata options)',
+        );
       }
       if (response.status === 401) {
         throw new Error(
-          token === undefined ? `${whyNoToken}, and the instance requires a token (metadata v2)` : 'answered 401',
+          token === undefined ? `${whyNoToken}, and the instance requires a token (metadata v2)` : 'returned HTTP 401',
         );
       }
       return response;

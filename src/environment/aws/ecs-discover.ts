@@ -84,7 +84,7 @@ async function listAll(
     nextToken = response['nextToken'];
     if (typeof nextToken !== 'string' || nextToken === '') return found;
   }
-  throw new Error(`${action} has more than ${pagesMax} pages; name one cluster with ecs_cluster=…`);
+  throw new Error(`${action} has more than ${pagesMax} pages; select one cluster with ecs_cluster=…`);
 }
 
 async function callEcs(client: AwsClient, action: string, parameters: Document): Promise<Document> {
@@ -99,5 +99,5 @@ async function callEcs(client: AwsClient, action: string, parameters: Document):
   } catch {
     // The error is thrown below.
   }
-  throw new Error(`${client.endpoint} answered ${action} with something that is not a JSON object`);
+  throw new Error(`${client.endpoint} returned a response to ${action} that is not a JSON object`);
 }

@@ -77,7 +77,7 @@ export async function readEcsTask(
       deps.http({ method: 'GET', url: `${base}/task`, headers: {}, signal }),
     );
     const document = status === 200 ? parseObject(body) : undefined;
-    if (document === undefined) return absent(`${base}/task answered ${status}`);
+    if (document === undefined) return absent(`${base}/task returned HTTP ${status}`);
     return found({
       cluster: text(document['Cluster']),
       taskArn: text(document['TaskARN']),

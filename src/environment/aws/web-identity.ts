@@ -36,11 +36,11 @@ export async function assumeRole(
       deps.http({ method: 'POST', url, headers, body, signal: limit }),
     );
     if (response.status !== 200)
-      throw new Error(`${url} answered ${response.status} ${describeErrorResponse(response.body)}`.trimEnd());
+      throw new Error(`${url} returned HTTP ${response.status} ${describeErrorResponse(response.body)}`.trimEnd());
     return parseCredentials(response.body);
   } catch (error) {
     throw new Error(
-      `no AWS credentials for ${role} (AWS_ROLE_ARN, AWS_WEB_IDENTITY_TOKEN_FILE): ${(error as Error).message}; check whom the role trusts`,
+      `no AWS credentials for ${role} (AWS_ROLE_ARN, AWS_WEB_IDENTITY_TOKEN_FILE): ${(error as Error).message}; check the role's trust policy`,
       { cause: error },
     );
   }
@@ -50,7 +50,7 @@ function parseCredentials(document: string): AwsCredentials {
   const root = parseXml(document);
   const found = (name: string): string => {
     const value = textAt(root, 'AssumeRoleWithWebIdentityResult', 'Credentials', name);
-    if (value === undefined || value === '') throw new Error(`the answer has no ${name}`);
+    if (value === undefined || value === '') throw new Error(`the response has no ${name}`);
     return value;
   };
   return {

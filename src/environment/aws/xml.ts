@@ -36,7 +36,7 @@ export function parseXml(document: string): XmlElement {
   const open: OpenElement[] = [];
   let root: XmlElement | undefined;
   const fail = (what: string, at: number): never => {
-    throw new Error(`not the XML we read: ${what} at character ${at}`);
+    throw new Error(`invalid or unsupported XML: ${what} at character ${at}`);
   };
   const close = (at: number): void => {
     const { name, children, text } = open.pop()!;
@@ -82,7 +82,7 @@ function resolveEntities(text: string, at: number): string {
     const code = hex !== undefined ? Number.parseInt(hex, 16) : Number(decimal ?? Number.NaN);
     const resolved = entities[name] ?? (code <= 0x10_ff_ff ? String.fromCodePoint(code) : undefined);
     if (resolved === undefined || !whole.endsWith(';'))
-      throw new Error(`not the XML we read: entity &${name} after character ${at}`);
+      throw new Error(`invalid or unsupported XML: entity &${name} after character ${at}`);
     return resolved;
   });
 }

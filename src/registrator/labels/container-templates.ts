@@ -44,7 +44,7 @@ export class ContainerTemplates {
       return parseTemplate(template, document, this.#labelBudget).render(document, this.#labelBudget);
     } catch (error) {
       if (!(error instanceof TemplateError)) throw error;
-      this.#notes.add(`${source}: ${error.message}; left out`);
+      this.#notes.add(`${source}: ${error.message}; the template is ignored`);
       return '';
     }
   }

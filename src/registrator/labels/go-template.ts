@@ -338,19 +338,21 @@ class Parser {
     }
     const value = this.#operand();
     if (this.#startsOperand()) throw this.#error('only a function takes arguments');
-    if (piped !== undefined) throw this.#error('a value cannot stand behind "|"; pipe into a function');
+    if (piped !== undefined) throw this.#error('"|" must be followed by a function');
     return value;
   }
 
   #call(name: string, args: readonly Expression[]): Expression {
     if (name === 'httpGet') {
       throw this.#error(
-        'httpGet is refused: templates have no network access; put the value into a host meta variable',
+        'httpGet is not supported: templates have no network access; put the value in a host meta variable',
       );
     }
     const definition = functions[name];
     if (definition === undefined) {
-      throw this.#error(`function "${name}" not defined; there are ${Object.keys(functions).sort().join(', ')}`);
+      throw this.#error(
+        `function "${name}" not defined; available functions: ${Object.keys(functions).sort().join(', ')}`,
+      );
     }
     const [min, max] = definition.args;
     if (args.length < min || args.length > max) {
@@ -573,7 +575,7 @@ function field(value: TemplateValue, name: string): TemplateValue {
     throw new TemplateError(`can't evaluate field ${name} in ${value === undefined ? 'nil' : `"${describe(value)}"`}`);
   }
   if (!Object.hasOwn(value, name)) {
-    throw new TemplateError(`can't evaluate field ${name}; the fields here are ${Object.keys(value).join(', ')}`);
+    throw new TemplateError(`can't evaluate field ${name}; available fields: ${Object.keys(value).join(', ')}`);
   }
   return value[name];
 }

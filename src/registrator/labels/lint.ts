@@ -22,17 +22,17 @@ export function lintVariables(applied: EffectiveVariables): readonly string[] {
       // The key is certainly invalid, so any word within one edit is suggested.
       const near = checkWords.find((word) => editDistance(check, word, 1) === 1);
       const hint = near === undefined ? '' : `; did you mean ${renamed(variable, check, near)}?`;
-      return [`${source}: there is no such check or option of one${hint}`];
+      return [`${source}: unknown check type or option${hint}`];
     }
     if (key.startsWith('template_')) {
       if (key === 'template_tags' || /^template_meta_./.test(key)) return [];
       const tags = renamed(variable, key, 'template_tags');
-      return [`${source}: there is no such template; write ${tags}, or …_META_<KEY>`];
+      return [`${source}: unknown template; use ${tags} or …_META_<KEY>`];
     }
     const both = splitCombinedKey(key);
     if (both === undefined) return [];
     const names = both.map((each) => renamed(variable, key, each)).join(' or ');
-    return [`${source}: these are two keys in one; write ${names}`];
+    return [`${source}: the name combines two keys; use ${names}`];
   });
 }
 
@@ -64,7 +64,7 @@ export function* lintTyposSliced(
     const key = rest.replace(/^_(?:\d+_)?/, '').toLowerCase();
     const isRegistratorKey = controlKeys.includes(key) || key.startsWith('check_');
     if (isRegistratorKey && editDistance(word, service, 1) === 1) {
-      notes.add(`${origin} ${name} is not read; did you mean ${service}${rest}?`);
+      notes.add(`${origin} ${name} is ignored; did you mean ${service}${rest}?`);
     }
   }
   const byPort = new Set(ports.map(({ port }) => String(port)));
@@ -74,7 +74,7 @@ export function* lintTyposSliced(
     const { key, source, scope } = variable;
     const near = controlKeys.includes(key) ? undefined : nearestControlKey(key);
     if (key === 'tags' && variable.value.includes('{{')) {
-      notes.add(`${source} is taken as it is; for a template write ${renamed(variable, key, 'template_tags')}`);
+      notes.add(`${source} is not a template; for a template, use ${renamed(variable, key, 'template_tags')}`);
     }
     if (near !== undefined) notes.add(`${source} becomes metadata; did you mean ${renamed(variable, key, near)}?`);
     if (scope.kind !== 'port' || key === 'ignore' || ports.length === 0) continue;
@@ -83,7 +83,7 @@ export function* lintTyposSliced(
     notes.add(
       intended === undefined
         ? `${source}: the container has no port ${scope.port}, only ${formatPorts(ports)}`
-        : `${source}: ${scope.port} is the host's port; write the container's, ${intended.port}`,
+        : `${source}: ${scope.port} is the host port; use the container port ${intended.port}`,
     );
   }
 }

@@ -59,7 +59,7 @@ export class TemplateBudget {
       matches = compileGoRegexp(pattern, allowance);
     } catch (error) {
       if (!(error instanceof GoRegexpError)) throw error;
-      throw new TemplateError(`bad regular expression "${pattern}": ${error.message}`);
+      throw new TemplateError(`invalid regular expression "${pattern}": ${error.message}`);
     }
     return (text) => {
       this.spend(instructions);

@@ -20,7 +20,7 @@ export function containerSkipReason(inspect: ContainerInspect, settings: Setting
     return { port: '', reason, hint, set, meant: true };
   };
   if (isOwnContainer(inspect, settings)) {
-    return skip('this is the container the agent itself runs in', 'nothing to set: the agent registers itself');
+    return skip('the agent runs in this container', 'no action is needed');
   }
   const name = containerName(inspect);
   const excluded = settings.exclude.find((pattern) => matchesGlob(pattern, name));
@@ -35,13 +35,13 @@ export function containerSkipReason(inspect: ContainerInspect, settings: Setting
   const image = imagePath(inspect.Config?.Image ?? '');
   const imagePattern = settings.excludeImages.find((pattern) => matchesGlob(pattern, image));
   if (imagePattern !== undefined) {
-    return skip(`image ${image} serves orchestration ("${imagePattern}")`, 'nothing to set: it offers no service');
+    return skip(`image ${image} is an orchestrator component ("${imagePattern}")`, 'no action is needed');
   }
   const labels = labelsOf(inspect);
   const failed = settings.selector.find((term) => !matchesTerm(term, labels));
   if (failed === undefined) return undefined;
   const { key, values = [''], text, wanted } = failed;
-  const reason = `the label selector "${text}" does not hold`;
+  const reason = `the label selector "${text}" does not match`;
   if (!wanted) return skip(reason, `remove the label ${key}, or give it another value`);
   return skip(reason, `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`, labelSetting(key, values[0]));
 }
@@ -54,7 +54,7 @@ export function oneOffSkipReason(inspect: ContainerInspect, applied: EffectiveVa
     port: '',
     reason: 'a one-off container of "docker compose run"',
     hint: 'run it with -e SERVICE_REGISTER=true',
-    set: [labelSetting('SERVICE_REGISTER', 'true', 'registers it beside the containers of its service')],
+    set: [labelSetting('SERVICE_REGISTER', 'true', 'registers it as another instance of its service')],
     meant: true,
   };
 }

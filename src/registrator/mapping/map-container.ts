@@ -55,8 +55,8 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   if (settings.delayUntilHealthy && hasHealthcheck(inspect) && facts.everHealthy !== true) {
     return none({
       port: '',
-      reason: 'waits until its HEALTHCHECK is healthy',
-      hint: 'switch off delay-until-healthy',
+      reason: 'registration is delayed until its HEALTHCHECK passes',
+      hint: 'disable delay-until-healthy',
       set: [flagSetting('delayUntilHealthy', 'false')],
       meant: true,
     });
@@ -134,7 +134,9 @@ function ignoredBy(candidate: Candidate, applied: EffectiveVariables, notes: Not
   const ignore = applied.nonEmpty('ignore');
   if (ignore === undefined || !isIgnored(applied)) return undefined;
   if (!isTrue(ignore.value)) {
-    notes.add(`${ignore.source}=${ignore.value} ignores the port, as any value does; remove it to register the port`);
+    notes.add(
+      `${ignore.source}=${ignore.value} excludes the port, because any non-empty value does; remove it to register the port`,
+    );
   }
   const reason = `ignored by ${ignore.source}`;
   return { port: candidate.text, reason, hint: `remove ${ignore.source}`, set: [], meant: true };
@@ -153,7 +155,7 @@ function portSkipReason(
   if (settings.explicit && applied.nonEmpty('name') === undefined && candidate.declaredBy === undefined) {
     return {
       port: candidate.text,
-      reason: '-explicit is on and no name is given',
+      reason: '-explicit is enabled and no service name is set',
       hint: `set SERVICE_NAME or SERVICE_${candidate.port}_NAME`,
       set: [labelSetting(`SERVICE_${candidate.port}_NAME`)],
       meant: true,

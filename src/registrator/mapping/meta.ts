@@ -28,24 +28,27 @@ export function buildMeta(
   for (const { key: rawKey, value: rawValue, source } of wanted) {
     const key = rawKey.replaceAll(/[^A-Za-z0-9_-]/g, '_');
     if (key === '') {
-      notes.push(`${source}: dropped from Meta, the key is empty; write SERVICE_<KEY>=value`);
+      notes.push(`${source}: not added to the metadata: the key is empty; use SERVICE_<KEY>=value`);
       continue;
     }
     if (key.length > keyBytesMax) {
-      notes.push(`${source}: dropped from Meta, the key is longer than ${keyBytesMax} characters`);
+      notes.push(`${source}: not added to the metadata: the key is longer than ${keyBytesMax} characters`);
       continue;
     }
     if (key.startsWith(reservedPrefix)) {
-      notes.push(`${source}: dropped from Meta, keys beginning with "${reservedPrefix}" are reserved; rename it`);
+      notes.push(
+        `${source}: not added to the metadata: keys that start with "${reservedPrefix}" are reserved; rename it`,
+      );
       continue;
     }
     if (key in own) {
-      notes.push(`${source}: dropped from Meta, "${key}" marks the services Portolan owns; rename it`);
+      notes.push(`${source}: not added to the metadata: the key "${key}" is reserved by Portolan; rename it`);
       continue;
     }
-    if (key !== rawKey) notes.push(`${source}: Meta key "${rawKey}" written as "${key}", allowed are A-Z a-z 0-9 _ -`);
+    if (key !== rawKey)
+      notes.push(`${source}: metadata key "${rawKey}" was changed to "${key}"; keys may contain only A-Z a-z 0-9 _ -`);
     const value = truncateToBytes(rawValue, valueBytesMax);
-    if (value !== rawValue) notes.push(`${source}: Meta value cut to ${valueBytesMax} bytes`);
+    if (value !== rawValue) notes.push(`${source}: metadata value truncated to ${valueBytesMax} bytes`);
     meta[key] = value;
   }
   const keys = Object.keys(meta).sort();
@@ -53,7 +56,7 @@ export function buildMeta(
   if (keys.length > capacity) {
     const dropped = keys.slice(capacity);
     for (const key of dropped) delete meta[key];
-    notes.push(`Meta is limited to ${pairsMax} pairs; dropped ${dropped.join(', ')}`);
+    notes.push(`metadata is limited to ${pairsMax} pairs; dropped ${dropped.join(', ')}`);
   }
   return { meta: { ...meta, ...own }, notes };
 }

@@ -57,7 +57,7 @@ function imageName(facts: ContainerFacts): { name: string; because: string } {
   const image = facts.inspect.Config?.Image ?? '';
   if (isImageId(image)) {
     const tag = [...(facts.imageTags ?? [])].sort()[0];
-    if (tag !== undefined) return { name: lastElement(tag), because: `image ${tag} (started by image id)` };
+    if (tag !== undefined) return { name: lastElement(tag), because: `image ${tag} (started by image ID)` };
   }
   return { name: lastElement(image), because: `image ${image}` };
 }

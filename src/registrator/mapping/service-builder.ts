@@ -159,14 +159,14 @@ export class ServiceBuilder {
         return { id, because: own.source };
       }
       this.#notes.add(
-        `${own.source}=${own.value} names several services of the container; ${candidate.text} gets ${plain}${suffix}; write SERVICE_${candidate.port}_ID`,
+        `${own.source}=${own.value} applies to several services of the container; ${candidate.text} gets the ID ${plain}${suffix}; set SERVICE_${candidate.port}_ID`,
       );
     }
     const id = `${plain}${suffix}`;
     this.#ids.add(id);
     return {
       id,
-      because: suffix === '' ? 'host name, container name, port' : `a further binding of ${candidate.text}`,
+      because: suffix === '' ? 'host name, container name, port' : `an additional binding of ${candidate.text}`,
     };
   }
 
@@ -229,7 +229,10 @@ export class ServiceBuilder {
     const orchestrated = applied.nonEmpty('name') === undefined ? orchestratorName(this.#facts) : undefined;
     if (orchestrated === undefined || orchestrated.name === name) return [own('NAME', name)];
     const { source } = orchestrated;
-    return [own('NAME', orchestrated.name), flagSetting('nameFrom', source, `names all containers as ${source} does`)];
+    return [
+      own('NAME', orchestrated.name),
+      flagSetting('nameFrom', source, `uses the ${source} name for all containers`),
+    ];
   }
 
   /** Builds one service and adds it, unless it is invalid or exceeds a limit. */
@@ -246,7 +249,7 @@ export class ServiceBuilder {
     const dnsProblem = serviceNameDnsProblem(name);
     if (dnsProblem !== undefined) {
       this.#notes.add(
-        `${decisions[0]!.because}: nobody can ask DNS for a service named ${JSON.stringify(name)}, ${dnsProblem}; set SERVICE_NAME to letters, digits and dashes`,
+        `${decisions[0]!.because}: the service name ${JSON.stringify(name)} cannot be queried through DNS: ${dnsProblem}; set SERVICE_NAME to letters, digits and dashes`,
       );
     }
 
@@ -321,7 +324,9 @@ export class ServiceBuilder {
     for (const tag of tags) {
       const problem = serviceTagDnsProblem(tag);
       if (problem !== undefined) {
-        this.#notes.add(`nobody can ask DNS for the tag ${JSON.stringify(tag)}, ${problem}; over HTTP it is found`);
+        this.#notes.add(
+          `the tag ${JSON.stringify(tag)} cannot be queried through DNS: ${problem}; it is still available through the HTTP API`,
+        );
       }
     }
     const tagSources = [tagVariable?.source, tagTemplate?.source, settings.tags === '' ? undefined : '-tags'];
@@ -329,7 +334,7 @@ export class ServiceBuilder {
     const decision: Decision = {
       what: 'tags',
       value: withoutUrlPasswords(tags.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',')),
-      because: tagsBecause || (tags.length === 0 ? 'no label sets any' : `${protocol} port`),
+      because: tagsBecause || (tags.length === 0 ? 'no label sets tags' : `${protocol} port`),
       set: [
         labelSetting(tagVariable?.name ?? 'SERVICE_TAGS', tagVariable && withoutUrlPasswords(tagVariable.value)),
         ...(settings.tags === '' ? [] : [flagSetting('tags', settings.tags)]),
@@ -404,7 +409,7 @@ export class ServiceBuilder {
     else return true;
     this.#isFull = true;
     this.#notes.addImportant(
-      `a container may have at most ${limit}; only the first ${this.services.length} services are registered; leave out port ranges with SERVICE_<from>-<to>_IGNORE`,
+      `a container may have at most ${limit}; only the first ${this.services.length} services are registered; exclude port ranges with SERVICE_<from>-<to>_IGNORE`,
     );
     return false;
   }
@@ -440,7 +445,7 @@ export class ServiceBuilder {
       if (variable === undefined) return undefined;
       const value = /^\d{1,5}$/.test(variable.value) ? Number(variable.value) : -1;
       if (value >= min && value <= 65_535) return value;
-      this.#notes.add(`${variable.source}: "${variable.value}" is no weight from ${min} to 65535; ignored`);
+      this.#notes.add(`${variable.source}: "${variable.value}" is not a weight from ${min} to 65535; ignored`);
       return undefined;
     };
     const passing = weight('weights_passing', 1);
@@ -450,7 +455,7 @@ export class ServiceBuilder {
     const token = tokenName && Object.hasOwn(tokens, tokenName.value) ? tokens[tokenName.value] : undefined;
     if (tokenName !== undefined && token === undefined) {
       this.#notes.add(
-        `${tokenName.source}: there is no token of this name; add it to registrator.tokens in the agent's configuration (a label holds a token's name, never the token)`,
+        `${tokenName.source}: no token has this name; add it to registrator.tokens in the agent's configuration (the label must contain the token's name, not the token)`,
       );
     }
     return {
@@ -472,7 +477,7 @@ export class ServiceBuilder {
       'image-tag': /:([^/:]+)$/.exec(image.replace(/@.*$/, ''))?.[1] ?? 'latest',
       'engine-host': this.#settings.engine.name,
     };
-    return Object.entries(values).map(([key, value]) => ({ key, value, source: 'automatic Meta' }));
+    return Object.entries(values).map(([key, value]) => ({ key, value, source: 'automatic metadata' }));
   }
 }
 

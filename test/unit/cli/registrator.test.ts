@@ -236,8 +236,8 @@ describe('doctor', () => {
       closers.push(() => agent.close());
       return (await run(['doctor', '-metadata=never', `-http-addr=${agent.address}`], { env })).stdout;
     };
-    expect(await pool('127.0.0.1')).toMatch(/Agent here +answers at .*; 1 member in its pool, 0 on other hosts\n/);
-    expect(await pool('127.0.0.1', '203.0.113.9')).toContain('2 members in its pool, 1 on other hosts\n');
+    expect(await pool('127.0.0.1')).toMatch(/Local agent +running at .*; 1 member in the cluster, 0 on other hosts\n/);
+    expect(await pool('127.0.0.1', '203.0.113.9')).toContain('2 members in the cluster, 1 on other hosts\n');
   });
 
   test('rejects an invalid DOCKER_HOST', async () => {

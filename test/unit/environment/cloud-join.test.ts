@@ -122,7 +122,7 @@ describe('the join string', () => {
     ['provider=aws tag_value=a"b"', 'not key=value at character 13'],
     ['provider=aws tag_value="a', 'not key=value at character 13'],
     ['provider=aws tag_value="a"b', 'not key=value at character 13'],
-    ['provider=aws tag_key=a tag_key=b', 'tag_key= is there twice'],
+    ['provider=aws tag_key=a tag_key=b', 'tag_key= occurs twice'],
   ])('%s is rejected', (entry, reason) => {
     expect(() => parseProviderString(entry)).toThrow(reason);
   });
@@ -130,13 +130,13 @@ describe('the join string', () => {
   test.each([
     [
       `provider=gce project_name=x ${tags}`,
-      /^discover: unknown provider gce; supported here: aws \(tag_key, .*write addresses or DNS names/,
+      /^discover: unknown provider gce; supported providers: aws \(tag_key, .*list the addresses or DNS names/,
     ],
     ['tag_key=provider=aws', /^discover: unknown provider none/],
-    ['provider=aws tag_key=role', /^discover-aws: tag_key=… and tag_value=… .*give both/],
-    [`provider=aws ${tags} zone=a`, /^discover-aws: unknown key zone; supported here/],
-    [`provider=aws ${tags} service=eks`, /^discover-aws: service=eks is not known; use ec2 or ecs/],
-    [`provider=aws ${tags} access_key_id=AKID region=eu-west-1`, /belong together; give both or neither/],
+    ['provider=aws tag_key=role', /^discover-aws: tag_key=… and tag_value=… are both required/],
+    [`provider=aws ${tags} zone=a`, /^discover-aws: unknown key zone; supported providers/],
+    [`provider=aws ${tags} service=eks`, /^discover-aws: service=eks is not supported; use ec2 or ecs/],
+    [`provider=aws ${tags} access_key_id=AKID region=eu-west-1`, /must be set together/],
     [`provider=aws ${tags} region=eu.example.com/`, /"eu.example.com\/" is not the name of an AWS region/],
   ])('%s fails without sending a request', async (entry, reason) => {
     const { resolve, requests } = setUp({ variables: keys });
@@ -210,8 +210,8 @@ describe('EC2 discovery', () => {
   });
 
   test.each([
-    ['<a/>', /answered <a> instead of <DescribeInstancesResponse>/],
-    ['<html><p>Welcome to the <b>hotel</p>', /not the XML we read/],
+    ['<a/>', /returned <a> instead of <DescribeInstancesResponse>/],
+    ['<html><p>Welcome to the <b>hotel</p>', /invalid or unsupported XML/],
   ])('an invalid response is rejected: %s', async (body, reason) => {
     const { resolve } = setUp({ variables: inEurope, responses: { [ec2]: body } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(reason);
@@ -219,7 +219,7 @@ describe('EC2 discovery', () => {
 
   test.each([
     ['UnauthorizedOperation', 403, /403 UnauthorizedOperation: no\. \(allow the role ec2:DescribeInstances/],
-    ['AuthFailure', 401, /\(the keys are wrong or expired, or the clock of this host is\)/],
+    ['AuthFailure', 401, /\(the keys are invalid or expired, or the clock of this host is wrong\)/],
     ['RequestExpired', 400, /\(check the secret key and the clock/],
     ['Unavailable', 503, /503 Unavailable: no\.$/],
   ])('%s is reported with any applicable advice', async (code, status, reason) => {
@@ -232,7 +232,7 @@ describe('EC2 discovery', () => {
     const refused = await setUp({ variables: inEurope }).resolve(`provider=aws ${tags}`);
     expect(refused).toMatch(/ec2\.eu-west-1\.amazonaws\.com cannot be reached: .*VPC endpoint for ec2/);
     const silent = setUp({ variables: inEurope, responses: { [ec2]: null } });
-    expect(await silent.resolve(`provider=aws ${tags}`)).toMatch(/no answer within 15000 ms/);
+    expect(await silent.resolve(`provider=aws ${tags}`)).toMatch(/no response within 15000 ms/);
   });
 
   test.each([
@@ -342,7 +342,7 @@ describe('credentials come from', () => {
     const responses = { ...onInstance, [sts]: { status: 403, body: refusal }, [ec2]: both };
     const refused = setUp({ variables: webIdentity, files: { '/var/run/token': 'opaque-path' }, responses });
     expect(await refused.resolve(entry)).toMatch(
-      /no AWS credentials for arn:aws:iam::1:role\/harbour .*answered 403 AccessDenied: Not authorized; check whom the role trusts/,
+      /no AWS credentials for arn:aws:iam::1:role\/harbour .*returned HTTP 403 AccessDenied: Not authorized; check the role's trust policy/,
     );
     expect(await setUp({ variables: webIdentity, responses }).resolve(entry)).toMatch(/\/var\/run\/token is missing/);
   });
@@ -407,7 +407,7 @@ describe('errors explain what to set', () => {
         variables: { AWS_REGION: 'eu-west-1' },
         responses: { [`PUT ${imds}/latest/api/token`]: null, [roleFolder]: { status: 401, body: '' } },
       },
-      /no answer within 1000 ms, and the instance requires a token .*hop limit is 1: .*--http-put-response-hop-limit 2, or start the container with --network host/,
+      /no response within 1000 ms, and the instance requires a token .*hop limit of 1, .*--http-put-response-hop-limit 2, or start the container with --network host/,
     ],
     [
       'when the region lookup fails because the token request times out',
@@ -428,7 +428,7 @@ describe('errors explain what to set', () => {
         variables: { AWS_REGION: 'eu-west-1' },
         responses: { ...onInstance, [`${roleFolder}harbour`]: '{"Code":"AssumeRoleUnauthorizedAccess"}' },
       },
-      /answered without credentials \(code AssumeRoleUnauthorizedAccess\)/,
+      /returned no credentials \(code AssumeRoleUnauthorizedAccess\)/,
     ],
     [
       'when the metadata service is switched off for the instance',
@@ -439,7 +439,7 @@ describe('errors explain what to set', () => {
           [roleFolder]: { status: 403, body: '' },
         },
       },
-      /no AWS credentials: .*answered 403: it is switched off for this instance/,
+      /no AWS credentials: .*returned HTTP 403: the metadata service is disabled for this instance/,
     ],
     [
       'when the metadata service is switched off by the environment',
@@ -452,7 +452,7 @@ describe('errors explain what to set', () => {
         variables: { AWS_REGION: 'eu-west-1', AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/v2/opaque-path' },
         responses: { ...onInstance, 'GET http://169.254.170.2/v2/opaque-path': { status: 404, body: '' }, [ec2]: both },
       },
-      /credentials of the ECS task \(169\.254\.170\.2\) cannot be had: answered 404; check taskRoleArn .*ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST/,
+      /credentials of the ECS task \(169\.254\.170\.2\) could not be fetched: returned HTTP 404; check taskRoleArn .*ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST/,
     ],
     [
       'when credentials would be sent in clear text',
@@ -467,7 +467,7 @@ describe('errors explain what to set', () => {
     [
       'when the credentials URL is invalid',
       { variables: { AWS_REGION: 'eu-west-1', AWS_CONTAINER_CREDENTIALS_FULL_URI: 'opaque-path' } },
-      /credentials of the ECS task \(not a URL\) cannot be had/,
+      /credentials of the ECS task \(not a URL\) could not be fetched/,
     ],
   ])('%s', async (_, given, reason) => {
     expect(await setUp(given).resolve(entry)).toMatch(reason);
@@ -478,7 +478,7 @@ describe('errors explain what to set', () => {
       ...onInstance,
       [ec2]: ({ body = '' }: Request): MockResponse => (body.includes('NextToken') ? null : instances([], 'more')),
     };
-    expect(await setUp({ responses }).resolve(entry)).toMatch(/no answer within/);
+    expect(await setUp({ responses }).resolve(entry)).toMatch(/no response within/);
   });
 
   test('a lookup is aborted when the agent stops', async () => {

@@ -77,16 +77,16 @@ const inContainer = { ...hostFiles, '/.dockerenv': '', '/proc/self/cgroup': `0::
 describe('the doctor report', () => {
   test('describes a host without problems', async () => {
     const report = await collectDoctorReport(depsOf(hostFiles), doctorSettings);
-    expect(formatDoctor(report, { color: false, format: 'table' })).toBe(`Where it runs
+    expect(formatDoctor(report, { color: false, format: 'table' })).toBe(`Environment
   Portolan        0.1.0
   Node            v20.19.0
   Container       no
   Network mode    host (not in a container)
   Interfaces      lo 127.0.0.1/8, ens5 10.2.3.4/24
   Default route   ens5
-  Docker engine   skipped: no Docker engine is configured
+  Docker daemon   skipped: no Docker daemon is configured
   ECS             skipped: ECS_CONTAINER_METADATA_URI_V4 is not set
-  Cloud           skipped: switched off
+  Cloud           skipped: disabled
   Kubernetes      no
   Control groups  version 2, memory at most 256 MiB
   Name servers    10.1.0.2, 1.1.1.1
@@ -100,13 +100,13 @@ Advertise address: 10.2.3.4
    variable NODE_IP                  -         skipped  not in a container
    variable POD_IP                   -         skipped  not in a container
 -> interface ens5                    10.2.3.4  chosen   the only private IPv4 address
-   ECS metadata file                 -         skipped  the own interface is reachable
+   ECS metadata file                 -         skipped  the agent's interface is directly reachable
    ECS task metadata                 -         skipped  ECS_CONTAINER_METADATA_URI_V4 is not set
-   cloud metadata                    -         skipped  the own interface is reachable
-   published port                    -         skipped  the own interface is reachable
-   swarm node address                -         skipped  the own interface is reachable
+   cloud metadata                    -         skipped  the agent's interface is directly reachable
+   published port                    -         skipped  the agent's interface is directly reachable
+   swarm node address                -         skipped  the agent's interface is directly reachable
 
-Nothing to mend.
+No problems found.
 `);
   });
 
@@ -114,10 +114,10 @@ Nothing to mend.
     const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: false, format: 'table' });
     expect(text).toContain('  Container       yes: agent (aaaaaaaaaaaa, portolan:0.1); /.dockerenv exists');
-    expect(text).toContain('  Docker engine   20.10.24, API 1.41, at unix:///var/run/docker.sock\n');
-    expect(text).toContain('Ports other hosts need\n  LAN gossip  8301  tcp from 0.0.0.0:8301  udp not published\n');
+    expect(text).toContain('  Docker daemon   20.10.24, API 1.41, at unix:///var/run/docker.sock\n');
+    expect(text).toContain('Cluster ports\n  LAN gossip  8301  tcp from 0.0.0.0:8301  udp not published\n');
     expect(text).toMatch(
-      /To mend\n {2}! LAN gossip port 8301 is published for TCP only.*\n {6}fix: add -p 8301:8301\/udp\n/,
+      /Problems\n {2}! LAN gossip port 8301 is published for TCP only.*\n {6}fix: add -p 8301:8301\/udp\n/,
     );
   });
 
@@ -154,7 +154,7 @@ describe('doctor warnings', () => {
     const docker = failing('no Docker engine at unix:///var/run/docker.sock: there is no such socket');
     const { warnings } = await collectDoctorReport(depsOf(inContainer, docker), doctorSettings);
     expect(warnings).toContainEqual({
-      text: 'the Docker engine cannot be used',
+      text: 'the Docker daemon is unavailable',
       fix: 'no Docker engine at unix:///var/run/docker.sock: there is no such socket',
     });
   });
@@ -188,7 +188,9 @@ describe('an agent in a container', () => {
 
   test('gets the address of published ports and its source in the report', async () => {
     const text = formatDoctor(await reportFor(['127.0.0.1']), { color: false, format: 'table' });
-    expect(text).toContain('\nAddress of published ports: 10.2.3.1 (for this host and its containers)\n');
+    expect(text).toContain(
+      '\nAddress of published ports: 10.2.3.1 (reachable only from this host and its containers)\n',
+    );
     expect(text).toMatch(/-> gateway of network shop_default +10\.2\.3\.1 +chosen/);
   });
 
@@ -226,7 +228,7 @@ describe('a busy engine', () => {
     const { warnings } = await reportWithDelay(600_000);
     expect(warnings).toEqual([
       {
-        text: expect.stringMatching(/slow or hangs.*no answer within 10000 ms/),
+        text: expect.stringMatching(/slow or unresponsive.*no response within 10000 ms/),
         fix: expect.stringContaining('docker ps'),
       },
     ]);

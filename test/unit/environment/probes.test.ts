@@ -148,7 +148,7 @@ describe('the total timeout', () => {
     let facts: Awaited<ReturnType<typeof collectFacts>> | undefined;
     void collectFacts(deps, { ...options, metadata: 'always' }).then((value) => (facts = value));
     await clock.advanceUntil(() => facts !== undefined, probesTotalMs);
-    expect(facts!.docker).toMatchObject({ state: 'absent', why: expect.stringContaining('no answer within 800 ms') });
+    expect(facts!.docker).toMatchObject({ state: 'absent', why: expect.stringContaining('no response within 800 ms') });
     expect(facts!.ecsFile).toMatchObject({ state: 'absent', why: expect.stringContaining('READY') });
     expect(facts!.ecsTask).toMatchObject({ state: 'absent' });
     expect(facts!.cloud).toMatchObject({ state: 'absent' });

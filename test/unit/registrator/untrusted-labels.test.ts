@@ -44,7 +44,7 @@ describe('limits', () => {
     [`{{join "${'x'.repeat(9_000)}" (split "" "${'x'.repeat(9_000)}") | len}}`, 'steps'],
     [`{{matchAllElements "(a?){900}b" (split "," "${'a'.repeat(9_000)}")}}`, 'steps'],
     [`{{jsonParse "${'['.repeat(9_000)}${']'.repeat(9_000)}" ""}}`, 'nested deeper'],
-    ['{{matchAllElements "(?=a)" .Config.Env}}', 'bad regular expression'],
+    ['{{matchAllElements "(?=a)" .Config.Env}}', 'invalid regular expression'],
   ])('expensive or invalid template %# is rejected', (template, note) => {
     const { services, notes } = map({ publish, labels: { SERVICE_TEMPLATE_TAGS: template } });
     expect(services).toHaveLength(1);

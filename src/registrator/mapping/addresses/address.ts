@@ -83,7 +83,7 @@ export function addressFromLabels(
     if (!isUnspecified(ipVariable.value)) return { address: ipVariable.value, because: ipVariable.source, set };
     return {
       address: undefined,
-      because: `${ipVariable.source}: ${ipVariable.value} is no address to connect to; ignored`,
+      because: `${ipVariable.source}: ${ipVariable.value} is not an address that clients can connect to; ignored`,
       set,
     };
   }
@@ -121,7 +121,7 @@ function findLocation(
   const { port, reach, declaredBy } = candidate;
   const portBecause = declaredBy === undefined ? 'container port' : declaredBy.source;
   if (reach.kind === 'host') {
-    const because = declaredBy === undefined ? "host network: the port is the host's own" : declaredBy.source;
+    const because = declaredBy === undefined ? 'the container uses the host network' : declaredBy.source;
     return locateOnHost(undefined, port, because, ip, settings.hostAddress());
   }
   if (reach.kind === 'elsewhere') {
@@ -130,7 +130,7 @@ function findLocation(
     const address = ipv4 ?? ipv6;
     if (address !== undefined) {
       const tagged = ipv4 && ipv6 ? taggedAddresses({ address: ipv4, port }, { address: ipv6, port }) : undefined;
-      const because = 'address of its ECS task (awsvpc), told by the ECS agent';
+      const because = 'address of its ECS task (awsvpc), from the ECS agent';
       const decisions = [
         decision('address', address, because, labelSetting('SERVICE_IP')),
         decision('port', String(port), portBecause),
@@ -155,8 +155,8 @@ function findLocation(
       reason: `bound to ${bound.address}, which only this host can reach`,
       hint: 'publish it on another address, or allow loopback bindings',
       set: [
-        publishSetting(candidate.text, String(bound.port), 'publishes the port on every address of this host'),
-        flagSetting('loopback', 'true', 'registers such ports for use on the same host'),
+        publishSetting(candidate.text, String(bound.port), 'publishes the port on all addresses of this host'),
+        flagSetting('loopback', 'true', 'registers loopback ports for clients on this host'),
       ],
       meant: false,
     };
@@ -194,7 +194,7 @@ function locateOnHost(
   }
   const because =
     host.reach === 'this-host'
-      ? `address of this host for itself and its containers only (${host.source})`
+      ? `host address, reachable only from this host and its containers (${host.source})`
       : `advertised address (${host.source})`;
   const ipv4Address = binding === undefined || binding.ipv4 ? usable(host.ipv4) : undefined;
   const ipv6Address = binding === undefined || binding.ipv6 ? usable(host.ipv6) : undefined;
@@ -212,7 +212,7 @@ function locateOnHost(
     const family = binding?.ipv4 ? 'IPv4' : 'IPv6';
     return {
       reason: `published for ${family} only, and no ${family} address of this host is known`,
-      hint: `publish it without an address, or give the ${family} address with SERVICE_IP`,
+      hint: `publish it without an address, or set SERVICE_IP to the ${family} address`,
       set: [set],
       meant: false,
       port,
@@ -220,7 +220,7 @@ function locateOnHost(
     };
   }
   return {
-    reason: 'no address of this host is known that others can reach',
+    reason: 'no reachable address of this host is known',
     hint: 'set -advertise (agent) or -ip',
     set: [flagSetting('advertise'), flagSetting('ip')],
     meant: false,
@@ -242,7 +242,7 @@ function locateInNetwork(
   const choice = chooseNetwork(facts.owner ?? facts.inspect, applied, settings, only);
   if (choice === undefined) {
     return {
-      reason: 'the container has no address on a network that others can use',
+      reason: 'the container has no address on any usable network',
       hint: 'attach it to a network, or publish the port',
       set: [],
       meant: false,

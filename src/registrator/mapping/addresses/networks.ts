@@ -96,5 +96,5 @@ export function chooseNetwork(
   if (names.length <= 1) return pick(names[0], 'its only network');
   const mode = networkModeOf(network);
   const named = names.find((name) => name === mode || attached.get(name)!.id === mode);
-  return pick(named, 'its network mode') ?? pick(names[0], 'lowest name of its networks');
+  return pick(named, 'its network mode') ?? pick(names[0], 'the first of its networks by name');
 }

@@ -148,7 +148,7 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
         const { withheld } = check;
         const checkId = managedCheckId.note(subject.serviceId, number);
         notes.push(withheld);
-        addManaged({ checkId, status: 'warning', output: withheld }, 'Check that does not run');
+        addManaged({ checkId, status: 'warning', output: withheld }, 'Disabled check');
         decisions.push({ what: `check ${checkId}`, value: 'warning', because: withheld, set: [] });
         continue;
       }
@@ -161,7 +161,7 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
       });
     } catch (error) {
       if (!(error instanceof CheckError)) throw error;
-      notes.push(`${error.message}; a critical check stands in its place`);
+      notes.push(`${error.message}; the check is registered as critical`);
       addManaged(
         {
           checkId: managedCheckId.note(subject.serviceId, number),
@@ -179,7 +179,7 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
     // from DNS.
     const status = 'warning';
     const output = subject.lintMessages.join('\n');
-    addManaged({ checkId, status, output }, 'Labels that are not understood');
+    addManaged({ checkId, status, output }, 'Unrecognized labels');
     notes.push(...subject.lintMessages);
     decisions.push({ what: `check ${checkId}`, value: status, because: subject.lintMessages[0]!, set: [] });
   }
@@ -202,7 +202,7 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
     decisions.push({
       what: 'check',
       value: '',
-      because: 'no label asks for one, so it counts as healthy',
+      because: 'no check is configured, so the service is always considered healthy',
       set:
         subject.protocol === 'tcp'
           ? [labelSetting('SERVICE_CHECK_HTTP', '/'), labelSetting('SERVICE_CHECK_TCP', 'true')]
@@ -303,7 +303,7 @@ function buildCheck(
     case 'script': {
       if (!settings.scriptChecks) {
         return {
-          withheld: `${variable.source}: no check, script checks are off; set enable_script_checks = true on the agent`,
+          withheld: `${variable.source}: the check does not run because script checks are disabled; set enable_script_checks = true on the agent`,
         };
       }
       const command = placeholders(variable, subject);
@@ -317,7 +317,7 @@ function buildCheck(
     case 'exec': {
       if (!settings.execChecks) {
         return {
-          withheld: `${variable.source}: no check, commands in containers are off; allow POST on the engine's exec calls and enable them`,
+          withheld: `${variable.source}: the check does not run because exec checks are disabled; enable them and allow POST requests to the Docker exec endpoints`,
         };
       }
       return {
@@ -338,7 +338,7 @@ function commandOf(variable: Variable, shell: Variable | undefined, subject: Che
     shell === undefined ? (needsShell(command) ? '/bin/sh' : '') : isTrue(shell.value) ? shell.value : '';
   if (shellPath !== '') return [shellPath === 'true' || shellPath === '1' ? '/bin/sh' : shellPath, '-c', command];
   const words = splitWords(command);
-  if (words === undefined) throw new CheckError(`${variable.source}: a quote is not closed in the command`);
+  if (words === undefined) throw new CheckError(`${variable.source}: the command has an unclosed quote`);
   if (words.length === 0) throw new CheckError(`${variable.source}: the command is empty`);
   return words;
 }
@@ -431,14 +431,14 @@ function durationOf(variable: Variable | undefined): number | undefined {
     if (!(error instanceof GoDurationError)) throw error;
   }
   throw new CheckError(
-    `${variable.source}: "${variable.value}" is no duration; write a number and a unit, such as 10s`,
+    `${variable.source}: "${variable.value}" is not a duration; use a number and a unit, such as 10s`,
   );
 }
 
 function countOf(variable: Variable | undefined): number | undefined {
   if (variable === undefined) return undefined;
   if (/^\d{1,9}$/.test(variable.value)) return Number(variable.value);
-  throw new CheckError(`${variable.source}: "${variable.value}" is no whole number`);
+  throw new CheckError(`${variable.source}: "${variable.value}" is not a non-negative integer`);
 }
 
 function statusOf(variable: Variable | undefined): string | undefined {

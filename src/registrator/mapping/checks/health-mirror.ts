@@ -26,7 +26,7 @@ export function mirrorHealth(
   applied: EffectiveVariables,
   settings: Settings,
 ): MirroredHealth {
-  const off = labelSetting('SERVICE_CHECK_HEALTH', 'false', 'leaves the HEALTHCHECK out');
+  const off = labelSetting('SERVICE_CHECK_HEALTH', 'false', 'disables the HEALTHCHECK check');
   const decision = { because: "the container's HEALTHCHECK", set: [off] };
   const last = state?.Health?.Log?.at(-1)?.Output?.trim();
   if (state?.Paused === true || state?.Running !== true) return { status: undefined, output: '', decision, notes: [] };
@@ -43,23 +43,23 @@ export function mirrorHealth(
       : [`${startingVariable.source}: "${startingVariable.value}" is not passing, warning or critical`];
   const { Interval: interval = 0, StartInterval: startInterval = 0 } = config?.Healthcheck ?? {};
   const firstMs = (startInterval || interval) / 1e6;
-  const undecided = 'the HEALTHCHECK has not decided yet';
+  const undecided = 'the HEALTHCHECK has no result yet';
   const startingSetting = labelSetting(
     'SERVICE_CHECK_HEALTH_STARTING',
     'passing',
-    'counts it as healthy until it has decided',
+    'treats the container as healthy until the first result',
   );
   const output =
     firstMs <= intervalMsDefault || status === 'passing'
       ? undecided
-      : `${undecided}: it runs for the first time ${formatGoDurationMs(firstMs)} after the start. ` +
+      : `${undecided}: its first run is ${formatGoDurationMs(firstMs)} after the container starts. ` +
         `${startingSetting.name}=passing ${startingSetting.effect}`;
   return {
     status,
     output: last ?? output,
     decision: {
       because: output,
-      set: [startingSetting, flagSetting('healthStarting', 'passing', 'the same for all'), off],
+      set: [startingSetting, flagSetting('healthStarting', 'passing', 'does the same for all containers'), off],
     },
     notes,
   };

@@ -52,7 +52,7 @@ export function chooseDeclared(
   if (declaredPorts.length === 0) {
     // "0" requests a service without a port, which is valid only if the container has no ports.
     if (value.trim() === '0' && found.length === 0) return unchanged();
-    return unchanged(`${source}: "${value}" is no port; write the container's port, such as 8080 or 53/udp`);
+    return unchanged(`${source}: "${value}" is not a port number; use the container port, such as 8080 or 53/udp`);
   }
   const isReachable = ({ reach }: Candidate): boolean => reach.kind !== 'unpublished' || internal;
   const declaredCandidates = declaredPorts.map((port): Candidate => {
@@ -68,7 +68,9 @@ export function chooseDeclared(
   const reachable = found.filter(isReachable);
   if (found.some(isPublished) || (reachable.length > 0 && !declaredCandidates.some(isReachable))) {
     if (additional === '') return unchanged();
-    return unchanged(`${source}: ${additional} is not published; registered is what is (${formatPorts(reachable)})`);
+    return unchanged(
+      `${source}: ${additional} is not published; the published ports are registered instead (${formatPorts(reachable)})`,
+    );
   }
   if (!declaredCandidates.some(isReachable))
     return { ...unchanged(), candidates: sortPorts([...declaredCandidates, ...found]) };
@@ -76,7 +78,7 @@ export function chooseDeclared(
   if (source.startsWith('env ') && reachable.length > 0 && (additional === '' || !isOnHost)) {
     if (additional === '') return unchanged();
     return unchanged(
-      `${source} may be the program's own, so ${formatPorts(reachable)} is registered; ${additional} needs a label ${name}`,
+      `${source} may belong to the application, so ${formatPorts(reachable)} is registered; to register ${additional}, set the label ${name}`,
     );
   }
   const candidates = sortPorts([...declaredCandidates.filter(isReachable), ...found.filter(isNamed)]);
@@ -86,8 +88,8 @@ export function chooseDeclared(
     candidates,
     excluded: rest.map(({ text, port }) => ({
       port: text,
-      reason: `${source} names another port`,
-      hint: `name both: ${name}=${value},${port}`,
+      reason: `${source} selects a different port`,
+      hint: `list both ports: ${name}=${value},${port}`,
       set: [labelSetting(name, `${value},${port}`)],
       meant: true,
     })),

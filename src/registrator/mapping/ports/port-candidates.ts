@@ -32,16 +32,19 @@ export function* findCandidatesSliced(
   const ownerRef = networkOwnerOf(inspect);
   const network = ownerRef === undefined ? inspect : facts.owner;
   if (network === undefined) {
-    return refuse(`waits for the container ${ownerRef} whose network it uses`, 'start that container');
+    return refuse(`it uses the network of container ${ownerRef}, which was not found`, 'start that container');
   }
   if (ownerRef !== undefined && network.State?.Running !== true) {
-    return refuse(`the container ${ownerRef} whose network it uses is not running`, 'start that container');
+    return refuse(`it uses the network of container ${ownerRef}, which is not running`, 'start that container');
   }
   const mode = networkModeOf(network);
   const noNetworkReason = mode === 'none' ? withoutNetwork(network) : undefined;
   if (noNetworkReason !== undefined && !portSettings.hasAddress) return { refused: { port: '', ...noNetworkReason } };
   if (mode.startsWith('container:')) {
-    return refuse(`the owner of its network, ${ownerRef}, has no network of its own`, 'join the network of its owner');
+    return refuse(
+      `it uses the network of container ${ownerRef}, which uses another container's network`,
+      'use the network of that other container directly',
+    );
   }
 
   const runtime = new Map<string, readonly PortBinding[]>();
@@ -64,11 +67,11 @@ export function* findCandidatesSliced(
     const mesh = facts.mesh?.find(({ text }) => text === port.text);
     if (mesh !== undefined) {
       const bindings = [{ ipv4: { address: '0.0.0.0', port: mesh.publishedPort } }];
-      return { kind: 'published', bindings, because: "published by swarm's mesh on every node" };
+      return { kind: 'published', bindings, because: 'published by the swarm routing mesh' };
     }
     const bindings = pairBindings(runtime.get(port.text) ?? []);
     if (bindings.length === 0) return { kind: 'unpublished', ...whyUnpublished(facts, network, port) };
-    const because = ownerRef === undefined ? 'published by the engine' : `published by ${containerName(network)}`;
+    const because = ownerRef === undefined ? 'published by Docker' : `published by ${containerName(network)}`;
     return { kind: 'published', bindings, because };
   };
 
@@ -114,8 +117,8 @@ export function* findCandidatesSliced(
 function unboundPort({ text, port }: ContainerPort): Skipped {
   return {
     port: text,
-    reason: `${notPublished}, as other ports of the container are`,
-    hint: `publish it, too: -p ${port}:${port}; on the host network that only says which ports count`,
+    reason: `${notPublished}, while other ports of the container are published`,
+    hint: `add -p ${port}:${port}; on the host network, -p only selects the ports to register`,
     set: [publishSetting(text, String(port))],
     meant: true,
   };

@@ -21,9 +21,9 @@ export function whyUnpublished(
   const internally = labelSetting(
     'SERVICE_INTERNAL',
     'true',
-    'registers the address that callers on the same container network use',
+    "registers the container's address for clients on the same network",
   );
-  const ignore = labelSetting('SERVICE_IGNORE', 'yes', 'says that this is meant');
+  const ignore = labelSetting('SERVICE_IGNORE', 'yes', 'marks the port as intentionally not registered');
   const publish = publishSetting(text, String(port), 'publishes the port on this host');
   const set = [publish, internally, ignore];
   if (inspect !== network) {
@@ -38,8 +38,8 @@ export function whyUnpublished(
   if (onlyInternalNetworks(facts)) {
     const requestedBindings = inspect.HostConfig?.PortBindings ?? {};
     return {
-      reason: `${notPublished}: its network is internal, where nothing is published`,
-      hint: 'attach it to another network, too, or set SERVICE_INTERNAL=true for callers on the same network',
+      reason: `${notPublished}: Docker does not publish ports on an internal network`,
+      hint: 'also attach it to a non-internal network, or set SERVICE_INTERNAL=true for clients on the same network',
       set: [internally, ignore],
       meant: !Object.hasOwn(requestedBindings, text) && !(protocol === 'tcp' && Object.hasOwn(requestedBindings, port)),
     };
@@ -47,7 +47,7 @@ export function whyUnpublished(
   const labels = labelsOf(inspect);
   if (facts.mesh === undefined && labels[swarmLabels.service] !== undefined && isOnIngress(inspect)) {
     return {
-      reason: `${notPublished}; what swarm's mesh publishes, only managers know`,
+      reason: `${notPublished}; only swarm managers report the ports of the routing mesh`,
       hint: 'publish it with mode=host, or run the registrator on a manager',
       set: [internally, ignore],
       meant: false,
@@ -76,8 +76,7 @@ export function withoutNetwork(network: ContainerInspect): Omit<Skipped, 'port'>
     };
   }
   return {
-    reason:
-      'its task has a network interface of its own (awsvpc), and the ECS agent of this host does not tell its address',
+    reason: "its ECS task uses awsvpc networking, and the ECS agent on this host did not report the task's address",
     hint: 'let this agent reach port 51678 of the host, use network mode bridge or host in the task definition, or set SERVICE_IP',
     set,
     meant: false,

@@ -1,7 +1,7 @@
 explain:
   keycloak:
     - '8443/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
-    - 'keycloak at host:8080, critical: the HEALTHCHECK has not decided yet: it runs for the first time 5m0s after the start. SERVICE_CHECK_HEALTH_STARTING=passing counts it as healthy until it has decided'
+    - 'keycloak at host:8080, critical: the HEALTHCHECK has no result yet: its first run is 5m0s after the container starts. SERVICE_CHECK_HEALTH_STARTING=passing treats the container as healthy until the first result'
   search:
     - '9300/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
     - "elasticsearch at host:9200, critical: the container's HEALTHCHECK"

@@ -2,7 +2,7 @@ explain:
   api:
     - api at container:3000
   portolan:
-    - 'skipped: this is the container the agent itself runs in; nothing to set: the agent registers itself'
+    - 'skipped: the agent runs in this container; no action is needed'
   redis:
     - '6379/tcp skipped: not published on the host; publish it with -p or -P, or set SERVICE_INTERNAL=true'
   web:

@@ -362,10 +362,15 @@ describe('warnings', () => {
       'the mode is unknown',
       { ...bridge, interfaces: [lo, address('eth0', '10.50.0.2/24')] },
       {},
-      /unknown network mode/,
+      /network mode is unknown/,
     ],
-    ['the network mode is none', { ...bridge, interfaces: [lo], defaultInterface: null }, {}, /only loopback/],
-    ['the token timed out', { ...bridge, metadataTokenTimedOut: true, cloud: absent('x') }, {}, /hop limit is 1/],
+    [
+      'the network mode is none',
+      { ...bridge, interfaces: [lo], defaultInterface: null },
+      {},
+      /loopback is the only interface/,
+    ],
+    ['the token timed out', { ...bridge, metadataTokenTimedOut: true, cloud: absent('x') }, {}, /hop limit of 1/],
     [
       'the engine is rootless',
       {

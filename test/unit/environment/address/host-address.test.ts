@@ -186,7 +186,12 @@ describe('the host address', () => {
   });
 
   test.each<[string, EnvironmentFacts, RegExp, boolean]>([
-    ['no engine responds', { ...bridge, docker: absent('no answer within 800 ms') }, /no answer within 800 ms/, true],
+    [
+      'no engine responds',
+      { ...bridge, docker: absent('no response within 800 ms') },
+      /no response within 800 ms/,
+      true,
+    ],
     [
       'the engine is rootless',
       { ...bridge, docker: docker({ networks: [shop] }, { rootless: true }) },
@@ -202,7 +207,7 @@ describe('the host address', () => {
     [
       'the engine does not manage this container',
       { ...bridge, docker: docker(null) },
-      /does not know this container/,
+      /does not manage this container/,
       false,
     ],
     ['the macvlan gateway is a router', onNetwork('macvlan', '192.168.1.1'), /no network of this container/, false],
@@ -240,11 +245,11 @@ describe('the host address', () => {
 
 test.each<[EnvironmentFacts, string]>([
   [host, '10.1.2.3 (from interface ens5, the only private IPv4 address)'],
-  [compose, '172.17.0.1 (from gateway of network shop_default, reached by this host and its containers only)'],
-  [{ ...bridge, docker: absent('no answer within 800 ms') }, 'known when the Docker engine answers'],
+  [compose, '172.17.0.1 (from gateway of network shop_default, reachable only from this host and its containers)'],
+  [{ ...bridge, docker: absent('no response within 800 ms') }, 'unknown until the Docker daemon responds'],
   [
     { ...bridge, docker: docker(null) },
-    'none (where others reach what this host publishes cannot be told from inside this container: the engine at unix:///var/run/docker.sock does not know this container)',
+    'none (the host address for published ports cannot be determined from inside this container: the Docker daemon at unix:///var/run/docker.sock does not manage this container)',
   ],
 ])('banner text %#: %s', (facts, expected) => {
   expect(describeHostAddress(decideHostAddress(facts, open))).toBe(expected);

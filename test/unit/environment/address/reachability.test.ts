@@ -41,9 +41,7 @@ describe('a member on another host', () => {
   test('causes a warning that mentions the registrator if only the published ports are unreachable', () => {
     const advertise = { ...decideAdvertise(compose, settings), address: '10.1.2.3' };
     const hostAddress = decideHostAddress(compose, { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 });
-    expect(poolReachWarning(['10.1.2.9'], compose, advertise, hostAddress)!.fix).toMatch(
-      /-advertise.*registrator's ip/,
-    );
+    expect(poolReachWarning(['10.1.2.9'], compose, advertise, hostAddress)!.fix).toMatch(/-advertise.*registrator\.ip/);
     expect(poolReachWarning(['10.1.2.9'], compose, advertise, undefined)).toBeUndefined();
   });
 

@@ -57,7 +57,7 @@ describe('a generated document', () => {
     fc.assert(
       fc.property(element, fc.nat(), (root, cut) => {
         const document = write(root);
-        expect(() => parseXml(document.slice(0, cut % document.length))).toThrow('not the XML we read');
+        expect(() => parseXml(document.slice(0, cut % document.length))).toThrow('invalid or unsupported XML');
       }),
     );
   });

@@ -175,7 +175,7 @@ describe('one difference, with the settings that preserve the current value', ()
       'a script check when script checks are disabled',
       { ...web, env: ['SERVICE_CHECK_SCRIPT=true'] },
       { checks: new Map([['service:reghost:web1:80', check('script')]]) },
-      [['check: none -> ttl, Check that does not run'], ['check: script -> none', '-script-checks=true']],
+      [['check: none -> ttl, Disabled check'], ['check: script -> none', '-script-checks=true']],
     ],
     [
       'a check that no label defines',

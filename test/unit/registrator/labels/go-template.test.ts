@@ -52,7 +52,7 @@ describe('templates', () => {
   });
 
   test.each([
-    ['{{httpGet "http://x"}}', 'httpGet is refused'],
+    ['{{httpGet "http://x"}}', 'httpGet is not supported'],
     ['{{nope 1}}', 'function "nope" not defined'],
     ['{{.Nope}}', "can't evaluate field Nope"],
     ['{{if .Config.Nope}}{{end}}', "can't evaluate field Nope"],

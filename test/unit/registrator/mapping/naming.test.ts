@@ -153,7 +153,9 @@ describe('names and tags that are invalid in DNS are registered with a warning',
   test('SERVICE_TAGS', () => {
     const mapping = map({ publish, env: ['SERVICE_TAGS=blue green,urlprefix-/a b,v1.2,a_b'] });
     expect(mapping.services[0]?.definition.tags).toHaveLength(4);
-    expect(mapping.notes).toEqual([expect.stringContaining('the tag "blue green", it contains whitespace')]);
+    expect(mapping.notes).toEqual([
+      expect.stringContaining('the tag "blue green" cannot be queried through DNS: it contains whitespace'),
+    ]);
   });
 });
 

@@ -127,9 +127,11 @@ describe('the HEALTHCHECK mirror', () => {
   });
   test('reports a long wait for the first probe and how to keep the service discoverable meanwhile', () => {
     const slow: ContainerSpec = { health: 'starting', healthIntervalMs: 300_000 };
-    expect(mirror(slow)).toContain('for the first time 5m0s after the start. SERVICE_CHECK_HEALTH_STARTING=passing');
+    expect(mirror(slow)).toContain(
+      'first run is 5m0s after the container starts. SERVICE_CHECK_HEALTH_STARTING=passing',
+    );
     expect(mirror({ ...slow, env: ['SERVICE_CHECK_HEALTH_STARTING=passing'] })).toBe(
-      'passing the HEALTHCHECK has not decided yet',
+      'passing the HEALTHCHECK has no result yet',
     );
     const [service] = map({ publish, ...slow }).services;
     expect(service?.decisions.at(-1)?.set).toMatchObject([
@@ -164,11 +166,11 @@ describe('the HEALTHCHECK mirror', () => {
 describe('unrecognized labels cause a warning check on the service', () => {
   const managedChecks = (...env: string[]): readonly ManagedCheck[] => map({ publish, env }).services[0]!.managed;
   test.each([
-    [['SERVICE_CHECK_HTPP=/health'], 'warning', 'no such check or option of one; did you mean SERVICE_CHECK_HTTP?'],
+    [['SERVICE_CHECK_HTPP=/health'], 'warning', 'unknown check type or option; did you mean SERVICE_CHECK_HTTP?'],
     [['SERVICE_80_CHECK_2_TPC=1'], 'warning', 'did you mean SERVICE_80_CHECK_2_TCP?'],
-    [['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_RETRIES=3'], 'warning', 'SERVICE_CHECK_RETRIES: there is no such check'],
-    [['SERVICE_TEMPLATE_TAG=x'], 'warning', 'write SERVICE_TEMPLATE_TAGS'],
-    [['SERVICE_80_NAME_IGNORE=true'], 'warning', 'write SERVICE_80_NAME or SERVICE_80_IGNORE'],
+    [['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_RETRIES=3'], 'warning', 'SERVICE_CHECK_RETRIES: unknown check type'],
+    [['SERVICE_TEMPLATE_TAG=x'], 'warning', 'use SERVICE_TEMPLATE_TAGS'],
+    [['SERVICE_80_NAME_IGNORE=true'], 'warning', 'use SERVICE_80_NAME or SERVICE_80_IGNORE'],
   ] as const)('%j', (env, status, output) => {
     expect(managedChecks(...env)).toEqual([
       { checkId: `${id}:labels`, status, output: expect.stringContaining(output) },
@@ -193,16 +195,16 @@ describe('unrecognized labels cause a warning check on the service', () => {
 describe('labels that resemble registrator keys get a note and keep their effect', () => {
   const notes = (...env: string[]): readonly string[] => map({ publish, env }).notes;
   test.each([
-    ['SERVIEC_NAME=x', 'env SERVIEC_NAME is not read; did you mean SERVICE_NAME?'],
-    ['SERVICES_80_TAGS=x', 'env SERVICES_80_TAGS is not read; did you mean SERVICE_80_TAGS?'],
-    ['SERVCE_CHECK_HTTP=/', 'env SERVCE_CHECK_HTTP is not read; did you mean SERVICE_CHECK_HTTP?'],
+    ['SERVIEC_NAME=x', 'env SERVIEC_NAME is ignored; did you mean SERVICE_NAME?'],
+    ['SERVICES_80_TAGS=x', 'env SERVICES_80_TAGS is ignored; did you mean SERVICE_80_TAGS?'],
+    ['SERVCE_CHECK_HTTP=/', 'env SERVCE_CHECK_HTTP is ignored; did you mean SERVICE_CHECK_HTTP?'],
     ['SERVICE_NAEM=x', 'env SERVICE_NAEM becomes metadata; did you mean SERVICE_NAME?'],
     ['SERVICE_TAG=x', 'env SERVICE_TAG becomes metadata; did you mean SERVICE_TAGS?'],
     [
       'SERVICE_TAGS={{.Config.Hostname}}',
-      'env SERVICE_TAGS is taken as it is; for a template write SERVICE_TEMPLATE_TAGS',
+      'env SERVICE_TAGS is not a template; for a template, use SERVICE_TEMPLATE_TAGS',
     ],
-    ['SERVICE_8080_NAME=x', "env SERVICE_8080_NAME: 8080 is the host's port; write the container's, 80"],
+    ['SERVICE_8080_NAME=x', 'env SERVICE_8080_NAME: 8080 is the host port; use the container port 80'],
     ['SERVICE_443_NAME=x', 'env SERVICE_443_NAME: the container has no port 443, only 80/tcp'],
   ])('%s', (entry, note) => {
     expect(notes(entry)).toEqual([note]);
@@ -228,7 +230,7 @@ describe('features that gliderlabs/registrator lacks', () => {
     expect(argv('DOCKER=a b', 'SHELL=/bin/bash')).toEqual(['/bin/bash', '-c', 'a b']);
     expect(argv('DOCKER=a b', 'SHELL=true')).toEqual(['/bin/sh', '-c', 'a b']);
     expect(checks(['DOCKER=a "b'])[0]?.id).toBe(`${id}:note`);
-    expect(mapped(['DOCKER=a'], { execChecks: false }).notes[0]).toContain('commands in containers are off');
+    expect(mapped(['DOCKER=a'], { execChecks: false }).notes[0]).toContain('exec checks are disabled');
   });
   test('commands are split into words with shell quoting rules', () => {
     expect(splitWords(String.raw`a 'b c' "d \"e\" \x" f\ g ''`)).toEqual(['a', 'b c', String.raw`d "e" \x`, 'f g', '']);

@@ -122,9 +122,14 @@ describe('which ports become services', () => {
             what: 'label',
             name: 'SERVICE_INTERNAL',
             value: 'true',
-            effect: 'registers the address that callers on the same container network use',
+            effect: "registers the container's address for clients on the same network",
           },
-          { what: 'label', name: 'SERVICE_IGNORE', value: 'yes', effect: 'says that this is meant' },
+          {
+            what: 'label',
+            name: 'SERVICE_IGNORE',
+            value: 'yes',
+            effect: 'marks the port as intentionally not registered',
+          },
         ],
         meant: false,
       },
@@ -359,7 +364,7 @@ describe('address selection', () => {
 
   test('a container waits for its network owner', () => {
     const spec: ContainerSpec = { mode: 'container:abc', expose: ['80'] };
-    expect(map(spec).skipped[0]?.reason).toContain('waits for the container abc');
+    expect(map(spec).skipped[0]?.reason).toContain('container abc, which was not found');
     expect(map(spec, {}, { owner: { name: 'o', running: false } }).skipped[0]?.reason).toContain('is not running');
   });
 
@@ -534,8 +539,8 @@ describe('SERVICE_PORT', () => {
     expect(mapping.skipped).toMatchObject([
       {
         port: '8080/tcp',
-        reason: 'env SERVICE_PORT names another port',
-        hint: 'name both: SERVICE_PORT=21303,8080',
+        reason: 'env SERVICE_PORT selects a different port',
+        hint: 'list both ports: SERVICE_PORT=21303,8080',
       },
     ]);
     const named = { mode: 'host', expose: ['80', '443'], env: ['SERVICE_PORT=8080', 'SERVICE_443_NAME=tls'] };
@@ -557,7 +562,7 @@ describe('SERVICE_PORT', () => {
       expect(endpointsOf(map({ ...spec, labels: { SERVICE_PORT: '9100' } }, options, { owner }))).toEqual([at[0]]);
       const byVariable = map({ ...spec, env: ['SERVICE_PORT=9100'] }, options, { owner });
       expect(endpointsOf(byVariable)).toEqual([at[1]]);
-      expect(byVariable.notes).toEqual([expect.stringContaining('9100/tcp needs a label SERVICE_PORT')]);
+      expect(byVariable.notes).toEqual([expect.stringContaining('9100/tcp, set the label SERVICE_PORT')]);
     }
   });
 
@@ -566,8 +571,10 @@ describe('SERVICE_PORT', () => {
     for (const port of ['80', '8080']) expect(map({ publish, env: [`SERVICE_PORT=${port}`] }).notes).toEqual([]);
     const mapping = map({ publish, env: ['SERVICE_PORT=9100'] });
     expect(endpointsOf(mapping)).toEqual([`one ${hostAddress}:8080`]);
-    expect(mapping.notes).toEqual(['env SERVICE_PORT: 9100/tcp is not published; registered is what is (80/tcp)']);
-    expect(map({ publish, env: ['SERVICE_PORT=http'] }).notes[0]).toContain('"http" is no port');
+    expect(mapping.notes).toEqual([
+      'env SERVICE_PORT: 9100/tcp is not published; the published ports are registered instead (80/tcp)',
+    ]);
+    expect(map({ publish, env: ['SERVICE_PORT=http'] }).notes[0]).toContain('"http" is not a port number');
     expect(endpointsOf(map({ publish, mode: 'host', env: ['SERVICE_PORT=9100'] }))).toEqual([`one ${hostAddress}:80`]);
   });
 });
@@ -585,7 +592,7 @@ describe('only reachable addresses are registered', () => {
       const mapping = map(spec, {}, internal);
       expect(mapping.services).toEqual([]);
       expect(mapping.skipped).toMatchObject([
-        { reason: expect.stringContaining('its network is internal'), meant: true },
+        { reason: expect.stringContaining('on an internal network'), meant: true },
       ]);
       const requested = map({ ...spec, publish: { '5432': ['5432'] } }, {}, internal);
       expect(requested.skipped).toMatchObject([{ meant: false }]);
@@ -631,7 +638,7 @@ describe('only reachable addresses are registered', () => {
     });
     const [service] = map({ publish: { '80': ['8080'] } }, { hostAddress }).services;
     expect(service?.decisions.find(({ what }) => what === 'address')?.because).toBe(
-      'address of this host for itself and its containers only (gateway of network shop)',
+      'host address, reachable only from this host and its containers (gateway of network shop)',
     );
   });
 
