@@ -289,7 +289,7 @@ async function readAll(body: Readable, bytesMax: number): Promise<Buffer> {
   let size = 0;
   for await (const chunk of body as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > bytesMax) throw new AgentConnectionError(`the answer is larger than ${bytesMax} bytes`);
+    if (size > bytesMax) throw new AgentConnectionError(`the response is larger than ${bytesMax} bytes`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

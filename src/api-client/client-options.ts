@@ -8,6 +8,8 @@ import { join } from 'node:path';
 import { decodeText } from '../codec/index.ts';
 
 const addressDefault = '127.0.0.1:8500';
+/** Matches characters that are not allowed in an HTTP header value. */
+const invalidTokenCharacter = /[^\t\u0020-\u007e\u0080-\u00ff]/;
 
 /** The values of the client flags. A flag that was not given is undefined or "". */
 export interface ClientFlags {
@@ -49,31 +51,45 @@ export interface ClientOptions {
   /** Sent as `ns=` with every request (Enterprise servers). */
   readonly namespace: string | undefined;
   readonly tls: ClientTls;
+  /** A probable mistake in the settings that does not prevent requests. */
+  readonly warning?: string;
 }
 
-/** Returns the value of `PORTOLAN_name`, falling back to `CONSUL_name`. An empty value counts as unset. */
+/**
+ * Returns the value of `PORTOLAN_name`, falling back to `CONSUL_name`. An empty value counts as unset. A trailing line
+ * break is removed, because an environment file saved on Windows leaves a carriage return in every value.
+ */
 function clientEnv(env: NodeJS.ProcessEnv, name: string): string | undefined {
-  return env[`PORTOLAN_${name}`] || env[`CONSUL_${name}`] || undefined;
+  const read = (prefix: string): string | undefined => env[`${prefix}_${name}`]?.replace(/[\r\n]+$/, '');
+  return read('PORTOLAN') || read('CONSUL') || undefined;
 }
 
 /**
  * Merges flags, environment variables and defaults, and reads the files that they refer to.
  * @throws Error `Error loading token file: open F: no such file or directory` or `Unknown protocol scheme: S`. It also
- * throws for an unreadable certificate or an invalid boolean variable.
+ * throws for an unreadable certificate, an invalid boolean variable, or an invalid character in the address or token.
  */
 export function resolveClientOptions(env: NodeJS.ProcessEnv, flags: ClientFlags = {}): ClientOptions {
   const pick = (flag: string | undefined, name: string): string | undefined => flag || clientEnv(env, name);
   const { scheme, address, unix } = parseAddress(
-    pick(flags.httpAddr, 'HTTP_ADDR') ?? addressDefault,
+    pick(flags.httpAddr, 'HTTP_ADDR')?.trim() || addressDefault,
     boolEnv(env, 'HTTP_SSL') ?? false,
   );
   const tokenFile = pick(flags.tokenFile, 'HTTP_TOKEN_FILE');
   const fileToken = tokenFile === undefined ? '' : readTextOrThrow('token file', tokenFile).trim();
+  const token = fileToken || (pick(flags.token, 'HTTP_TOKEN')?.trim() ?? '');
+  if (invalidTokenCharacter.test(token)) {
+    const source = fileToken === '' ? '-token or CONSUL_HTTP_TOKEN' : tokenFile;
+    throw new Error(`the ACL token in ${source} contains a line break or another invalid character`);
+  }
   return {
     scheme,
     address,
     unix,
-    token: fileToken || (pick(flags.token, 'HTTP_TOKEN') ?? ''),
+    token,
+    // An empty file is not an error, because Consul accepts it and clusters without ACLs need no token.
+    ...(tokenFile !== undefined &&
+      token === '' && { warning: `the token file ${tokenFile} is empty, so requests are sent without an ACL token` }),
     auth: clientEnv(env, 'HTTP_AUTH'),
     datacenter: flags.datacenter || undefined,
     namespace: pick(flags.namespace, 'NAMESPACE'),
@@ -89,6 +105,11 @@ export function resolveClientOptions(env: NodeJS.ProcessEnv, flags: ClientFlags 
 }
 
 function parseAddress(text: string, ssl: boolean): { scheme: 'http' | 'https'; address: string; unix: boolean } {
+  if (/[\p{Cc}\p{Zl}\p{Zp}]/u.test(text)) {
+    throw new Error(
+      `the address ${JSON.stringify(text)} contains a control character; check -http-addr or CONSUL_HTTP_ADDR`,
+    );
+  }
   const at = text.indexOf('://');
   const prefix = at === -1 ? 'http' : text.slice(0, at);
   const address = at === -1 ? text : text.slice(at + 3);
@@ -119,7 +140,7 @@ function readTls(
 ): ClientTls {
   if ((certFile === undefined) !== (keyFile === undefined)) {
     throw new Error(
-      'both client cert and client key must be provided: give -client-cert and -client-key (or CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY)',
+      'both client cert and client key must be provided: set -client-cert and -client-key (or CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY)',
     );
   }
   let ca: string[] | undefined;

@@ -248,7 +248,9 @@ function semaphoreProtocol(client: AgentClient, { prefix, limit }: LockOptions, 
           return;
         }
       }
-      throw new Error(`the list of holders in ${key} changed ${releaseAttemptsMax} times while leaving it`);
+      throw new Error(
+        `failed to release the semaphore: ${key} was modified concurrently in all ${releaseAttemptsMax} attempts`,
+      );
     },
     async cleanup() {
       const { holders, version } = await read('0');

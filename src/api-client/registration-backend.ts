@@ -30,7 +30,7 @@ class RegistrationRejectedError extends Error {
   readonly statusCode: number;
 
   constructor(statusCode: number, text: string, options?: { cause?: unknown }) {
-    super(text.trim() === '' ? `the agent answered ${statusCode}` : text.trim(), options);
+    super(text.trim() === '' ? `the agent responded with status ${statusCode}` : text.trim(), options);
     this.name = 'RegistrationRefusedError';
     this.statusCode = statusCode;
   }

@@ -76,7 +76,7 @@ import type { CompletionNode } from './completion.ts';
 import { suggestion } from './suggest-command.ts';
 import { wrap } from './terminal-text.ts';
 
-const commands: readonly Command[] = [
+export const commands: readonly Command[] = [
   ...aclAuthMethod,
   ...aclBindingRule,
   ...aclPolicy,
@@ -152,56 +152,87 @@ const commands: readonly Command[] = [
 /** Command groups, which are name prefixes that are not commands themselves. */
 const groups: Readonly<Record<string, { readonly summary: string; readonly description: string }>> = {
   acl: {
-    summary: 'Manage tokens, policies and logins',
-    description: 'Manages access control: tokens and the policies and roles that say what they may do, and logins.',
+    summary: 'Manage ACL tokens, policies, roles and auth methods',
+    description:
+      'Manages the access control list (ACL) system: tokens, the policies and roles that grant them permissions, and auth methods.',
   },
-  'acl auth-method': { summary: 'Whose word is taken at a login', description: 'Manages auth methods.' },
-  'acl binding-rule': { summary: 'What a login grants', description: 'Manages binding rules.' },
-  'acl policy': { summary: 'Named sets of rules', description: 'Manages policies.' },
-  'acl role': { summary: 'Named sets of policies', description: 'Manages roles.' },
-  'acl templated-policy': { summary: 'Rules that only lack a name', description: 'Shows templated policies.' },
-  'acl token': { summary: 'Tokens', description: 'Manages tokens.' },
+  'acl auth-method': {
+    summary: 'Manage auth methods',
+    description: 'Manages auth methods, which exchange credentials from an external identity provider for ACL tokens.',
+  },
+  'acl binding-rule': {
+    summary: 'Manage binding rules',
+    description: 'Manages binding rules, which determine the roles and service identities that a login receives.',
+  },
+  'acl policy': { summary: 'Manage policies', description: 'Manages policies, which are named sets of ACL rules.' },
+  'acl role': {
+    summary: 'Manage roles',
+    description: 'Manages roles, which are named sets of policies and identities.',
+  },
+  'acl templated-policy': {
+    summary: 'Inspect templated policies',
+    description: 'Inspects templated policies, which generate ACL rules from a variable such as a service name.',
+  },
+  'acl token': { summary: 'Manage tokens', description: 'Manages ACL tokens, which authenticate API requests.' },
   catalog: {
-    summary: 'Ask the catalog',
-    description: 'Asks the catalog, the list of everything that is registered in a datacenter.',
+    summary: 'List datacenters, nodes and services',
+    description: 'Queries the catalog, which holds all nodes and services that are registered in a datacenter.',
   },
   config: {
     summary: 'Read, write and delete config entries',
-    description: 'Reads, writes and deletes config entries: settings of services and gateways for the whole cluster.',
+    description:
+      'Reads, writes and deletes config entries, which hold cluster-wide settings for services and gateways.',
   },
   connect: {
-    summary: 'Look after the service mesh',
+    summary: 'Manage the service mesh',
     description: 'Manages the certificate authority and the gateways of the service mesh.',
   },
-  'connect ca': { summary: 'The certificate authority', description: 'Manages the certificate authority of the mesh.' },
+  'connect ca': {
+    summary: 'Manage the certificate authority (CA)',
+    description: 'Manages the certificate authority (CA) of the service mesh.',
+  },
   intention: {
-    summary: 'Say which service may talk to which',
-    description: 'Manages intentions: which service may open connections to which, through the mesh.',
+    summary: 'Allow or deny connections between services',
+    description: 'Manages intentions, which allow or deny connections between services in the service mesh.',
   },
   kv: { summary: 'Read and write the key-value store', description: 'Reads and writes the key-value store.' },
   operator: {
-    summary: 'Look after the servers',
-    description: 'For those who run the servers: the Raft configuration, autopilot and usage.',
+    summary: 'Inspect and manage the servers',
+    description: 'Provides tools for cluster operators: the Raft configuration, autopilot and usage reports.',
   },
   'operator autopilot': {
-    summary: "Autopilot's settings, and how the servers are",
-    description: "Prints and changes autopilot's settings, and shows how the servers are.",
+    summary: 'Configure autopilot and show server health',
+    description: 'Shows and changes the autopilot configuration, and shows the health of the servers.',
   },
-  'operator raft': { summary: 'The Raft configuration', description: 'Shows and mends the Raft configuration.' },
-  'operator usage': { summary: 'How much there is', description: 'Counts what is registered.' },
+  'operator raft': {
+    summary: 'Manage Raft peers and leadership',
+    description: 'Lists and removes Raft peers, and transfers leadership.',
+  },
+  'operator usage': {
+    summary: 'Show usage statistics',
+    description: 'Counts the registered services, instances and nodes.',
+  },
   snapshot: {
-    summary: 'Save and restore the state of the servers',
-    description: 'Saves all state of the servers into a file, inspects such files, and restores them.',
+    summary: 'Save, inspect and restore snapshots',
+    description: 'Saves, inspects and restores snapshots of the server state, for backups and disaster recovery.',
   },
   tls: {
-    summary: 'Make certificates for agents',
-    description: 'Makes a certificate authority, and certificates for agents. Needs no agent.',
+    summary: 'Create a CA and TLS certificates for agents',
+    description:
+      'Creates a certificate authority (CA) and TLS certificates for agents. These commands do not need a running agent.',
   },
-  'tls ca': { summary: 'The certificate authority', description: 'Makes a certificate authority.' },
-  'tls cert': { summary: 'Certificates', description: 'Makes certificates.' },
+  'tls ca': {
+    summary: 'Create a certificate authority (CA)',
+    description: 'Creates a certificate authority (CA) for agent certificates.',
+  },
+  'tls cert': {
+    summary: 'Create TLS certificates',
+    description: 'Creates TLS certificates for servers, client agents and the CLI.',
+  },
   services: {
-    summary: 'Register services with the agent',
-    description: 'Registers services with the agent, and removes them.',
+    summary: 'Register and deregister services',
+    description:
+      'Registers and deregisters services with the local agent. To list services, use "portolan catalog services" or "portolan ps".',
   },
 };
 
@@ -224,9 +255,23 @@ export function findCommand(argv: readonly string[]): CommandLookup {
   return { kind: 'unknown', hint: hintFor('', argv[0]) };
 }
 
+/** Commands that users of Docker and other tools commonly try, and the commands that do the same here. */
+const equivalents: ReadonlyMap<string, string> = new Map([
+  ['services list', 'catalog services'],
+  ['services ls', 'catalog services'],
+  ['nodes', 'catalog nodes'],
+  ['kv list', 'kv get -keys'],
+  ['kv ls', 'kv get -keys'],
+  ['kv set', 'kv put'],
+  ['logs', 'monitor'],
+  ['explain', 'registrator explain'],
+]);
+
 /** Returns a "Did you mean" hint for the unknown word after `group`, or "" if no subcommand is similar. */
 function hintFor(group: string, word: string | undefined): string {
   if (word === undefined || word.startsWith('-')) return '';
+  const equivalent = equivalents.get(`${group} ${word}`.trimStart());
+  if (equivalent !== undefined) return `\nDid you mean "portolan ${equivalent}"?\n`;
   const suggested = suggestion(
     word,
     subcommands(group).map(([name]) => name),
@@ -275,6 +320,8 @@ export function overview(): string {
     '',
     'Available commands are:',
     ...list(subcommands('')),
+    '',
+    'Run "portolan help <command>" for the options of a command.',
   ].join('\n');
 }
 

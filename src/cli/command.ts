@@ -113,10 +113,14 @@ export interface CommandDefinition<S extends FlagSpecs> {
   run(context: CommandContext<S>): Promise<number> | number;
 }
 
+type CommandDocumentation = Omit<CommandDefinition<FlagSpecs>, 'run'>;
+
 export interface Command {
   readonly name: string;
   readonly summary: string;
   readonly help: string;
+  /** The source of the help and of the CLI reference in the manual. */
+  readonly documentation: CommandDocumentation;
   /** The flags for shell completion, sorted by name. */
   readonly flags: readonly { readonly name: string; readonly help: string }[];
   /** Runs the command with the arguments after its name and resolves with the exit code. */
@@ -149,6 +153,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
   return {
     name,
     summary,
+    documentation: definition,
     get help() {
       return help();
     },
@@ -176,7 +181,7 @@ export function command<const S extends FlagSpecs>(definition: CommandDefinition
           color: io.isTTY && !io.env.NO_COLOR && io.env.TERM !== 'dumb',
           out: (line) => void io.stdout.write(`${line}\n`),
           warn: (line) => void io.stderr.write(`${line}\n`),
-          client: () => (client ??= openClient(io.env, values as Readonly<Record<string, string>>)),
+          client: () => (client ??= openClient(io, values as Readonly<Record<string, string>>)),
         });
       } catch (error) {
         if (error instanceof FlagError) {
@@ -200,7 +205,7 @@ export function hasHelpFlag(argv: readonly string[]): boolean {
   return (end === -1 ? argv : argv.slice(0, end)).some((word) => ['-h', '-help', '--help'].includes(word));
 }
 
-function openClient(env: NodeJS.ProcessEnv, values: Readonly<Record<string, string>>): AgentClient {
+function openClient({ env, stderr }: CliIo, values: Readonly<Record<string, string>>): AgentClient {
   try {
     const options = resolveClientOptions(env, {
       httpAddr: values['http-addr'],
@@ -214,6 +219,7 @@ function openClient(env: NodeJS.ProcessEnv, values: Readonly<Record<string, stri
       datacenter: values.datacenter,
       namespace: values.namespace,
     });
+    if (options.warning !== undefined) stderr.write(`Warning: ${options.warning}\n`);
     return new AgentClient(options, timeoutClock);
   } catch (error) {
     throw new CliError(`Error connecting to Consul agent: ${(error as Error).message}`, { cause: error });
@@ -253,10 +259,12 @@ export function formatFlagError(error: FlagError, help: string, flags: readonly 
   const name = /^flag provided but not defined: -(.+)$/.exec(error.message)?.[1];
   const suggested = name === undefined ? undefined : suggestion(name, flags);
   const isLong = lines.length > shortHelpLinesMax;
-  const more = isLong ? `\n"${lines[0]!.trim().replace(/ \[options\].*/, '')} -h" explains all options.\n` : '';
+  const more = isLong
+    ? `\nRun "${lines[0]!.trim().replace(/ \[options\].*/, '')} -h" for a list of all options.\n`
+    : '';
   return (
     `${error.message}\nUsage:\n${isLong ? lines[0] : lines.join('\n')}\n${more}` +
-    (suggested === undefined ? '' : `\nThere is no -${name}. Did you mean -${suggested}?\n`)
+    (suggested === undefined ? '' : `\nUnknown flag -${name}. Did you mean -${suggested}?\n`)
   );
 }
 
@@ -265,7 +273,7 @@ export function formatFlagError(error: FlagError, help: string, flags: readonly 
  * @param first The most commonly used flags, which are listed before the others.
  */
 export function formatHelp(
-  { name, operands, description, flags }: Omit<CommandDefinition<FlagSpecs>, 'run'>,
+  { name, operands, description, flags }: CommandDocumentation,
   first: readonly string[] = [],
 ): string {
   const lines = [
@@ -289,7 +297,7 @@ export function formatHelp(
   list('Options:', first.length > 0 ? first : commandFlags);
   if (first.length > 0) list('More options:', commandFlags);
   list(
-    'To reach the agent:',
+    'Connection options:',
     others.filter((flag) => flags[flag]!.isForConnection === true),
   );
   return lines.join('\n');

@@ -59,7 +59,7 @@ function zsh(nodes: readonly CompletionNode[]): string {
     return `    ${quote(name)}) _portolan_items=(${items.join(' ')}) ;;`;
   });
   return `#compdef portolan
-# zsh completion for portolan: source this file after compinit, or put it into a folder of $fpath as _portolan.
+# zsh completion for portolan: source this file after compinit, or save it in a directory of $fpath as _portolan.
 _portolan_node() {
   case $1 in
 ${cases.join('\n')}

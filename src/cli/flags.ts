@@ -8,60 +8,64 @@ export const clientFlags = {
     kind: 'string',
     isForConnection: true,
     value: 'ADDR',
-    help: 'Address of the agent: host:port, http://…, https://… or unix://PATH. Default 127.0.0.1:8500; also PORTOLAN_HTTP_ADDR or CONSUL_HTTP_ADDR.',
+    help: 'Address of the agent: host:port, http://…, https://… or unix://PATH. Default: 127.0.0.1:8500. Environment: PORTOLAN_HTTP_ADDR or CONSUL_HTTP_ADDR.',
   },
-  token: { kind: 'string', isForConnection: true, help: 'ACL token. Also PORTOLAN_HTTP_TOKEN or CONSUL_HTTP_TOKEN.' },
+  token: {
+    kind: 'string',
+    isForConnection: true,
+    help: 'ACL token. Environment: PORTOLAN_HTTP_TOKEN or CONSUL_HTTP_TOKEN.',
+  },
   'token-file': {
     kind: 'string',
     isForConnection: true,
     value: 'FILE',
-    help: 'File that holds the ACL token; it goes before -token. Also CONSUL_HTTP_TOKEN_FILE.',
+    help: 'File that contains the ACL token. It takes precedence over -token. Environment: CONSUL_HTTP_TOKEN_FILE.',
   },
   'ca-file': {
     kind: 'string',
     isForConnection: true,
     value: 'FILE',
-    help: 'Certificate authority to trust (PEM). Also CONSUL_CACERT.',
+    help: 'CA certificate file for verifying the agent (PEM). Environment: CONSUL_CACERT.',
   },
   'ca-path': {
     kind: 'string',
     isForConnection: true,
     value: 'DIR',
-    help: 'Folder of certificate authorities to trust (PEM). Also CONSUL_CAPATH.',
+    help: 'Directory of CA certificates for verifying the agent (PEM). Environment: CONSUL_CAPATH.',
   },
   'client-cert': {
     kind: 'string',
     isForConnection: true,
     value: 'FILE',
-    help: 'Certificate to show to the agent (PEM). Also CONSUL_CLIENT_CERT.',
+    help: 'Client certificate file for mutual TLS (PEM). Environment: CONSUL_CLIENT_CERT.',
   },
   'client-key': {
     kind: 'string',
     isForConnection: true,
     value: 'FILE',
-    help: 'Key of that certificate (PEM). Also CONSUL_CLIENT_KEY.',
+    help: 'Private key file of the client certificate (PEM). Environment: CONSUL_CLIENT_KEY.',
   },
   'tls-server-name': {
     kind: 'string',
     isForConnection: true,
     value: 'NAME',
-    help: "Name to expect in the agent's certificate. Also CONSUL_TLS_SERVER_NAME.",
+    help: "Server name to verify in the agent's certificate. Environment: CONSUL_TLS_SERVER_NAME.",
   },
 } as const satisfies FlagSpecs;
 
 /** The flags of commands whose requests are forwarded to a server. */
 export const serverFlags = {
   ...clientFlags,
-  datacenter: { kind: 'string', value: 'DC', help: "Datacenter to ask. Default: the agent's own." },
-  stale: { kind: 'bool', help: 'Let any server answer, not only the leader; the answer may be old.' },
+  datacenter: { kind: 'string', value: 'DC', help: "Datacenter to query. Default: the agent's datacenter." },
+  stale: { kind: 'bool', help: 'Allow any server to respond, not only the leader. The result may be stale.' },
 } as const satisfies FlagSpecs;
 
 export const namespaceFlag = {
-  namespace: { kind: 'string', help: 'Namespace, for Enterprise servers. Also CONSUL_NAMESPACE.' },
+  namespace: { kind: 'string', help: 'Namespace, for Consul Enterprise servers. Environment: CONSUL_NAMESPACE.' },
 } as const satisfies FlagSpecs;
 
 export const formatFlag = {
-  format: { kind: 'string', value: 'pretty|json', help: 'Form of the output. Default pretty.' },
+  format: { kind: 'string', value: 'pretty|json', help: 'Output format. Default: pretty.' },
 } as const satisfies FlagSpecs;
 
 /**

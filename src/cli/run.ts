@@ -1,5 +1,6 @@
 /**
- * Finds the command for a command line, runs it and returns the exit code. Help goes to stdout with exit code 0.
+ * Finds the command for a command line, runs it and returns the exit code. Help (`COMMAND -h` or `help COMMAND`) goes
+ * to stdout with exit code 0.
  * Without a command, the command list goes to stderr with exit code 127, as scripts expect.
  */
 import { hasHelpFlag, type CliDependencies, type CliIo, type Command } from './command.ts';
@@ -25,14 +26,17 @@ export async function runCli(
   const preloaded = commandsAtHand.find(({ name }) => name.split(' ').every((word, i) => word === argv[i]));
   if (preloaded !== undefined) return preloaded.execute(argv.slice(preloaded.name.split(' ').length), io, dependencies);
   const { completionNodes, findCommand, overview } = await import('./command-table.ts');
-  const found = findCommand(argv);
+  const isHelp = first === 'help';
+  const words = isHelp ? argv.slice(1) : argv;
+  const found = findCommand(words);
+  if (found.kind === 'command' && isHelp) return found.command.execute(['-h'], io, dependencies);
   if (found.kind === 'command') return found.command.execute(found.argv, io, dependencies);
   if (first === '-autocomplete-install' || first === '-autocomplete-uninstall') {
     const { setUpCompletion } = await import('./commands/completion.ts');
     return setUpCompletion(io, first === '-autocomplete-install', completionNodes());
   }
   const help = found.kind === 'group' ? found.help : overview();
-  if (hasHelpFlag(argv)) {
+  if (hasHelpFlag(argv) || (isHelp && (found.kind === 'group' || words.length === 0))) {
     io.stdout.write(`${help}\n`);
     return 0;
   }

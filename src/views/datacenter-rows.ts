@@ -9,7 +9,7 @@ export interface DatacenterRow {
   readonly state: State;
   /** The number of healthy servers, such as `3 of 3`, or "" if ACLs hide the servers. */
   readonly servers: string;
-  /** The leader, such as `host-1 leads`. */
+  /** The leader, such as `leader: host-1`. */
   readonly leader: string;
   /** The replication status, such as `up to date with dc1`. */
   readonly copy: string;
@@ -21,14 +21,14 @@ export function datacenterRows(all: readonly DatacenterView[], nowMs: number): r
   const primary = all.find(({ Primary }) => Primary)?.Name;
   return all.map((one) => {
     const { Name: name, Error: why, Leader, Servers, Healthy } = one;
-    if (why !== '') return { name, state: 'critical', servers: '', leader: 'does not answer', copy: '', why };
+    if (why !== '') return { name, state: 'critical', servers: '', leader: 'unreachable', copy: '', why };
     const behind = (one.Copies ?? []).filter(({ Error }) => Error !== '');
     const isDegraded = behind.length > 0 || Healthy < Servers;
     return {
       name,
       state: Leader === '' ? 'critical' : isDegraded ? 'warning' : 'passing',
       servers: Servers === 0 ? '' : `${Healthy} of ${Servers}`,
-      leader: Leader === '' ? 'nobody leads' : `${Leader} leads`,
+      leader: Leader === '' ? 'no leader' : `leader: ${Leader}`,
       copy: replicationStatus(one, primary, nowMs),
       why: behind[0]?.Error ?? '',
     };
@@ -36,9 +36,9 @@ export function datacenterRows(all: readonly DatacenterView[], nowMs: number): r
 }
 
 function replicationStatus({ Primary, Copies }: DatacenterView, primary: string | undefined, nowMs: number): string {
-  if (Primary) return 'the primary';
-  if (Copies === null) return 'not told by its servers';
-  if (Copies.length === 0) return 'on its own';
+  if (Primary) return 'primary';
+  if (Copies === null) return 'replication status unknown';
+  if (Copies.length === 0) return 'not replicating';
   const behind = Copies.filter(({ Error }) => Error !== '');
   // Consul servers report only one kind of replicated data, and its status is only as recent as their last replication
   // round.
@@ -49,10 +49,13 @@ function replicationStatus({ Primary, Copies }: DatacenterView, primary: string 
     const when = lastSuccessMs > 0 ? ` at ${formatTime(lastSuccessMs, nowMs)}` : '';
     return `${subject}up to date${primary === undefined ? '' : ` with ${primary}`}${when}`;
   }
-  const what = behind.length === Copies.length && subject === '' ? 'all' : formatList(behind.map(({ What }) => What));
+  const what =
+    behind.length === Copies.length && subject === '' ? 'all data' : formatList(behind.map(({ What }) => What));
   const times = behind.map(({ LastSuccess }) => Date.parse(LastSuccess)).filter((ms) => ms > 0);
   // A newly elected leader has no time of the last successful replication.
-  return times.length < behind.length ? `${what} may be old` : `${what} as of ${formatTime(Math.min(...times), nowMs)}`;
+  return times.length < behind.length
+    ? `${what} may be stale`
+    : `${what} last synced ${formatTime(Math.min(...times), nowMs)}`;
 }
 
 /** Summarizes the datacenters with one sentence for each kind of problem and its consequence. */
@@ -64,10 +67,11 @@ export function summarizeDatacenters(all: readonly DatacenterView[]): string {
   const stale = names(({ Copies }) => (Copies ?? []).some(({ Error }) => Error !== ''));
   const sentences = [
     unreachable.length > 0 &&
-      `${formatList(unreachable)} ${unreachable.length === 1 ? 'does' : 'do'} not answer: services there are not found.`,
-    leaderless.length > 0 && `Nobody leads ${formatList(leaderless)}: nothing can be written there.`,
+      `${formatList(unreachable)} ${unreachable.length === 1 ? 'is' : 'are'} unreachable, so queries for services there fail.`,
+    leaderless.length > 0 &&
+      `${formatList(leaderless)} ${leaderless.length === 1 ? 'has' : 'have'} no leader, so writes there fail.`,
     stale.length > 0 &&
-      `${formatList(stale)} ${stale.length === 1 ? 'goes' : 'go'} on with older policies and settings.`,
+      `${formatList(stale)} ${stale.length === 1 ? 'is' : 'are'} behind on replication and may use stale policies and settings.`,
   ].filter((text) => text !== false);
-  return sentences.length > 0 ? sentences.join(' ') : `All ${all.length} answer.`;
+  return sentences.length > 0 ? sentences.join(' ') : `All ${all.length} datacenters are reachable.`;
 }

@@ -12,17 +12,17 @@ export function describeEvent(event: TimelineEvent): string {
     case 'started':
       return `started from ${event.image}`;
     case 'stopping':
-      return 'was told to stop';
+      return 'received a stop signal';
     case 'ended':
-      return event.exitCode === 0 ? 'ended' : `ended with exit code ${event.exitCode}`;
+      return event.exitCode === 0 ? 'exited' : `exited with code ${event.exitCode}`;
     case 'registered':
       return 'was registered';
     case 'moved':
-      return 'got another address';
+      return 'changed its address';
     case 'gone':
       return 'was deregistered';
     case 'turned':
-      return `went from ${event.from} to ${event.to}`;
+      return `changed from ${event.from} to ${event.to}`;
   }
 }
 

@@ -44,6 +44,9 @@ export function formatList(names: readonly string[], all = names.length): string
 
 export const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
 
+/** Capitalizes a message and adds a full stop, unless the message already ends with punctuation. */
+export const asSentence = (text: string): string => capitalize(text) + (/[.?!]$/.test(text) ? '' : '.');
+
 /** Returns `80` for `80/tcp`, or "" for no port. */
 export function portText(port: string): string {
   return port.replace(/\/tcp.*$/, '').replace(/^0$/, '');

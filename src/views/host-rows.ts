@@ -126,7 +126,7 @@ export function hostView(input: {
 export function summarizeOutput({ Output: output, Type: type }: Pick<HealthCheck, 'Output' | 'Type'>): string {
   const http = /^HTTP \w+ \S+: (\d{3} [^\n]*?)(?: Output:|\n|$)/.exec(output)?.[1];
   if (http !== undefined) return http;
-  if (/^TCP connect \S+: Success/.test(output)) return 'port answers';
+  if (/^TCP connect \S+: Success/.test(output)) return 'TCP connection succeeded';
   const first = output.split('\n').find((line) => line.trim() !== '');
   return first ?? (type === '' ? '' : `${type} check`);
 }
@@ -140,20 +140,20 @@ export function countStates({ rows }: HostView): Readonly<Record<'critical' | 'w
 export function summarizeHost(view: HostView, isRegistering: boolean): string {
   const { critical, warning, none, passing } = countStates(view);
   if (critical + warning + none + passing === 0) {
-    return isRegistering ? 'No container publishes a port yet.' : 'No service is registered here yet.';
+    return isRegistering ? 'No container publishes a port yet.' : 'No services are registered on this host yet.';
   }
   const problems = [
     ...(critical > 0 ? [`${count(critical, 'service')} ${critical === 1 ? 'is' : 'are'} critical`] : []),
     ...(warning > 0
       ? [
           critical > 0
-            ? `${warning} in warning`
-            : `${count(warning, 'service')} ${warning === 1 ? 'is' : 'are'} in warning`,
+            ? `${warning} ${warning === 1 ? 'has' : 'have'} a warning`
+            : `${count(warning, 'service')} ${warning === 1 ? 'has' : 'have'} a warning`,
         ]
       : []),
     ...(none > 0 ? [`${count(none, 'port')} ${none === 1 ? 'is' : 'are'} not registered`] : []),
   ];
-  if (problems.length === 0) return passing === 1 ? 'Its one service passes.' : `All ${passing} services pass.`;
-  const rest = passing === 0 ? '' : ` The other ${passing === 1 ? 'one passes' : `${passing} pass`}.`;
+  if (problems.length === 0) return passing === 1 ? '1 service is passing.' : `All ${passing} services are passing.`;
+  const rest = passing === 0 ? '' : ` ${count(passing, 'service')} ${passing === 1 ? 'is' : 'are'} passing.`;
   return `${formatList(problems)}.${rest}`;
 }

@@ -3,7 +3,7 @@ export { type QueryTarget, curlCommand, digCommand } from './query-snippets.ts';
 export { datacenterRows, summarizeDatacenters } from './datacenter-rows.ts';
 export { describeEvent, precedingEvents } from './event-text.ts';
 export { countStates, summarizeOutput, type HostRow, type HostView, hostView, summarizeHost } from './host-rows.ts';
-export { capitalize, formatTime, count, hostPort, formatList, formatDuration } from './format.ts';
+export { asSentence, capitalize, formatTime, count, hostPort, formatList, formatDuration } from './format.ts';
 export { composeUpCommand, shellQuote, snippetOf } from './label-snippets.ts';
 export type { State } from './health-states.ts';
 export { checksByService } from './host-rows.ts';

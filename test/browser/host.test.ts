@@ -54,7 +54,7 @@ describe.skipIf(skip)('host page with containers', () => {
     const row = page.getByRole('row').filter({ hasText: 'shop' });
     await row.getByText(`${engine.hostAddress}:8080`).waitFor();
     await row.getByText('passing').waitFor();
-    await page.locator('main').getByText('Its one service passes.').waitFor();
+    await page.locator('main').getByText('1 service is passing.').waitFor();
   });
 
   test('a failing service shows its check output and the source of each value', async () => {

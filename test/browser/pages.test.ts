@@ -121,7 +121,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     for (const ID of ids) await api('PUT', '/v1/agent/service/register', { ID, Name: ID, Port: 1 });
     await logIn(master);
     await page.goto(`${base}/ui/`);
-    await page.getByText('All 300 services pass.').waitFor();
+    await page.getByText('All 300 services are passing.').waitFor();
     expect(await page.locator('.host .row').count()).toBeLessThan(100);
     await page.mouse.wheel(0, 1e6);
     await page.getByRole('link', { name: 'own-0', exact: true }).waitFor();
@@ -252,7 +252,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     // This mock also applies to the following tests.
     await page.route('**/v1/internal/ui/datacenters', (route) => route.fulfill({ json: all }));
     await page.goto(`${base}/ui/dc1/operate`);
-    await page.getByText('main does not answer: services there are not found.').waitFor();
+    await page.getByText('main is unreachable, so queries for services there fail.').waitFor();
     await page.getByRole('row').filter({ hasText: 'ACL roles as of' }).waitFor();
     await page.getByRole('link', { name: 'main' }).click();
     await expect.poll(() => page.url()).toBe(`${base}/ui/main/operate`);

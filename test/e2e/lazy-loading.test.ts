@@ -69,7 +69,7 @@ async function command(line: string): Promise<{ output: string; loaded: string }
 
 test.each([
   ['version', 'Portolan v'],
-  ['health', 'The agent answers'],
+  ['health', 'The agent is running'],
   ['members', 'alive'],
   ['info', 'agent:'],
   ['catalog services', 'consul'],

@@ -23,7 +23,7 @@ describe('the command line of the registrator', () => {
     ['--version', 0, 'Portolan'],
     ['-h', 0, '-useIpFromLabel'],
     ['', 2, 'Missing required argument'],
-    [`${uri} consul://127.0.0.1:2`, 2, 'Extra arguments'],
+    [`${uri} consul://127.0.0.1:2`, 2, 'Too many arguments'],
     [`-no-such-flag ${uri}`, 2, 'no-such-flag'],
     [`-ttl=60 ${uri}`, 1, '-ttl and -ttl-refresh must be specified together or not at all'],
     [`-ttl-refresh=30 ${uri}`, 1, '-ttl and -ttl-refresh must be specified together or not at all'],

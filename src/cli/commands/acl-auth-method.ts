@@ -27,21 +27,37 @@ const nameFlag = {
   name: { kind: 'string', value: 'NAME', help: 'Name of the auth method. Required.' },
 } as const satisfies FlagSpecs;
 const contentFlags = {
-  description: { kind: 'string', value: 'TEXT', help: 'What the method is for.' },
-  'display-name': { kind: 'string', value: 'NAME', help: 'Name to show in a UI.' },
-  'max-token-ttl': { kind: 'duration', value: 'DURATION', help: 'Life of the tokens it makes. Default: no end.' },
-  'token-locality': { kind: 'string', value: 'local|global', help: 'Where its tokens are valid. Default local.' },
-  config: { kind: 'string', value: 'JSON', help: 'Settings of the type; "-" reads standard input, "@FILE" a file.' },
-  'kubernetes-host': { kind: 'string', value: 'URL', help: 'For kubernetes: the API server. Required.' },
+  description: { kind: 'string', value: 'TEXT', help: 'Description of the auth method.' },
+  'display-name': { kind: 'string', value: 'NAME', help: 'Display name for user interfaces.' },
+  'max-token-ttl': {
+    kind: 'duration',
+    value: 'DURATION',
+    help: 'Lifetime of the tokens that this method creates. Default: unlimited.',
+  },
+  'token-locality': {
+    kind: 'string',
+    value: 'local|global',
+    help: 'Whether the created tokens are local to the datacenter or global. Default: local.',
+  },
+  config: {
+    kind: 'string',
+    value: 'JSON',
+    help: 'Configuration of the auth method as JSON. Use "-" for standard input or "@FILE" for a file.',
+  },
+  'kubernetes-host': {
+    kind: 'string',
+    value: 'URL',
+    help: 'URL of the Kubernetes API server. Required for type kubernetes.',
+  },
   'kubernetes-ca-cert': {
     kind: 'string',
     value: 'PEM',
-    help: 'For kubernetes: authority of the API server, or "@FILE". Required.',
+    help: 'CA certificate of the Kubernetes API server (PEM), or "@FILE". Required for type kubernetes.',
   },
   'kubernetes-service-account-jwt': {
     kind: 'string',
     value: 'JWT',
-    help: 'For kubernetes: token of a service account that may review tokens. Required.',
+    help: 'JWT of a service account that can access the TokenReview API. Required for type kubernetes.',
   },
 } as const satisfies FlagSpecs;
 
@@ -106,13 +122,15 @@ function ttl(ms: number | undefined): string | undefined {
 
 const create = command({
   name: 'acl auth-method create',
-  summary: 'Make an auth method',
-  description: ['Makes an auth method: whose word is taken for who logs in.'],
+  summary: 'Create an auth method',
+  description: [
+    'Creates an auth method, which lets clients log in with credentials from an external identity provider.',
+  ],
   flags: {
     ...aclOutputFlags,
     ...nameFlag,
     ...contentFlags,
-    type: { kind: 'string', value: 'TYPE', help: 'jwt or kubernetes. Required.' },
+    type: { kind: 'string', value: 'TYPE', help: 'Type of the auth method: jwt or kubernetes. Required.' },
   },
   async run({ io, values, client }) {
     if (!values.type) throw new CliError("Missing required '-type' flag", { usage: true });
@@ -143,8 +161,8 @@ const create = command({
 
 const read = command({
   name: 'acl auth-method read',
-  summary: 'Print an auth method',
-  description: ['Prints an auth method with its settings.'],
+  summary: 'Show an auth method',
+  description: ['Shows an auth method and its configuration.'],
   flags: { ...aclOutputFlags, ...nameFlag },
   async run({ io, values, client }) {
     if (!values.name) throw new CliError('Must specify the -name parameter');
@@ -160,13 +178,13 @@ const read = command({
 
 const update = command({
   name: 'acl auth-method update',
-  summary: 'Change an auth method',
-  description: ['Changes what is given and keeps the rest.'],
+  summary: 'Update an auth method',
+  description: ['Updates the given fields and keeps the others.'],
   flags: {
     ...aclOutputFlags,
     ...nameFlag,
     ...contentFlags,
-    'no-merge': { kind: 'bool', help: 'Do not keep the rest: what is not given becomes empty.' },
+    'no-merge': { kind: 'bool', help: 'Clear the fields that are not given instead of keeping them.' },
   },
   async run({ io, values, client }) {
     const { name } = values;
@@ -202,7 +220,7 @@ const update = command({
 const remove = command({
   name: 'acl auth-method delete',
   summary: 'Delete an auth method',
-  description: ['Deletes an auth method with its binding rules and the tokens that it made.'],
+  description: ['Deletes an auth method, its binding rules and the tokens that it created.'],
   flags: { ...aclFlags, ...nameFlag },
   async run({ values: { name = '' }, out, client }) {
     if (name === '') throw new CliError('Must specify the -name parameter');
@@ -214,8 +232,8 @@ const remove = command({
 
 const list = command({
   name: 'acl auth-method list',
-  summary: 'List the auth methods',
-  description: ['Prints all auth methods, without their settings.'],
+  summary: 'List auth methods',
+  description: ['Lists all auth methods, without their configuration.'],
   flags: aclOutputFlags,
   async run({ io, values, client }) {
     const methods = await attempt(

@@ -29,13 +29,25 @@ const fields = [
 ];
 
 const idFlag = {
-  id: { kind: 'string', value: 'ID', help: 'ID of the rule, or its beginning.' },
+  id: { kind: 'string', value: 'ID', help: 'ID of the binding rule, or a unique prefix.' },
 } as const satisfies FlagSpecs;
 const contentFlags = {
-  description: { kind: 'string', value: 'TEXT', help: 'What the rule is for.' },
-  'bind-type': { kind: 'string', value: 'service|role', help: 'What -bind-name names. Default service.' },
-  'bind-name': { kind: 'string', value: 'NAME', help: 'Service or role to grant; may hold ${VARIABLE}.' },
-  selector: { kind: 'string', value: 'EXPRESSION', help: 'Whom the rule is for. Default: everybody.' },
+  description: { kind: 'string', value: 'TEXT', help: 'Description of the binding rule.' },
+  'bind-type': {
+    kind: 'string',
+    value: 'service|role',
+    help: 'Type of the object that -bind-name refers to. Default: service.',
+  },
+  'bind-name': {
+    kind: 'string',
+    value: 'NAME',
+    help: 'Name of the service identity or role to grant. It can contain ${VARIABLE}.',
+  },
+  selector: {
+    kind: 'string',
+    value: 'EXPRESSION',
+    help: 'Expression that selects the identities to which the rule applies. Default: all.',
+  },
 } as const satisfies FlagSpecs;
 
 function content(rule: BindingRule, meta: boolean, indent = ''): string {
@@ -55,12 +67,14 @@ export function formatBindingRule(rule: BindingRule, meta: boolean): string {
 
 const create = command({
   name: 'acl binding-rule create',
-  summary: 'Make a binding rule',
-  description: ['Makes a rule that grants something to those who log in by an auth method.'],
+  summary: 'Create a binding rule',
+  description: [
+    'Creates a binding rule, which grants a role or service identity to clients that log in with an auth method.',
+  ],
   flags: {
     ...aclOutputFlags,
     ...contentFlags,
-    method: { kind: 'string', value: 'NAME', help: 'The auth method. Required.' },
+    method: { kind: 'string', value: 'NAME', help: 'Name of the auth method. Required.' },
   },
   async run({ io, values, client }) {
     if (!values.method) throw new CliError("Missing required '-method' flag", { usage: true });
@@ -84,8 +98,8 @@ const create = command({
 
 const read = command({
   name: 'acl binding-rule read',
-  summary: 'Print a binding rule',
-  description: ['Prints a binding rule.'],
+  summary: 'Show a binding rule',
+  description: ['Shows a binding rule.'],
   flags: { ...aclOutputFlags, ...idFlag },
   async run({ io, values, client }) {
     if (!values.id) throw new CliError('Must specify the -id parameter.');
@@ -103,13 +117,13 @@ const read = command({
 
 const update = command({
   name: 'acl binding-rule update',
-  summary: 'Change a binding rule',
-  description: ['Changes what is given and keeps the rest.'],
+  summary: 'Update a binding rule',
+  description: ['Updates the given fields and keeps the others.'],
   flags: {
     ...aclOutputFlags,
     ...idFlag,
     ...contentFlags,
-    'no-merge': { kind: 'bool', help: 'Do not keep the rest: what is not given becomes empty.' },
+    'no-merge': { kind: 'bool', help: 'Clear the fields that are not given instead of keeping them.' },
   },
   async run({ io, values, client }) {
     if (!values.id) throw new CliError('Cannot update a binding rule without specifying the -id parameter');
@@ -143,7 +157,7 @@ const update = command({
 const remove = command({
   name: 'acl binding-rule delete',
   summary: 'Delete a binding rule',
-  description: ['Deletes a binding rule; tokens that it gave something keep it.'],
+  description: ['Deletes a binding rule. Existing tokens keep the permissions that it granted.'],
   flags: { ...aclFlags, ...idFlag },
   async run({ values, out, client }) {
     if (!values.id) throw new CliError('Must specify the -id parameter');
@@ -157,9 +171,12 @@ const remove = command({
 
 const list = command({
   name: 'acl binding-rule list',
-  summary: 'List the binding rules',
-  description: ['Prints all binding rules, or those of one auth method.'],
-  flags: { ...aclOutputFlags, method: { kind: 'string', value: 'NAME', help: 'Only rules of this auth method.' } },
+  summary: 'List binding rules',
+  description: ['Lists all binding rules, or those of one auth method.'],
+  flags: {
+    ...aclOutputFlags,
+    method: { kind: 'string', value: 'NAME', help: 'List only the rules of this auth method.' },
+  },
   async run({ io, values, client }) {
     const rules = await attempt(
       'Failed to retrieve the binding rule list',

@@ -37,20 +37,20 @@ export const policyFields = [
 ];
 
 const selectorFlags = {
-  id: { kind: 'string', value: 'ID', help: 'ID of the policy, or its beginning.' },
+  id: { kind: 'string', value: 'ID', help: 'ID of the policy, or a unique prefix.' },
   name: { kind: 'string', value: 'NAME', help: 'Name of the policy.' },
 } as const satisfies FlagSpecs;
 const contentFlags = {
-  description: { kind: 'string', value: 'TEXT', help: 'What the policy is for.' },
+  description: { kind: 'string', value: 'TEXT', help: 'Description of the policy.' },
   rules: {
     kind: 'string',
     value: 'RULES',
-    help: 'The rules; "-" reads them from standard input, "@FILE" from a file.',
+    help: 'ACL rules. Use "-" for standard input or "@FILE" for a file.',
   },
   'valid-datacenter': {
     kind: 'list',
     value: 'DC',
-    help: 'Datacenter where it is valid. May be given several times. Default: all.',
+    help: 'Datacenter in which the policy applies. Can be repeated. Default: all.',
   },
 } as const satisfies FlagSpecs;
 
@@ -88,8 +88,8 @@ function formatListed(policy: Policy, meta: boolean): string {
 
 const create = command({
   name: 'acl policy create',
-  summary: 'Make a policy',
-  description: ['Makes a policy of rules, or of those of a legacy token.'],
+  summary: 'Create a policy',
+  description: ['Creates a policy from the given rules or from the rules of a legacy token.'],
   flags: {
     ...aclOutputFlags,
     ...contentFlags,
@@ -97,9 +97,9 @@ const create = command({
     'from-token': {
       kind: 'string',
       value: 'ID',
-      help: 'Take over the rules of this legacy token: its accessor ID, or the beginning of it.',
+      help: 'Copy the rules of the legacy token with this accessor ID or ID prefix.',
     },
-    'token-secret': { kind: 'bool', help: '-from-token is a secret ID.' },
+    'token-secret': { kind: 'bool', help: 'Interpret -from-token as a secret ID.' },
   },
   async run({ io, values, client, warn }) {
     if (!values.name) throw new CliError("Missing require '-name' flag", { usage: true });
@@ -133,8 +133,8 @@ const create = command({
 
 const read = command({
   name: 'acl policy read',
-  summary: 'Print a policy',
-  description: ['Prints a policy with its rules.'],
+  summary: 'Show a policy',
+  description: ['Shows a policy and its rules.'],
   flags: { ...aclOutputFlags, ...selectorFlags },
   async run({ io, values: { id = '', name = '', format, meta = false }, client }) {
     if (id === '' && name === '') throw new CliError('Must specify either the -id or -name parameters');
@@ -151,13 +151,13 @@ const read = command({
 
 const update = command({
   name: 'acl policy update',
-  summary: 'Change a policy',
-  description: ['Changes what is given and keeps the rest. With -id, -name is the new name.'],
+  summary: 'Update a policy',
+  description: ['Updates the given fields and keeps the others. To rename a policy, pass -id and the new -name.'],
   flags: {
     ...aclOutputFlags,
     ...selectorFlags,
     ...contentFlags,
-    'no-merge': { kind: 'bool', help: 'Do not keep the rest: what is not given becomes empty.' },
+    'no-merge': { kind: 'bool', help: 'Clear the fields that are not given instead of keeping them.' },
   },
   async run({ io, values, client, warn }) {
     const { id = '', name = '', 'no-merge': noMerge = false } = values;
@@ -191,7 +191,7 @@ const update = command({
 const remove = command({
   name: 'acl policy delete',
   summary: 'Delete a policy',
-  description: ['Deletes a policy; tokens and roles that have it lose it.'],
+  description: ['Deletes a policy and removes it from all tokens and roles.'],
   flags: { ...aclFlags, ...selectorFlags },
   async run({ values: { id = '', name = '' }, out, client }) {
     if (id === '' && name === '') throw new CliError('Must specify either the -id or -name parameters');
@@ -205,8 +205,8 @@ const remove = command({
 
 const list = command({
   name: 'acl policy list',
-  summary: 'List the policies',
-  description: ['Prints all policies, without their rules.'],
+  summary: 'List policies',
+  description: ['Lists all policies, without their rules.'],
   flags: aclOutputFlags,
   async run({ io, values, client }) {
     const policies = await attempt(

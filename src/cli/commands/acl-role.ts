@@ -34,11 +34,11 @@ const fields = [
 ];
 
 const selectorFlags = {
-  id: { kind: 'string', value: 'ID', help: 'ID of the role, or its beginning.' },
+  id: { kind: 'string', value: 'ID', help: 'ID of the role, or a unique prefix.' },
   name: { kind: 'string', value: 'NAME', help: 'Name of the role.' },
 } as const satisfies FlagSpecs;
 const descriptionFlag = {
-  description: { kind: 'string', value: 'TEXT', help: 'What the role is for.' },
+  description: { kind: 'string', value: 'TEXT', help: 'Description of the role.' },
 } as const satisfies FlagSpecs;
 
 function content(role: Role, meta: boolean, indent: string): string {
@@ -62,8 +62,8 @@ function formatListed(role: Role, meta: boolean): string {
 
 const create = command({
   name: 'acl role create',
-  summary: 'Make a role',
-  description: ['Makes a role of policies and identities.'],
+  summary: 'Create a role',
+  description: ['Creates a role, which is a named set of policies and identities.'],
   flags: {
     ...aclOutputFlags,
     ...grantFlags,
@@ -102,8 +102,8 @@ const create = command({
 
 const read = command({
   name: 'acl role read',
-  summary: 'Print a role',
-  description: ['Prints a role.'],
+  summary: 'Show a role',
+  description: ['Shows a role.'],
   flags: { ...aclOutputFlags, ...selectorFlags },
   async run({ io, values: { id = '', name = '', format, meta = false }, client }) {
     if (id === '' && name === '') throw new CliError('Must specify either the -id or -name parameters');
@@ -123,15 +123,15 @@ const read = command({
 
 const update = command({
   name: 'acl role update',
-  summary: 'Change a role',
-  description: ['Adds what is given to what the role has.'],
+  summary: 'Update a role',
+  description: ['Adds the given policies and identities to a role.'],
   flags: {
     ...aclOutputFlags,
     ...selectorFlags,
     ...grantFlags,
     ...descriptionFlag,
-    name: { kind: 'string', value: 'NAME', help: 'New name. Default: the old one.' },
-    'no-merge': { kind: 'bool', help: 'Keep nothing: what is not given becomes empty.' },
+    name: { kind: 'string', value: 'NAME', help: 'New name of the role. Default: unchanged.' },
+    'no-merge': { kind: 'bool', help: 'Clear the fields that are not given instead of keeping them.' },
   },
   async run({ io, values, client }) {
     if (!values.id) throw new CliError('Cannot update a role without specifying the -id parameter');
@@ -168,7 +168,7 @@ const update = command({
 const remove = command({
   name: 'acl role delete',
   summary: 'Delete a role',
-  description: ['Deletes a role; tokens that have it lose it.'],
+  description: ['Deletes a role and removes it from all tokens.'],
   flags: { ...aclFlags, ...selectorFlags },
   async run({ values: { id = '', name = '' }, out, client }) {
     if (id === '' && name === '') throw new CliError('Must specify the -id or -name parameters');
@@ -182,8 +182,8 @@ const remove = command({
 
 const list = command({
   name: 'acl role list',
-  summary: 'List the roles',
-  description: ['Prints all roles.'],
+  summary: 'List roles',
+  description: ['Lists all roles.'],
   flags: aclOutputFlags,
   async run({ io, values, client }) {
     const roles = await attempt(

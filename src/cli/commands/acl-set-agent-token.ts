@@ -15,9 +15,9 @@ const types: Readonly<Record<string, string>> = {
 export const aclSetAgentToken = command({
   name: 'acl set-agent-token',
   operands: 'TYPE TOKEN',
-  summary: 'Give the agent a token for its own work',
+  summary: "Set one of the agent's ACL tokens",
   description: [
-    'Gives the agent the token that it uses for its own work. TYPE is default, agent, master (or recovery), replication, dns, or config-file-service-registration for what files register. It is forgotten at a restart unless token persistence is on.',
+    'Sets a token that the agent uses for its own requests. TYPE is default, agent, master (or recovery), replication, dns or config-file-service-registration. The token is lost on restart unless acl.enable_token_persistence is set.',
   ],
   flags: serverFlags,
   async run({ args, out, client }) {

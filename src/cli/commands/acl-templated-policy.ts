@@ -23,8 +23,8 @@ const nameFlag = {
 
 const list = command({
   name: 'acl templated-policy list',
-  summary: 'List the templates',
-  description: ['Prints the names of all templates that tokens and roles can be given.'],
+  summary: 'List templated policies',
+  description: ['Lists the templated policies that can be attached to tokens and roles.'],
   flags: { ...aclFlags, ...formatFlag },
   async run({ io, values, out, client }) {
     const found = await attempt(
@@ -39,8 +39,8 @@ const list = command({
 
 const read = command({
   name: 'acl templated-policy read',
-  summary: 'Print a template',
-  description: ['Prints what a template is for, the name it needs, and its rules.'],
+  summary: 'Show a templated policy',
+  description: ['Shows the description, variables and rules of a templated policy.'],
   flags: { ...aclFlags, ...formatFlag, ...nameFlag },
   async run({ io, values: { name, format }, client }) {
     if (!name) throw new CliError('Must specify the -name parameter');
@@ -67,8 +67,8 @@ const read = command({
 
 const preview = command({
   name: 'acl templated-policy preview',
-  summary: 'Print the rules that come of a template',
-  description: ['Prints the policy that a token gets with this template and these variables.'],
+  summary: 'Preview the rules of a templated policy',
+  description: ['Shows the policy that a template generates from the given variables.'],
   flags: { ...aclOutputFlags, ...nameFlag, ...variableFlag },
   async run({ io, values: { name, format, meta = false, var: variables }, client }) {
     if (!name) throw new CliError('Must specify the -name parameter');

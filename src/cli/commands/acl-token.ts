@@ -56,11 +56,11 @@ const listFields = [
 ];
 
 const idFlag = {
-  id: { kind: 'string', value: 'ID', help: 'Accessor ID of the token, or its beginning.' },
+  id: { kind: 'string', value: 'ID', help: 'Accessor ID of the token, or a unique prefix.' },
 } as const satisfies FlagSpecs;
 const roleFlags = {
-  'role-id': { kind: 'list', value: 'ID', help: 'Role to give, by ID or its beginning. May be given several times.' },
-  'role-name': { kind: 'list', value: 'NAME', help: 'Role to give, by name. May be given several times.' },
+  'role-id': { kind: 'list', value: 'ID', help: 'ID or ID prefix of a role to attach. Can be repeated.' },
+  'role-name': { kind: 'list', value: 'NAME', help: 'Name of a role to attach. Can be repeated.' },
 } as const satisfies FlagSpecs;
 
 /** Formats the scalar fields, which are printed above the lists. */
@@ -107,7 +107,7 @@ function formatExpanded(token: Expanded, meta: boolean): string {
     formatToken(token, meta),
     ...(ExpandedRoles ?? []).map((role) => `Role ${role.Name}\n${formatRole(role, meta)}`),
     ...(ExpandedPolicies ?? []).map((policy) => `Policy ${policy.Name}\n${formatPolicy(policy, meta)}`),
-    `Where no rule holds: ${AgentACLDefaultPolicy} (at agent ${ResolvedByAgent})`,
+    `Default Policy: ${AgentACLDefaultPolicy} (resolved by agent ${ResolvedByAgent})`,
   ]
     .map((part) => part.trimEnd())
     .join('\n\n');
@@ -129,8 +129,10 @@ function formatListed(token: Token, meta: boolean): string {
 
 export const aclBootstrap = command({
   name: 'acl bootstrap',
-  summary: 'Make the first management token',
-  description: ['Makes the first token of the ACL system, once, and prints it with its secret.'],
+  summary: 'Create the initial management token',
+  description: [
+    'Creates the initial management token and prints it, including its secret ID. A cluster can be bootstrapped only once.',
+  ],
   flags: aclOutputFlags,
   async run({ io, values, client }) {
     const token = await attempt('Failed ACL bootstrapping', client().json<Token>('PUT', '/v1/acl/bootstrap'));
@@ -141,19 +143,19 @@ export const aclBootstrap = command({
 
 const create = command({
   name: 'acl token create',
-  summary: 'Make a token',
+  summary: 'Create a token',
   description: [
-    'Makes a token that may do what its policies, roles and identities say, and prints it with its secret.',
+    'Creates a token with the given policies, roles and identities, and prints it, including its secret ID.',
   ],
   flags: {
     ...aclOutputFlags,
     ...grantFlags,
     ...roleFlags,
-    accessor: { kind: 'string', value: 'ID', help: 'Accessor ID (UUID). Default: a random one.' },
-    secret: { kind: 'string', value: 'ID', help: 'Secret ID (UUID). Default: a random one.' },
-    description: { kind: 'string', value: 'TEXT', help: 'What the token is for.' },
-    local: { kind: 'bool', help: 'Valid in this datacenter only.' },
-    'expires-ttl': { kind: 'duration', value: 'DURATION', help: 'Time after which the token expires. Default never.' },
+    accessor: { kind: 'string', value: 'ID', help: 'Accessor ID (a UUID). Default: random.' },
+    secret: { kind: 'string', value: 'ID', help: 'Secret ID (a UUID). Default: random.' },
+    description: { kind: 'string', value: 'TEXT', help: 'Description of the token.' },
+    local: { kind: 'bool', help: 'Create a token that is valid only in this datacenter.' },
+    'expires-ttl': { kind: 'duration', value: 'DURATION', help: 'Lifetime of the token. Default: unlimited.' },
   },
   async run({ io, values, client }) {
     const agent = client();
@@ -187,13 +189,13 @@ const create = command({
 
 const read = command({
   name: 'acl token read',
-  summary: 'Print a token',
-  description: ['Prints a token with its secret.'],
+  summary: 'Show a token',
+  description: ['Shows a token, including its secret ID.'],
   flags: {
     ...aclOutputFlags,
     ...idFlag,
-    self: { kind: 'bool', help: 'The token with which you ask.' },
-    expanded: { kind: 'bool', help: 'Print the roles and policies behind it too, with their rules.' },
+    self: { kind: 'bool', help: 'Show the token that authenticates this request.' },
+    expanded: { kind: 'bool', help: "Also show the token's roles and policies, including their rules." },
   },
   async run({ io, values, client }) {
     const agent = client();
@@ -220,21 +222,24 @@ const read = command({
 
 const update = command({
   name: 'acl token update',
-  summary: 'Change a token',
+  summary: 'Update a token',
   description: [
-    'Changes a token. What is granted is replaced by what is given here, and what is not given is taken away, unless the -merge flag of its kind is set. Templated policies are only added.',
+    'Updates a token. The given policies, roles and identities replace the existing ones, and omitted ones are removed, unless the corresponding -merge flag is set. Templated policies are always merged.',
   ],
   flags: {
     ...aclOutputFlags,
     ...grantFlags,
     ...roleFlags,
     ...idFlag,
-    description: { kind: 'string', value: 'TEXT', help: 'New description. Default: the old one.' },
-    'merge-policies': { kind: 'bool', help: 'Keep the policies that the token has.' },
-    'merge-roles': { kind: 'bool', help: 'Keep the roles that the token has.' },
-    'merge-service-identities': { kind: 'bool', help: 'Keep the service identities that the token has.' },
-    'merge-node-identities': { kind: 'bool', help: 'Keep the node identities that the token has.' },
-    'upgrade-legacy': { kind: 'bool', help: 'Drop the rules of a legacy token, which makes it one of the new system.' },
+    description: { kind: 'string', value: 'TEXT', help: 'New description. Default: unchanged.' },
+    'merge-policies': { kind: 'bool', help: "Keep the token's existing policies." },
+    'merge-roles': { kind: 'bool', help: "Keep the token's existing roles." },
+    'merge-service-identities': { kind: 'bool', help: "Keep the token's existing service identities." },
+    'merge-node-identities': { kind: 'bool', help: "Keep the token's existing node identities." },
+    'upgrade-legacy': {
+      kind: 'bool',
+      help: 'Convert a legacy token to the current ACL system. This removes its embedded rules.',
+    },
   },
   async run({ io, values, client }) {
     if (!values.id) throw new CliError('Cannot update a token without specifying the -id parameter');
@@ -275,12 +280,18 @@ const update = command({
 
 const clone = command({
   name: 'acl token clone',
-  summary: 'Make another token with the same rights',
-  description: ['Makes a token that may do the same as another one, and prints it with its secret.'],
+  summary: 'Clone a token',
+  description: [
+    'Creates a token with the same permissions as an existing token, and prints it, including its secret ID.',
+  ],
   flags: {
     ...aclOutputFlags,
     ...idFlag,
-    description: { kind: 'string', value: 'TEXT', help: 'Description. Default: that of the other token.' },
+    description: {
+      kind: 'string',
+      value: 'TEXT',
+      help: "Description of the new token. Default: the original's description.",
+    },
   },
   async run({ io, values, client }) {
     if (!values.id) throw new CliError('Cannot update a token without specifying the -id parameter');
@@ -300,7 +311,7 @@ const clone = command({
 const remove = command({
   name: 'acl token delete',
   summary: 'Delete a token',
-  description: ['Deletes a token; whoever uses it becomes anonymous at once.'],
+  description: ['Deletes a token. It can no longer be used to authenticate requests.'],
   flags: { ...aclFlags, ...idFlag },
   async run({ values, out, client }) {
     if (!values.id) throw new CliError('Must specify the -id parameter');
@@ -314,8 +325,8 @@ const remove = command({
 
 const list = command({
   name: 'acl token list',
-  summary: 'List the tokens',
-  description: ['Prints all tokens, without their secrets.'],
+  summary: 'List tokens',
+  description: ['Lists all tokens, without their secret IDs.'],
   flags: aclOutputFlags,
   async run({ io, values, client }) {
     const tokens = await attempt(

@@ -6,14 +6,14 @@ import { legacyRules, translateRules } from '../shared/acl.ts';
 export const aclTranslateRules = command({
   name: 'acl translate-rules',
   operands: 'RULES|-|@FILE|TOKEN',
-  summary: 'Turn legacy rules into those of policies',
+  summary: 'Translate legacy ACL rules to the current syntax',
   description: [
-    'Prints legacy rules in the syntax of policies. The rules are the operand, standard input ("-"), a file ("@FILE") or, with one of the flags, those of a token.',
+    'Translates legacy ACL rules to the current policy syntax. The argument is the rules, "-" for standard input, or "@FILE" for a file. With -token-accessor or -token-secret, the argument identifies a legacy token.',
   ],
   flags: {
     ...serverFlags,
-    'token-accessor': { kind: 'bool', help: 'The operand is the accessor ID of a token.' },
-    'token-secret': { kind: 'bool', help: 'The operand is the secret ID of a token.' },
+    'token-accessor': { kind: 'bool', help: 'Interpret the argument as the accessor ID of a token.' },
+    'token-secret': { kind: 'bool', help: 'Interpret the argument as the secret ID of a token.' },
   },
   async run({ io, values, args, out, client }) {
     const [operand] = args;

@@ -6,27 +6,27 @@ import { formatTable } from '../terminal-text.ts';
 
 export const catalogDatacenters = command({
   name: 'catalog datacenters',
-  summary: 'List the datacenters that are known',
+  summary: 'List known datacenters',
   description: [
-    'Prints one datacenter a line, the nearest first. With -detailed each is asked: whether it answers, who leads it, and how old its copy of the primary datacenter is.',
+    'Lists the known datacenters, sorted by round-trip time. With -detailed, it also shows whether each datacenter is reachable, its leader and its replication status.',
   ],
   flags: {
     ...serverFlags,
     ...formatFlag,
-    detailed: { kind: 'bool', help: 'Print the state of each datacenter.' },
+    detailed: { kind: 'bool', help: 'Show the status of each datacenter.' },
   },
   async run({ io, values, args, out, client }) {
     expectNoArgs(args);
     const json = wantsJson(values.format);
     if (values.detailed) {
-      const all = await attempt('Error asking datacenters', datacenterStates(client()));
+      const all = await attempt('Error querying datacenters', datacenterStates(client()));
       const rows = all.map(({ view, servers, shared }) => [view.Name, servers || '-', view.Leader || '-', shared]);
       if (json)
         writeJson(
           io,
           all.map(({ view }) => view),
         );
-      else out(formatTable([['Datacenter', 'Servers', 'Leader', 'Shared settings'], ...rows]));
+      else out(formatTable([['Datacenter', 'Servers', 'Leader', 'Replication'], ...rows]));
       return 0;
     }
     const names = await attempt(

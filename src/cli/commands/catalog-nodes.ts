@@ -6,16 +6,20 @@ import { byBytes, formatTable } from '../terminal-text.ts';
 
 export const catalogNodes = command({
   name: 'catalog nodes',
-  summary: 'List the nodes of a datacenter',
-  description: ['Prints the nodes of the catalog, all of them or those that match.'],
+  summary: 'List the nodes in a datacenter',
+  description: ['Lists the nodes in the catalog, optionally filtered.'],
   flags: {
     ...serverFlags,
     ...formatFlag,
-    detailed: { kind: 'bool', help: 'Print whole IDs, tagged addresses and metadata too.' },
+    detailed: { kind: 'bool', help: 'Also show full IDs, tagged addresses and metadata.' },
     filter: { kind: 'string', value: 'EXPRESSION', help: 'Filter expression, such as Meta.rack == "a".' },
-    near: { kind: 'string', value: 'NODE', help: 'Sort by network distance from this node; _agent is the agent.' },
-    'node-meta': { kind: 'map', help: 'Only nodes with this metadata. May be given several times.' },
-    service: { kind: 'string', value: 'NAME', help: 'Only nodes that offer this service.' },
+    near: {
+      kind: 'string',
+      value: 'NODE',
+      help: 'Sort by round-trip time from this node. Use _agent for the local agent.',
+    },
+    'node-meta': { kind: 'map', help: 'List only nodes with this metadata. Can be repeated.' },
+    service: { kind: 'string', value: 'NAME', help: 'List only nodes that provide this service.' },
   },
   async run({ io, values, args, out, warn, client }) {
     expectNoArgs(args);

@@ -10,15 +10,15 @@ const tagsGap = 6;
 
 export const catalogServices = command({
   name: 'catalog services',
-  summary: 'List the services of a datacenter',
-  description: ['Prints the names of the services in the catalog, one a line.'],
+  summary: 'List the services in a datacenter',
+  description: ['Lists the names of the services in the catalog, one per line.'],
   flags: {
     ...serverFlags,
     ...namespaceFlag,
     ...formatFlag,
-    node: { kind: 'string', value: 'NAME_OR_ID', help: 'Only services of this node.' },
-    'node-meta': { kind: 'map', help: 'Only services of nodes with this metadata. May be given several times.' },
-    tags: { kind: 'bool', help: 'Print the tags behind each name.' },
+    node: { kind: 'string', value: 'NAME_OR_ID', help: 'List only services on this node.' },
+    'node-meta': { kind: 'map', help: 'List only services on nodes with this metadata. Can be repeated.' },
+    tags: { kind: 'bool', help: 'Show the tags of each service.' },
   },
   async run({ io, values, args, out, warn, client }) {
     expectNoArgs(args);

@@ -31,10 +31,10 @@ const reportedMax = 10_000;
 
 export const compare = command({
   name: 'compare',
-  summary: 'Show what would change if Portolan took the place of registrator here',
+  summary: 'Show what would change if Portolan replaced gliderlabs/registrator',
   description: [
-    'For a host with Consul and gliderlabs/registrator. It reads the containers and what the agent holds, and changes nothing. Each difference comes with its cause, and with the setting that keeps things as they are; a setting that is a flag can be given here, to see that the difference goes.',
-    'Exit code 0 when a client could not tell the two apart, 1 when it could, 2 when the agent or the engine does not answer. The order of tags, weights, the marks of Portolan in the metadata and the settings of checks that registrator copies there are not counted.',
+    'Compares the services that are registered with the agent with those that Portolan would register for the containers on this host. It changes nothing. Each difference is listed with its cause and with the setting that preserves the current behavior. Pass a suggested flag to this command to verify that it removes the difference.',
+    "The exit code is 0 if clients would see no difference, 1 if they would, and 2 if the agent or the Docker daemon is unreachable. The comparison ignores tag order, weights, Portolan's ownership metadata and the check settings that gliderlabs/registrator copies into the metadata.",
   ],
   usageExitCode: exitCodes.unreachable,
   flags: {
@@ -43,7 +43,7 @@ export const compare = command({
     ...formatFlag,
     watch: {
       kind: 'bool',
-      help: 'Go on until interrupted, with a look every -resync seconds, and tell each difference once. With -format=json each is a line.',
+      help: 'Compare every -resync seconds until interrupted, and report each difference once. With -format=json, each difference is one line.',
     },
   },
   async run({ io, values, args, color, client, out, warn }) {
@@ -62,13 +62,15 @@ export const compare = command({
       const dryRun = createDryRunner(context, stop.signal);
       const compareOnce = async (): Promise<Comparison> => {
         const registered = await agent.list(stop.signal).catch((error: unknown) => {
-          throw new CliError(`No answer from the agent at ${agent.name}: ${(error as Error).message}`, {
+          throw new CliError(`Cannot query the agent at ${agent.name}: ${(error as Error).message}`, {
             cause: error,
           });
         });
         const desired = await dryRun().catch((error: unknown) => {
           const { endpoint } = context.engine;
-          throw new CliError(`No answer from the engine at ${endpoint}: ${(error as Error).message}`, { cause: error });
+          throw new CliError(`Cannot query the Docker daemon at ${endpoint}: ${(error as Error).message}`, {
+            cause: error,
+          });
         });
         return compareServices(desired, registered);
       };
@@ -109,7 +111,7 @@ export const compare = command({
         } catch (error) {
           if (stop.signal.aborted) break;
           if (!(error instanceof CliError)) throw error;
-          if (!isDisconnected) warn(`${error.message}; trying again`);
+          if (!isDisconnected) warn(`${error.message}; retrying`);
           isDisconnected = true;
         }
       }

@@ -11,14 +11,14 @@ export function completion(nodes: () => readonly CompletionNode[]): Command {
   return command({
     name: 'completion',
     operands: shells.join('|'),
-    summary: 'Print the script that completes command lines',
+    summary: 'Generate a shell completion script',
     description: [
-      'Prints the completion script for a shell. Try it with "source <(portolan completion bash)"; "portolan -autocomplete-install" sets it up for every new shell, "-autocomplete-uninstall" undoes that.',
+      'Prints the completion script for a shell. To enable it in the current shell, run "source <(portolan completion bash)". To enable it permanently, run "portolan -autocomplete-install"; "portolan -autocomplete-uninstall" removes it.',
     ],
     flags: {},
     run({ io, args }) {
       const shell = shells.find((one) => one === args[0]);
-      if (shell === undefined || args.length > 1) throw new CliError(`Name one shell: ${shells.join(', ')}`);
+      if (shell === undefined || args.length > 1) throw new CliError(`Specify one shell: ${shells.join(', ')}`);
       io.stdout.write(completionScript(shell, nodes()));
       return 0;
     },
@@ -29,7 +29,7 @@ export function completion(nodes: () => readonly CompletionNode[]): Command {
 export function setUpCompletion(io: CliIo, install: boolean, nodes: readonly CompletionNode[]): number {
   const home = io.env.HOME ?? '';
   if (home === '') {
-    io.stderr.write('HOME is not set: it is not known where the start files of the shells are\n');
+    io.stderr.write('Cannot find the shell startup files, because HOME is not set\n');
     return 1;
   }
   const changedFiles: string[] = [];
@@ -66,10 +66,10 @@ export function setUpCompletion(io: CliIo, install: boolean, nodes: readonly Com
     changedFiles.push(fishFile);
   }
   const noChangeMessage = install
-    ? 'Nothing to do: no start file of bash, zsh or fish without completion was found'
+    ? 'Nothing to do: completion is already installed, or no bash, zsh or fish startup file exists'
     : 'Nothing to do: completion is not installed';
   io.stdout.write(
-    changedFiles.length === 0 ? `${noChangeMessage}\n` : changedFiles.map((path) => `Changed ${path}\n`).join(''),
+    changedFiles.length === 0 ? `${noChangeMessage}\n` : changedFiles.map((path) => `Updated ${path}\n`).join(''),
   );
   return 0;
 }

@@ -4,7 +4,7 @@ import { namespaceFlag, serverFlags } from '../flags.ts';
 export const configDelete = command({
   name: 'config delete',
   summary: 'Delete a config entry',
-  description: ['Deletes a config entry; one that does not exist is no error.'],
+  description: ['Deletes a config entry. The command succeeds even if the entry does not exist.'],
   flags: {
     ...serverFlags,
     ...namespaceFlag,

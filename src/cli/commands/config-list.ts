@@ -4,8 +4,8 @@ import { writeJson } from '../json-output.ts';
 
 export const configList = command({
   name: 'config list',
-  summary: 'List the config entries of a kind',
-  description: ['Prints the names of all entries of a kind.'],
+  summary: 'List config entries',
+  description: ['Lists the names of all config entries of one kind.'],
   flags: {
     ...serverFlags,
     ...namespaceFlag,

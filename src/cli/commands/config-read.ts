@@ -4,7 +4,7 @@ import { writeJson } from '../json-output.ts';
 
 export const configRead = command({
   name: 'config read',
-  summary: 'Print a config entry',
+  summary: 'Show a config entry',
   description: ['Prints a config entry as JSON.'],
   flags: {
     ...serverFlags,

@@ -8,13 +8,16 @@ import { fieldOf, loadText } from '../input.ts';
 export const configWrite = command({
   name: 'config write',
   operands: 'FILE|-',
-  summary: 'Create or change a config entry',
-  description: ['Writes the config entry in a file, or on standard input with "-". It is HCL or JSON.'],
+  summary: 'Create or update a config entry',
+  description: ['Creates or updates a config entry from an HCL or JSON file. Use "-" for standard input.'],
   flags: {
     ...serverFlags,
     ...namespaceFlag,
-    cas: { kind: 'bool', help: 'Write only if the entry still has the index of -modify-index; 0: only if it is new.' },
-    'modify-index': { kind: 'string', value: 'NUMBER', help: 'Index to compare with, for -cas. Default 0.' },
+    cas: {
+      kind: 'bool',
+      help: "Check-and-set: write only if the entry's index equals -modify-index. Index 0 only creates a new entry.",
+    },
+    'modify-index': { kind: 'string', value: 'NUMBER', help: 'Expected modify index for -cas. Default: 0.' },
   },
   async run({ io, values, args, out, client }) {
     const modifyIndex = uint64Flag('modify-index', values['modify-index']);
@@ -83,11 +86,14 @@ function parseEntry(text: string): object {
     }
     if (!(error instanceof HclError)) throw error;
     if (/^apiVersion\s*:/m.test(text)) {
-      throw new Error('this is a Kubernetes resource. HCL or JSON is wanted, with kind, name and fields at the top', {
-        cause: error,
-      });
+      throw new Error(
+        'the input is a Kubernetes resource; expected HCL or JSON with kind, name and the other fields at the top level',
+        {
+          cause: error,
+        },
+      );
     }
-    if (/^\s*[\w-]+:(?:\s|$)/.test(text)) throw new Error('this is YAML. HCL or JSON is wanted', { cause: error });
+    if (/^\s*[\w-]+:(?:\s|$)/.test(text)) throw new Error('the input is YAML; expected HCL or JSON', { cause: error });
     throw error;
   }
 }

@@ -8,8 +8,8 @@ const path = '/v1/connect/ca/configuration';
 
 const getConfig = command({
   name: 'connect ca get-config',
-  summary: 'Print the settings of the certificate authority',
-  description: ['Prints the settings of the certificate authority of the mesh as JSON.'],
+  summary: 'Show the CA configuration',
+  description: ["Prints the configuration of the service mesh's certificate authority (CA) as JSON."],
   flags: serverFlags,
   async run({ values, args, out, client }) {
     expectNoArgs(args);
@@ -38,11 +38,11 @@ const getConfig = command({
 
 const setConfig = command({
   name: 'connect ca set-config',
-  summary: 'Change the settings of the certificate authority',
-  description: ['Changes the settings of the certificate authority of the mesh to those in a file, which is JSON.'],
+  summary: 'Update the CA configuration',
+  description: ["Updates the configuration of the service mesh's certificate authority (CA) from a JSON file."],
   flags: {
     ...serverFlags,
-    'config-file': { kind: 'string', value: 'FILE', help: 'The file. Required.' },
+    'config-file': { kind: 'string', value: 'FILE', help: 'JSON file with the CA configuration. Required.' },
   },
   async run({ values, args, out, client }) {
     expectNoArgs(args);

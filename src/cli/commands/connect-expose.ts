@@ -21,18 +21,18 @@ interface IngressGateway {
 
 export const connectExpose = command({
   name: 'connect expose',
-  summary: 'Let an ingress gateway serve a service',
+  summary: 'Expose a service through an ingress gateway',
   description: [
-    'Adds a service to a listener of an ingress gateway (its config entry is made when there is none), and an intention that lets the gateway talk to the service.',
+    "Adds a service to a listener of an ingress gateway, and creates an intention that allows the gateway to connect to the service. The gateway's config entry is created if it does not exist.",
   ],
   flags: {
     ...serverFlags,
     ...namespaceFlag,
-    service: { kind: 'string', value: 'NAME', help: 'The service. Required.' },
-    'ingress-gateway': { kind: 'string', value: 'NAME', help: 'The gateway. Required.' },
+    service: { kind: 'string', value: 'NAME', help: 'Name of the service to expose. Required.' },
+    'ingress-gateway': { kind: 'string', value: 'NAME', help: 'Name of the ingress gateway. Required.' },
     port: { kind: 'int', value: 'PORT', help: 'Port of the listener. Required.' },
-    protocol: { kind: 'string', value: 'tcp|http|http2|grpc', help: 'Protocol of the listener. Default tcp.' },
-    host: { kind: 'list', value: 'NAME', help: 'Host names for which it is served. May be given several times.' },
+    protocol: { kind: 'string', value: 'tcp|http|http2|grpc', help: 'Protocol of the listener. Default: tcp.' },
+    host: { kind: 'list', value: 'NAME', help: 'Host name under which the service is exposed. Can be repeated.' },
   },
   async run({ values, out, client }) {
     const { service = '', 'ingress-gateway': gateway = '', port = 0, protocol = 'tcp', host } = values;

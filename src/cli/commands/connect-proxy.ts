@@ -6,15 +6,16 @@ import type { AgentClient } from '../../api-client/index.ts';
 import { CliError, command, type FlagSpecs } from '../command.ts';
 import { clientFlags, namespaceFlag, serverFlags } from '../flags.ts';
 
-const ignoredFlag = (kind: 'string' | 'bool' | 'int' | 'list') => ({ kind, help: 'Taken, without effect.' }) as const;
+const ignoredFlag = (kind: 'string' | 'bool' | 'int' | 'list') =>
+  ({ kind, help: 'Accepted for compatibility. It has no effect.' }) as const;
 
 const selectorFlags = {
   'proxy-id': { kind: 'string', value: 'ID', help: 'Service ID of the proxy.' },
-  'sidecar-for': { kind: 'string', value: 'ID', help: 'Service ID of what the proxy stands before.' },
+  'sidecar-for': { kind: 'string', value: 'ID', help: 'ID of the service for which the proxy is a sidecar.' },
 } as const satisfies FlagSpecs;
 
 const unsupportedMessage =
-  'Portolan runs no proxies and does not serve their configuration (xDS). Services, intentions, certificates and discovery chains are served: run the proxy with a Consul agent, or let the application itself use the certificates of /v1/agent/connect/ca/leaf/SERVICE.';
+  'Portolan does not run proxies or serve their configuration (xDS). It does serve services, intentions, certificates and discovery chains. Run the proxy with a Consul agent, or use the certificates from /v1/agent/connect/ca/leaf/SERVICE directly in the application.';
 
 interface ProxyService {
   readonly Kind?: string;
@@ -48,7 +49,7 @@ async function findSidecar(agent: AgentClient, service: string): Promise<string>
 
 const envoy = command({
   name: 'connect envoy',
-  summary: 'Not part of Portolan',
+  summary: 'Run an Envoy proxy (not supported)',
   description: [unsupportedMessage],
   flags: {
     ...clientFlags,
@@ -90,7 +91,7 @@ const envoy = command({
 
 const proxy = command({
   name: 'connect proxy',
-  summary: 'Not part of Portolan',
+  summary: 'Run the built-in proxy (not supported)',
   description: [unsupportedMessage],
   flags: {
     ...serverFlags,

@@ -43,20 +43,24 @@ interface Self {
 
 export const debug = command({
   name: 'debug',
-  summary: 'Record what an agent does, for those who look into a problem',
+  summary: 'Capture a debug archive from an agent',
   description: [
-    "Records an agent for some time: its configuration, host and members once, its metrics, log and (with enable_debug, where the agent has them) profiles at intervals, into a folder or an archive. Look through it before you give it away: it holds the agent's configuration.",
+    "Captures the agent's configuration, host information and members once, and its metrics and logs at intervals. Profiles are included if the agent supports them and enable_debug is set. The result is a directory or an archive. Review it before you share it, because it contains the agent's configuration.",
   ],
   flags: {
     ...clientFlags,
-    duration: { kind: 'duration', value: 'DURATION', help: 'Time to record, at least 10s. Default 2m.' },
-    interval: { kind: 'duration', value: 'DURATION', help: 'Time between two records, at least 5s. Default 30s.' },
-    output: { kind: 'string', value: 'PATH', help: 'Folder, or archive without .tar.gz. Default consul-debug-TIME.' },
-    archive: { kind: 'bool', help: 'Make an archive of the folder. Default true.' },
+    duration: { kind: 'duration', value: 'DURATION', help: 'Total capture time, at least 10s. Default: 2m.' },
+    interval: { kind: 'duration', value: 'DURATION', help: 'Interval between captures, at least 5s. Default: 30s.' },
+    output: {
+      kind: 'string',
+      value: 'PATH',
+      help: 'Output directory, or the archive name without .tar.gz. Default: consul-debug-TIME.',
+    },
+    archive: { kind: 'bool', help: 'Compress the output directory into an archive. Default: true.' },
     capture: {
       kind: 'list',
       value: 'WHAT',
-      help: `One of ${targets.join(', ')}. May be given several times. Default: all.`,
+      help: `Data to capture: ${targets.join(', ')}. Can be repeated. Default: all.`,
     },
   },
   async run({ io, values, args, out, warn, client }) {
@@ -84,7 +88,7 @@ export const debug = command({
     };
     for (const [name, value] of Object.entries(summary)) out(`${name.padStart(18)}: '${value}'`);
     if (selectedTargets.includes('pprof') && !isProfiled) {
-      warn('No profiles: set enable_debug to true on the agent to have them.');
+      warn('Skipping profiles: set enable_debug to true on the agent to capture them.');
     }
 
     const stop = new AbortController();
@@ -181,7 +185,7 @@ async function recordMetrics({ agent, into, warn }: Recording): Promise<void> {
   try {
     writeFileSync(join(into, 'metrics.json'), jsonFile(await agent.json('GET', '/v1/agent/metrics')), fileOptions);
   } catch (error) {
-    warn(`No metrics: ${(error as Error).message}`);
+    warn(`Failed to capture metrics: ${(error as Error).message}`);
   }
 }
 
@@ -197,36 +201,34 @@ async function recordLog({ agent, clock, into, intervalMs, signal, warn }: Recor
     });
     await pipeline(body, createWriteStream(join(into, 'consul.log'), fileOptions));
   } catch (error) {
-    if (!combinedSignal.aborted) warn(`No log: ${(error as Error).message}`);
+    if (!combinedSignal.aborted) warn(`Failed to capture logs: ${(error as Error).message}`);
   } finally {
     timer.cancel();
   }
 }
 
-/** The file name and endpoint of each profile, and whether the profile samples for the length of the interval. */
-const profiles = [
-  ['heap.prof', 'heap', false],
-  ['goroutine.prof', 'goroutine', false],
-  ['profile.prof', 'profile', true],
-  ['trace.out', 'trace', true],
-] as const;
+/** The length of the trace in each interval, in seconds. This is the default of the trace endpoint. */
+const traceSeconds = 1;
 
 async function recordProfiles({ agent, into, intervalMs, signal, warn }: Recording, isFirst: boolean): Promise<void> {
-  await Promise.all(
-    profiles.map(async ([file, name, takesTime]) => {
-      try {
-        const { body } = await agent.ok('GET', `/debug/pprof/${name}`, {
-          query: takesTime ? { seconds: Math.max(1, Math.floor(intervalMs / 1000) - 1) } : {},
-          timeoutMs: intervalMs + profileGraceMs,
-          signal,
-        });
-        writeFileSync(join(into, file), body, fileOptions);
-      } catch (error) {
-        // Only agents written in Go serve profiles, so the warning is printed once.
-        if (isFirst && !signal.aborted) warn(`No ${file}: ${(error as Error).message}`);
-      }
-    }),
-  );
+  const record = async (file: string, name: string, seconds?: number): Promise<void> => {
+    try {
+      const { body } = await agent.ok('GET', `/debug/pprof/${name}`, {
+        query: { seconds },
+        timeoutMs: intervalMs + profileGraceMs,
+        signal,
+      });
+      writeFileSync(join(into, file), body, fileOptions);
+    } catch (error) {
+      // A failure usually repeats in every interval, so the warning is printed once.
+      if (isFirst && !signal.aborted) warn(`Failed to capture ${file}: ${(error as Error).message}`);
+    }
+  };
+  await Promise.all([record('heap.prof', 'heap'), record('goroutine.prof', 'goroutine')]);
+  // A Portolan agent uses one CPU profiler for both of these, so they must not overlap. One second is left for the
+  // responses.
+  await record('profile.prof', 'profile', Math.floor(intervalMs / 1000) - traceSeconds - 1);
+  await record('trace.out', 'trace', traceSeconds);
 }
 
 function archiveOf(folder: string): Buffer {

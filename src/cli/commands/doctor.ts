@@ -21,22 +21,30 @@ const metadataModes = ['auto', 'always', 'never'] as const;
 
 export const doctor = command({
   name: 'doctor',
-  summary: 'Tell what the agent finds out about where it runs',
+  summary: 'Diagnose the network and container environment of this host',
   description: [
-    'Looks at interfaces, container, Docker engine, ECS and cloud metadata as the agent does when it starts, and prints which address it would advertise and why, where published ports are reached, which ports are not published, and what to mend. An agent that answers is asked who is in its pool: much only matters when other hosts are.',
+    'Inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata, as the agent does at startup. It prints the address that the agent would advertise, the address of published ports, the agent ports that are not published, and how to fix any problems. If an agent is running, the command also reads its member list, because some problems only affect clusters with several hosts.',
   ],
   flags: {
     ...clientFlags,
     ...formatFlag,
-    advertise: { kind: 'string', value: 'ADDR', help: 'As for the agent.' },
-    bind: { kind: 'string', value: 'ADDR', help: 'As for the agent. Default 0.0.0.0.' },
-    'serf-lan-port': { kind: 'int', value: 'PORT', help: 'As for the agent. Default 8301.' },
-    'serf-wan-port': { kind: 'int', value: 'PORT', help: 'As for the agent. Default 8302; 0 on clients.' },
-    'server-port': { kind: 'int', value: 'PORT', help: 'As for the agent. Default 8300; 0 on clients.' },
+    advertise: { kind: 'string', value: 'ADDR', help: "The agent's -advertise address." },
+    bind: { kind: 'string', value: 'ADDR', help: "The agent's -bind address. Default: 0.0.0.0." },
+    'serf-lan-port': { kind: 'int', value: 'PORT', help: "The agent's LAN gossip port. Default: 8301." },
+    'serf-wan-port': {
+      kind: 'int',
+      value: 'PORT',
+      help: "The agent's WAN gossip port, or 0 for a client agent. Default: 8302.",
+    },
+    'server-port': {
+      kind: 'int',
+      value: 'PORT',
+      help: "The agent's server RPC port, or 0 for a client agent. Default: 8300.",
+    },
     metadata: {
       kind: 'string',
       value: 'auto|always|never',
-      help: 'Ask the metadata services of clouds. Default auto.',
+      help: 'When to query cloud metadata services. Default: auto.',
     },
   },
   async run({ io, values, args, color, dependencies, client }) {

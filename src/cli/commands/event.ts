@@ -4,16 +4,20 @@ import { clientFlags } from '../flags.ts';
 export const event = command({
   name: 'event',
   operands: '[payload]',
-  summary: 'Send an event to all agents',
+  summary: 'Send a user event to all agents',
   description: [
-    'Sends a named event with a small payload to every agent of the datacenter; "watch -type=event" acts on it. -node, -service and -tag are regular expressions that say for whom it is.',
+    'Sends a named event with an optional small payload to every agent in the datacenter. Use "portolan watch -type=event" to handle events. The -node, -service and -tag filters are regular expressions.',
   ],
   flags: {
     ...clientFlags,
     name: { kind: 'string', value: 'NAME', help: 'Name of the event. Required.' },
-    node: { kind: 'string', value: 'REGEXP', help: 'Only for nodes of these names.' },
-    service: { kind: 'string', value: 'REGEXP', help: 'Only for nodes that have such a service.' },
-    tag: { kind: 'string', value: 'REGEXP', help: 'With -service: only if the service has such a tag.' },
+    node: { kind: 'string', value: 'REGEXP', help: 'Target only nodes with a matching name.' },
+    service: { kind: 'string', value: 'REGEXP', help: 'Target only nodes with a matching service.' },
+    tag: {
+      kind: 'string',
+      value: 'REGEXP',
+      help: 'Target only nodes whose service has a matching tag. Requires -service.',
+    },
   },
   async run({ values, args, out, client }) {
     const { name = '', node = '', service = '', tag = '' } = values;

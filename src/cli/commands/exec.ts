@@ -18,28 +18,32 @@ const failedExitCode = 2;
 export const exec = command({
   name: 'exec',
   operands: '[-|command...]',
-  summary: 'Run a command on many nodes',
+  summary: 'Run a command on remote nodes',
   description: [
-    'Runs a command on the nodes that -node, -service and -tag (regular expressions) name, and prints what it says there. "-" runs the script on standard input. Agents take part only with disable_remote_exec = false. Ends with exit code 2 when the command failed on some node.',
+    'Runs a command on the nodes that match the regular expressions in -node, -service and -tag, and prints the output. Use "-" to read a script from standard input. Only agents with disable_remote_exec = false run the command. The exit code is 2 if the command fails on any node.',
   ],
   flags: {
     ...serverFlags,
-    node: { kind: 'string', value: 'REGEXP', help: 'Only nodes of these names.' },
-    service: { kind: 'string', value: 'REGEXP', help: 'Only nodes that have such a service.' },
-    tag: { kind: 'string', value: 'REGEXP', help: 'With -service: only if the service has such a tag.' },
-    prefix: { kind: 'string', value: 'PREFIX', help: 'Folder of the KV store to work in. Default _rexec.' },
-    shell: { kind: 'bool', help: 'Let a shell read the command. Default true.' },
+    node: { kind: 'string', value: 'REGEXP', help: 'Target only nodes with a matching name.' },
+    service: { kind: 'string', value: 'REGEXP', help: 'Target only nodes with a matching service.' },
+    tag: {
+      kind: 'string',
+      value: 'REGEXP',
+      help: 'Target only nodes whose service has a matching tag. Requires -service.',
+    },
+    prefix: { kind: 'string', value: 'PREFIX', help: 'KV prefix for the job data. Default: _rexec.' },
+    shell: { kind: 'bool', help: 'Run the command in a shell. Default: true.' },
     wait: {
       kind: 'duration',
       value: 'DURATION',
-      help: 'Silence after which the command counts as done; twice as long while nodes are at work. Default 2s.',
+      help: 'Time to wait for further responses before finishing. It is doubled while nodes are still running the command. Default: 2s.',
     },
     'wait-repl': {
       kind: 'duration',
       value: 'DURATION',
-      help: 'Time for the command to reach all servers. Default 200ms.',
+      help: 'Time to wait for the job to replicate to all servers. Default: 200ms.',
     },
-    verbose: { kind: 'bool', help: 'Say what is done.' },
+    verbose: { kind: 'bool', help: 'Print progress messages.' },
   },
   async run({ io, values, args, out, warn, client }) {
     const { node = '', service = '', tag = '', prefix = prefixDefault, shell = true, verbose = false } = values;
@@ -87,7 +91,7 @@ export const exec = command({
       return tally.failed || tally.completed < tally.acknowledged ? failedExitCode : 0;
     } catch (error) {
       if (!stop.signal.aborted) throw error;
-      warn('Interrupted; what runs on the nodes runs on, but nothing is heard of it.');
+      warn('Interrupted. Commands that already started keep running on the nodes, but their output is not collected.');
       return 1;
     } finally {
       removeHandler();

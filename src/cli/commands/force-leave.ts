@@ -4,11 +4,11 @@ import { clientFlags } from '../flags.ts';
 export const forceLeave = command({
   name: 'force-leave',
   operands: 'name',
-  summary: 'Declare a failed member as left',
+  summary: 'Force a failed member into the left state',
   description: [
-    'A failed member is tried again for 72 h. This ends that at once, and its services go from the catalog. A member that is alive comes back by itself.',
+    'Marks a failed member as left and removes its services from the catalog. Otherwise, agents try to reconnect to a failed member for 72 hours. A member that is still running rejoins automatically.',
   ],
-  flags: { ...clientFlags, prune: { kind: 'bool', help: 'Take the member off the list of members, too.' } },
+  flags: { ...clientFlags, prune: { kind: 'bool', help: 'Also remove the member from the member list.' } },
   async run({ values, args, client }) {
     const [node] = args;
     if (node === undefined || args.length > 1) {

@@ -11,14 +11,14 @@ const serverErrorMin = 500;
 
 export const health = command({
   name: 'health',
-  summary: 'Ask the agent whether it works: exit code 0 if it answers',
+  summary: 'Check whether the agent is running',
   description: [
-    'For HEALTHCHECK lines and scripts. Exit code 0 when the agent answers, else 1 with the reason. A cluster without a',
-    'leader is no fault of this agent, and restarting it would not help; with -leader that is exit code 1, too.',
+    'Checks whether the agent responds to HTTP requests, for use in a Docker HEALTHCHECK or a script. The exit code is 0 if it does. Otherwise the command prints the reason and exits with code 1.',
+    'By default, the check passes even if the cluster has no leader, because restarting this agent would not restore one.',
   ],
   flags: {
     ...clientFlags,
-    leader: { kind: 'bool', help: 'Fail also when the agent knows no leader of the cluster.' },
+    leader: { kind: 'bool', help: 'Also fail if the cluster has no leader.' },
   },
   async run({ args, values, out, client }) {
     expectNoArgs(args);
@@ -27,14 +27,14 @@ export const health = command({
         'Error querying agent',
         requireAlive(client().ok('GET', '/', { timeoutMs: healthTimeoutMs, isSimpleGet: true })),
       );
-      out('The agent answers');
+      out('The agent is running');
       return 0;
     }
     const leader = await attempt(
       'Error querying agent',
       client().json<string>('GET', '/v1/status/leader', { timeoutMs: healthTimeoutMs, isSimpleGet: true }),
     );
-    if (leader === '') throw new CliError('The agent answers but the cluster has no leader');
+    if (leader === '') throw new CliError('The agent is running, but the cluster has no leader');
     out(`Leader: ${leader}`);
     return 0;
   },

@@ -7,8 +7,8 @@ type Stats = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 export const info = command({
   name: 'info',
-  summary: 'Print what the agent knows about itself',
-  description: ['Prints counters and states of the agent, in sections, for operators.'],
+  summary: 'Show agent statistics',
+  description: ["Shows the agent's runtime statistics and state, grouped by subsystem."],
   flags: { ...clientFlags, ...formatFlag },
   async run({ io, values, out, client }) {
     const json = wantsJson(values.format);

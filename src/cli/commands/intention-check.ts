@@ -7,8 +7,10 @@ const errorExitCode = 2;
 export const intentionCheck = command({
   name: 'intention check',
   operands: 'SRC DST',
-  summary: 'Whether a service may talk to another',
-  description: ['Prints Allowed and ends with exit code 0, or Denied and 1; errors have exit code 2.'],
+  summary: 'Check whether a connection is allowed',
+  description: [
+    'Checks whether SRC may connect to DST. It prints Allowed (exit code 0) or Denied (exit code 1). The exit code is 2 on an error.',
+  ],
   flags: serverFlags,
   usageExitCode: errorExitCode,
   async run({ args, out, client }) {

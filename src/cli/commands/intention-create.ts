@@ -7,17 +7,17 @@ import { describeIntention, findIntention } from '../shared/intention.ts';
 export const intentionCreate = command({
   name: 'intention create',
   operands: 'SRC DST',
-  summary: 'Allow or deny a service to talk to another',
+  summary: 'Create an intention',
   description: [
-    'Creates the intention that SRC may, or with -deny may not, talk to DST. "*" stands for every service. With -file the operands are files (JSON), each with one intention.',
+    'Creates an intention that allows or denies connections from SRC to DST. Use "*" to match all services. With -file, each argument is a JSON file that contains one intention.',
   ],
   flags: {
     ...serverFlags,
-    allow: { kind: 'bool', help: 'Allow. The default.' },
-    deny: { kind: 'bool', help: 'Deny.' },
-    file: { kind: 'bool', help: 'Read intentions from the files that the operands name.' },
-    meta: { kind: 'map', help: 'Metadata. May be given several times.' },
-    replace: { kind: 'bool', help: 'Replace the intention that exists between the two.' },
+    allow: { kind: 'bool', help: 'Allow the connections. This is the default.' },
+    deny: { kind: 'bool', help: 'Deny the connections.' },
+    file: { kind: 'bool', help: 'Read the intentions from the files given as arguments.' },
+    meta: { kind: 'map', help: 'Metadata for the intention. Can be repeated.' },
+    replace: { kind: 'bool', help: 'Replace an existing intention with the same source and destination.' },
   },
   async run({ values, args, out, client }) {
     if (values.allow && values.deny) throw new CliError('Only one of -allow or -deny may be specified.');
@@ -66,7 +66,7 @@ function readIntention(file: string): NewIntention {
     const given = parseJsonText(readTextFile(file));
     const text = (name: string): string => {
       const value = fieldOf(given, name) ?? '';
-      if (typeof value !== 'string') throw new Error(`${name} must be a text`);
+      if (typeof value !== 'string') throw new Error(`${name} must be a string`);
       return value;
     };
     return {

@@ -6,7 +6,7 @@ export const intentionDelete = command({
   name: 'intention delete',
   operands: 'SRC DST | ID',
   summary: 'Delete an intention',
-  description: ['Deletes the intention between SRC and DST, or the one with this ID.'],
+  description: ['Deletes an intention, identified by its source and destination or by its ID.'],
   flags: serverFlags,
   async run({ args, out, client }) {
     const agent = client();

@@ -8,8 +8,8 @@ import { formatTable } from '../terminal-text.ts';
 export const intentionGet = command({
   name: 'intention get',
   operands: 'SRC DST | ID',
-  summary: 'Print an intention',
-  description: ['Prints the intention between SRC and DST, or the one with this ID.'],
+  summary: 'Show an intention',
+  description: ['Shows an intention, identified by its source and destination or by its ID.'],
   flags: { ...serverFlags, ...formatFlag },
   async run({ io, values, args, out, client }) {
     const json = wantsJson(values.format);

@@ -6,8 +6,8 @@ import { formatTable } from '../terminal-text.ts';
 
 export const intentionList = command({
   name: 'intention list',
-  summary: 'List the intentions',
-  description: ['Lists all intentions, those that decide first at the top.'],
+  summary: 'List intentions',
+  description: ['Lists all intentions, highest precedence first.'],
   flags: { ...serverFlags, ...formatFlag },
   async run({ io, values, out, client }) {
     const json = wantsJson(values.format);

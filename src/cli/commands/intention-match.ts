@@ -7,13 +7,13 @@ import { describeIntention } from '../shared/intention.ts';
 export const intentionMatch = command({
   name: 'intention match',
   operands: 'NAME',
-  summary: 'List the intentions that concern a service',
-  description: ['Lists the intentions that apply to NAME, in the order in which they decide.'],
+  summary: 'List the intentions that match a service',
+  description: ['Lists the intentions that apply to the service NAME, in evaluation order.'],
   flags: {
     ...serverFlags,
     ...formatFlag,
-    source: { kind: 'bool', help: 'Those that have the service as their source.' },
-    destination: { kind: 'bool', help: 'Those that have the service as their destination. The default.' },
+    source: { kind: 'bool', help: 'Match intentions by source.' },
+    destination: { kind: 'bool', help: 'Match intentions by destination. This is the default.' },
   },
   usageExitCode: 2,
   async run({ io, values, args, out, client }) {

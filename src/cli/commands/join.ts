@@ -4,9 +4,11 @@ import { clientFlags } from '../flags.ts';
 export const join = command({
   name: 'join',
   operands: 'address ...',
-  summary: 'Make the agent join a cluster',
-  description: ['The agent contacts each address. It is a failure only when none of them can be joined.'],
-  flags: { ...clientFlags, wan: { kind: 'bool', help: 'Join servers of another datacenter (WAN pool).' } },
+  summary: 'Join the agent to a cluster',
+  description: [
+    'Tells the agent to join a cluster through the given addresses. The command fails only if no address can be joined.',
+  ],
+  flags: { ...clientFlags, wan: { kind: 'bool', help: 'Join servers in another datacenter (WAN gossip).' } },
   async run({ values, args, out, warn, client }) {
     if (args.length === 0) throw new CliError('At least one address to join must be specified.', { usage: true });
     const agent = client();

@@ -6,8 +6,10 @@ const keyBytes = 32;
 
 export const keygen = command({
   name: 'keygen',
-  summary: 'Make a key for gossip encryption',
-  description: ['Prints a new random key, for "encrypt" in the configuration of every agent of a cluster.'],
+  summary: 'Generate a gossip encryption key',
+  description: [
+    'Prints a new random gossip encryption key. Set it as "encrypt" in the configuration of every agent in the cluster.',
+  ],
   flags: {},
   run({ out }) {
     out(randomBytes(keyBytes).toString('base64'));

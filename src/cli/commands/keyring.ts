@@ -19,24 +19,24 @@ interface KeyringPool {
 
 export const keyring = command({
   name: 'keyring',
-  summary: 'Look after the keys of gossip encryption',
+  summary: 'Manage gossip encryption keys',
   description: [
-    'Lists, installs, uses or removes a key on all members of all pools. A new key is installed first, then used, and the old one removed. Only servers answer.',
+    'Lists, installs, activates or removes gossip encryption keys on all LAN and WAN members. To rotate a key, run -install with the new key, -use with the new key, and then -remove with the old key. The servers handle these requests.',
   ],
   flags: {
     ...clientFlags,
     ...formatFlag,
-    list: { kind: 'bool', help: 'List the keys, and how many members have each.' },
-    'list-primary': { kind: 'bool', help: 'List the keys that are used to encrypt.' },
-    install: { kind: 'string', value: 'KEY', help: 'Let all members accept this key (base64).' },
-    use: { kind: 'string', value: 'KEY', help: 'Let all members encrypt with this key.' },
-    remove: { kind: 'string', value: 'KEY', help: 'Let all members forget this key.' },
+    list: { kind: 'bool', help: 'List the installed keys and the number of members that have each.' },
+    'list-primary': { kind: 'bool', help: 'List the primary keys, which encrypt outgoing messages.' },
+    install: { kind: 'string', value: 'KEY', help: 'Install this base64 key on all members.' },
+    use: { kind: 'string', value: 'KEY', help: 'Make this key the primary key on all members.' },
+    remove: { kind: 'string', value: 'KEY', help: 'Remove this key from all members.' },
     'relay-factor': {
       kind: 'int',
       value: 'NUMBER',
-      help: 'Send answers over so many other members too, for broken networks: 0 to 5. Default 0.',
+      help: 'Number of additional members that relay each response, from 0 to 5, for unreliable networks. Default: 0.',
     },
-    'local-only': { kind: 'bool', help: 'With -list: ask only the server that is asked, of the LAN pool.' },
+    'local-only': { kind: 'bool', help: "With -list, list only the keys in the local datacenter's LAN." },
   },
   async run({ io, values, out, help, warn, client }) {
     const { list = false, 'list-primary': listPrimary = false, install = '', use = '', remove = '' } = values;

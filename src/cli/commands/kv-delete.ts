@@ -5,14 +5,14 @@ import { optionalKey, writeKv } from '../shared/kv.ts';
 export const kvDelete = command({
   name: 'kv delete',
   operands: 'KEY_OR_PREFIX',
-  summary: 'Remove a key or all keys below a prefix',
-  description: ['Removes a key. A key that does not exist counts as removed.'],
+  summary: 'Delete a key or a key prefix',
+  description: ['Deletes a key. The command succeeds even if the key does not exist.'],
   flags: {
     ...serverFlags,
     ...namespaceFlag,
-    recurse: { kind: 'bool', help: 'Remove all keys that begin with the prefix.' },
-    cas: { kind: 'bool', help: 'Remove only if the entry still has the index of -modify-index.' },
-    'modify-index': { kind: 'string', value: 'NUMBER', help: 'Index to compare with, for -cas.' },
+    recurse: { kind: 'bool', help: 'Delete all keys with the given prefix.' },
+    cas: { kind: 'bool', help: "Check-and-set: delete only if the key's index equals -modify-index." },
+    'modify-index': { kind: 'string', value: 'NUMBER', help: 'Expected modify index for -cas.' },
   },
   async run({ values, args, out, client }) {
     const modifyIndex = uint64Flag('modify-index', values['modify-index']);

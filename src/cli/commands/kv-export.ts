@@ -6,8 +6,10 @@ import { type KvEntry, optionalKey, readKv } from '../shared/kv.ts';
 export const kvExport = command({
   name: 'kv export',
   operands: '[PREFIX]',
-  summary: 'Print keys and values below a prefix as JSON',
-  description: ['Prints a JSON array that "kv import" reads again. Values are base64, so any bytes survive.'],
+  summary: 'Export keys and values as JSON',
+  description: [
+    'Prints all keys with the given prefix as a JSON array for "portolan kv import". Values are base64-encoded.',
+  ],
   flags: { ...serverFlags, ...namespaceFlag },
   async run({ values, args, out, client }) {
     const prefix = optionalKey(args);

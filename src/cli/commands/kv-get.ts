@@ -9,18 +9,22 @@ const detailGap = 6;
 export const kvGet = command({
   name: 'kv get',
   operands: '[KEY_OR_PREFIX]',
-  summary: 'Print a value, or keys and values below a prefix',
+  summary: 'Read a key or list keys',
   description: [
-    'Prints the value of a key as it is, with a line feed behind it. A key that does not exist is an error; a prefix below which nothing exists is not.',
+    'Prints the value of a key, followed by a newline. A missing key is an error, but a prefix without keys is not.',
   ],
   flags: {
     ...serverFlags,
     ...namespaceFlag,
     ...formatFlag,
-    detailed: { kind: 'bool', help: 'Print flags, indexes and the lock holder too.' },
-    keys: { kind: 'bool', help: 'Print the names of keys below the prefix, not their values.' },
-    recurse: { kind: 'bool', help: 'Print all keys below the prefix with their values, as key:value.' },
-    separator: { kind: 'string', value: 'TEXT', help: 'With -keys: cut names behind this text. Default "/".' },
+    detailed: { kind: 'bool', help: 'Also show the flags, indexes and lock session.' },
+    keys: { kind: 'bool', help: 'List the keys with the given prefix, without their values.' },
+    recurse: { kind: 'bool', help: 'List all keys with the given prefix and their values, as key:value.' },
+    separator: {
+      kind: 'string',
+      value: 'TEXT',
+      help: 'With -keys, list keys only up to this separator. Default: "/".',
+    },
     base64: { kind: 'bool', help: 'Print values in base64.' },
   },
   async run({ io, values, args, out, client }) {

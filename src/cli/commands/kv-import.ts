@@ -14,9 +14,9 @@ interface ImportEntry {
 export const kvImport = command({
   name: 'kv import',
   operands: 'DATA',
-  summary: 'Store keys and values from JSON',
+  summary: 'Import keys and values from JSON',
   description: [
-    'Stores what "kv export" printed. "-" reads standard input, "@FILE" a file. Stops at the first error; keys before it stay stored.',
+    'Imports the output of "portolan kv export". Use "-" for standard input or "@FILE" for a file. The import stops at the first error and does not roll back the keys that were already written.',
   ],
   flags: { ...serverFlags, ...namespaceFlag },
   async run({ io, args, out, client }) {
@@ -62,7 +62,7 @@ function readEntries(text: string): readonly ImportEntry[] {
     if (typeof key !== 'string') throw invalidData(`"key" of entry ${i + 1} must be a string`);
     if (typeof value !== 'string') throw invalidData(`"value" of entry ${i + 1} must be a base64 string`);
     if ((typeof flags !== 'number' && typeof flags !== 'bigint') || !isUint64(flags)) {
-      throw invalidData(`"flags" of entry ${i + 1} must be a whole number from 0 to 2^64-1`);
+      throw invalidData(`"flags" of entry ${i + 1} must be an integer from 0 to 2^64-1`);
     }
     return { key, flags, value };
   });

@@ -7,20 +7,20 @@ import { writeKv } from '../shared/kv.ts';
 export const kvPut = command({
   name: 'kv put',
   operands: 'KEY [DATA]',
-  summary: 'Store a value',
+  summary: 'Write a key',
   description: [
-    'Stores DATA under KEY; without DATA an empty value. "-" reads the value from standard input, "@FILE" from a file.',
+    'Writes DATA to KEY. Without DATA, the value is empty. Use "-" for standard input or "@FILE" for a file.',
   ],
   flags: {
     ...serverFlags,
     ...namespaceFlag,
-    flags: { kind: 'string', value: 'NUMBER', help: 'Unsigned 64-bit number to store beside the value. Default 0.' },
-    cas: { kind: 'bool', help: 'Store only if the entry still has the index of -modify-index.' },
-    'modify-index': { kind: 'string', value: 'NUMBER', help: 'Index to compare with, for -cas.' },
-    session: { kind: 'string', value: 'ID', help: 'Session for -acquire and -release.' },
-    acquire: { kind: 'bool', help: 'Take the lock on the key, storing the value.' },
-    release: { kind: 'bool', help: 'Give the lock on the key back, storing the value.' },
-    base64: { kind: 'bool', help: 'DATA is base64; store what it stands for.' },
+    flags: { kind: 'string', value: 'NUMBER', help: 'Unsigned 64-bit integer to store with the value. Default: 0.' },
+    cas: { kind: 'bool', help: "Check-and-set: write only if the key's index equals -modify-index." },
+    'modify-index': { kind: 'string', value: 'NUMBER', help: 'Expected modify index for -cas.' },
+    session: { kind: 'string', value: 'ID', help: 'Session ID for -acquire and -release.' },
+    acquire: { kind: 'bool', help: 'Acquire the lock on the key and write the value.' },
+    release: { kind: 'bool', help: 'Release the lock on the key and write the value.' },
+    base64: { kind: 'bool', help: 'Decode DATA from base64 before writing it.' },
   },
   async run({ io, values, args, out, client }) {
     const flags = uint64Flag('flags', values.flags);

@@ -3,9 +3,9 @@ import { clientFlags } from '../flags.ts';
 
 export const leave = command({
   name: 'leave',
-  summary: 'Make the agent leave the cluster and stop',
+  summary: 'Gracefully leave the cluster and stop the agent',
   description: [
-    'The agent tells the others that it leaves, so that it is not taken for failed, and ends. Returns when it has left: about 5 s for a client, 15 s for a server.',
+    'Tells the agent to leave the cluster and shut down. The other members mark it as left instead of failed. The command returns when the agent has left, after about 5 seconds for a client and 15 seconds for a server.',
   ],
   flags: clientFlags,
   async run({ args, help, out, client }) {

@@ -14,23 +14,31 @@ export const lock = command({
   operands: 'PREFIX CHILD...',
   summary: 'Run a command while holding a lock',
   description: [
-    'Waits for the lock at PREFIX/.lock, runs CHILD, and gives the lock back when it ends. When the lock is lost, or on an interrupt, the child is ended: SIGTERM, and after 5 s SIGKILL. With -n several may hold it at a time. CHILD sees CONSUL_LOCK_HELD=true.',
+    'Acquires the lock at PREFIX/.lock, runs CHILD, and releases the lock when CHILD exits. If the lock is lost or the command is interrupted, CHILD receives SIGTERM, and SIGKILL 5 seconds later. With -n greater than 1, the lock is a semaphore. CHILD runs with CONSUL_LOCK_HELD=true.',
   ],
   flags: {
     ...serverFlags,
-    n: { kind: 'int', value: 'NUMBER', help: 'Holders at a time; all must say the same. Default 1.' },
-    name: { kind: 'string', value: 'TEXT', help: 'Name of the session. Default: made of command and prefix.' },
-    timeout: { kind: 'duration', value: 'DURATION', help: 'Longest wait for the lock. Default: no limit.' },
-    try: { kind: 'duration', value: 'DURATION', help: 'Old name of -timeout.' },
+    n: {
+      kind: 'int',
+      value: 'NUMBER',
+      help: 'Maximum number of concurrent lock holders. All holders must use the same value. Default: 1.',
+    },
+    name: {
+      kind: 'string',
+      value: 'TEXT',
+      help: 'Name of the session. Default: derived from the command and the prefix.',
+    },
+    timeout: { kind: 'duration', value: 'DURATION', help: 'Maximum time to wait for the lock. Default: unlimited.' },
+    try: { kind: 'duration', value: 'DURATION', help: 'Deprecated alias for -timeout.' },
     'monitor-retry': {
       kind: 'int',
       value: 'NUMBER',
-      help: 'Times to ask again, a second apart, when servers cannot tell whether the lock is still held. Default 3.',
+      help: 'Number of retries, one second apart, if the servers return an error while the lock is monitored. Default: 3.',
     },
-    'child-exit-code': { kind: 'bool', help: 'End with exit code 2 when the child fails.' },
-    'pass-stdin': { kind: 'bool', help: 'Give standard input to the child.' },
-    shell: { kind: 'bool', help: 'Let a shell read CHILD. Default true.' },
-    verbose: { kind: 'bool', help: 'Say what is done.' },
+    'child-exit-code': { kind: 'bool', help: 'Exit with code 2 if the child process fails.' },
+    'pass-stdin': { kind: 'bool', help: 'Pass standard input to the child process.' },
+    shell: { kind: 'bool', help: 'Run the command in a shell. Default: true.' },
+    verbose: { kind: 'bool', help: 'Print progress messages.' },
   },
   async run({ io, values, args, out, warn, client }) {
     const [prefix, ...words] = args;

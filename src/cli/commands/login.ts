@@ -9,18 +9,22 @@ const sinkMode = 0o600;
 
 export const login = command({
   name: 'login',
-  summary: 'Get a token for a proof of who you are',
+  summary: 'Log in with an auth method',
   description: [
-    "Shows the bearer token in a file to an auth method and writes the secret ID of the token that it gives to another file. 'portolan logout' destroys that token.",
+    'Exchanges a bearer token for an ACL token through an auth method, and writes the secret ID of the new token to a file. Use "portolan logout" to destroy the token.',
   ],
   flags: {
     ...serverFlags,
     ...namespaceFlag,
-    method: { kind: 'string', value: 'NAME', help: 'The auth method. Required.' },
-    type: { kind: 'string', value: 'TYPE', help: 'Type of the auth method; taken for compatibility.' },
-    'bearer-token-file': { kind: 'string', value: 'FILE', help: 'File with the proof, such as a JWT. Required.' },
-    'token-sink-file': { kind: 'string', value: 'FILE', help: 'File for the secret ID. Required.' },
-    meta: { kind: 'map', help: 'Written into the description of the token. May be given several times.' },
+    method: { kind: 'string', value: 'NAME', help: 'Name of the auth method. Required.' },
+    type: { kind: 'string', value: 'TYPE', help: 'Type of the auth method. Accepted for compatibility.' },
+    'bearer-token-file': {
+      kind: 'string',
+      value: 'FILE',
+      help: 'File that contains the bearer token, such as a JWT. Required.',
+    },
+    'token-sink-file': { kind: 'string', value: 'FILE', help: 'File to write the secret ID to. Required.' },
+    meta: { kind: 'map', help: "Metadata to add to the token's description. Can be repeated." },
   },
   async run({ values, args, client }) {
     if (args.length > 0) throw new CliError('Should have no non-flag arguments.');

@@ -3,8 +3,10 @@ import { namespaceFlag, serverFlags } from '../flags.ts';
 
 export const logout = command({
   name: 'logout',
-  summary: 'Destroy the token of a login',
-  description: ["Destroys the token with which it asks; it must be one that 'portolan login' made."],
+  summary: 'Destroy a token created by login',
+  description: [
+    'Destroys the token that authenticates this request. The token must have been created by "portolan login".',
+  ],
   flags: { ...serverFlags, ...namespaceFlag },
   async run({ args, client }) {
     if (args.length > 0) throw new CliError('Should have no non-flag arguments.');

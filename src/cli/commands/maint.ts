@@ -6,17 +6,17 @@ import { byBytes } from '../terminal-text.ts';
 
 export const maint = command({
   name: 'maint',
-  summary: 'Take the node or a service out of discovery, or back',
+  summary: 'Enable or disable maintenance mode',
   description: [
-    'Under maintenance the node, or one of its services, counts as critical, so no query for healthy instances names it. Without -enable and -disable, prints what is under maintenance.',
+    'Controls maintenance mode for the node or one of its services. A node or service in maintenance mode is marked critical and is excluded from queries for healthy instances. Without -enable or -disable, the command lists what is in maintenance mode.',
   ],
   flags: {
     ...clientFlags,
     ...formatFlag,
-    enable: { kind: 'bool', help: 'Begin maintenance.' },
-    disable: { kind: 'bool', help: 'End maintenance.' },
-    reason: { kind: 'string', value: 'TEXT', help: 'Why, for those who look; only with -enable.' },
-    service: { kind: 'string', value: 'ID', help: 'Only this service of the node.' },
+    enable: { kind: 'bool', help: 'Enable maintenance mode.' },
+    disable: { kind: 'bool', help: 'Disable maintenance mode.' },
+    reason: { kind: 'string', value: 'TEXT', help: 'Reason for the maintenance. Requires -enable.' },
+    service: { kind: 'string', value: 'ID', help: 'Apply to this service instead of the whole node.' },
   },
   async run({ io, values, out, client }) {
     const json = wantsJson(values.format);

@@ -19,18 +19,22 @@ const statusColors: Readonly<Record<string, 'green' | 'yellow' | 'red'>> = {
 
 export const members = command({
   name: 'members',
-  summary: 'List the members of the cluster',
+  summary: 'List cluster members',
   description: [
-    'Prints the members of the gossip pool as this agent sees them. Ends with exit code 2 and prints nothing when none matches.',
-    'With -wan and -detailed each datacenter is asked: whether it answers, and how old its copy of the primary datacenter is.',
+    'Lists the cluster members that this agent knows through gossip. If no member matches, it prints nothing and exits with code 2.',
+    'With -wan and -detailed, it also shows whether each datacenter is reachable and its replication status.',
   ],
   flags: {
     ...clientFlags,
     ...formatFlag,
-    detailed: { kind: 'bool', help: 'Print all tags of each member.' },
-    wan: { kind: 'bool', help: 'List the servers of all datacenters (WAN pool).' },
-    status: { kind: 'string', value: 'REGEXP', help: 'Only members whose status matches. Default ".*".' },
-    segment: { kind: 'string', value: 'NAME', help: 'Only members of this network segment. Default: all.' },
+    detailed: { kind: 'bool', help: 'Show all tags of each member.' },
+    wan: { kind: 'bool', help: 'List the servers of all datacenters (WAN gossip).' },
+    status: {
+      kind: 'string',
+      value: 'REGEXP',
+      help: 'List only members whose status matches this regular expression. Default: ".*".',
+    },
+    segment: { kind: 'string', value: 'NAME', help: 'List only members in this network segment. Default: all.' },
   },
   async run({ io, values, out, warn, color, client }) {
     const json = wantsJson(values.format);
@@ -53,7 +57,9 @@ export const members = command({
     // The LAN pool always contains the agent itself, so an empty list means that ACLs filtered it. Only terminals get
     // the warning, because scripts expect no output, as from Consul.
     if (io.isTTY && !listed?.length && !values.wan && !values.segment) {
-      warn('No member may be seen with this token: it needs node:read. Give one with -token, or CONSUL_HTTP_TOKEN');
+      warn(
+        'No members are visible to this token. Pass a token with node:read permission in -token or CONSUL_HTTP_TOKEN.',
+      );
     }
     if (rows.length === 0) return noneExitCode;
     const states = values.wan && values.detailed ? await statesOf(client()) : undefined;
@@ -77,7 +83,7 @@ export const members = command({
     if (values.detailed) {
       out(
         formatTable([
-          ['Node', 'Address', 'Status', 'Tags', ...(states ? ['Shared settings'] : [])],
+          ['Node', 'Address', 'Status', 'Tags', ...(states ? ['Replication'] : [])],
           ...rows.map((member, i) => [
             ...common[i]!,
             Object.entries(member.Tags)

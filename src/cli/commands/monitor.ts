@@ -3,12 +3,16 @@ import { clientFlags } from '../flags.ts';
 
 export const monitor = command({
   name: 'monitor',
-  summary: "Follow the agent's log",
-  description: ["Prints the agent's log lines as they are written, until interrupted."],
+  summary: "Stream the agent's logs",
+  description: ["Streams the agent's log messages until interrupted."],
   flags: {
     ...clientFlags,
-    'log-level': { kind: 'string', value: 'LEVEL', help: 'trace, debug, info, warn or error. Default info.' },
-    'log-json': { kind: 'bool', help: 'Print the lines as JSON.' },
+    'log-level': {
+      kind: 'string',
+      value: 'LEVEL',
+      help: 'Log level: trace, debug, info, warn or error. Default: info.',
+    },
+    'log-json': { kind: 'bool', help: 'Print logs as JSON.' },
   },
   async run({ io, values, args, client }) {
     expectNoArgs(args);

@@ -5,8 +5,10 @@ import { type AutopilotSettings, autopilotPath } from '../shared/autopilot.ts';
 
 export const operatorAutopilotGetConfig = command({
   name: 'operator autopilot get-config',
-  summary: "Print autopilot's settings",
-  description: ['Prints how the leader looks after the other servers.'],
+  summary: 'Show the autopilot configuration',
+  description: [
+    'Shows the configuration of autopilot, which promotes stable servers to voters and removes dead servers.',
+  ],
   flags: { ...serverFlags, ...formatFlag },
   async run({ io, values, out, client }) {
     const json = wantsJson(values.format);

@@ -5,18 +5,34 @@ import { type AutopilotSettings, autopilotPath } from '../shared/autopilot.ts';
 
 export const operatorAutopilotSetConfig = command({
   name: 'operator autopilot set-config',
-  summary: "Change autopilot's settings",
-  description: ['Changes the given settings and leaves the others as they are.'],
+  summary: 'Update the autopilot configuration',
+  description: ['Updates the given autopilot settings and keeps the others.'],
   flags: {
     ...serverFlags,
-    'cleanup-dead-servers': { kind: 'string', value: 'true|false', help: 'Remove dead servers when new ones come.' },
-    'last-contact-threshold': { kind: 'duration', value: 'DURATION', help: 'Longest silence of a healthy server.' },
-    'max-trailing-logs': { kind: 'int', value: 'NUMBER', help: 'Most log entries a healthy server is behind.' },
-    'min-quorum': { kind: 'int', value: 'NUMBER', help: 'Servers that are kept, even dead ones.' },
+    'cleanup-dead-servers': {
+      kind: 'string',
+      value: 'true|false',
+      help: 'Remove dead servers automatically when new servers join.',
+    },
+    'last-contact-threshold': {
+      kind: 'duration',
+      value: 'DURATION',
+      help: 'Maximum time without contact with the leader before a server is unhealthy.',
+    },
+    'max-trailing-logs': {
+      kind: 'int',
+      value: 'NUMBER',
+      help: 'Maximum number of log entries by which a healthy server may trail the leader.',
+    },
+    'min-quorum': {
+      kind: 'int',
+      value: 'NUMBER',
+      help: 'Minimum number of servers. Autopilot does not remove dead servers below this number.',
+    },
     'server-stabilization-time': {
       kind: 'duration',
       value: 'DURATION',
-      help: 'Time a new server must be healthy before it votes.',
+      help: 'Time for which a new server must be healthy before it becomes a voter.',
     },
   },
   async run({ values, out, client }) {

@@ -22,8 +22,10 @@ interface Server {
 
 export const operatorAutopilotState = command({
   name: 'operator autopilot state',
-  summary: 'Show how the servers are',
-  description: ['Prints whether the servers are well, how many may fail, and how far each one is with the log.'],
+  summary: 'Show the health of the servers',
+  description: [
+    'Shows the health of each server, its last Raft index, and the number of server failures that the cluster can tolerate.',
+  ],
   flags: { ...serverFlags, ...formatFlag },
   async run({ io, values, out, client }) {
     const json = wantsJson(values.format);

@@ -14,8 +14,8 @@ interface RaftServer {
 
 export const operatorRaftListPeers = command({
   name: 'operator raft list-peers',
-  summary: 'List the servers of the Raft configuration',
-  description: ['Lists the servers that keep the log together, and which of them leads.'],
+  summary: 'List Raft peers',
+  description: ['Lists the servers in the Raft configuration and shows which one is the leader.'],
   flags: { ...serverFlags, ...formatFlag },
   async run({ io, values, out, client }) {
     const json = wantsJson(values.format);

@@ -3,9 +3,9 @@ import { serverFlags } from '../flags.ts';
 
 export const operatorRaftRemovePeer = command({
   name: 'operator raft remove-peer',
-  summary: 'Remove a server from the Raft configuration',
+  summary: 'Remove a Raft peer',
   description: [
-    'Removes a server that is gone for good and did not leave. Removing one that runs makes it useless until it joins anew.',
+    'Removes a server that has failed permanently from the Raft configuration. If you remove a running server, it stops taking part in the cluster until it rejoins.',
   ],
   flags: {
     ...serverFlags,

@@ -3,16 +3,16 @@ import { serverFlags } from '../flags.ts';
 
 export const operatorRaftTransferLeader = command({
   name: 'operator raft transfer-leader',
-  summary: 'Hand leadership to another server',
+  summary: 'Transfer leadership to another server',
   description: [
-    'Lets another server lead, as before work on the one that does. Takes servers of Portolan or of 1.13 on.',
+    'Transfers Raft leadership to another server, for example before maintenance on the leader. The leader must run Portolan, or Consul 1.13 or later.',
   ],
   flags: {
     ...serverFlags,
     id: {
       kind: 'string',
       value: 'ID',
-      help: 'ID of the server that shall lead. Default: the one that is best up to date.',
+      help: 'ID of the new leader. Default: the most up-to-date server.',
     },
   },
   async run({ values: { id }, out, client }) {
@@ -23,7 +23,10 @@ export const operatorRaftTransferLeader = command({
         query: id ? { id } : {},
       }),
     );
-    if (!Success) throw new CliError(`${failed}: no other server took it; see portolan operator autopilot state`);
+    if (!Success)
+      throw new CliError(
+        `${failed}: no other server became the leader; run "portolan operator autopilot state" to check server health`,
+      );
     out('Success');
     return 0;
   },

@@ -14,12 +14,12 @@ export const operatorUsageInstances = command({
   name: 'operator usage instances',
   summary: 'Count services, instances and nodes',
   description: [
-    'Prints how many services, instances of them and nodes there are. "Own" instances are those that are neither of the servers nor of the service mesh.',
+    'Counts services, service instances and nodes. The "Own" count excludes the instances of the servers and of the service mesh.',
   ],
   flags: {
     ...serverFlags,
     ...formatFlag,
-    'all-datacenters': { kind: 'bool', help: 'Of all datacenters.' },
+    'all-datacenters': { kind: 'bool', help: 'Include all datacenters.' },
   },
   async run({ io, values, out, client }) {
     const json = wantsJson(values.format);

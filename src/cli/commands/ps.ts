@@ -20,10 +20,10 @@ const exitCodes = { passing: 0, failing: 1, error: 2 } as const;
 export const ps = command({
   name: 'ps',
   operands: '[CONTAINER]',
-  summary: 'Show what runs on this host, how others know it, and how it is',
+  summary: 'List local containers, their services and their health',
   description: [
-    'Containers stand on the left, the services they became on the right, problems first, then the newest. With a container, or a service: why it is registered like this, or what to set so that it is.',
-    'Exit code 0 when everything passes, 1 when something does not, 2 when there is no answer. portolan top shows the same and keeps it up to date.',
+    'Lists the containers on this host and the services that are registered for them. Problems are listed first, then the newest containers. Given a container or service name, it shows where each registered value comes from, or why the container is not registered and how to register it.',
+    'The exit code is 0 if all services are passing, 1 if a service is unhealthy or a port is not registered, and 2 on an error. For a live view, use "portolan top".',
   ],
   flags: { ...clientFlags, ...formatFlag },
   usageExitCode: exitCodes.error,
@@ -44,7 +44,7 @@ export const ps = command({
       target === undefined
         ? hostPage(host, renderOptions, http === undefined ? '' : `-http-addr=${shellQuote(http)} `)
         : containerPage(host, target, renderOptions);
-    if (page === undefined) throw failed(`Nothing here is named ${target}; portolan ps lists what runs`);
+    if (page === undefined) throw failed(`No such container or service: ${target}. Run "portolan ps" to list them.`);
     const lines = target === undefined ? host.view.rows : matchingRows(host, target);
     if (json) writeJson(io, lines.map(toJsonRow));
     else for (const line of page) out(toAnsi(line, color));

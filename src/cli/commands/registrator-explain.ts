@@ -22,10 +22,10 @@ const notFound = 404;
 export const registratorExplain = command({
   name: 'registrator explain',
   operands: '[CONTAINER]',
-  summary: 'Show what is registered for a container, and why',
+  summary: 'Explain how containers are mapped to services',
   description: [
-    'For one container, or all of them: which services its ports became, where each name, address, tag and check comes from, and what to set for ports that are left out. The running agent is asked, so its settings count.',
-    'With flags of the registrator, or where no agent registers containers, it shows what a registrator with these flags would do. Nothing is registered.',
+    "Shows the services that are registered for one container or for all containers, the source of each name, address, tag and check, and how to register skipped ports. By default, the command queries the running agent, so the result reflects the agent's settings.",
+    'If you pass registrator flags, or if no agent with the registrator enabled is reachable, the command performs a dry run with the given flags. It never registers anything.',
   ],
   flags: { ...mappingFlags, ...clientFlags, ...formatFlag },
   async run({ io, values, args, client }) {
@@ -34,7 +34,7 @@ export const registratorExplain = command({
     const given = Object.entries(values).find(
       ([flag, value]) => Object.hasOwn(mappingFlags, flag) && value !== undefined,
     );
-    const agentResult = given === undefined ? await queryAgent(client(), args[0]) : `asked with -${given[0]}`;
+    const agentResult = given === undefined ? await queryAgent(client(), args[0]) : `-${given[0]} was given`;
     const derived = typeof agentResult === 'string' ? [await explainLocally(io, values, client(), args[0])] : [];
     const explanations = typeof agentResult === 'string' ? derived : agentResult.explanations;
     if (json) {
@@ -46,8 +46,8 @@ export const registratorExplain = command({
     }
     const source =
       typeof agentResult === 'string'
-        ? `What a registrator with these flags would do (${agentResult}):`
-        : `What the agent at ${agentResult.agent} does (registrator: ${agentResult.settings || 'no setting changed'}):`;
+        ? `Dry run with the given flags (${agentResult}):`
+        : `Reported by the agent at ${agentResult.agent} (registrator: ${agentResult.settings || 'default settings'}):`;
     io.stdout.write(`${source}\n\n${explanations.map(formatExplanation).join('\n')}`);
     return 0;
   },
@@ -71,19 +71,20 @@ async function queryAgent(client: AgentClient, container: string | undefined): P
   try {
     view = await client.json<RegistratorView>('GET', path, { timeoutMs: agentTimeoutMs });
   } catch (error) {
-    if (error instanceof AgentConnectionError) return `no agent answers at ${client.endpoint}`;
+    if (error instanceof AgentConnectionError) return `no agent is reachable at ${client.endpoint}`;
     if (!(error instanceof UnexpectedResponseError)) throw error;
     const { status, text } = error;
     if (status === notFound && text.startsWith('No such container')) {
-      throw new CliError(`${text}, says the agent at ${client.endpoint}`);
+      throw new CliError(`${text} (reported by the agent at ${client.endpoint})`);
     }
     return status === notFound
-      ? `the agent at ${client.endpoint} is another program or version and cannot tell`
-      : `the agent at ${client.endpoint} refuses to tell: ${text.trim()}`;
+      ? `the agent at ${client.endpoint} has no registrator endpoint`
+      : `the agent at ${client.endpoint} rejected the request: ${text.trim()}`;
   }
-  if (view.engines.length === 0) return `the agent at ${client.endpoint} registers no containers`;
+  if (view.engines.length === 0) return `the registrator is disabled on the agent at ${client.endpoint}`;
   for (const { status, error } of view.engines) {
-    if (error !== undefined) throw new CliError(`The agent cannot ask ${status.engine.name}: ${error}`);
+    if (error !== undefined)
+      throw new CliError(`The agent cannot query the Docker daemon at ${status.engine.name}: ${error}`);
   }
   return {
     agent: client.endpoint,
@@ -121,5 +122,5 @@ async function explainLocally(
   await hostAddress.start(() => undefined, { isNeeded: false });
   hostAddress.stop();
   const registrator = createRegistrator({ ...context, backend: createHttpBackend(client), logger, metrics: noMetrics });
-  return attempt('Error asking the Docker engine', registrator.explain(container));
+  return attempt('Error querying the Docker daemon', registrator.explain(container));
 }

@@ -18,25 +18,37 @@ const keepAliveMs = 60_000;
 export const registrator = command({
   name: 'registrator',
   operands: 'consul://HOST:PORT',
-  summary: 'Register containers with another agent',
+  summary: 'Register containers with a separate agent',
   description: [
-    'Watches Docker and registers the ports of containers with an agent over HTTP: consul://HOST:PORT, consul-tls://HOST:PORT or consul-unix:///PATH. "consul://" alone takes the address from CONSUL_HTTP_ADDR. Use the agent on the same host: services belong to the node of the agent they are registered with.',
-    'An agent of Portolan itself does this without a second process: portolan agent -registrator.',
+    'Watches Docker and registers container ports as services through an agent\'s HTTP API. The address is consul://HOST:PORT, consul-tls://HOST:PORT or consul-unix:///PATH. With only "consul://", the address comes from CONSUL_HTTP_ADDR. Use the agent on the same host, because services belong to the node of the agent that registers them.',
+    'A Portolan agent does not need this separate process. Run "portolan agent -registrator" instead.',
   ],
   usageExitCode,
   flags: {
     ...mappingFlags,
-    ttl: { kind: 'int', value: 'SECONDS', help: 'Accepted for compatibility; agents need no TTL.' },
-    'ttl-refresh': { kind: 'int', value: 'SECONDS', help: 'Accepted for compatibility, together with -ttl.' },
+    ttl: { kind: 'int', value: 'SECONDS', help: 'Accepted for compatibility. It has no effect.' },
+    'ttl-refresh': {
+      kind: 'int',
+      value: 'SECONDS',
+      help: 'Accepted for compatibility, together with -ttl. It has no effect.',
+    },
     'retry-attempts': {
       kind: 'int',
       value: 'N',
-      help: 'Further tries to reach the agent at the start; -1 = for ever.',
+      help: 'Number of times to retry the connection to the agent at startup, or -1 for unlimited. Default: 0.',
     },
-    'retry-interval': { kind: 'int', value: 'MS', help: 'Time between these tries. Default 2000.' },
-    'on-exit': { kind: 'string', value: 'MODE', help: 'leave the services registered (default), or deregister them.' },
-    'log-level': { kind: 'string', value: 'LEVEL', help: `${logLevels.join(', ')}. Default info.` },
-    'log-json': { kind: 'bool', help: 'Log as JSON.' },
+    'retry-interval': {
+      kind: 'int',
+      value: 'MS',
+      help: 'Interval between connection attempts, in milliseconds. Default: 2000.',
+    },
+    'on-exit': {
+      kind: 'string',
+      value: 'MODE',
+      help: 'What to do with the services on exit: leave (keep them registered) or deregister. Default: leave.',
+    },
+    'log-level': { kind: 'string', value: 'LEVEL', help: `Log level: ${logLevels.join(', ')}. Default: info.` },
+    'log-json': { kind: 'bool', help: 'Write logs as JSON.' },
     version: { kind: 'bool', help: 'Print the version.' },
   },
   async run({ io, values, args, help, dependencies }) {
@@ -47,7 +59,9 @@ export const registrator = command({
     const [uri] = args;
     if (uri === undefined || args.length > 1) {
       const problem =
-        uri === undefined ? 'Missing required argument for the agent, such as' : 'Extra arguments; give one';
+        uri === undefined
+          ? "Missing required argument: the agent's address, such as"
+          : 'Too many arguments: expected one agent address, such as';
       throw new CliError(`${problem} consul://127.0.0.1:8500\n\n${help}`, { exitCode: usageExitCode });
     }
     checkTtl(values.ttl ?? 0, values['ttl-refresh'] ?? 0);
@@ -63,7 +77,7 @@ export const registrator = command({
       clock,
     });
     const logger = log.logger.named('registrator');
-    const client = backendClient(io, uri, clock);
+    const client = backendClient(io, uri, clock, logger);
     const shutdown = new AbortController();
     const removeHandler = io.onSignal((signal) => shutdown.abort(new Error(signal)));
     // The clock's timers are unreferenced, so this interval keeps the process alive while it waits for a retry or for
@@ -110,8 +124,8 @@ function checkTtl(ttl: number, refresh: number): void {
 }
 
 /** @throws CliError if the URI scheme is not one of the Consul schemes. */
-function backendClient({ env }: CliIo, uri: string, clock: SystemClock): AgentClient {
-  const [, scheme, rest = ''] = /^([a-z\d-]+):\/\/(.*)$/i.exec(uri) ?? [];
+function backendClient({ env }: CliIo, uri: string, clock: SystemClock, logger: Logger): AgentClient {
+  const [, scheme, rest = ''] = /^([a-z\d-]+):\/\/(.*)$/i.exec(uri.trim()) ?? [];
   const addresses: Readonly<Record<string, ClientFlags>> = {
     consul: { httpAddr: rest.replace(/\/.*$/, '') },
     'consul-tls': { httpAddr: rest === '' ? undefined : `https://${rest}` },
@@ -123,10 +137,9 @@ function backendClient({ env }: CliIo, uri: string, clock: SystemClock): AgentCl
       `unrecognized backend: ${uri}; use consul://HOST:PORT, consul-tls://HOST:PORT or consul-unix:///PATH`,
     );
   }
-  return new AgentClient(
-    orCliError(() => resolveClientOptions(env, flags)),
-    clock,
-  );
+  const options = orCliError(() => resolveClientOptions(env, flags));
+  if (options.warning !== undefined) logger.warn(options.warning);
+  return new AgentClient(options, clock);
 }
 
 /** Waits until the agent responds to `/v1/status/leader`, like the startup ping of gliderlabs/registrator. */
@@ -146,9 +159,11 @@ async function waitForAgent(
       signal.throwIfAborted();
       const reason = (error as Error).message;
       if (attempts >= 0 && attempt >= attempts) {
-        throw new CliError(`cannot reach the agent at ${client.endpoint}: ${reason}; -retry-attempts=-1 waits for it`);
+        throw new CliError(
+          `cannot reach the agent at ${client.endpoint}: ${reason}; use -retry-attempts=-1 to wait for it`,
+        );
       }
-      logger.warn('Agent not reachable, trying again', { agent: client.endpoint, error: reason });
+      logger.warn('Agent is unreachable; retrying', { agent: client.endpoint, error: reason });
       await sleep(clock, intervalMs, signal);
     }
   }

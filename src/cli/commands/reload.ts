@@ -3,8 +3,10 @@ import { clientFlags } from '../flags.ts';
 
 export const reload = command({
   name: 'reload',
-  summary: 'Make the agent read its configuration again',
-  description: ['Same as sending SIGHUP to the agent, but tells whether the new configuration was good.'],
+  summary: "Reload the agent's configuration",
+  description: [
+    "Reloads the agent's configuration. Unlike SIGHUP, this command reports an error if the new configuration is invalid.",
+  ],
   flags: clientFlags,
   async run({ out, client }) {
     await attempt('Error reloading', client().ok('PUT', '/v1/agent/reload'));

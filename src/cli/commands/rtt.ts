@@ -11,14 +11,14 @@ interface NodeCoordinate {
 export const rtt = command({
   name: 'rtt',
   operands: 'node1 [node2]',
-  summary: 'Estimate the round trip time between nodes',
+  summary: 'Estimate the round-trip time between two nodes',
   description: [
-    'Estimates from network coordinates, without sending anything between the two. Without node2: from this agent. With -wan the names are those of servers, NAME.DATACENTER.',
+    'Estimates the round-trip time from network coordinates, without sending traffic between the nodes. The second node defaults to the local agent. With -wan, the nodes are servers, named NAME.DATACENTER.',
   ],
   flags: {
     ...clientFlags,
     ...formatFlag,
-    wan: { kind: 'bool', help: 'Between servers of different datacenters.' },
+    wan: { kind: 'bool', help: 'Use WAN coordinates, for servers in different datacenters.' },
   },
   async run({ io, values, args, out, client }) {
     const [first, second] = args;

@@ -5,9 +5,9 @@ import { servicesFromFiles } from '../shared/service-files.ts';
 export const servicesDeregister = command({
   name: 'services deregister',
   operands: '[FILE ...]',
-  summary: 'Remove services from the agent',
+  summary: 'Deregister services from the agent',
   description: [
-    'Removes the service -id names, or those defined in configuration files. A service that does not exist counts as removed.',
+    'Deregisters the service with the given -id, or the services that are defined in the given configuration files. The command succeeds even if a service does not exist.',
   ],
   flags: {
     ...serverFlags,

@@ -10,23 +10,27 @@ export const servicesRegister = command({
   operands: '[FILE ...]',
   summary: 'Register services with the agent',
   description: [
-    'Registers the service that the flags describe, or those defined in configuration files ("service" and "services"). The agent keeps them over restarts until they are deregistered.',
+    'Registers the service that the flags describe, or the services that are defined in the given configuration files ("service" and "services"). The services stay registered across agent restarts until they are deregistered.',
   ],
   flags: {
     ...serverFlags,
     ...namespaceFlag,
     name: { kind: 'string', value: 'NAME', help: 'Name of the service.' },
-    id: { kind: 'string', value: 'ID', help: 'ID of the service. Default: its name.' },
-    address: { kind: 'string', value: 'ADDR', help: "Address of the service. Default: the node's." },
+    id: { kind: 'string', value: 'ID', help: 'ID of the service. Default: the service name.' },
+    address: { kind: 'string', value: 'ADDR', help: "Address of the service. Default: the node's address." },
     port: { kind: 'int', value: 'PORT', help: 'Port of the service.' },
-    tag: { kind: 'list', value: 'TAG', help: 'A tag. May be given several times.' },
-    meta: { kind: 'map', help: 'Metadata. May be given several times.' },
+    tag: { kind: 'list', value: 'TAG', help: 'Tag of the service. Can be repeated.' },
+    meta: { kind: 'map', help: 'Metadata of the service. Can be repeated.' },
     'tagged-address': {
       kind: 'map',
       value: 'NAME=ADDR[:PORT]',
-      help: 'A further address. May be given several times.',
+      help: 'Additional named address of the service. Can be repeated.',
     },
-    kind: { kind: 'string', value: 'KIND', help: 'Kind of a proxy or gateway. Default: a typical service.' },
+    kind: {
+      kind: 'string',
+      value: 'KIND',
+      help: 'Service kind, for proxies and gateways. Default: a regular service.',
+    },
   },
   async run({ values, args, out, warn, client }) {
     const { name = '' } = values;
@@ -48,7 +52,7 @@ export const servicesRegister = command({
       ...(tagged.length > 0 && { taggedAddresses: Object.fromEntries(tagged) }),
     };
     const services = name !== '' ? [described] : servicesFromFiles(args);
-    if (services.length === 0) warn(`Nothing to register: ${args.join(', ')} has no service`);
+    if (services.length === 0) warn(`No service definitions found in ${args.join(', ')}`);
     for (const service of services) {
       await attempt(
         `Error registering service ${JSON.stringify(service.name)}`,

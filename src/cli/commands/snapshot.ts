@@ -28,9 +28,9 @@ function fileOf(args: readonly string[]): string {
 const save = command({
   name: 'snapshot save',
   operands: 'FILE',
-  summary: 'Save the state of the servers',
+  summary: 'Save a snapshot of the server state',
   description: [
-    'Saves all state of the servers (catalog, KV, sessions, ACLs, …) into a file and verifies it. The file holds secrets: keep it safe.',
+    'Saves a snapshot of the server state (including the catalog, KV store, sessions and ACLs) to a file and verifies it. The file contains secrets, so store it securely.',
   ],
   flags: serverFlags,
   async run({ values, args, out, client }) {
@@ -64,8 +64,10 @@ const save = command({
 const restore = command({
   name: 'snapshot restore',
   operands: 'FILE',
-  summary: 'Replace the state of the servers by a saved one',
-  description: ['Replaces all state of the servers by that in a file. Everything written since it was saved is lost.'],
+  summary: 'Restore the server state from a snapshot',
+  description: [
+    'Replaces the entire server state with a snapshot. All changes made after the snapshot was saved are lost.',
+  ],
   flags: serverFlags,
   async run({ args, out, client }) {
     const file = fileOf(args);
@@ -84,8 +86,8 @@ const restore = command({
 const inspect = command({
   name: 'snapshot inspect',
   operands: 'FILE',
-  summary: 'Say what a saved state is',
-  description: ['Verifies a file of "snapshot save" and prints what it is. Needs no agent.'],
+  summary: 'Show the metadata of a snapshot',
+  description: ['Verifies a snapshot file and shows its metadata. This command does not need a running agent.'],
   flags: formatFlag,
   async run({ io, values, args, out }) {
     const json = wantsJson(values.format);

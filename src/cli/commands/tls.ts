@@ -20,23 +20,27 @@ const keyMode = 0o600;
 const certificatesMax = 100;
 
 function daysFlag(days: number) {
-  return { kind: 'int', value: 'DAYS', help: `Life of the certificate, days. Default ${days}.` } as const;
+  return {
+    kind: 'int',
+    value: 'DAYS',
+    help: `Validity period of the certificate, in days. Default: ${days}.`,
+  } as const;
 }
 
 const createCa = command({
   name: 'tls ca create',
-  summary: 'Make a certificate authority',
+  summary: 'Create a certificate authority (CA)',
   description: [
-    'Makes a certificate authority for agents: DOMAIN-agent-ca.pem and its key, DOMAIN-agent-ca-key.pem, in this folder. All agents get the certificate, none the key.',
+    'Creates a CA certificate (DOMAIN-agent-ca.pem) and its private key (DOMAIN-agent-ca-key.pem) in the current directory. Distribute the certificate to all agents, but never the key.',
   ],
   flags: {
     days: daysFlag(caDaysDefault),
-    domain: { kind: 'string', value: 'NAME', help: 'Domain of DNS names. Default consul.' },
-    'name-constraint': { kind: 'bool', help: 'An authority for names in that domain and localhost only.' },
+    domain: { kind: 'string', value: 'NAME', help: 'DNS domain of the cluster. Default: consul.' },
+    'name-constraint': { kind: 'bool', help: 'Restrict the CA to names in the domain and localhost.' },
     'additional-name-constraint': {
       kind: 'list',
       value: 'DOMAIN',
-      help: 'With -name-constraint: this domain too. May be given several times.',
+      help: 'Additional domain to allow with -name-constraint. Can be repeated.',
     },
   },
   async run({ values, out }) {
@@ -64,22 +68,22 @@ const createCa = command({
 
 const createCert = command({
   name: 'tls cert create',
-  summary: 'Make a certificate for an agent',
+  summary: 'Create a TLS certificate for an agent or the CLI',
   description: [
-    'Makes a certificate, DC-KIND-DOMAIN-N.pem, and its key, DC-KIND-DOMAIN-N-key.pem, in this folder, signed by the authority of "portolan tls ca create".',
+    'Creates a certificate (DC-KIND-DOMAIN-N.pem) and its private key (DC-KIND-DOMAIN-N-key.pem) in the current directory. The certificate is signed by the CA from "portolan tls ca create".',
   ],
   flags: {
-    server: { kind: 'bool', help: 'For a server.' },
-    client: { kind: 'bool', help: 'For a client agent.' },
-    cli: { kind: 'bool', help: 'For the command line.' },
-    ca: { kind: 'string', value: 'FILE', help: 'The authority. Default DOMAIN-agent-ca.pem.' },
-    key: { kind: 'string', value: 'FILE', help: 'Its key. Default DOMAIN-agent-ca-key.pem.' },
+    server: { kind: 'bool', help: 'Create a server certificate.' },
+    client: { kind: 'bool', help: 'Create a client agent certificate.' },
+    cli: { kind: 'bool', help: 'Create a CLI certificate.' },
+    ca: { kind: 'string', value: 'FILE', help: 'CA certificate file. Default: DOMAIN-agent-ca.pem.' },
+    key: { kind: 'string', value: 'FILE', help: 'CA private key file. Default: DOMAIN-agent-ca-key.pem.' },
     days: daysFlag(certificateDaysDefault),
-    dc: { kind: 'string', value: 'DC', help: 'Datacenter. Default dc1.' },
-    domain: { kind: 'string', value: 'NAME', help: 'Domain of DNS names. Default consul.' },
-    node: { kind: 'string', value: 'NAME', help: 'With -server: name of the node, added to the DNS names.' },
-    'additional-dnsname': { kind: 'list', value: 'NAME', help: 'DNS name to add. May be given several times.' },
-    'additional-ipaddress': { kind: 'list', value: 'ADDR', help: 'IP address to add. May be given several times.' },
+    dc: { kind: 'string', value: 'DC', help: 'Datacenter. Default: dc1.' },
+    domain: { kind: 'string', value: 'NAME', help: 'DNS domain of the cluster. Default: consul.' },
+    node: { kind: 'string', value: 'NAME', help: 'Node name to add to the DNS names. Requires -server.' },
+    'additional-dnsname': { kind: 'list', value: 'NAME', help: 'Additional DNS name. Can be repeated.' },
+    'additional-ipaddress': { kind: 'list', value: 'ADDR', help: 'Additional IP address. Can be repeated.' },
   },
   async run({ values, out }) {
     const kinds = (['server', 'client', 'cli'] as const).filter((one) => values[one]);
@@ -94,11 +98,11 @@ const createCert = command({
     const files = unusedFileNames(`${dc}-${kind}-${domain}`);
     if (kind === 'server') {
       out(
-        '==> WARNING: who holds this certificate can act as a server, and so reach\n    everything in the cluster, root keys and ACL tokens included. Keep it on\n    servers only, and its key as safe as that of the authority.',
+        '==> WARNING: Anyone with this certificate and its key can act as a server and\n    access all cluster data, including root keys and ACL tokens. Install it only\n    on servers, and protect its key as carefully as the CA key.',
       );
     }
     const issuer = read('CA', ca);
-    if (!isCertificate(issuer)) throw new CliError(`Error reading CA: ${ca} holds no certificate`);
+    if (!isCertificate(issuer)) throw new CliError(`Error reading CA: ${ca} does not contain a certificate`);
     const signingKey = readKey(caKey);
     const addresses = [...(values['additional-ipaddress'] ?? []), ...(kind === 'cli' ? [] : ['127.0.0.1'])];
     const host = `${kind}.${dc}.${domain}`;
@@ -163,7 +167,7 @@ function readKey(path: string): KeyObject {
   try {
     return createPrivateKey(pem);
   } catch (error) {
-    throw new CliError(`Error reading CA key: ${path} holds no private key`, { cause: error });
+    throw new CliError(`Error reading CA key: ${path} does not contain a private key`, { cause: error });
   }
 }
 

@@ -24,17 +24,17 @@ const tickMs = 1_000;
 
 export const top = command({
   name: 'top',
-  summary: 'The same as ps, kept up to date, with reasons and keys',
+  summary: 'Show a live view of containers, services and their health',
   description: [
-    'Shows what runs on this host, how others know it, and how it is, and why the selected line is like this. It changes by itself. Keys: j and k or arrows move, enter shows all about a line, l what happened on this host, s and n services and nodes of the cluster, d, c and e copy a dig line, a curl line or lines for the compose file, / finds, ? lists all keys, q ends.',
-    'It needs a terminal; in pipes and scripts use portolan ps.',
+    'Shows the same list as "portolan ps", with details for the selected row, and updates it continuously. Use j, k or the arrow keys to move, Enter for details, l for the event log, s and n for the cluster\'s services and nodes, and / to filter. The keys d, c and e copy a dig command, a curl command and a Compose snippet. Press ? for help and q to quit.',
+    'This command requires an interactive terminal. In pipes and scripts, use "portolan ps".',
   ],
   flags: clientFlags,
   async run({ io, args, client, color }) {
     expectNoArgs(args);
     const { terminal } = io;
     if (terminal?.takeOver === undefined || io.env.TERM === 'dumb') {
-      throw new CliError('portolan top needs a terminal to draw on and keys to read; without one: portolan ps');
+      throw new CliError('portolan top requires an interactive terminal. Use "portolan ps" instead.');
     }
     const agent = client();
     const clock = new SystemClock();

@@ -5,11 +5,13 @@ import { CliError, command } from '../command.ts';
 export const validate = command({
   name: 'validate',
   operands: 'FILE_OR_DIRECTORY ...',
-  summary: 'Check configuration files',
-  description: ['Reads configuration files and directories as the agent would and tells what is wrong with them.'],
+  summary: 'Validate configuration files',
+  description: [
+    'Loads configuration files and directories in the same way as the agent, and reports errors and warnings.',
+  ],
   flags: {
     'config-format': { kind: 'string', value: 'FORMAT', help: `Format of all files: ${configFormats.join(', ')}.` },
-    quiet: { kind: 'bool', help: 'Print nothing when the configuration is valid, warnings neither.' },
+    quiet: { kind: 'bool', help: 'Print nothing, not even warnings, if the configuration is valid.' },
   },
   async run({ values, args, out, warn }) {
     if (args.length === 0) throw new CliError('Must specify at least one config file or directory');
@@ -49,7 +51,8 @@ function readFiles(paths: readonly string[], flags: AgentFlags): LoadedConfig {
     if (!(error instanceof ConfigError) || error.key !== 'data_dir' || !/cannot be empty/.test(error.message))
       throw error;
     const loaded = readConfig({ ...flags, 'data-dir': '/' }, paths);
-    const note = 'data_dir is not set here: the agent needs it from another file, or -data-dir, or -dev';
+    const note =
+      'data_dir is not set in these files; set it in another file, or start the agent with -data-dir or -dev';
     return { ...loaded, warnings: [...loaded.warnings, note] };
   }
 }

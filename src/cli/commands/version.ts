@@ -7,7 +7,7 @@ const protocol = { Default: 2, Min: 2, Max: 3 } as const;
 export const version = command({
   name: 'version',
   summary: 'Print the version',
-  description: ['Prints the version of this program and that of Consul whose behaviour it has.'],
+  description: ['Prints the Portolan version and the Consul version with which it is compatible.'],
   flags: formatFlag,
   run({ io, values, dependencies }) {
     if (wantsJson(values.format)) writeVersionJson(io, dependencies.version);

@@ -8,25 +8,33 @@ import { startChild } from '../shared/child-process.ts';
 export const watch = command({
   name: 'watch',
   operands: '[child...]',
-  summary: 'Wait for changes and run a command on each',
+  summary: 'Watch for changes and run a command',
   description: [
-    'Asks for data of one type. Without child prints it once, as JSON. With child runs it now and after every change, with the data as one line of JSON on its standard input and the index in CONSUL_INDEX, until interrupted or until the child fails.',
+    'Watches one type of data. Without a child command, it prints the current data once as JSON. With a child command, it runs that command immediately and after every change, until it is interrupted or the command fails. The command receives the data as one line of JSON on standard input, and the index in CONSUL_INDEX.',
   ],
   flags: {
     ...serverFlags,
     type: {
       kind: 'string',
       value: 'TYPE',
-      help: 'key, keyprefix, services, nodes, service, checks or event. Required.',
+      help: 'Type of data to watch: key, keyprefix, services, nodes, service, checks or event. Required.',
     },
-    key: { kind: 'string', value: 'KEY', help: 'For key: the key.' },
-    prefix: { kind: 'string', value: 'PREFIX', help: 'For keyprefix: where the keys begin.' },
-    service: { kind: 'string', value: 'NAME', help: 'For service (required) and checks: the service.' },
-    tag: { kind: 'list', value: 'TAG', help: 'For service: only instances with this tag. May be given several times.' },
-    passingonly: { kind: 'string', value: 'true|false', help: 'For service: only healthy instances.' },
-    state: { kind: 'string', value: 'STATE', help: 'For checks: only those in this state.' },
-    name: { kind: 'string', value: 'NAME', help: 'For event: only events of this name.' },
-    shell: { kind: 'bool', help: 'Let a shell read the words of the child. Default true.' },
+    key: { kind: 'string', value: 'KEY', help: 'Key to watch. Required for type key.' },
+    prefix: { kind: 'string', value: 'PREFIX', help: 'Key prefix to watch. Required for type keyprefix.' },
+    service: {
+      kind: 'string',
+      value: 'NAME',
+      help: 'Service to watch. Required for type service, and optional for type checks.',
+    },
+    tag: {
+      kind: 'list',
+      value: 'TAG',
+      help: 'For type service, include only instances with this tag. Can be repeated.',
+    },
+    passingonly: { kind: 'string', value: 'true|false', help: 'For type service, include only healthy instances.' },
+    state: { kind: 'string', value: 'STATE', help: 'For type checks, include only checks in this state.' },
+    name: { kind: 'string', value: 'NAME', help: 'For type event, include only events with this name.' },
+    shell: { kind: 'bool', help: 'Run the command in a shell. Default: true.' },
   },
   async run({ io, values, args, warn, client }) {
     const { type = '' } = values;

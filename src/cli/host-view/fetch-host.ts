@@ -65,14 +65,14 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
     }),
     ended: containers
       .filter(({ startedAt, services }) => startedAt === '' && services.length === 0)
-      .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'it does not run' })),
+      .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'the container is not running' })),
     events,
     isRegistering: engines.length > 0,
     engineErrors: engines.flatMap(({ status, error }) =>
       status.engine.state === 'up' && error === undefined
         ? []
         : [
-            `Docker does not answer at ${status.engine.name}: ${error ?? status.engine.lastError ?? 'still connecting'}`,
+            `Cannot reach the Docker daemon at ${status.engine.name}: ${error ?? status.engine.lastError ?? 'still connecting'}`,
           ],
     ),
     queryTarget: queryTargetOf(endpoint, self.DebugConfig),
@@ -102,6 +102,6 @@ function queryTargetOf(endpoint: string, debug: Readonly<Record<string, unknown>
 export function formatQueryError(error: unknown): string {
   const { message } = error as Error;
   const isDenied = error instanceof UnexpectedResponseError && error.status === 403;
-  const rule = isDenied ? '\nA token may see this with the rule: agent_prefix "" { policy = "read" }' : '';
+  const rule = isDenied ? '\nThe token needs this ACL rule: agent_prefix "" { policy = "read" }' : '';
   return `Error querying agent: ${message}${rule}`;
 }

@@ -38,7 +38,7 @@ export function drawHostTable({ rows: lines, excluded, ended }: HostView, render
     text: ({ state, since }) => (since === undefined ? state : `${state} ${age(since)}`),
   };
   const footer = [
-    ...(excluded.length > 0 ? [`left out on purpose: ${formatList(excluded.map(({ name }) => name))}`] : []),
+    ...(excluded.length > 0 ? [`ignored: ${formatList(excluded.map(({ name }) => name))}`] : []),
     ...(ended > 0 ? [`${count(ended, 'container')} not running`] : []),
   ].join('; ');
   const rowOptions = {

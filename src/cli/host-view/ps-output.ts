@@ -26,18 +26,21 @@ export function hostPage(host: Host, renderOptions: RenderOptions, flags: string
   if (first === undefined) {
     if (engineErrors.length > 0) return [summary, ...engines];
     const start = isRegistering
-      ? [[...summary, styled(' Start one:')], [], [styled('  docker run -d --name hello -p 8080:80 nginx')]]
+      ? [[...summary, styled(' Start a container:')], [], [styled('  docker run -d --name hello -p 8080:80 nginx')]]
       : [
           summary,
-          ...paragraph('This agent registers no containers; its option -registrator makes it.', renderOptions.width),
+          ...paragraph(
+            'The registrator is disabled. Start the agent with -registrator to enable it.',
+            renderOptions.width,
+          ),
         ];
     return start;
   }
   const { head, rows } = drawHostTable(view, renderOptions);
-  const detailsHint = `Why: portolan ps ${flags}${shellQuote(printable(first.container?.name ?? nameOf(first)))}`;
+  const detailsHint = `Details: portolan ps ${flags}${shellQuote(printable(first.container?.name ?? nameOf(first)))}`;
   const registered = view.rows.find(({ skipped }) => skipped === undefined);
   const footer =
-    registered === undefined ? [detailsHint] : [detailsHint, `Ask: ${exampleQuery(nameOf(registered), host)}`];
+    registered === undefined ? [detailsHint] : [detailsHint, `Query: ${exampleQuery(nameOf(registered), host)}`];
   const singleLine = footer.join(' '.repeat(footerGap));
   const isShort = singleLine.length <= Math.min(renderOptions.width, textWidthMax);
   return [
@@ -83,10 +86,9 @@ export function containerPage(host: Host, target: string, renderOptions: RenderO
   if (lines.length === 0) {
     const hasName = ({ name }: { readonly name: string }): boolean => name === target;
     const [excluded, ended] = [host.view.excluded.find(hasName), host.ended.find(hasName)];
-    if (excluded !== undefined)
-      return paragraph(`${target} is left out on purpose: ${excluded.reason}.`, renderOptions.width);
+    if (excluded !== undefined) return paragraph(`${target} is ignored: ${excluded.reason}.`, renderOptions.width);
     if (ended === undefined) return undefined;
-    const last = `Its last words: docker logs --tail 20 ${shellQuote(ended.name)}`;
+    const last = `View its logs: docker logs --tail 20 ${shellQuote(ended.name)}`;
     return [...paragraph(`${target} is not registered: ${ended.reason}.`, renderOptions.width), [styled(last)]];
   }
   const width = Math.min(renderOptions.width, textWidthMax);

@@ -8,7 +8,7 @@ import type { Setting } from '../../registrator/index.ts';
 import {
   composeUpCommand,
   type QueryTarget,
-  capitalize,
+  asSentence,
   formatTime,
   curlCommand,
   digCommand,
@@ -43,7 +43,7 @@ export function rowDetails(line: HostRow, options: RowDetailsOptions): readonly 
   const width = Math.min(options.width, textWidthMax);
   const sections =
     line.skipped === undefined ? registered(line, options, width) : notRegistered(line, line.skipped.set, width);
-  const notes = (line.container?.notes ?? []).flatMap((note) => paragraph(`${capitalize(note)}.`, width));
+  const notes = (line.container?.notes ?? []).flatMap((note) => paragraph(asSentence(note), width));
   return [...sections, notes].filter(({ length }) => length > 0);
 }
 
@@ -65,13 +65,13 @@ function registered(line: HostRow, { events, queryTarget, nowMs }: RowDetailsOpt
   const decisions =
     service === undefined
       ? [
-          ['address', addressOf(line) || 'that of the node', 'registered over the API'],
-          ['tags', (agentService?.Tags ?? []).join(',') || 'none', 'registered over the API'],
+          ['address', addressOf(line) || 'node address', 'registered directly with the agent'],
+          ['tags', (agentService?.Tags ?? []).join(',') || 'none', 'registered directly with the agent'],
         ]
       : service.decisions.map(({ what, value, because, set }) => {
           const [setting] = set;
           const isMentioned = setting === undefined || because.includes(setting.name);
-          const change = isMentioned ? '' : `; ${assignment(setting).replace(/=.*/, '')} changes it`;
+          const change = isMentioned ? '' : `; override with ${assignment(setting).replace(/=.*/, '')}`;
           return [what.replace(/^check .*/, 'check'), value || 'none', `${because}${change}`];
         });
   const exampleQueries = [digCommand(name, queryTarget), curlCommand(name, queryTarget)].filter(
@@ -85,7 +85,7 @@ function checkOutputLines({ Name, Status, Output }: HealthCheck, isNamed: boolea
   const lines = Output.trim()
     .split(/\r\n|\r|\n/)
     .flatMap((part) => paragraph(part, width, 2));
-  const output = Output.trim() === '' ? [[styled('  nothing', 'dim')]] : lines;
+  const output = Output.trim() === '' ? [[styled('  no output', 'dim')]] : lines;
   return isNamed ? [[styled(`  ${Name}, `), styled(Status, styleOf(Status)), styled(':')], ...output] : output;
 }
 
@@ -113,19 +113,19 @@ function notRegistered(line: HostRow, set: readonly Setting[], width: number): S
   const container = line.container!;
   const [best, ...others] = set;
   const head = paragraph(`${container.name} is not registered: ${reasonOf(line)}.`, width);
-  if (best === undefined) return [head, paragraph(`${capitalize(line.skipped!.hint)}.`, width)];
-  const effect = best.effect ?? 'changes it';
+  if (best === undefined) return [head, paragraph(asSentence(line.skipped!.hint), width)];
+  const effect = best.effect ?? 'changes that';
   const apply = composeUpCommand(container);
   const isInFile = apply !== undefined && best.what !== 'flag' && best.container === undefined;
   const where = isInFile
-    ? `In its compose file, this ${effect}:`
+    ? `In the Compose file, this setting ${effect}:`
     : best.what === 'flag'
-      ? `In the agent's configuration, this ${effect}:`
-      : `As an option of docker run, this ${effect}; start ${best.container ?? container.name} anew with it:`;
+      ? `In the agent's configuration, this setting ${effect}:`
+      : `Recreate ${best.container ?? container.name} with this docker run option, which ${effect}:`;
   const alternatives = others.flatMap((setting) =>
-    paragraph(`${assignment(setting)} instead ${setting.effect ?? 'changes it, too'}.`, width),
+    paragraph(`Alternatively, ${assignment(setting)} ${setting.effect ?? 'also changes that'}.`, width),
   );
-  const then: Line[] = isInFile ? [[styled(`Then: ${apply}`)]] : [];
+  const then: Line[] = isInFile ? [[styled(`Then run: ${apply}`)]] : [];
   return [head, paragraph(where, width), snippetLines(snippetOf(best, container)), then, alternatives];
 }
 

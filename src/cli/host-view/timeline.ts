@@ -9,7 +9,7 @@ const shownMax = 300;
 
 export function timeline(events: readonly TimelineEvent[], nowMs: number): readonly Line[] {
   const shown = events.slice(-shownMax).reverse();
-  if (shown.length === 0) return [[styled('Nothing since this agent started.', 'dim')]];
+  if (shown.length === 0) return [[styled('No events since the agent started.', 'dim')]];
   const rows = shown.map((event) => {
     // A container event has no service or check name.
     const subject = event.service || event.check || '';

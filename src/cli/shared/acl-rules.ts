@@ -9,7 +9,7 @@ const resources = [...singleResources, ...namedResources.flatMap((name) => [name
  * Returns one warning for each top-level key that is not a resource. Syntax errors are left to the servers to reject.
  */
 export function ruleWarnings(text: string): readonly string[] {
-  if (text.trim() === '') return ['Warning: the rules are empty, so the policy gives and denies nothing.'];
+  if (text.trim() === '') return ['Warning: the policy has no rules, so it has no effect.'];
   let document: unknown;
   try {
     document = parseHclOrJson(text);
@@ -20,6 +20,6 @@ export function ruleWarnings(text: string): readonly string[] {
     .filter((word) => !(resources as readonly string[]).includes(word.toLowerCase()))
     .map((word) => {
       const suggested = suggestion(word, resources);
-      return `Warning: "${word}" is no resource, so that rule gives and denies nothing.${suggested === undefined ? '' : ` Did you mean "${suggested}"?`}`;
+      return `Warning: "${word}" is not an ACL resource, so that rule has no effect.${suggested === undefined ? '' : ` Did you mean "${suggested}"?`}`;
     });
 }

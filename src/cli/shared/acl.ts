@@ -48,11 +48,11 @@ export const aclFlags = { ...serverFlags, ...namespaceFlag } as const satisfies 
 export const aclOutputFlags = {
   ...aclFlags,
   ...formatFlag,
-  meta: { kind: 'bool', help: 'Print hash and indexes too.' },
+  meta: { kind: 'bool', help: 'Also show the hash and the Raft indexes.' },
 } as const satisfies FlagSpecs;
 
 export const variableFlag = {
-  var: { kind: 'list', value: 'name:VALUE', help: 'The name that the template needs.' },
+  var: { kind: 'list', value: 'name:VALUE', help: 'Variable for the templated policy.' },
 } as const satisfies FlagSpecs;
 
 /** The flags that grant permissions to a token or role. */
@@ -60,23 +60,23 @@ export const grantFlags = {
   'policy-id': {
     kind: 'list',
     value: 'ID',
-    help: 'Policy to grant, by ID or its beginning. May be given several times.',
+    help: 'ID or ID prefix of a policy to attach. Can be repeated.',
   },
-  'policy-name': { kind: 'list', value: 'NAME', help: 'Policy to grant, by name. May be given several times.' },
+  'policy-name': { kind: 'list', value: 'NAME', help: 'Name of a policy to attach. Can be repeated.' },
   'service-identity': {
     kind: 'list',
     value: 'SERVICE[:DC,…]',
-    help: 'Grant what instances of this service need, in these datacenters. May be given several times.',
+    help: 'Service identity to attach, optionally limited to the given datacenters. Can be repeated.',
   },
   'node-identity': {
     kind: 'list',
     value: 'NODE:DC',
-    help: 'Grant what the agent of this node needs. May be given several times.',
+    help: 'Node identity to attach. Can be repeated.',
   },
   'templated-policy': {
     kind: 'string',
     value: 'TEMPLATE',
-    help: 'Grant what a template says, such as builtin/service, with -var. Takes servers of newer versions.',
+    help: 'Templated policy to attach, such as builtin/service. Set its variable with -var. Consul 1.8 servers do not support it.',
   },
   ...variableFlag,
 } as const satisfies FlagSpecs;
@@ -268,7 +268,7 @@ export function templateVariables(texts: readonly string[] = []): Readonly<Recor
   return Object.fromEntries(
     texts.map((text) => {
       const colon = text.indexOf(':');
-      if (colon < 1) throw new CliError(`Malformed -var argument: ${JSON.stringify(text)}; write -var=name:VALUE`);
+      if (colon < 1) throw new CliError(`Malformed -var argument: ${JSON.stringify(text)}; expected -var=name:VALUE`);
       return [text.slice(0, colon).toLowerCase(), text.slice(colon + 1)];
     }),
   );
@@ -320,7 +320,7 @@ export async function grantsOf(
   const TemplateName = values['templated-policy'];
   const TemplateVariables = templateVariables(values.var);
   if (TemplateName === undefined && TemplateVariables !== undefined) {
-    throw new CliError('-var belongs to -templated-policy');
+    throw new CliError('-var requires -templated-policy');
   }
   const templated =
     TemplateName === undefined ? [] : [{ TemplateName, ...(TemplateVariables && { TemplateVariables }) }];

@@ -14,8 +14,8 @@ const servicesMax = 5;
 export function summaryLine({ wanted, same, differences }: Comparison, agent: string, color: boolean): string {
   const services = wanted === 1 ? '1 service' : `${wanted} services`;
   return differences.length === 0
-    ? `${paint('No difference', 'green', color)} at ${agent}: Portolan would register the same ${services}.`
-    : `${paint('Not the same', 'yellow', color)} at ${agent}: of ${services} that Portolan would register, ${same} ${same === 1 ? 'is' : 'are'} there like that.`;
+    ? `${paint('No differences', 'green', color)} at ${agent}: Portolan would register the same ${services}.`
+    : `${paint('Differences found', 'yellow', color)} at ${agent}: Portolan would register ${services}, of which ${same} ${same === 1 ? 'is' : 'are'} unchanged.`;
 }
 
 export function causeText(cause: Cause, color: boolean): readonly string[] {
@@ -27,7 +27,7 @@ export function causeText(cause: Cause, color: boolean): readonly string[] {
   const [container = ''] = containers.size === 1 ? containers : [];
   return [
     `${paint(printable(what), 'yellow', color)}: now ${value(registered)}, with Portolan ${value(portolan)}`,
-    ...(ids.length === 0 ? [] : [`  of ${ids.join(', ')}${more}`]),
+    ...(ids.length === 0 ? [] : [`  affects: ${ids.join(', ')}${more}`]),
     `  because: ${printable(because)}`,
     ...set.map((setting, index) => `  ${index === 0 ? 'set:' : 'or: '}     ${settingText(setting, container)}`),
   ];
@@ -36,7 +36,7 @@ export function causeText(cause: Cause, color: boolean): readonly string[] {
 export function othersText({ others }: Comparison): readonly string[] {
   if (others.length === 0) return [];
   return [
-    'Stays as it is, because no registrator made it:',
+    'These services are not affected, because no registrator created them:',
     ...others.map(({ id, name }) => printable(id === name ? `  ${id}` : `  ${id} (${name})`)),
   ];
 }
@@ -51,7 +51,7 @@ function settingText({ what, name, value, key, effect, container: other }: Setti
     label: `label ${name}=${given}${on}`,
     port: `--publish ${given}:${name}${on}`,
     network: `--network ${shellQuote(name)}${on}`,
-    flag: `${name}=${given}${key === undefined ? '' : `, in the agent's configuration ${key}`}`,
+    flag: `${name}=${given}${key === undefined ? '' : ` (${key} in the agent's configuration)`}`,
   };
   return printable(`${written[what]}${then}`);
 }

@@ -17,7 +17,9 @@ export async function datacenterStates(client: AgentClient): Promise<readonly Da
     .json<readonly DatacenterView[]>('GET', '/v1/internal/ui/datacenters')
     .catch((error: unknown) => {
       if (!(error instanceof UnexpectedResponseError) || error.status !== 404) throw error;
-      throw new CliError('this agent is one of Consul, which cannot tell; name one of Portolan with -http-addr');
+      throw new CliError(
+        'datacenter status requires a Portolan agent, but this is a Consul agent; select a Portolan agent with -http-addr',
+      );
     });
   return datacenterRows(views, Date.now()).map(({ servers, copy, why }, at) => ({
     view: views[at]!,

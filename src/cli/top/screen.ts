@@ -36,24 +36,24 @@ const detailsRowsMin = 9;
 const headLinesMax = 5;
 
 const keys = {
-  narrow: 'j k move   enter why   l what happened   d dig   c curl   / find   ? keys   q',
-  wide: 'j k move   enter open   l what happened   d copy dig   c copy curl   e copy compose lines   s services   n nodes   / find   ? keys   q quit',
-  cluster: 'j k move   enter why   d dig   c curl   s services   n nodes   esc this host   q',
-  open: 'j k scroll   enter back   l what happened   d dig   c curl   q',
-  typing: 'enter keep   esc all',
+  narrow: 'j/k move  enter details  l events  d dig  c curl  / filter  ? help  q quit',
+  wide: 'j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose snippet   s services   n nodes   / filter   ? help   q quit',
+  cluster: 'j/k move  enter details  d dig  c curl  s services  n nodes  esc back  q quit',
+  open: 'j/k scroll   enter back   l events   d dig   c curl   q quit',
+  typing: 'enter apply   esc clear',
 };
 
 const keyList: readonly (readonly [string, string])[] = [
-  ['j  k', 'next, previous line; arrows and pages, too'],
-  ['enter', 'all about the line, or back'],
-  ['l', 'what happened on this host'],
-  ['d', 'copy the dig line'],
-  ['c', 'copy the curl line'],
-  ['e', 'copy lines for the compose file'],
-  ['s  n', 'services, nodes of the cluster'],
-  ['/', 'find container, image, service, tag, state'],
-  ['esc', 'back, and all lines again'],
-  ['q', 'quit; Ctrl-C, too'],
+  ['j  k', 'move down or up (also arrow and page keys)'],
+  ['enter', 'open or close the details'],
+  ['l', 'show the event log of this host'],
+  ['d', 'copy the dig command'],
+  ['c', 'copy the curl command'],
+  ['e', 'copy the Compose snippet'],
+  ['s  n', "list the cluster's services or nodes"],
+  ['/', 'filter by name, image, tag or state'],
+  ['esc', 'go back or clear the filter'],
+  ['q', 'quit (also Ctrl-C)'],
 ];
 
 export function drawScreen(state: TopState, options: ScreenOptions): readonly Line[] {
@@ -79,7 +79,12 @@ function header(state: TopState, { columns, nowMs, glyphs }: ScreenOptions): Lin
   const right: Line =
     lost === undefined
       ? [styled(`live  ${formatTime(nowMs, nowMs)}`)]
-      : [styled(`${lost.isDenied ? 'Refused' : 'No answer'} since ${formatTime(lost.sinceMs, nowMs)}`, 'critical')];
+      : [
+          styled(
+            `${lost.isDenied ? 'Access denied' : 'Disconnected'} since ${formatTime(lost.sinceMs, nowMs)}`,
+            'critical',
+          ),
+        ];
   const left: Line = [styled(title, 'strong'), styled('   '), ...summary(isWide(columns))];
   const width = columns - widthOfLine(right) - 2;
   return [...padLine(truncateLine(left, width, glyphs.ellipsis), width), styled('  '), ...right];
@@ -94,7 +99,10 @@ function footer(state: TopState, columns: number): Line {
   if (filter === '') return [styled(keyHelp)];
   const listing = listingOf(state);
   const { length } = visibleEntries(state, listing).indexes;
-  return [styled(`/${filter}`, 'strong'), styled(`  ${length} of ${listing.entries.length}, esc for all   ${keyHelp}`)];
+  return [
+    styled(`/${filter}`, 'strong'),
+    styled(`  ${length} of ${listing.entries.length}, esc to clear   ${keyHelp}`),
+  ];
 }
 
 /** Renders at most `room` rows of the list, including the selected row with its marker. */
@@ -126,8 +134,8 @@ function emptyHostHint({ host, list }: TopState): readonly Line[] | undefined {
   // The engine error is already shown above and must be fixed first.
   if (host.engineErrors.length > 0) return [];
   return host.isRegistering
-    ? [[], [styled('Start one:')], [], [styled('  docker run -d --name hello -p 8080:80 nginx')]]
-    : [[], [styled('This agent registers no containers; its option -registrator makes it.')]];
+    ? [[], [styled('Start a container:')], [], [styled('  docker run -d --name hello -p 8080:80 nginx')]]
+    : [[], [styled('The registrator is disabled. Start the agent with -registrator to enable it.')]];
 }
 
 function drawStacked(state: TopState, options: ScreenOptions, room: number): readonly Line[] {
@@ -210,5 +218,5 @@ function clipped(lines: readonly Line[], room: number, { glyphs }: ScreenOptions
   // With a single row, one line of content is more useful than the count.
   if (lines.length <= room || room <= 1) return lines.slice(0, Math.max(0, room));
   const more = lines.length - room + 1;
-  return [...lines.slice(0, room - 1), [styled(`${glyphs.ellipsis} ${more} more lines: enter`, 'dim')]];
+  return [...lines.slice(0, room - 1), [styled(`${glyphs.ellipsis} ${more} more lines (press enter)`, 'dim')]];
 }

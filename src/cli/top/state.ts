@@ -99,7 +99,7 @@ export function withHost(state: TopState, host: Host): TopState {
 /** @param cluster Undefined if the agent lacks the summary endpoint. */
 export function withCluster(state: TopState, cluster: Cluster | undefined): TopState {
   if (cluster !== undefined) return moveSelection({ ...state, cluster }, 0);
-  return { ...switchList(state, 'host'), note: 'This agent has no lists of its cluster' };
+  return { ...switchList(state, 'host'), note: 'This agent does not support the cluster lists' };
 }
 
 /** Moves the selection down by `by` rows. */
@@ -184,11 +184,12 @@ function copySnippet(state: TopState, key: 'd' | 'c' | 'e'): { readonly state: T
   const { service, setting } = entry;
   const { queryTarget } = state.host;
   const withNote = (note: string) => ({ state: { ...state, note } });
-  if (key === 'e' && setting === undefined) return withNote('There is nothing to set here');
-  if (key !== 'e' && service === undefined) return withNote('It is no registered service, so there is nothing to ask');
+  if (key === 'e' && setting === undefined) return withNote('This row has no setting to copy');
+  if (key !== 'e' && service === undefined)
+    return withNote('This row is not a registered service, so it has no query to copy');
   const text =
     key === 'e' ? setting : key === 'd' ? digCommand(service!, queryTarget) : curlCommand(service!, queryTarget);
-  if (text === undefined) return withNote(`DNS cannot be asked for ${service}`);
+  if (text === undefined) return withNote(`${service} cannot be queried through DNS`);
   const safe = text.split('\n').map(printable).join('\n');
   return { ...withNote(`Copied: ${safe.replaceAll(/\n */g, ' ')}`), action: { what: 'copy', text: safe } };
 }

@@ -185,7 +185,7 @@ export function nodesListing(datacenter: string, cluster: Cluster): Listing {
         return [
           [head, ...checkOutputLines(failingChecksOf(it), what)],
           details,
-          [[styled(`On that host, portolan ps says why.`)]],
+          [[styled('Run "portolan ps" on that host for details.')]],
         ];
       },
     })),

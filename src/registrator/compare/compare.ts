@@ -69,7 +69,8 @@ export function compare(
         what: 'host name',
         registered: host,
         portolan: settings.hostname,
-        because: 'the IDs of services begin with it; a registrator in a container has the host name of that container',
+        because:
+          "service IDs start with the host name, and a registrator in a container uses that container's host name",
         set: [flagSetting('hostname', host)],
       },
     ]);
@@ -191,13 +192,13 @@ function unregistered(mapped: MappedContainer, service: DesiredService, pairs: r
   const finding = { what: 'service', registered: '', portolan: `${name} at ${formatHostPort(address, port)}` };
   const ignore = labelSetting(`${prefixOf(mapped, service)}IGNORE`, 'true');
   if (!isNamed(service) && pairs.length > 0 && pairs.every((pair) => isNamed(pair.service))) {
-    const because = 'only containers with a name of their own are registered, as registrator does with -explicit';
+    const because = "only containers with a SERVICE_NAME are registered, which matches registrator's -explicit flag";
     return { ...finding, because, set: [flagSetting('explicit', 'true'), ignore] };
   }
   const isExtraBinding = service.port.includes('@');
   const because = isExtraBinding
     ? publishedTwice
-    : 'registrator has missed it, or was refused; its log says why, and a start of registrator tries again';
+    : "registrator missed the container or the agent rejected the registration; check registrator's log, or restart it to retry";
   return { ...finding, because, set: [ignore] };
 }
 
@@ -236,17 +237,17 @@ function describeLeftover(
   const skipped = running?.mapping.skipped.find((each) => each.port === port || each.port === '');
   if (skipped !== undefined) return { container, finding: { ...finding, because: skipped.reason, set: skipped.set } };
   const why = isDuplicate
-    ? 'registered twice: an earlier registrator had another host name'
+    ? 'duplicate: an earlier registrator used a different host name'
     : running === undefined
-      ? `left behind: no container ${id?.container ?? ''} runs here`.replace('  ', ' ')
-      : 'left behind: its container is registered otherwise now';
+      ? `stale: no container ${id?.container ?? ''} is running on this host`.replace('  ', ' ')
+      : 'stale: the container is now registered under a different ID';
   // A service with Portolan's ownership metadata is removed automatically. -cleanup recognizes other services by the
   // host name in their ID.
   const isCleaned = isLegacy && id.host === settings.hostname;
   if (isOwned || (isCleaned && settings.importLeftovers)) {
-    return { container, finding: { ...finding, because: `${why}; Portolan removes it when it starts`, set: [] } };
+    return { container, finding: { ...finding, because: `${why}; Portolan removes it at startup`, set: [] } };
   }
   const because = isCleaned ? why : `${why}; remove it with "portolan services deregister"`;
-  const set = isCleaned ? [flagSetting('cleanup', 'true', 'removes it when Portolan starts')] : [];
+  const set = isCleaned ? [flagSetting('cleanup', 'true', 'removes it at startup')] : [];
   return { container, finding: { ...finding, because, set } };
 }

@@ -37,7 +37,7 @@ export interface ServicePair extends DesiredEntry {
   readonly existing: RegisteredService;
 }
 
-export const publishedTwice = 'the port is published several times; registrator registers one of them';
+export const publishedTwice = 'the port is published more than once, and registrator registers only one binding';
 
 /** @param pairs All matched services. A value that they all share is attributed to a flag. */
 export function differencesOf(
@@ -104,8 +104,8 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
   const portolanReason = `Portolan: ${decision.because}`;
   if (internal !== isInternal(address, port)) {
     const because = internal
-      ? "it is registered with the container's own address, as registrator does with -internal"
-      : `it is registered with what the host publishes; ${portolanReason}`;
+      ? "the service is registered with the container's address, which matches registrator's -internal flag"
+      : `the service is registered with the published address and port; ${portolanReason}`;
     const set = [flagSetting('internal', String(internal)), labelSetting(`${prefix}INTERNAL`, String(internal))];
     const [registered, portolan] = [formatHostPort(existing.address, existing.port), formatHostPort(address, port)];
     return [{ what: 'address', registered, portolan, because, set }];
@@ -120,15 +120,15 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
   if (existing.address !== address) {
     const finding = { what: 'address', registered: existing.address, portolan: address };
     if (existing.address === '') {
-      const because = `it is registered without an address, so clients take that of the node; ${portolanReason}`;
+      const because = `the service is registered without an address, so clients use the node's address; ${portolanReason}`;
       findings.push({ ...finding, because, set: [] });
     } else if (containerAddresses.includes(existing.address)) {
-      const because = `registrator gives the container's address with the port of the host, where nobody answers; ${portolanReason}`;
+      const because = `registrator combined the container's address with the host port, which is unreachable; ${portolanReason}`;
       findings.push({ ...finding, because, set: [labelSetting(`${prefix}IP`, existing.address)] });
     } else {
       const because = isLoopbackHost(existing.address)
-        ? `registrator looked up the name of this host and found an address that only this host can reach; ${portolanReason}`
-        : `registrator has it from -ip, or from the name of this host; ${portolanReason}`;
+        ? `registrator resolved the host name to a loopback address, which other hosts cannot reach; ${portolanReason}`
+        : `registrator took the address from -ip or by resolving the host name; ${portolanReason}`;
       findings.push({ ...finding, because, set: settingsFor(existing.address) });
     }
   }
@@ -138,7 +138,7 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
     );
     const because = isExtraBinding
       ? publishedTwice
-      : 'registrator keeps the port of an earlier run until it is started anew';
+      : "registrator keeps the container's previous port until registrator is restarted";
     findings.push({ what: 'port', registered: String(existing.port), portolan: String(port), because, set: [] });
   }
   const ipv6 = taggedAddresses?.['lan_ipv6']?.Address ?? '';
@@ -146,8 +146,8 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
   if ((existing.besides ?? '') !== ipv6 && ipv6 !== address) {
     const because =
       ipv6 === ''
-        ? 'Portolan knows no IPv6 address of this host'
-        : 'this host has an IPv6 address, too, and Portolan gives out both';
+        ? 'Portolan found no IPv6 address on this host'
+        : 'this host also has an IPv6 address, and Portolan registers both addresses';
     findings.push({
       what: 'IPv6 address',
       registered: existing.besides ?? '',
@@ -173,7 +173,9 @@ function diffTags({ service, existing }: ServicePair, pairs: readonly ServicePai
     ...added.map((tag) => {
       const isCommon = pairs.length > 1 && pairs.every((each) => each.existing.tags.includes(tag));
       const all = flagSetting('tags', [settings.tags, list([tag])].filter((each) => each !== '').join(','));
-      const because = isCommon ? 'every service has it, as registrator does with -tags' : 'no label sets it';
+      const because = isCommon
+        ? "every service has this tag, which matches registrator's -tags flag"
+        : 'no label sets it';
       return { what: 'tag', registered: tag, portolan: '', because, set: isCommon ? [all] : asRegistered };
     }),
     ...removed.map((tag) => {
@@ -199,11 +201,11 @@ function diffMeta({ mapped, service, existing }: ServicePair, settings: Settings
     const label = `${prefixOf(mapped, service)}${key.toUpperCase()}`;
     const finding = { what: `metadata ${key}`, registered, portolan };
     if (portolan === '' && looksSecret(key, registered)) {
-      const because = 'it looks like a secret, and Portolan does not publish such environment variables';
+      const because = 'the value looks like a secret, and Portolan does not publish secrets from environment variables';
       return [{ ...finding, registered: hidden, because, set: [labelSetting('SERVICE_PUBLISH_ENV', label)] }];
     }
     if (registered !== '') {
-      const because = portolan === '' ? 'no label sets it' : 'the container says otherwise';
+      const because = portolan === '' ? 'no label sets it' : 'the container sets a different value';
       return [{ ...finding, because, set: [labelSetting(label, registered)] }];
     }
     if (settings.metaTemplates.some(([name]) => name === key)) {
@@ -234,7 +236,7 @@ function diffChecks({ mapped, service, existing }: ServicePair, { scriptChecks }
       what: 'check',
       registered: registeredCheck?.type ?? '',
       portolan: nameOfCheck(check, type),
-      because: isHealth ? 'the HEALTHCHECK of the container decides, too, whether clients find it' : because,
+      because: isHealth ? "Portolan also registers the container's HEALTHCHECK as a health check" : because,
       set: isHealth ? [labelSetting(`${prefix}CHECK_HEALTH`, 'false')] : set,
     });
   }
@@ -244,12 +246,12 @@ function diffChecks({ mapped, service, existing }: ServicePair, { scriptChecks }
   for (const { type } of unmatched.values()) {
     const finding = { what: 'check', registered: type === '' ? 'yes' : type, portolan: '' };
     if (type === 'script' && !scriptChecks) {
-      findings.push({ ...finding, because: 'script checks are off', set: [flagSetting('scriptChecks', 'true')] });
+      findings.push({ ...finding, because: 'script checks are disabled', set: [flagSetting('scriptChecks', 'true')] });
       continue;
     }
     const isOfLabel = ['http', 'tcp', 'grpc', 'ttl', 'script'].includes(type);
     const set = isOfLabel ? [labelSetting(`SERVICE_${containerPortOf(service)}_CHECK_${type.toUpperCase()}`)] : [];
-    findings.push({ ...finding, because: 'no label asks for it', set });
+    findings.push({ ...finding, because: 'no label defines this check', set });
   }
   return findings;
 }

@@ -7,6 +7,7 @@ import type { TimelineEvent } from '../../model/index.ts';
 import type { Decision } from '../../registrator/index.ts';
 import {
   composeUpCommand,
+  asSentence,
   capitalize,
   describeEvent,
   type HostRow,
@@ -169,7 +170,7 @@ function NotRegistered({ line, back }: { readonly line: HostRow; readonly back: 
       {set.length === 0 && (
         <section>
           <h3>How to fix</h3>
-          <p>{capitalize(hint)}.</p>
+          <p>{asSentence(hint)}</p>
         </section>
       )}
       {set.map((setting, index) => (

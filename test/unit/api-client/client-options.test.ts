@@ -72,6 +72,32 @@ describe('client options', () => {
     );
   });
 
+  test('an empty token file causes a warning unless another token is set', () => {
+    const tokenFile = join(dir, 'empty');
+    expect(resolveClientOptions({}, { tokenFile }).warning).toContain(`the token file ${tokenFile} is empty`);
+    expect(resolveClientOptions({}, { tokenFile, token: 'flag' }).warning).toBeUndefined();
+  });
+
+  test('the carriage returns of an environment file saved on Windows are ignored', () => {
+    const env = {
+      PORTOLAN_HTTP_ADDR: '\r',
+      CONSUL_HTTP_ADDR: 'a:1\r',
+      CONSUL_HTTP_TOKEN: 'secret\r',
+      CONSUL_HTTP_SSL: 'true\r',
+      CONSUL_CACERT: `${join(dir, 'pem')}\r`,
+    };
+    const expected = { address: 'a:1', token: 'secret' };
+    expect(resolveClientOptions(env)).toMatchObject({ ...expected, scheme: 'https', tls: { ca: ['PEM'] } });
+    expect(resolveClientOptions({}, { httpAddr: ' a:1\r', token: 'secret\r\n' })).toMatchObject(expected);
+  });
+
+  test('a line break inside the address or token is an error that names the setting', () => {
+    expect(() => resolveClientOptions({}, { httpAddr: 'a\r:1' })).toThrow('check -http-addr or CONSUL_HTTP_ADDR');
+    expect(() => resolveClientOptions({}, { token: 'a\nb' })).toThrow(
+      '-token or CONSUL_HTTP_TOKEN contains a line break',
+    );
+  });
+
   test('certificates are read from files or a folder', () => {
     const pem = join(dir, 'pem');
     expect(

@@ -104,9 +104,9 @@ describe('members', () => {
     const agent = await agentWith({ ...routes, 'GET /v1/internal/ui/datacenters': { json: views } });
     const { stdout } = await agent.run(['members', '-wan', '-detailed']);
     expect(stdout.trimEnd().split('\n')).toEqual([
-      'Node      Address        Status  Tags                                 Shared settings',
-      's.branch  10.0.0.1:8302  alive   dc=branch,role=consul,segment=<all>  roles may be old: main does not answer',
-      's.main    10.0.0.1:8302  alive   dc=main,role=consul,segment=<all>    the primary',
+      'Node      Address        Status  Tags                                 Replication',
+      's.branch  10.0.0.1:8302  alive   dc=branch,role=consul,segment=<all>  roles may be stale: main does not answer',
+      's.main    10.0.0.1:8302  alive   dc=main,role=consul,segment=<all>    primary',
       's.new     10.0.0.1:8302  alive   dc=new,role=consul,segment=<all>',
     ]);
     const json = JSON.parse((await agent.run(['members', '-wan', '-detailed', '-format=json'])).stdout) as object[];
@@ -154,7 +154,7 @@ describe('members', () => {
   test('explains an empty list on a terminal but prints nothing in a script', async () => {
     const agent = await agentWith({ 'GET /v1/agent/members': { json: [] } });
     expect(await agent.run(['members'])).toMatchObject({ exit: 2, stdout: '', stderr: '' });
-    expect((await agent.run(['members'], { isTTY: true })).stderr).toContain('it needs node:read');
+    expect((await agent.run(['members'], { isTTY: true })).stderr).toContain('a token with node:read permission');
   });
 
   test('uses colours only on a terminal and not with NO_COLOR', async () => {
@@ -371,7 +371,7 @@ describe('kv export and import', () => {
     ['[] x', "Cannot unmarshal data: invalid character 'x' after top-level value (line 1, column 4)"],
     ['{}', 'Cannot unmarshal data: expected a list of {"key", "flags", "value"} objects'],
     ['[{"key":1}]', 'Cannot unmarshal data: "key" of entry 1 must be a string'],
-    ['[{"flags":-1}]', 'Cannot unmarshal data: "flags" of entry 1 must be a whole number from 0 to 2^64-1'],
+    ['[{"flags":-1}]', 'Cannot unmarshal data: "flags" of entry 1 must be an integer from 0 to 2^64-1'],
     ['[{"key":"k","value":"YQ"}]', 'Error base 64 decoding value for key k: illegal base64 data at input byte 0'],
   ])('import rejects %j', async (data, message) => {
     expect(await run(['kv', 'import', data])).toEqual({ exit: 1, stdout: '', stderr: `${message}\n` });
@@ -585,7 +585,7 @@ test('a client agent has no WAN members to show', async () => {
 describe('health', () => {
   test.each([
     [{ json: '127.0.0.1:8300' }, 0, 'Leader: 127.0.0.1:8300\n', ''],
-    [{ json: '' }, 1, '', 'The agent answers but the cluster has no leader\n'],
+    [{ json: '' }, 1, '', 'The agent is running, but the cluster has no leader\n'],
     [
       { status: 500, text: 'No known Consul servers' },
       1,
@@ -609,7 +609,7 @@ describe('health', () => {
     'without -leader, only the agent is queried and the response %j gives exit code %i',
     async (response, exit) => {
       const agent = await agentWith({ 'GET /': response });
-      expect(await agent.run(['health'])).toMatchObject({ exit, stdout: exit === 0 ? 'The agent answers\n' : '' });
+      expect(await agent.run(['health'])).toMatchObject({ exit, stdout: exit === 0 ? 'The agent is running\n' : '' });
       expect(agent.requests.map(({ url }) => url)).toEqual(['/']);
     },
   );
@@ -625,7 +625,7 @@ describe('services', () => {
     const agent = await agentWith(ok);
     const outcome = await agent.run(['services', 'register', file]);
     rmSync(dir, { recursive: true });
-    expect(outcome).toEqual({ exit: 0, stdout: '', stderr: `Nothing to register: ${file} has no service\n` });
+    expect(outcome).toEqual({ exit: 0, stdout: '', stderr: `No service definitions found in ${file}\n` });
   });
 
   test('register sends the service that the flags describe', async () => {

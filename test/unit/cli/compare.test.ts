@@ -35,8 +35,8 @@ test('without differences, it exits with code 0, lists unrelated services and wr
   const { exit, stdout, stderr } = await agent.run(['compare', ...flags], { env: await engine() });
   expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' });
   expect(stdout).toBe(
-    `No difference at http://${agent.address}: Portolan would register the same 1 service.\n` +
-      '\nStays as it is, because no registrator made it:\n  db (postgres)\n',
+    `No differences at http://${agent.address}: Portolan would register the same 1 service.\n` +
+      '\nThese services are not affected, because no registrator created them:\n  db (postgres)\n',
   );
   expect(new Set(agent.requests.map(({ method }) => method))).toEqual(new Set(['GET']));
 });
@@ -46,9 +46,9 @@ test('a difference exits with code 1 and shows its cause and a flag that removes
   const env = await engine();
   const { exit, stdout } = await agent.run(['compare', ...flags], { env });
   expect(exit).toBe(1);
-  expect(stdout).toContain(': of 1 service that Portolan would register, 0 are there like that.\n');
-  expect(stdout).toContain('address: now 10.9.9.9, with Portolan 10.0.0.1\n  of h:web1:80\n  because: ');
-  expect(stdout).toContain("  set:     -ip=10.9.9.9, in the agent's configuration registrator.ip\n");
+  expect(stdout).toContain(': Portolan would register 1 service, of which 0 are unchanged.\n');
+  expect(stdout).toContain('address: now 10.9.9.9, with Portolan 10.0.0.1\n  affects: h:web1:80\n  because: ');
+  expect(stdout).toContain("  set:     -ip=10.9.9.9 (registrator.ip in the agent's configuration)\n");
   expect(stdout).toContain('  or:      label SERVICE_IP=10.9.9.9 on web1\n');
   expect((await agent.run(['compare', ...flags, '-ip=10.9.9.9'], { env })).exit).toBe(0);
 });
@@ -84,7 +84,7 @@ test('an unreachable agent or engine, or an invalid command line, exits with cod
   const withoutAgent = await run(['compare', ...flags], { env: { ...missingAgentEnv, ...(await engine()) } });
   expect([withoutAgent.exit, withoutAgent.stderr]).toEqual([
     2,
-    expect.stringContaining('No answer from the agent at unix://'),
+    expect.stringContaining('Cannot query the agent at unix://'),
   ]);
   const agent = await agentWith([]);
   const withoutEngine = await agent.run(['compare', ...flags], {
@@ -92,7 +92,7 @@ test('an unreachable agent or engine, or an invalid command line, exits with cod
   });
   expect([withoutEngine.exit, withoutEngine.stderr]).toEqual([
     2,
-    expect.stringContaining('No answer from the engine at unix://'),
+    expect.stringContaining('Cannot query the Docker daemon at unix://'),
   ]);
   for (const wrong of ['-frob', '-format=xml', '-naming=x', 'word']) {
     expect((await agent.run(['compare', ...flags, wrong], { env: await engine() })).exit, wrong).toBe(2);

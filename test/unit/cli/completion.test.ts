@@ -57,7 +57,7 @@ test.each(['zsh', 'fish'])('%s: the script contains the commands and flags with 
 });
 
 test('an unsupported shell is rejected', async () => {
-  expect(await run(['completion', 'csh'])).toMatchObject({ exit: 1, stderr: 'Name one shell: bash, zsh, fish\n' });
+  expect(await run(['completion', 'csh'])).toMatchObject({ exit: 1, stderr: 'Specify one shell: bash, zsh, fish\n' });
 });
 
 describe('installation', () => {

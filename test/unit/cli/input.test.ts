@@ -106,8 +106,8 @@ test('the field names of an intention are case-insensitive', async () => {
 });
 
 test.each([
-  ['kind: service-defaults\nname: web\n', 'this is YAML. HCL or JSON is wanted'],
-  ['apiVersion: consul.hashicorp.com/v1alpha1\nkind: ServiceDefaults\n', 'this is a Kubernetes resource'],
+  ['kind: service-defaults\nname: web\n', 'the input is YAML; expected HCL or JSON'],
+  ['apiVersion: consul.hashicorp.com/v1alpha1\nkind: ServiceDefaults\n', 'the input is a Kubernetes resource'],
 ])('config write names the format that it received instead of HCL: %j', async (text, message) => {
   expect((await run(['config', 'write', '-'], { stdin: text })).stderr).toContain(message);
 });
@@ -117,6 +117,6 @@ test('an unknown resource in ACL rules causes a warning', async () => {
   const rules = 'services "web" { policy = "write" }\nKey_Prefix "" { policy = "read" }';
   expect(await runCommand(['acl', 'policy', 'create', '-name=a', `-rules=${rules}`])).toMatchObject({
     exit: 0,
-    stderr: 'Warning: "services" is no resource, so that rule gives and denies nothing. Did you mean "service"?\n',
+    stderr: 'Warning: "services" is not an ACL resource, so that rule has no effect. Did you mean "service"?\n',
   });
 });

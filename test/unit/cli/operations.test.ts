@@ -354,15 +354,15 @@ test('catalog datacenters prints only names, and with -detailed the status of ea
     expect((await agent.run(['catalog', 'datacenters'])).stdout).toBe('main\nfar\n');
     expect((await agent.run(['catalog', 'datacenters', '-detailed'])).stdout).toBe(
       [
-        'Datacenter  Servers  Leader  Shared settings',
-        'main        2 of 3   a       the primary',
+        'Datacenter  Servers  Leader  Replication',
+        'main        2 of 3   a       primary',
         'far         -        -       no route\n',
       ].join('\n'),
     );
     const consulAgent = await fakeAgent({ 'GET /v1/internal/ui/datacenters': { status: 404, text: '' } });
     const { stderr } = await consulAgent.run(['catalog', 'datacenters', '-detailed']);
     await consulAgent.close();
-    expect(stderr).toContain('Error asking datacenters: this agent is one of Consul');
+    expect(stderr).toContain('Error querying datacenters: datacenter status requires a Portolan agent');
   } finally {
     await agent.close();
   }

@@ -37,9 +37,10 @@ host-1: 1 critical, 1 not registered, 3 passing
      mailer    25 (● mailer    192.0.2.10:2525  passing 38 s
        edge    80 (● edge-80   192.0.2.10:80    passing 6 days
               443 (● edge-443  192.0.2.10:443   passing 6 days
-                  │  left out on purpose: debug
+                  │  ignored: debug
 
-Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
+Details: portolan ps shop
+Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
 `);
     expect(exit).toBe(1);
   });
@@ -47,17 +48,18 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
   test('has more columns, including check output, at a width of 140 cells or more', async () => {
     const { stdout } = await ps(sample, [], { env: { COLUMNS: '140' } });
     expect(`\n${stdout}`).toBe(`
-host-1: 1 service is critical and 1 port is not registered. The other 3 pass.
+host-1: 1 service is critical and 1 port is not registered. 3 services are passing.
 
        IMAGE      UP  CONTAINER  PORT │  SERVICE   ADDRESS          TAGS       HEALTH          CHECK
      web:2.3  6 days       shop    80 (◆ web       192.0.2.10:8080  v2,public  critical 4 min  503 Service Unavailable
   worker:5.1   2 min     worker  9000 │  not registered: port 9000/tcp is not published on the host
-  mailer:0.8    38 s     mailer    25 (● mailer    192.0.2.10:2525             passing 38 s    port answers
+  mailer:0.8    38 s     mailer    25 (● mailer    192.0.2.10:2525             passing 38 s    TCP connection succeeded
   proxy:1.27  6 days       edge    80 (● edge-80   192.0.2.10:80    public     passing 6 days  no check
                                   443 (● edge-443  192.0.2.10:443   public     passing 6 days  no check
-                                      │  left out on purpose: debug
+                                      │  ignored: debug
 
-Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
+Details: portolan ps shop
+Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
 `);
   });
 
@@ -89,7 +91,7 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
     expect(await ps(of())).toMatchObject({
       exit: 0,
       stdout:
-        'host-1: no container publishes a port yet. Start one:\n\n  docker run -d --name hello -p 8080:80 nginx\n',
+        'host-1: no container publishes a port yet. Start a container:\n\n  docker run -d --name hello -p 8080:80 nginx\n',
     });
   });
 
@@ -112,7 +114,7 @@ Why: portolan ps shop      Ask: dig @127.0.0.1 -p 8600 web.service.consul SRV
     const engine = { name: 'unix:///run/docker.sock', state: 'down', lastError: 'connect ENOENT' };
     const engineDown = { json: { engines: [{ status: { engine }, containers: [], error: 'connect ENOENT' }] } };
     const { stdout } = await ps({ ...sample, 'GET /v1/agent/registrator': engineDown });
-    expect(stdout).toContain('\nDocker does not answer at unix:///run/docker.sock: connect ENOENT\n');
+    expect(stdout).toContain('\nCannot reach the Docker daemon at unix:///run/docker.sock: connect ENOENT\n');
   });
 });
 
@@ -155,7 +157,7 @@ describe('untrusted text', () => {
 
   test('in a name that is unsafe for DNS or a shell gives an escaped curl command', async () => {
     const { stdout } = await ps(of({ name: 'shop', services: [{ name: `a';reboot;'` }] }));
-    expect(stdout).toContain(`Ask: curl '127.0.0.1:8500/v1/health/service/a%27%3Breboot%3B%27?passing'\n`);
+    expect(stdout).toContain(`Query: curl '127.0.0.1:8500/v1/health/service/a%27%3Breboot%3B%27?passing'\n`);
   });
 });
 
@@ -165,15 +167,15 @@ describe('a single container', () => {
     expect(`\n${stdout}`).toBe(`
 worker is not registered: port 9000/tcp is not published on the host.
 
-In its compose file, this publishes the port on this host:
+In the Compose file, this setting publishes the port on this host:
 
   services:
     worker:
       ports: ["9000:9000"]
 
-Then: docker compose up -d worker
+Then run: docker compose up -d worker
 
-SERVICE_INTERNAL=true instead registers the address of its network.
+Alternatively, SERVICE_INTERNAL=true registers the address of its network.
 `);
     expect(exit).toBe(1);
   });
@@ -188,8 +190,8 @@ web is critical since 14:41:34, 4 min
   14 s earlier: db started from postgres:16
 
   name     web         label SERVICE_NAME
-  address  192.0.2.10  advertised address (interface eth0); SERVICE_IP changes
-                       it
+  address  192.0.2.10  advertised address (interface eth0); override with
+                       SERVICE_IP
 
 dig @127.0.0.1 -p 8600 web.service.consul SRV
 curl '127.0.0.1:8500/v1/health/service/web?passing'
@@ -207,7 +209,7 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
   test('that is intentionally excluded exits with code 0', async () => {
     expect(await ps(sample, ['debug'])).toMatchObject({
       exit: 0,
-      stdout: 'debug is left out on purpose: ignored by label SERVICE_IGNORE.\n',
+      stdout: 'debug is ignored: ignored by label SERVICE_IGNORE.\n',
     });
   });
 
@@ -216,7 +218,7 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
     const ended = { name: 'job', ageMs: Infinity, skipped: [{ port: '', reason, hint: '', set: [], meant: true }] };
     expect(await ps(of(ended), ['job'])).toMatchObject({
       exit: 1,
-      stdout: `job is not registered: ${reason}.\nIts last words: docker logs --tail 20 job\n`,
+      stdout: `job is not registered: ${reason}.\nView its logs: docker logs --tail 20 job\n`,
     });
     expect((await ps(of(ended))).exit).toBe(0);
   });
@@ -225,7 +227,7 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
     expect(await ps(sample, ['nope'])).toEqual({
       exit: 2,
       stdout: '',
-      stderr: 'Nothing here is named nope; portolan ps lists what runs\n',
+      stderr: 'No such container or service: nope. Run "portolan ps" to list them.\n',
     });
   });
 });
@@ -250,7 +252,7 @@ test('JSON output has the same rows', async () => {
 test('an unreachable agent or denied access exits with code 2, and a denial names the required rule', async () => {
   const denied = await ps({ ...sample, 'GET /v1/agent/self': { status: 403, text: 'Permission denied' } });
   expect(denied.exit).toBe(2);
-  expect(denied.stderr).toContain('403 (Permission denied)\nA token may see this with the rule: agent_prefix ""');
+  expect(denied.stderr).toContain('403 (Permission denied)\nThe token needs this ACL rule: agent_prefix ""');
   const unreachable = await ps(sample, ['-http-addr=127.0.0.1:1']);
   expect(unreachable).toMatchObject({ exit: 2, stdout: '' });
   expect(unreachable.stderr).toContain('connection refused');

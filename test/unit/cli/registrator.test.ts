@@ -55,7 +55,7 @@ describe('registrator', () => {
 
   test.each([
     [[], 'Missing required argument'],
-    [['consul://a', 'consul://b'], 'Extra arguments'],
+    [['consul://a', 'consul://b'], 'Too many arguments'],
     [['-frob', 'consul://a'], 'flag provided but not defined: -frob'],
   ])('%j prints the usage and exits with code 2', async (argv, message) => {
     const { exit, stdout, stderr } = await run(['registrator', ...argv]);
@@ -159,7 +159,7 @@ describe('registrator explain with a running agent', () => {
     const env = { DOCKER_HOST: 'unix:///nonexistent/docker.sock' };
     const { exit, stdout } = await agent.run(['registrator', 'explain', 'web1'], { env });
     expect(exit).toBe(0);
-    expect(stdout).toContain(`What the agent at http://${agent.address} does (registrator: internal = true,`);
+    expect(stdout).toContain(`Reported by the agent at http://${agent.address} (registrator: internal = true,`);
     expect(stdout).toContain('name_from = "orchestrator"');
     expect(stdout).toContain('port 80/tcp -> service shop');
     const json = await agent.run(['registrator', 'explain', '-format=json', '-token=t', 'web1'], { env });
@@ -172,23 +172,23 @@ describe('registrator explain with a running agent', () => {
   });
 
   test.each<[string, Parameters<typeof fakeAgent>[0], string]>([
-    ['lacks the endpoint, like Consul', {}, 'is another program or version and cannot tell'],
+    ['lacks the endpoint, like Consul', {}, 'has no registrator endpoint'],
     [
-      'registers no containers',
+      'has the registrator disabled',
       { 'GET /v1/agent/registrator/web1': { json: { settings, hostAddress: {}, engines: [] } } },
-      'registers no containers',
+      'the registrator is disabled',
     ],
     [
       'requires a token',
       { 'GET /v1/agent/registrator/web1': { status: 403, text: 'Permission denied' } },
-      'refuses to tell: Permission denied',
+      'rejected the request: Permission denied',
     ],
   ])('computes the result locally and states why when the agent %s', async (_title, routes, because) => {
     const agent = await agentWith(routes);
     const env = { DOCKER_HOST: await fakeEngine() };
     const { exit, stdout } = await agent.run(['registrator', 'explain', 'web1'], { env });
     expect(exit).toBe(0);
-    expect(stdout).toContain('What a registrator with these flags would do (the agent at ');
+    expect(stdout).toContain('Dry run with the given flags (the ');
     expect(stdout).toContain(because);
     // The rest of the output depends on whether the tests themselves run in a container.
     expect(stdout).toContain('port 80/tcp ');
@@ -196,12 +196,14 @@ describe('registrator explain with a running agent', () => {
 
   test('computes the result locally without an agent or when registrator flags are given', async () => {
     const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: missingAgentAddress };
-    expect((await run(['registrator', 'explain', 'web1'], { env })).stdout).toContain('no agent answers at unix://');
+    expect((await run(['registrator', 'explain', 'web1'], { env })).stdout).toContain(
+      'no agent is reachable at unix://',
+    );
     const agent = await agentWith({});
     const { stdout } = await agent.run(['registrator', 'explain', '-internal', 'web1'], {
       env: { DOCKER_HOST: env.DOCKER_HOST },
     });
-    expect(stdout).toContain('(asked with -internal)');
+    expect(stdout).toContain('(-internal was given)');
     expect(agent.requests).toEqual([]);
   });
 
@@ -210,7 +212,7 @@ describe('registrator explain with a running agent', () => {
       'GET /v1/agent/registrator/nope': { status: 404, text: 'No such container: nope' },
     });
     const { exit, stderr } = await agent.run(['registrator', 'explain', 'nope']);
-    expect([exit, stderr]).toEqual([1, `No such container: nope, says the agent at http://${agent.address}\n`]);
+    expect([exit, stderr]).toEqual([1, `No such container: nope (reported by the agent at http://${agent.address})\n`]);
   });
 });
 

@@ -1,6 +1,6 @@
 // Tests command dispatch, help, invalid flags and exit codes.
 import { describe, expect, test } from 'vitest';
-import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
+import { commands as allCommands, completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, FlagError } from '../../../src/config/index.ts';
 import { run, testDependencies } from './in-process.ts';
 
@@ -25,6 +25,26 @@ describe('help', () => {
       'import',
       'put',
     ]);
+  });
+
+  test.each([[''], ['ps'], ['agent'], ['kv'], ['kv get']])('"help %s" prints the same as -h', async (name) => {
+    const words = name.split(' ').filter(Boolean);
+    expect(await run(['help', ...words])).toEqual({ ...(await run([...words, '-h'])), exit: 0 });
+  });
+
+  test.each([
+    ['help membres', 127, 'members'],
+    ['services list', 1, 'catalog services'],
+    ['logs', 127, 'monitor'],
+  ])('"%s" exits with %i and suggests "%s"', async (line, code, suggested) => {
+    const { exit, stderr } = await run(line.split(' '));
+    expect(exit).toBe(code);
+    expect(stderr).toContain(`Did you mean "portolan ${suggested}"?`);
+  });
+
+  test('has no description that ends in the middle of a sentence', () => {
+    const paragraphs = allCommands.flatMap(({ documentation }) => documentation.description);
+    expect(paragraphs.filter((text) => !text.endsWith('.'))).toEqual([]);
   });
 
   test('is printed for -h at any position before --', async () => {

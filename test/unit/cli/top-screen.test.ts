@@ -42,7 +42,7 @@ host-1   1 critical, 1 not registered, 3 passing                  live  14:45:40
      mailer    25 (● mailer    192.0.2.10:2525  passing 38 s
        edge    80 (● edge-80   192.0.2.10:80    passing 6 days
               443 (● edge-443  192.0.2.10:443   passing 6 days
-                  │  left out on purpose: debug
+                  │  ignored: debug
 ──────────────────┴─────────────────────────────────────────────────────────────
 web is critical since 14:41:34, 4 min
   HTTP GET http://192.0.2.10:8080/health: 503 Service Unavailable Output: no
@@ -50,32 +50,32 @@ web is critical since 14:41:34, 4 min
   for user "web"
   14 s earlier: db started from postgres:16
   name     web         label SERVICE_NAME
-  address  192.0.2.10  advertised address (interface eth0); SERVICE_IP changes
-                       it
+  address  192.0.2.10  advertised address (interface eth0); override with
+                       SERVICE_IP
 dig @127.0.0.1 -p 8600 web.service.consul SRV
 curl '127.0.0.1:8500/v1/health/service/web?passing'
 
 
-j k move   enter why   l what happened   d dig   c curl   / find   ? keys   q
+j/k move  enter details  l events  d dig  c curl  / filter  ? help  q quit
 `);
   });
 
   test('shows the details beside the list at a width of 140 cells or more', () => {
     expect(`\n${render(after('j'), { ...narrow, columns: 140, rows: 14 })}`).toBe(`
-host-1   1 service is critical and 1 port is not registered. The other 3 pass.                                                live  14:45:40
+host-1   1 service is critical and 1 port is not registered. 3 services are passing.                                          live  14:45:40
 ──────────────────┬──────────────────────────────────────────────────────────────┬──────────────────────────────────────────────────────────
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH                           │ worker is not registered: port 9000/tcp is not published
        shop    80 (◆ web       192.0.2.10:8080  critical 4 min                   │ on the host.
                   │            503 Service Unavailable                           │
->    worker  9000 │  not registered: port 9000/tcp is not published on the host  │ In its compose file, this publishes the port on this
-     mailer    25 (● mailer    192.0.2.10:2525  passing 38 s                     │ host:
+>    worker  9000 │  not registered: port 9000/tcp is not published on the host  │ In the Compose file, this setting publishes the port on
+     mailer    25 (● mailer    192.0.2.10:2525  passing 38 s                     │ this host:
        edge    80 (● edge-80   192.0.2.10:80    passing 6 days                   │
               443 (● edge-443  192.0.2.10:443   passing 6 days                   │   services:
-                  │  left out on purpose: debug                                  │     worker:
+                  │  ignored: debug                                              │     worker:
                   │                                                              │       ports: ["9000:9000"]
                   │                                                              │
-                  │                                                              │ … 4 more lines: enter
-j k move   enter open   l what happened   d copy dig   c copy curl   e copy compose lines   s services   n nodes   / find   ? keys   q quit
+                  │                                                              │ … 4 more lines (press enter)
+j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose snippet   s services   n nodes   / filter   ? help   q quit
 `);
   });
 
@@ -113,7 +113,7 @@ j k move   enter open   l what happened   d copy dig   c copy curl   e copy comp
 
   test('shows since when the agent has been unreachable and keeps the last data', () => {
     const lost = { ...initialState(host), failure: { sinceMs: now - 5_000, isDenied: false } };
-    expect(render(lost)).toContain('No answer since 14:45:35\n');
+    expect(render(lost)).toContain('Disconnected since 14:45:35\n');
     expect(render(lost)).toContain('(◆ web ');
     expect(render(withHost(lost, host))).toContain('live  14:45:40\n');
   });
@@ -121,9 +121,9 @@ j k move   enter open   l what happened   d copy dig   c copy curl   e copy comp
   test('reports an unreachable Docker engine', () => {
     const engineDown = {
       ...hostWith([]),
-      engineErrors: ['Docker does not answer at unix:///run/docker.sock: connect ENOENT'],
+      engineErrors: ['Cannot reach the Docker daemon at unix:///run/docker.sock: connect ENOENT'],
     };
-    expect(render(initialState(engineDown))).toMatch(/^host-1.*\nDocker does not answer at unix:.* ENOENT\n/);
+    expect(render(initialState(engineDown))).toMatch(/^host-1.*\nCannot reach the Docker daemon at unix:.* ENOENT\n/);
     expect(render(initialState(engineDown))).not.toContain('docker run');
   });
 
@@ -147,15 +147,15 @@ describe('keys', () => {
     let { state } = pressKeys(initialState(host), 'enter');
     expect(render(state, small)).toMatch(/^host-1.*\n\nweb is critical since/);
     for (let times = 0; times < 99; times++) state = clampScroll(handleKey(state, 'j').state, small);
-    expect(render(state, small)).toContain("\ncurl '127.0.0.1:8500/v1/health/service/web?passing'\nj k scroll");
+    expect(render(state, small)).toContain("\ncurl '127.0.0.1:8500/v1/health/service/web?passing'\nj/k scroll");
     state = clampScroll(handleKey(state, 'k').state, small);
-    expect(render(state, small)).toContain('\ndig @127.0.0.1 -p 8600 web.service.consul SRV\nj k scroll');
+    expect(render(state, small)).toContain('\ndig @127.0.0.1 -p 8600 web.service.consul SRV\nj/k scroll');
     expect(render(handleKey(state, 'enter').state)).toContain('CONTAINER');
   });
 
   test('l shows the events, newest first', () => {
     expect(render(after('l'))).toContain(`
-14:41:34  shop  web went from passing to critical
+14:41:34  shop  web changed from passing to critical
 14:41:20    db  started from postgres:16
 `);
     expect(render(after('l', 'l'))).toContain('web is critical since');
@@ -165,8 +165,8 @@ describe('keys', () => {
     const found = after('/', ...Array.from('public 443'));
     expect(render(found)).toContain('>      edge   443 (● edge-443');
     expect(render(found)).not.toMatch(/edge-80|left out/);
-    expect(render(found)).toContain('\n/public 443_   enter keep   esc all\n');
-    expect(render(pressKeys(found, 'enter').state)).toContain('/public 443  1 of 5, esc for all');
+    expect(render(found)).toContain('\n/public 443_   enter apply   esc clear\n');
+    expect(render(pressKeys(found, 'enter').state)).toContain('/public 443  1 of 5, esc to clear');
     expect(render(pressKeys(found, 'enter', 'esc').state)).toContain('edge-80');
     expect(after('/', 'a', '\u001b', 'up', 'backspace', 'b').filter).toBe('b');
     expect(pressKeys(found, 'q').action).toBeUndefined();
@@ -187,7 +187,7 @@ describe('keys', () => {
   test('an unregistered row has no query to copy', () => {
     const { state, action } = pressKeys(initialState(host), 'j', 'd');
     expect(action).toBeUndefined();
-    expect(render(state)).toContain('\nIt is no registered service, so there is nothing to ask\n');
+    expect(render(state)).toContain('\nThis row is not a registered service, so it has no query to copy\n');
   });
 
   test('q quits, and Ctrl-C also quits while a filter is being typed', () => {
@@ -260,7 +260,7 @@ web is critical 1 of 3
 dig @127.0.0.1 -p 8600 web.service.consul SRV
 curl '127.0.0.1:8500/v1/health/service/web?passing'
 
-j k move   enter why   d dig   c curl   s services   n nodes   esc this host   q
+j/k move  enter details  d dig  c curl  s services  n nodes  esc back  q quit
 `);
   });
 
@@ -278,7 +278,7 @@ j k move   enter why   d dig   c curl   s services   n nodes   esc this host   q
 
   test('an agent without cluster lists shows a note instead', () => {
     expect(render(withCluster(after('s'), undefined))).toContain('(◆ web ');
-    expect(render(withCluster(after('s'), undefined))).toContain('\nThis agent has no lists of its cluster\n');
+    expect(render(withCluster(after('s'), undefined))).toContain('\nThis agent does not support the cluster lists\n');
   });
 });
 

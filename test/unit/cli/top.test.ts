@@ -120,7 +120,7 @@ describe('top', () => {
   test('reports an unreachable agent and reconnects automatically', async () => {
     const { screen, events, outcome } = await start();
     agent!.change(sampleContainers, true);
-    await waitUntil('the connection error', () => /No answer since \d\d:\d\d:\d\d$/m.test(screen.text));
+    await waitUntil('the connection error', () => /Disconnected since \d\d:\d\d:\d\d$/m.test(screen.text));
     expect(screen.text).toContain('(◆ web');
     agent!.change(sampleContainers);
     await waitUntil('the reconnection', () => /live {2}\d\d:\d\d:\d\d$/m.test(screen.text));
@@ -136,10 +136,7 @@ describe('top', () => {
     const taken = { write: () => undefined, giveBack: () => undefined };
     const terminal = part && { size: () => ({ columns: 80, rows: 24 }), takeOver: () => taken, ...part };
     const { exit, stderr } = await run(['top'], { env, ...(terminal && { terminal }) });
-    expect([exit, stderr]).toEqual([
-      1,
-      'portolan top needs a terminal to draw on and keys to read; without one: portolan ps\n',
-    ]);
+    expect([exit, stderr]).toEqual([1, 'portolan top requires an interactive terminal. Use "portolan ps" instead.\n']);
   });
 
   test('exits before it takes over the terminal if the agent is unreachable', async () => {

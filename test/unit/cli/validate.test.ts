@@ -47,7 +47,7 @@ test('a configuration fragment is validated on its own, with a note about the mi
   expect(await validate('registrator { enabled = true }')).toEqual({
     exit: 0,
     stdout: 'Configuration is valid!\n',
-    stderr: 'data_dir is not set here: the agent needs it from another file, or -data-dir, or -dev\n',
+    stderr: 'data_dir is not set in these files; set it in another file, or start the agent with -data-dir or -dev\n',
   });
 });
 

@@ -14,25 +14,29 @@ test.each<[string, DatacenterView, object]>([
   [
     'the primary datacenter',
     main,
-    { state: 'passing', servers: '3 of 3', leader: 'a leads', copy: 'the primary', why: '' },
+    { state: 'passing', servers: '3 of 3', leader: 'leader: a', copy: 'primary', why: '' },
   ],
   ['an up-to-date replica', branch(copy('roles'), copy('x')), { state: 'passing', copy: 'up to date with main' }],
   ['a single replicated data type', branch(copy('roles')), { copy: /^roles up to date with main at \d\d:58:00$/ }],
-  ['a single replicated data type that is stale', branch(copy('roles', lost)), { copy: /^roles as of/ }],
-  ['partly stale data', branch(copy('roles', lost), copy('x')), { state: 'warning', copy: /^roles as of/, why: lost }],
-  ['entirely stale data', branch(copy('roles', lost), copy('x', lost)), { copy: /^all as of/ }],
-  ['stale data of unknown age', branch(copy('roles', lost, ''), copy('x')), { copy: 'roles may be old' }],
+  ['a single replicated data type that is stale', branch(copy('roles', lost)), { copy: /^roles last synced/ }],
+  [
+    'partly stale data',
+    branch(copy('roles', lost), copy('x')),
+    { state: 'warning', copy: /^roles last synced/, why: lost },
+  ],
+  ['entirely stale data', branch(copy('roles', lost), copy('x', lost)), { copy: /^all data last synced/ }],
+  ['stale data of unknown age', branch(copy('roles', lost, ''), copy('x')), { copy: 'roles may be stale' }],
   [
     'Consul servers without replication status',
     { ...healthy, Name: 'branch', Copies: null },
-    { state: 'passing', copy: 'not told by its servers' },
+    { state: 'passing', copy: 'replication status unknown' },
   ],
   ['an unhealthy server', { ...main, Healthy: 2 }, { state: 'warning', servers: '2 of 3' }],
-  ['no leader', { ...main, Leader: '' }, { state: 'critical', leader: 'nobody leads' }],
+  ['no leader', { ...main, Leader: '' }, { state: 'critical', leader: 'no leader' }],
   [
     'an unreachable datacenter',
     { ...main, Error: lost },
-    { state: 'critical', leader: 'does not answer', servers: '', why: lost },
+    { state: 'critical', leader: 'unreachable', servers: '', why: lost },
   ],
 ])('the row for %s', (_, view, expected) => {
   const [line] = datacenterRows([view, main], nowMs);
@@ -46,13 +50,13 @@ test.each<[string, DatacenterView, object]>([
 test('stale data is reported with the time of its oldest part', () => {
   const parts = [copy('roles', lost), copy('tokens', lost, '2026-03-01T11:00:00Z'), copy('x')];
   const time = formatTime(Date.parse('2026-03-01T11:00:00Z'), nowMs);
-  expect(datacenterRows([main, branch(...parts)], nowMs)[1]!.copy).toBe(`roles and tokens as of ${time}`);
+  expect(datacenterRows([main, branch(...parts)], nowMs)[1]!.copy).toBe(`roles and tokens last synced ${time}`);
 });
 
 test('the summary states each problem and its consequence', () => {
-  expect(summarizeDatacenters([main, branch(copy('roles'))])).toBe('All 2 answer.');
+  expect(summarizeDatacenters([main, branch(copy('roles'))])).toBe('All 2 datacenters are reachable.');
   expect(summarizeDatacenters([{ ...main, Error: lost }, branch(copy('roles', lost))])).toBe(
-    'main does not answer: services there are not found. branch goes on with older policies and settings.',
+    'main is unreachable, so queries for services there fail. branch is behind on replication and may use stale policies and settings.',
   );
-  expect(summarizeDatacenters([{ ...main, Leader: '' }])).toBe('Nobody leads main: nothing can be written there.');
+  expect(summarizeDatacenters([{ ...main, Leader: '' }])).toBe('main has no leader, so writes there fail.');
 });

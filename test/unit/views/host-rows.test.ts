@@ -56,12 +56,12 @@ test("problems are sorted first, then the newest, and a container's ports stay t
   ]);
   expect(view.excluded.map(({ name }) => name)).toEqual(['agent']);
   expect(view.ended).toBe(1);
-  expect(summarizeHost(view, true)).toBe('1 service is critical and 1 port is not registered. The other 3 pass.');
+  expect(summarizeHost(view, true)).toBe('1 service is critical and 1 port is not registered. 3 services are passing.');
 });
 
 test.each([
   ['HTTP GET http://a:1/x: 503 Service Unavailable Output: no\n', '503 Service Unavailable'],
-  ['TCP connect 10.0.0.1:80: Success', 'port answers'],
+  ['TCP connect 10.0.0.1:80: Success', 'TCP connection succeeded'],
   ['\npong in 3 ms\nmore', 'pong in 3 ms'],
   ['', 'http check'],
 ])('the check output %j is summarized as %j', (Output, line) => {

@@ -91,7 +91,7 @@ describe('features of newer servers', () => {
     expect(JSON.parse(agent.requests[0]!.body)).toMatchObject({ TemplatedPolicies });
     expect(made.stdout).toContain('Templated Policies:\n   builtin/service (name: web, Datacenters: all)');
     expect((await agent.run(['acl', 'token', 'create', '-policy-name=p', '-var=name:web'])).stderr).toContain(
-      '-var belongs to -templated-policy',
+      '-var requires -templated-policy',
     );
   });
 
@@ -112,7 +112,7 @@ describe('features of newer servers', () => {
     };
     agent = await fakeAgent({ 'GET /v1/acl/token/self': { json: { ...token, ...expanded } } });
     const { stdout } = await agent.run(['acl', 'token', 'read', '-self', '-expanded']);
-    for (const text of ['Role r\n', 'Policy p\n', 'acl = "read"', 'Where no rule holds: deny (at agent n1)']) {
+    for (const text of ['Role r\n', 'Policy p\n', 'acl = "read"', 'Default Policy: deny (resolved by agent n1)']) {
       expect(stdout).toContain(text);
     }
     expect(agent.requests[0]!.url).toContain('expanded');

@@ -212,8 +212,8 @@ describe('services that exist on only one side', () => {
       [registeredService('reghost:web1:80', 'web', 9002)],
     );
     expect(result.differences.map(({ because }) => because)).toEqual([
-      'the port is published several times; registrator registers one of them',
-      'the port is published several times; registrator registers one of them',
+      'the port is published more than once, and registrator registers only one binding',
+      'the port is published more than once, and registrator registers only one binding',
     ]);
   });
 
@@ -225,7 +225,7 @@ describe('services that exist on only one side', () => {
       service: 'reghost:gone:80',
       container: '',
       registered: 'web at 10.99.0.10:8081',
-      because: 'left behind: no container gone runs here',
+      because: 'stale: no container gone is running on this host',
       set: [{ name: '-cleanup', key: 'registrator.cleanup', value: 'true' }],
     });
     const [cleaned] = compared([web], registered, { importLeftovers: true }).differences;
@@ -271,7 +271,9 @@ describe('causes', () => {
       [web],
       [registeredService('reghost:web1:80', 'web', 8080), registeredService('3f2a:web1:80', 'web', 8080)],
     );
-    expect(result.differences).toMatchObject([{ service: '3f2a:web1:80', because: expect.stringContaining('twice') }]);
+    expect(result.differences).toMatchObject([
+      { service: '3f2a:web1:80', because: expect.stringContaining('duplicate') },
+    ]);
   });
 
   test('differences that one flag fixes share a cause, while label fixes are listed per service', () => {
