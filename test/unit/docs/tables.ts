@@ -15,6 +15,7 @@ import { settingsOfFlags } from '../../../src/config/sources/agent-flags.ts';
 import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/labels/help.ts';
 import { controlKeys } from '../../../src/registrator/labels/parse.ts';
 import { checkWords } from '../../../src/registrator/mapping/checks/checks.ts';
+import { cliTables } from './cli-reference.ts';
 
 /** The definition keys, which have separate tables. */
 const definitions = ['service', 'services', 'check', 'checks', 'watches', 'registrator', 'sidecar_service'];
@@ -162,6 +163,7 @@ export const tables: Readonly<Record<string, string>> = {
   labels: labelTable(labelHelp),
   'check labels': labelTable(checkLabelHelp),
   'check options': labelTable(checkOptionHelp),
+  ...cliTables,
 };
 
 /** For each table, the names in the source and the names in the manual. */
