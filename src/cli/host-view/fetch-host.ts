@@ -2,7 +2,7 @@
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import type { AgentSelf, RegistratorView, TimelineView } from '../../http/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../model/index.ts';
-import { type QueryTarget, type HostView, hostView } from '../../views/index.ts';
+import { capitalize, type QueryTarget, type HostView, hostView } from '../../views/index.ts';
 
 /** The unprocessed API responses. */
 export interface HostResponses {
@@ -71,12 +71,15 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
     engineErrors: engines.flatMap(({ status, error }) =>
       status.engine.state === 'up' && error === undefined
         ? []
-        : [
-            `Cannot reach the Docker daemon at ${status.engine.name}: ${error ?? status.engine.lastError ?? 'still connecting'}`,
-          ],
+        : [describeEngineError(status.engine.name, error ?? status.engine.lastError ?? 'still connecting')],
     ),
     queryTarget: queryTargetOf(endpoint, self.DebugConfig),
   };
+}
+
+/** Adds the daemon's address to an error message, unless the message already contains it. */
+function describeEngineError(address: string, message: string): string {
+  return message.includes(address) ? capitalize(message) : `Cannot reach the Docker daemon at ${address}: ${message}`;
 }
 
 /**
