@@ -53,16 +53,16 @@ export async function measureChurn(context: Context): Promise<Section> {
   const heapSlope = slope(half.map((point) => ({ x: point.cycles, y: point.heapBytes })));
   const residentSlope = slope(half.map((point) => ({ x: point.cycles, y: point.residentBytes })));
   return {
-    title: `${total} container starts and ends`,
-    method: `Each container is new; ${parallel} at a time. Measured when all are gone and a collection was forced. Slopes are of the second half.`,
-    columns: ['after', 'heap MB', 'resident MB', 'limit'],
+    title: `Memory after starting and removing ${total} containers`,
+    method: `The benchmark starts and removes ${parallel} new containers at a time. It measures memory after a forced garbage collection, while no container runs. The growth is the slope of the second half.`,
+    columns: ['After', 'Heap (MB)', 'Resident (MB)'],
     rows: [
       ...found.map(({ cycles, heapBytes, residentBytes }) => ({
-        cells: [`${cycles} containers`, show(heapBytes / 1e6), show(residentBytes / 1e6), ''],
+        cells: [`${cycles} containers`, show(heapBytes / 1e6), show(residentBytes / 1e6)],
       })),
       {
-        cells: ['slope, bytes for each container', show(heapSlope), show(residentSlope), `heap < ${heapSlopeMax}`],
-        kept: heapSlope < heapSlopeMax,
+        cells: ['Growth per container (bytes)', show(heapSlope), show(residentSlope)],
+        withinThreshold: heapSlope < heapSlopeMax,
       },
     ],
     data: { samples: found, heapSlope, residentSlope },
@@ -90,7 +90,7 @@ async function instances(agent: RunningSubject, service: string, count: number):
     if ((JSON.parse(text) as unknown[]).length === count) return;
     index = String(headers['x-consul-index']);
   }
-  throw new Error(`never saw ${count} instances of ${service}\n${agent.log}`);
+  throw new Error(`timed out waiting for ${count} instances of ${service}\n${agent.log}`);
 }
 
 async function settled(agent: RunningSubject, done: number, result: string): Promise<Sample> {

@@ -12,7 +12,7 @@ import { pathToFileURL } from 'node:url';
 import { encode } from 'dns-packet';
 import { inParallel } from './peer/seed-data.ts';
 import type { Context } from './support/context.ts';
-import { progress, type Row, type Section, show } from './support/report.ts';
+import { count, progress, type Row, type Section, show } from './support/report.ts';
 import { portolan, RunningSubject, type SubjectOptions } from './support/subject.ts';
 
 /** Ten times the usual maximum for an agent or a catalog. */
@@ -43,7 +43,7 @@ interface Stalls {
 
 interface Finding extends Stalls {
   readonly subject: string;
-  readonly question: string;
+  readonly label: string;
   readonly tookMs: number;
   readonly othersMs: number;
 }
@@ -73,7 +73,7 @@ class MonitoredAgent {
   }
 
   /** Measures one request while another connection sends small requests. */
-  async measure(question: string, send: () => Promise<void>): Promise<Finding> {
+  async measure(label: string, send: () => Promise<void>): Promise<Finding> {
     await pause(settleMs);
     await this.stalls();
     let othersMs = 0;
@@ -90,7 +90,7 @@ class MonitoredAgent {
     await send().finally(() => (state.isDone = true));
     const tookMs = performance.now() - startMs;
     await others;
-    return { subject: this.name, question, tookMs, othersMs, ...(await this.stalls()) };
+    return { subject: this.name, label, tookMs, othersMs, ...(await this.stalls()) };
   }
 
   /** Reads and discards a response. Parsing it would block this process and distort the other requests' latency. */
@@ -138,11 +138,12 @@ async function measured(context: Context, of: string, kind: string, measure: Mea
     rmSync(folder, { recursive: true, force: true });
   }
   return {
-    title: `Answers of ${of} with ${records} ${kind}`,
-    method: `Each is asked twice, the second time after a change; the longer one counts. The turn is the processor time of the longest one of the event loop, without collecting garbage, which stands beside it: V8 collects by itself, whatever asks for memory. The wait is that of a small question on another connection, on the clock.`,
-    columns: ['ms', 'turn', 'garbage', 'others wait', 'answer takes'],
-    rows: findings.map(({ subject, question, turnMs, collectionMs, othersMs, tookMs }): Row => ({
-      cells: [`${subject}: ${question}`, show(turnMs), show(collectionMs), show(othersMs), show(tookMs)],
+    title: `Large responses from ${of} with ${count(records)} ${kind}`,
+    method:
+      'Each request is sent twice, the second time after a change, and the table shows the larger values. "Blocked" is the CPU time of the longest event loop iteration without garbage collection, which "GC" shows separately. "Delay" is the longest wall time of a small request on another connection. A restricted token may read half of the records.',
+    columns: ['Request', 'Blocked (ms)', 'GC (ms)', 'Delay (ms)', 'Response time (ms)'],
+    rows: findings.map(({ subject, label, turnMs, collectionMs, othersMs, tookMs }): Row => ({
+      cells: [`${subject}: ${label}`, show(turnMs), show(collectionMs), show(othersMs), show(tookMs)],
     })),
     data: findings,
   };
@@ -156,10 +157,10 @@ async function measureAll(
   findings: Finding[],
 ): Promise<void> {
   let changes = 0;
-  for (const [question, send] of Object.entries(requests)) {
-    const first = await to.measure(question, send);
+  for (const [label, send] of Object.entries(requests)) {
+    const first = await to.measure(label, send);
     await change(changes++);
-    const second = await to.measure(question, send);
+    const second = await to.measure(label, send);
     const max = (of: keyof Stalls | 'othersMs' | 'tookMs'): number => Math.max(first[of], second[of]);
     const finding = {
       ...first,
@@ -170,7 +171,7 @@ async function measureAll(
     };
     findings.push(finding);
     progress(
-      `${to.name}: ${question}: turns of ${show(first.turnMs)} and ${show(second.turnMs)} ms, garbage ${show(finding.collectionMs)}, others ${show(finding.othersMs)}, took ${show(finding.tookMs)}`,
+      `${to.name}: ${label}: blocked for ${show(first.turnMs)} and ${show(second.turnMs)} ms, GC ${show(finding.collectionMs)} ms, delay ${show(finding.othersMs)} ms, response time ${show(finding.tookMs)} ms`,
     );
   }
 }
@@ -197,7 +198,8 @@ async function measureAgent(context: Context, folder: string, records: number, f
     const half = await halfToken(to);
     const limitMs = performance.now() + registeredMs;
     while (Object.keys(await to.agent.get<object>('/v1/catalog/services')).length < records) {
-      if (performance.now() > limitMs) throw new Error(`the services did not arrive\n${to.agent.log}`);
+      if (performance.now() > limitMs)
+        throw new Error(`timed out waiting for the services to be registered\n${to.agent.log}`);
       await pause(1000);
     }
     const send = (path: string, token?: string) => (): Promise<void> => to.get(path, token);
@@ -207,31 +209,31 @@ async function measureAgent(context: Context, folder: string, records: number, f
       {
         'agent/services': send('/v1/agent/services'),
         'agent/services?filter=': send(`/v1/agent/services${filter('Service matches "7$"')}`),
-        'agent/services, half token': send('/v1/agent/services', half),
+        'agent/services, restricted token': send('/v1/agent/services', half),
         'agent/checks': send('/v1/agent/checks'),
         'agent/checks?filter=': send(`/v1/agent/checks${filter('ServiceName matches "7$"')}`),
         'agent/metrics': send('/v1/agent/metrics'),
         'agent/metrics?format=prometheus': send('/v1/agent/metrics?format=prometheus'),
         'catalog/services': send('/v1/catalog/services'),
-        'catalog/services, half token': send('/v1/catalog/services', half),
+        'catalog/services, restricted token': send('/v1/catalog/services', half),
         'catalog/services?node-meta=': send('/v1/catalog/services?node-meta=consul-network-segment:'),
         'catalog/node': send('/v1/catalog/node/bench'),
         'catalog/node?filter=': send(`/v1/catalog/node/bench${filter('Service matches "7$"')}`),
-        'catalog/node, half token': send('/v1/catalog/node/bench', half),
+        'catalog/node, restricted token': send('/v1/catalog/node/bench', half),
         'catalog/node-services': send('/v1/catalog/node-services/bench'),
         'health/node': send('/v1/health/node/bench'),
         'health/state/any': send('/v1/health/state/any'),
         'health/state/any?filter=': send(`/v1/health/state/any${filter('ServiceName matches "7$"')}`),
-        'health/state/any, half token': send('/v1/health/state/any', half),
+        'health/state/any, restricted token': send('/v1/health/state/any', half),
         'internal/ui/services': send('/v1/internal/ui/services'),
-        'internal/ui/services, half token': send('/v1/internal/ui/services', half),
+        'internal/ui/services, restricted token': send('/v1/internal/ui/services', half),
         'internal/ui/nodes': send('/v1/internal/ui/nodes'),
         'internal/ui/node': send('/v1/internal/ui/node/bench'),
         'internal/ui/summary': send('/v1/internal/ui/summary'),
-        'internal/ui/summary, half token': send('/v1/internal/ui/summary', half),
+        'internal/ui/summary, restricted token': send('/v1/internal/ui/summary', half),
         'operator/usage': send('/v1/operator/usage'),
         snapshot: send('/v1/snapshot'),
-        'agent/reload, and sending what differs': async () => {
+        'agent/reload, including the sync': async () => {
           await to.agent.put(`/v1/agent/reload?token=${master}`);
           await pause(syncMs);
         },
@@ -290,28 +292,28 @@ async function measureCatalog(context: Context, folder: string, records: number,
         'catalog/nodes': send('/v1/catalog/nodes'),
         'catalog/nodes?filter=': send(`/v1/catalog/nodes?${filter('Meta.rack == "7"')}`),
         'catalog/nodes?near=': send('/v1/catalog/nodes?near=bench'),
-        'catalog/nodes, half token': send('/v1/catalog/nodes', half),
+        'catalog/nodes, restricted token': send('/v1/catalog/nodes', half),
         'catalog/service': send('/v1/catalog/service/web'),
         'catalog/service?filter=': send(`/v1/catalog/service/web?${filter('NodeMeta.rack == "7"')}`),
         'catalog/service?near=': send('/v1/catalog/service/web?near=bench'),
-        'catalog/service, half token': send('/v1/catalog/service/web', half),
+        'catalog/service, restricted token': send('/v1/catalog/service/web', half),
         'health/service': send('/v1/health/service/web'),
         'health/service?passing': send('/v1/health/service/web?passing'),
         'health/service?filter=': send(`/v1/health/service/web?${filter('Node.Meta.rack == "7"')}`),
         'health/service?near=': send('/v1/health/service/web?near=bench'),
-        'health/service, half token': send('/v1/health/service/web', half),
+        'health/service, restricted token': send('/v1/health/service/web', half),
         'health/checks': send('/v1/health/checks/web'),
         'health/checks?node-meta=': send('/v1/health/checks/web?node-meta=rack:7'),
         'health/state/passing': send('/v1/health/state/passing'),
         'kv?recurse': send('/v1/kv/?recurse'),
-        'kv?recurse, half token': send('/v1/kv/?recurse', half),
+        'kv?recurse, restricted token': send('/v1/kv/?recurse', half),
         'kv/a/?recurse': send('/v1/kv/a/?recurse'),
         'kv?keys': send('/v1/kv/?keys'),
         'kv?keys&separator=': send('/v1/kv/?keys&separator=/'),
-        'kv?keys, half token': send('/v1/kv/?keys', half),
+        'kv?keys, restricted token': send('/v1/kv/?keys', half),
         'internal/ui/services': send('/v1/internal/ui/services'),
         'internal/ui/nodes': send('/v1/internal/ui/nodes'),
-        'internal/ui/nodes, half token': send('/v1/internal/ui/nodes', half),
+        'internal/ui/nodes, restricted token': send('/v1/internal/ui/nodes', half),
         'internal/ui/summary': send('/v1/internal/ui/summary'),
         snapshot: send('/v1/snapshot'),
         'query/execute': send('/v1/query/web/execute'),

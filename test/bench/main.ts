@@ -1,11 +1,12 @@
 /**
- * `npm run bench` compares Portolan with Consul in about ten minutes, and writes results/consul.md and its chart.
+ * `npm run bench` compares Portolan with Consul in about ten minutes, and updates the benchmark page and the README.
  * - `--node PATH` runs the agent with another Node.js binary, and can be repeated.
  * - `--quick` runs a two-minute smoke test.
- * - `--former PATH` adds the `dist/portolan.js` of an earlier build to the comparison.
- * - `--only registration,memory,churn,start,agent-answers,catalog-answers,acl-answers,peer` selects measurements.
- * - `--record NAME` names the report.
+ * - `--former PATH` adds the `dist/portolan.js` of another build to the table in the console.
+ * - `--only registration,memory,churn,start,agent-responses,catalog-responses,acl-responses,peer` selects measurements.
+ * - `--record NAME` names the report in results/. The default, `latest`, is not committed.
  */
+import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -14,14 +15,22 @@ import { engineSkipReason } from '../engine/support/dockerd.ts';
 import { measureAclResponses, measureAgentResponses, measureCatalogResponses } from './large-responses.ts';
 import { measureChurn } from './churn.ts';
 import { measureMemory } from './memory.ts';
-import { compareWithConsul } from './peer/main.ts';
+import { compareWithConsul, type ComparisonSection } from './peer/main.ts';
+import { publishComparison } from './peer/publish.ts';
 import { measureRegistration } from './registration.ts';
 import { measureStart } from './start.ts';
 import type { Context } from './support/context.ts';
-import { describeMachine, printSection, progress, type Section, writeReport } from './support/report.ts';
+import {
+  checkThresholds,
+  describeMachine,
+  machineText,
+  printSection,
+  progress,
+  writeReport,
+} from './support/report.ts';
 
 interface Measurement {
-  readonly measure: (context: Context) => Promise<Section>;
+  readonly measure: (context: Context) => Promise<ComparisonSection>;
   readonly needsEngine: boolean;
 }
 
@@ -30,9 +39,9 @@ const measurements: Readonly<Record<string, Measurement>> = {
   memory: { measure: measureMemory, needsEngine: true },
   churn: { measure: measureChurn, needsEngine: true },
   start: { measure: measureStart, needsEngine: false },
-  'agent-answers': { measure: measureAgentResponses, needsEngine: false },
-  'catalog-answers': { measure: measureCatalogResponses, needsEngine: false },
-  'acl-answers': { measure: measureAclResponses, needsEngine: false },
+  'agent-responses': { measure: measureAgentResponses, needsEngine: false },
+  'catalog-responses': { measure: measureCatalogResponses, needsEngine: false },
+  'acl-responses': { measure: measureAclResponses, needsEngine: false },
   peer: { measure: compareWithConsul, needsEngine: false },
 };
 
@@ -42,22 +51,24 @@ const { values } = parseArgs({
     quick: { type: 'boolean', default: false },
     node: { type: 'string', multiple: true, default: [process.execPath] },
     former: { type: 'string' },
-    record: { type: 'string' },
+    record: { type: 'string', default: 'latest' },
   },
 });
 const wanted = (values.only ?? ['peer']).flatMap((names) => names.split(','));
 const unknown = wanted.find((name) => measurements[name] === undefined);
 if (unknown !== undefined) {
-  process.stderr.write(`bench: no measurement "${unknown}"; there are ${Object.keys(measurements).join(', ')}\n`);
+  process.stderr.write(
+    `bench: unknown measurement "${unknown}"; expected one of ${Object.keys(measurements).join(', ')}\n`,
+  );
   process.exit(2);
 }
 const root = process.cwd();
 const bundle = join(root, '.cache', 'bench', 'portolan.js');
-if (!existsSync(bundle)) throw new Error('start the bench with: npm run bench');
+if (!existsSync(bundle)) throw new Error('the bundle is missing; start the benchmarks with npm run bench');
 const former = values.former === undefined ? undefined : resolve(values.former);
 const context: Context = { root, bundle, former, quick: values.quick, nodes: values.node };
 const loadAtStart = loadavg()[0]!;
-const sections: Section[] = [];
+const sections: ComparisonSection[] = [];
 for (const name of wanted) {
   const { measure, needsEngine } = measurements[name]!;
   if (needsEngine && engineSkipReason({ own: true }) !== undefined) continue;
@@ -66,18 +77,18 @@ for (const name of wanted) {
   sections.push(section);
   printSection(section);
 }
-const results = join(root, 'test', 'bench', 'results');
-/** Only a complete comparison replaces the report that the README and the docs show. */
-const isComparison = values.only === undefined && !values.quick;
-writeReport(
-  results,
-  values.record ?? (isComparison ? 'consul' : 'latest'),
-  describeMachine(root, loadAtStart),
-  sections,
-  values.only === undefined ? undefined : `npm run bench -- --only ${wanted.join(',')}`,
-);
-const missed = sections.flatMap(({ title, rows }) =>
-  rows.filter(({ kept }) => kept === false).map(({ cells }) => `${title}: ${cells[0]}`),
-);
-for (const text of missed) progress(`limit missed: ${text}`);
-process.exitCode = missed.length > 0 ? 1 : 0;
+const machine = {
+  ...describeMachine(loadAtStart),
+  node: execFileSync(values.node[0]!, ['--version'], { encoding: 'utf8' }).trim(),
+};
+const command = values.only === undefined ? 'npm run bench' : `npm run bench -- --only ${wanted.join(',')}`;
+// The results of another build appear only in the console.
+if (former === undefined) {
+  writeReport(join(root, 'test', 'bench', 'results'), values.record, machine, sections, command);
+}
+const { method, comparisons } = sections[0] ?? {};
+if (values.only === undefined && !values.quick && comparisons !== undefined) {
+  publishComparison(root, `${machineText(machine, command)}\n\n${method}`, comparisons);
+  progress('updated README.md, docs/reference/benchmarks.md and docs/images/benchmarks.svg');
+}
+checkThresholds(sections);

@@ -39,19 +39,12 @@ export async function measureMemory(context: Context): Promise<Section> {
     return results;
   });
   return {
-    title: `An idle agent beside ${containers} containers`,
-    method: `Each a registered service. Resident memory (VmRSS) every ${sampleIntervalMs} ms for ${watch / 1000} s, ${settle / 1000} s after the last registration.`,
-    columns: ['runtime', 'resident MB', 'highest MB', 'heap in use MB', 'processor %', 'limit'],
-    rows: found.map(({ label, residentMb, highestMb, heapMb, processorShare }): Row => ({
-      cells: [
-        label,
-        show(residentMb),
-        show(highestMb),
-        show(heapMb),
-        show(processorShare * 100),
-        `resident < ${limitMb}`,
-      ],
-      kept: highestMb < limitMb,
+    title: `An idle agent with ${containers} containers`,
+    method: `Each container is a registered service. The benchmark samples resident memory (VmRSS) every ${sampleIntervalMs} ms for ${watch / 1000} s, starting ${settle / 1000} s after the last registration.`,
+    columns: ['Runtime', 'Resident (MB)', 'Peak (MB)', 'Used heap (MB)', 'CPU (%)'],
+    rows: found.map(({ label, residentMb, highestMb, heapMb, cpuShare }): Row => ({
+      cells: [label, show(residentMb), show(highestMb), show(heapMb), show(cpuShare * 100)],
+      withinThreshold: highestMb < limitMb,
     })),
     data: found,
   };
@@ -62,7 +55,7 @@ interface Figures {
   readonly highestMb: number;
   readonly heapMb: number;
   /** A fraction of one core. */
-  readonly processorShare: number;
+  readonly cpuShare: number;
 }
 
 interface Found extends Figures {
@@ -81,12 +74,12 @@ async function sampleUsage(agent: RunningSubject, watchForMs: number): Promise<F
     resident.push(agent.residentBytes() / 1e6);
     await pause(sampleIntervalMs);
   }
-  const processorShare = (agent.cpuMs() - cpuMs) / (performance.now() - startMs);
+  const cpuShare = (agent.cpuMs() - cpuMs) / (performance.now() - startMs);
   return {
     residentMb: median(resident),
     highestMb: Math.max(...resident),
     heapMb: (await heapBytes(agent)) / 1e6,
-    processorShare,
+    cpuShare,
   };
 }
 

@@ -51,21 +51,20 @@ export async function measureRegistration(context: Context): Promise<Section> {
       what,
       String(sample.length),
       ...[median(sample), quantile(sample, 0.9), quantile(sample, 0.99), Math.max(...sample)].map((ms) => show(ms)),
-      limited ? `median < ${medianLimitMs}` : '',
     ],
-    ...(limited ? { kept: median(sample) < medianLimitMs } : {}),
+    ...(limited ? { withinThreshold: median(sample) < medianLimitMs } : {}),
   });
   return {
-    title: 'From an engine event to an answer',
+    title: 'Latency from a Docker event to a response',
     method:
-      'One container at a time. A blocking query on /v1/health/service hangs before the start; DNS (SRV) is asked back to back from the event on.',
-    columns: ['ms', 'samples', 'median', 'p90', 'p99', 'max', 'limit'],
+      'The benchmark starts one container at a time. A blocking query on `/v1/health/service` is waiting before the start. DNS SRV queries are sent continuously after the event.',
+    columns: ['Interval (ms)', 'Samples', 'Median', 'p90', 'p99', 'Maximum'],
     rows: [
-      row('start event → HTTP answer', samples.startToHttp, true),
-      row('start event → DNS answer', samples.startToDns, true),
-      row('`docker start` returns → HTTP answer', samples.returnToHttp, false),
-      row('die event → the engine says it in an inspect', samples.dieToInspect, false),
-      row('die event → gone from the HTTP answer', samples.dieToHttp, false),
+      row('Start event → HTTP response', samples.startToHttp, true),
+      row('Start event → DNS response', samples.startToDns, true),
+      row('`docker start` returns → HTTP response', samples.returnToHttp, false),
+      row('Die event → Docker reports the container as exited', samples.dieToInspect, false),
+      row('Die event → instance absent from the HTTP response', samples.dieToHttp, false),
     ],
     data: samples,
   };
@@ -156,7 +155,7 @@ class Series {
       if (atMs !== undefined) return atMs;
       await new Promise<void>((resolve) => (this.#onEvent = resolve));
     }
-    throw new Error(`the engine never announced ${key}`);
+    throw new Error(`timed out waiting for the Docker event ${key}`);
   }
 
   /** Waits until the service has this many instances, and returns the time of the response. */
@@ -171,7 +170,7 @@ class Series {
       this.#index = String(headers['x-consul-index']);
       if ((JSON.parse(text) as unknown[]).length === instances) return atMs;
     }
-    throw new Error(`never saw ${instances} instances\n${this.#agent.log}`);
+    throw new Error(`timed out waiting for ${instances} instances\n${this.#agent.log}`);
   }
 
   #queryUntilResolved(): Promise<number> {
@@ -183,7 +182,10 @@ class Series {
     });
     return new Promise((resolve, reject) => {
       const sendQuery = (): void => this.#socket.send(question, this.#agent.dnsPort, this.#agent.address);
-      const timer = setTimeout(() => reject(new Error(`DNS never knew\n${this.#agent.log}`)), limitMs);
+      const timer = setTimeout(
+        () => reject(new Error(`timed out waiting for the DNS record\n${this.#agent.log}`)),
+        limitMs,
+      );
       const onMessage = (message: Buffer): void => {
         const atMs = wallMs();
         if ((decode(message).answers ?? []).length === 0) {

@@ -25,12 +25,12 @@ export async function measureStart(context: Context): Promise<Section> {
     return { name, answerMs: median(answer), leaderMs: median(leader), leaderP90Ms: quantile(leader, 0.9) };
   });
   return {
-    title: 'Start of the agent',
-    method: `\`agent -dev\`, from exec, ${total} starts each, alternating.${typeof peer === 'string' ? ` Without Consul: ${peer}` : ''}`,
-    columns: ['ms', 'to the first HTTP answer', 'to a leader', 'to a leader, p90', 'limit'],
+    title: 'Startup time',
+    method: `Each program starts ${total} times with \`agent -dev\`, in alternating order.${typeof peer === 'string' ? ` Consul is skipped: ${peer}` : ''}`,
+    columns: ['Program', 'First HTTP response (ms)', 'Leader elected (ms)', 'Leader elected, p90 (ms)'],
     rows: figures.map(({ name, answerMs, leaderMs, leaderP90Ms }, at) => ({
-      cells: [name, show(answerMs), show(leaderMs), show(leaderP90Ms), at === 0 ? `leader < ${limitMs}` : ''],
-      ...(at === 0 ? { kept: leaderMs < limitMs } : {}),
+      cells: [name, show(answerMs), show(leaderMs), show(leaderP90Ms)],
+      ...(at === 0 ? { withinThreshold: leaderMs < limitMs } : {}),
     })),
     data: Object.fromEntries(times),
   };

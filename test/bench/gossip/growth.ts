@@ -70,7 +70,8 @@ async function measureSize(size: number): Promise<Result> {
     const startMs = pool.clock.monotonicMs();
     const isKnown = (): boolean => names.every((name) => (known.get(`${happening} ${name}`)?.count ?? 0) >= count);
     for (let passedMs = 0; !isKnown(); passedMs += 100) {
-      if (passedMs > limitMs) throw new Error(`${happening} ${names.join()} was not known to all in ${limitMs} ms`);
+      if (passedMs > limitMs)
+        throw new Error(`${happening} ${names.join()} did not reach all members within ${limitMs} ms`);
       await pool.clock.advance(100);
     }
     const entries = names.map((name) => known.get(`${happening} ${name}`)!);
@@ -164,57 +165,55 @@ function sectionOf(results: readonly Result[]): Section {
         seconds(minMs),
         String(falsePositives),
       ],
-      kept: isFlat && isInTime && falsePositives === 0,
+      withinThreshold: isFlat && isInTime && falsePositives === 0,
     };
   });
   return {
-    title: 'Load and agreement as a pool grows',
+    title: 'Gossip traffic and convergence by cluster size',
     method:
-      `Simulated: every member in one process on virtual time, LAN profile, links of 0.1 to 1 ms, ${metaText}. Quiet: ` +
-      `what a member sends in a second, mean over all members and ${quietMs / 1_000} s; busy: while ${eventsEach} join, ${eventsEach} leave ` +
-      `and ${eventsEach} crash. Times are medians of ${eventsEach}, from the event until the last member knows; "formula" is the ` +
-      'shortest suspicion, which a shared one comes down to. Limits: packets within 15 % of those of the smallest pool, ' +
-      'failure times within the formula (its shortest suspicion, and its longest after the first verdict), and nobody ' +
-      'held for dead who is alive. Stream bytes are push/pull: its interval grows with the logarithm of the pool, its size ' +
-      'with the pool, as the protocol wants it. Compression is off here.',
+      'All members are simulated in one process on a virtual clock, with the LAN profile, link latencies of 0.1 to 1 ms, ' +
+      `${metaText} and no compression. Traffic is the mean per member over ${quietMs / 1_000} s. The busy columns apply while ` +
+      `${eventsEach} members join, ${eventsEach} leave and ${eventsEach} crash. Times are medians of ${eventsEach} events, until the last member has ` +
+      'learned of the event. Stream traffic is the periodic exchange of the full state (push/pull). Its size grows ' +
+      'linearly with the cluster, and its interval logarithmically.',
     columns: [
-      'members',
-      'packets/s',
-      'most',
-      'packet B/s',
-      'stream B/s',
-      'busy packets/s',
-      'busy packet B/s',
-      'join',
-      'leave',
-      'suspected',
-      'failed',
-      'formula',
-      'false',
+      'Members',
+      'Packets/s',
+      'Maximum packets/s',
+      'Packet bytes/s',
+      'Stream bytes/s',
+      'Busy packets/s',
+      'Busy packet bytes/s',
+      'Join',
+      'Leave',
+      'Suspected',
+      'Declared failed',
+      'Minimum suspicion timeout',
+      'False positives',
     ],
     rows,
     data: results,
   };
 }
 
-const metaText = '160 bytes of meta';
+const metaText = '160 bytes of metadata';
 
 function chartsOf(results: readonly Result[]): readonly Chart[] {
   const x = results.map(({ size }) => size);
   return [
     lineChart('gossip-growth-load', {
-      title: 'What a member sends in a second',
+      title: 'Packets sent per member',
       xLabel: 'members',
       yLabel: 'packets / s',
       isLogX: true,
       x,
       lines: [
         { name: 'quiet', y: results.map(({ quiet }) => quiet.packets) },
-        { name: 'with joins, leaves, failures', y: results.map(({ busy }) => busy.packets) },
+        { name: 'busy', y: results.map(({ busy }) => busy.packets) },
       ],
     }),
     lineChart('gossip-growth-convergence', {
-      title: 'Until the last member knows',
+      title: 'Time until all members have learned of an event',
       xLabel: 'members',
       yLabel: 's',
       isLogX: true,
@@ -223,7 +222,7 @@ function chartsOf(results: readonly Result[]): readonly Chart[] {
         { name: 'join', y: results.map(({ joinMs }) => middle(joinMs) / 1_000) },
         { name: 'leave', y: results.map(({ leaveMs }) => middle(leaveMs) / 1_000) },
         { name: 'failure', y: results.map(({ deadMs }) => middle(deadMs) / 1_000) },
-        { name: 'shortest suspicion', y: x.map((size) => suspicionMinMs(4, size, 1_000) / 1_000) },
+        { name: 'minimum suspicion timeout', y: x.map((size) => suspicionMinMs(4, size, 1_000) / 1_000) },
       ],
     }),
   ];

@@ -182,18 +182,18 @@ function sectionOf(results: readonly Result[]): Section {
   const isBelow = [lifeguard, paused].every(
     ({ all, byHealthy }) => all * publishedReduction <= swim.all && byHealthy * publishedReduction <= swim.byHealthy,
   );
-  rows.push({ cells: ['all', ...[swim, lifeguard, waiting, paused].map(shown)], kept: isBelow });
+  rows.push({ cells: ['Total', ...[swim, lifeguard, waiting, paused].map(shown)], withinThreshold: isBelow });
   const anomalies = anomaliesMs.map(([stalledMs, healthyMs]) => `${stalledMs}/${healthyMs}`).join(', ');
   return {
-    title: `Healthy members held for failed, of ${size} with 1 to 32 slow ones`,
+    title: `False failure reports among ${size} members, of which 1 to 32 are slow`,
     method:
-      `Simulated; sums over ${repetitions} runs of ${testMs / 1_000} s and ${restMs / 1_000} s of rest in which the slow members are deaf and well ` +
-      `for ${anomalies} ms in turn. Each member that believes in a failure counts once: any member / healthy ones. ` +
-      '"Messages wait" is the set-up of arXiv:1707.00788: timers run on while nothing is sent or read. "Event loop ' +
-      'pauses" is what a busy process does: its timers wait as well. SWIM is our member without local health and with ' +
-      "one fixed suspicion time; SWIM and Lifeguard with the paper's suspicions (α = 5, β = 6), LAN with those of the " +
-      `profile (α = 4). Limit: below the paper's result, false positives reduced ${publishedReduction}-fold.`,
-    columns: ['slow members', 'SWIM', 'Lifeguard', 'LAN, messages wait', 'LAN, event loop pauses'],
+      `The figures are sums over ${repetitions} simulated runs of ${testMs / 1_000} s, each followed by ${restMs / 1_000} s of recovery. Slow members alternate ` +
+      `between unresponsive and healthy periods of ${anomalies} ms. Each cell shows how often any member, and how ` +
+      'often a healthy member, declared a healthy member failed. SWIM is Portolan without local health awareness and ' +
+      'with a fixed suspicion timeout. SWIM and Lifeguard use the parameters of arXiv:1707.00788 (α = 5, β = 6), and ' +
+      'LAN uses the default profile (α = 4). With delayed messages, as in that paper, timers keep running. With a ' +
+      'paused event loop, as in a busy process, timers are delayed too.',
+    columns: ['Slow members', 'SWIM', 'Lifeguard', 'LAN, delayed messages', 'LAN, paused event loop'],
     rows,
     data: results,
   };
@@ -203,7 +203,7 @@ function chartOf(results: readonly Result[]): Chart {
   // A logarithmic axis cannot show zero, so 1 is added to each count.
   const log = ({ all }: Counts): number => Math.log10(all + 1);
   return lineChart('gossip-lifeguard', {
-    title: `Healthy members held for failed (log10 of count + 1), ${size} members`,
+    title: `False failure reports (log10 of count + 1), ${size} members`,
     xLabel: 'slow members',
     yLabel: 'log10',
     isLogX: true,

@@ -3,7 +3,14 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { describeMachine, printSection, progress, type Section, writeReport } from '../support/report.ts';
+import {
+  checkThresholds,
+  describeMachine,
+  printSection,
+  progress,
+  type Section,
+  writeReport,
+} from '../support/report.ts';
 import type { Chart } from './chart.ts';
 import { measureGrowth } from './growth.ts';
 import { measureLifeguard } from './lifeguard.ts';
@@ -26,25 +33,24 @@ const { values } = parseArgs({
 const wanted = (values.only ?? Object.keys(measurements)).flatMap((names) => names.split(','));
 const unknown = wanted.find((name) => measurements[name] === undefined);
 if (unknown !== undefined) {
-  process.stderr.write(`bench: no measurement "${unknown}"; there are ${Object.keys(measurements).join(', ')}\n`);
+  process.stderr.write(
+    `bench: unknown measurement "${unknown}"; expected one of ${Object.keys(measurements).join(', ')}\n`,
+  );
   process.exit(2);
 }
 const root = process.cwd();
 const results = join(root, 'test', 'bench', 'results');
-const missed: string[] = [];
 for (const name of wanted) {
   progress(name);
   const loadAtStart = loadavg()[0]!;
   const { section, charts } = await measurements[name]!(values.quick);
   printSection(section);
-  missed.push(...section.rows.filter(({ kept }) => kept === false).map(({ cells }) => `${section.title}: ${cells[0]}`));
+  checkThresholds([section]);
   if (values.quick) continue;
   // Each measurement has its own report, so that it can be repeated separately.
   mkdirSync(results, { recursive: true });
   for (const chart of charts) writeFileSync(join(results, `${chart.name}.svg`), chart.svg);
   const images = charts.map(({ name, title }) => ({ file: `${name}.svg`, title }));
-  const machine = describeMachine(root, loadAtStart);
+  const machine = describeMachine(loadAtStart);
   writeReport(results, `gossip-${name}`, machine, [{ ...section, images }], `npm run bench:gossip -- --only ${name}`);
 }
-for (const text of missed) progress(`limit missed: ${text}`);
-process.exitCode = missed.length > 0 ? 1 : 0;

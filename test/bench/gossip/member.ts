@@ -41,7 +41,7 @@ export async function measureMember(quick: boolean): Promise<{ section: Section;
   const alone = await run(0, quick);
   const among = await run(count, quick);
   const mib = (bytes: number): string => show(bytes / 2 ** 20, 'MiB');
-  const row = (name: string, measured: Measured, kept?: boolean) => ({
+  const row = (name: string, measured: Measured, withinThreshold?: boolean) => ({
     cells: [
       name,
       show(measured.cpuShare * 100, '%'),
@@ -52,18 +52,26 @@ export async function measureMember(quick: boolean): Promise<{ section: Section;
       show(measured.joinPauseMs, 'ms'),
       String(measured.suspicions),
     ],
-    ...(kept === undefined ? {} : { kept }),
+    ...(withinThreshold === undefined ? {} : { withinThreshold }),
   });
   return {
     section: {
-      title: `One member among ${count}`,
+      title: `The cost of gossip for one member among ${count}`,
       method:
-        'A real process with a real serf member (LAN profile, compression on) on loopback; another process plays all its ' +
-        'peers: answers its pings, pings it once a second as a pool does on average, and exchanges its whole state with ' +
-        `it. CPU is the member's own, over ${(quick ? windowQuickMs : windowMs) / 1_000} s in which one push/pull of all members came in, as often as in such ` +
-        `a pool (each member takes part in one in 135 s). Pauses are of wall time: on a busy machine they are its own. ` +
-        `Limit: ${cpuShareMax * 100} % of a core.`,
-      columns: ['peers', 'CPU', 'resident', 'heap', 'packet B/s', 'longest pause', 'pause when joining', 'suspicions'],
+        'One real process runs a gossip member on loopback, with the LAN profile and compression. Another process ' +
+        'simulates all its peers: it responds to pings, sends one ping per second, and exchanges the full state. CPU ' +
+        `usage is measured over ${(quick ? windowQuickMs : windowMs) / 1_000} s with one such exchange; a cluster of this size has one every 135 s. ` +
+        'Pauses are wall time, so they include other work on the machine.',
+      columns: [
+        'Peers',
+        'CPU',
+        'Resident',
+        'Heap',
+        'Packet bytes/s',
+        'Longest pause',
+        'Pause during the join',
+        'Suspicions',
+      ],
       rows: [row('0', alone), row(String(count), among, among.cpuShare < cpuShareMax)],
       data: { alone, among },
     },
@@ -156,7 +164,7 @@ function reportsOf(child: ChildProcess): Reports {
     all,
     next: (accept = () => true) =>
       new Promise((resolve, reject) => {
-        const fail = (): void => reject(new Error('the member ended'));
+        const fail = (): void => reject(new Error('the member process exited'));
         const take = (usage: Usage): void => {
           if (!accept(usage)) return;
           waiting.delete(take);

@@ -13,8 +13,19 @@ const commands: readonly { readonly ours: string; readonly theirs: string }[] = 
   { ours: 'version', theirs: 'version' },
   { ours: 'members', theirs: 'members' },
 ];
-const startFigure: Figure = { name: '`-dev`: start to leader', unit: 'ms', lowerIsBetter: true };
-const firstResponseFigure: Figure = { name: '`-dev`: start to the first answer', unit: 'ms', lowerIsBetter: true };
+const startFigure: Figure = {
+  name: 'Development mode: startup until a leader is elected',
+  unit: 'ms',
+  table: 'resources',
+  headline: 'start',
+  lowerIsBetter: true,
+};
+const firstResponseFigure: Figure = {
+  name: 'Development mode: startup until the first response',
+  unit: 'ms',
+  table: 'resources',
+  lowerIsBetter: true,
+};
 
 export async function measureStarts(
   subjects: readonly Subject[],
@@ -22,7 +33,7 @@ export async function measureStarts(
   scale: Scale,
   note: Recorder,
 ): Promise<void> {
-  progress('starts');
+  progress('measuring the startup time');
   for (const subject of alternating(subjects, scale.starts)) {
     const { answerMs, leaderMs } = await timeStart(subject, port);
     note(startFigure, subject.name, leaderMs);
@@ -38,8 +49,14 @@ export async function measureCommands(
   note: Recorder,
 ): Promise<void> {
   for (const { ours, theirs } of commands) {
-    progress(`command ${ours}`);
-    const figure: Figure = { name: `CPU time of \`${ours}\``, unit: 'ms', lowerIsBetter: true, goal: 1.7 };
+    progress(`measuring the command ${ours}`);
+    const figure: Figure = {
+      name: `CLI: CPU time of \`${ours}\``,
+      unit: 'ms',
+      table: 'resources',
+      lowerIsBetter: true,
+      threshold: 1.7,
+    };
     // The programs alternate on every run, because the speed of a shared machine varies by a third within seconds.
     for (const [at, { name, command, isConsul: isPeer }] of alternating([...subjects.entries()], scale.commands)) {
       const { address, target } = agents[at]!;

@@ -1,5 +1,5 @@
 /** Collects the measurements of each program and builds the table of ratios. */
-import { type Bar, type Row, type Section, show } from '../support/report.ts';
+import { type Row, type Section, show } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 
 export interface Figure {
@@ -7,8 +7,26 @@ export interface Figure {
   readonly unit: string;
   /** True if a lower value is better. */
   readonly lowerIsBetter?: boolean;
-  /** The target ratio of Portolan to Consul. It is an upper bound if lower is better, and otherwise a lower bound. */
-  readonly goal?: number;
+  /** The table of the benchmark page that shows the figure. */
+  readonly table: 'reads' | 'writes' | 'latency' | 'resources';
+  /** The row of the README's summary that includes the figure. */
+  readonly headline?: 'kv' | 'health' | 'dns' | 'writes' | 'wake' | 'start' | 'memory' | undefined;
+  /** The worst expected ratio of Portolan to Consul. A worse ratio is reported as a possible regression. */
+  readonly threshold?: number | undefined;
+}
+
+/** The medians of one figure. A program that was not measured has NaN. */
+export interface Comparison {
+  readonly figure: Figure;
+  readonly portolan: number;
+  readonly consul: number;
+}
+
+/** Returns the table cells for the name, both values and their ratio. */
+export function cellsOf({ figure, portolan, consul }: Comparison): string[] {
+  const ratio = portolan / consul;
+  const values = [portolan, consul].map((value) => (Number.isFinite(value) ? show(value) : ''));
+  return [`${figure.name} (${figure.unit})`, ...values, Number.isFinite(ratio) ? ratio.toFixed(2) : ''];
 }
 
 /** Records one measurement of a figure. */
@@ -24,48 +42,33 @@ export class Measurements {
     row.values.set(subject, [...(row.values.get(subject) ?? []), value]);
   };
 
+  compare(build: string, consul: string): Comparison[] {
+    return [...this.#rows.values()].map(({ figure, values }) => ({
+      figure,
+      portolan: median(values.get(build) ?? []),
+      consul: median(values.get(consul) ?? []),
+    }));
+  }
+
   /**
    * Builds a table of the medians and their ratios to Consul's.
-   * @param ours the Portolan builds. The goals apply to the first one.
+   * @param builds the Portolan builds. The thresholds apply to the first one.
    */
-  section(title: string, method: string, ours: readonly string[], peer: string): Section {
-    const rows: Row[] = [];
-    const bars: Bar[] = [];
-    const [first = ''] = ours;
-    for (const { figure, values } of this.#rows.values()) {
-      const { name, unit, lowerIsBetter: less = false, goal } = figure;
-      const theirs = median(values.get(peer) ?? []);
-      const ratio = (of: string): number => median(values.get(of) ?? []) / theirs;
-      const cell = (value: number, text: string): string => (Number.isFinite(value) ? text : '');
-      const formatMedian = (of: string): string => {
-        const value = median(values.get(of) ?? []);
-        return cell(value, show(value));
-      };
-      const own = ratio(first);
-      rows.push({
-        cells: [
-          unit === '' ? name : `${name}, ${unit}`,
-          formatMedian(first),
-          formatMedian(peer),
-          cell(own, own.toFixed(2)),
-          goal === undefined ? '' : `${less ? '≤' : '≥'} ${goal}`,
-          ...ours.slice(1).flatMap((of) => [formatMedian(of), cell(ratio(of), ratio(of).toFixed(2))]),
-        ],
-        ...(goal === undefined ? {} : { kept: less ? own <= goal : own >= goal }),
-      });
-      bars.push({
-        name,
-        value: less ? 1 / own : own,
-        text: `${formatMedian(first)} : ${formatMedian(peer)} ${unit}`,
-        ...(goal === undefined ? {} : { goal: less ? 1 / goal : goal }),
-      });
-    }
+  section(title: string, method: string, builds: readonly string[], consul: string): Section {
+    const [first = '', ...others] = builds;
+    const otherColumns = others.map((build) => this.compare(build, consul).map(cellsOf));
+    const rows = this.compare(first, consul).map((comparison, at): Row => {
+      const { lowerIsBetter = false, threshold } = comparison.figure;
+      const ratio = comparison.portolan / comparison.consul;
+      const cells = [...cellsOf(comparison), ...otherColumns.flatMap((column) => [column[at]![1]!, column[at]![3]!])];
+      if (threshold === undefined) return { cells };
+      return { cells, withinThreshold: lowerIsBetter ? ratio <= threshold : ratio >= threshold };
+    });
     return {
       title,
       method,
-      columns: ['', first, peer, 'ratio', 'goal', ...ours.slice(1).flatMap((of) => [of, 'ratio'])],
+      columns: ['Benchmark', first, consul, 'Ratio', ...others.flatMap((build) => [build, 'Ratio'])],
       rows,
-      bars: { title: 'Times as good as Consul 1.8.7 on the same machine (the mark is the goal)', bars },
       data: Object.fromEntries([...this.#rows].map(([name, { values }]) => [name, Object.fromEntries(values)])),
     };
   }

@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { http } from '../support/http.ts';
-import { progress } from '../support/report.ts';
+import { count, progress } from '../support/report.ts';
 import { median } from '../support/stats.ts';
 import { RunningSubject, type Subject } from '../support/subject.ts';
 import { inParallel } from './seed-data.ts';
@@ -15,7 +15,7 @@ import type { Figure, Recorder } from './figures.ts';
 const samples = 50;
 
 export async function measureGrowth(subject: Subject, port: number, scale: Scale, note: Recorder): Promise<void> {
-  progress(`growth: ${subject.name}`);
+  progress(`registering many services with ${subject.name}`);
   const agent = new RunningSubject(subject, { port });
   try {
     await agent.started();
@@ -32,13 +32,13 @@ export async function measureGrowth(subject: Subject, port: number, scale: Scale
         await register();
         tookMs.push(performance.now() - startMs);
       }
-      note(figure(`one more service among ${size}`), subject.name, median(tookMs));
+      note(figure(`one registration with ${count(size)} existing services`), subject.name, median(tookMs));
     };
     for (const size of scale.growth) await measureAmong(size);
     const size = scale.growth.at(-1)!;
     const { tookMs, othersMs } = await firstList(agent);
-    note(figure(`first list of ${size} services`), subject.name, tookMs);
-    note(figure(`others wait for that list at most`), subject.name, othersMs);
+    note(figure(`first list of ${count(size)} services`), subject.name, tookMs);
+    note(figure('longest delay of other requests during that list'), subject.name, othersMs);
     if (!subject.isConsul) await measureAmong(scale.growthOfOurs);
   } finally {
     await agent.stop();
@@ -46,7 +46,7 @@ export async function measureGrowth(subject: Subject, port: number, scale: Scale
 }
 
 function figure(name: string): Figure {
-  return { name: `agent: ${name}`, unit: 'ms', lowerIsBetter: true };
+  return { name: `Agent: ${name}`, unit: 'ms', table: 'latency', lowerIsBetter: true };
 }
 
 async function firstList(agent: RunningSubject): Promise<{ readonly tookMs: number; readonly othersMs: number }> {

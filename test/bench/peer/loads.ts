@@ -11,32 +11,42 @@ export interface LoadFigure extends Figure {
   readonly memory?: Figure;
 }
 
+interface ReadOptions {
+  readonly thresholds: Readonly<Record<'kv' | 'health' | 'a' | 'srv', number>>;
+  /** Whether the README's summary includes these figures. */
+  readonly inHeadlines: boolean;
+}
+
 /** Defines the read loads for the given number of concurrent clients. */
 export function readLoads(
   where: string,
   clients: number,
   service: string,
-  goals: { readonly kv?: number; readonly health?: number; readonly a?: number; readonly srv?: number } = {},
+  { thresholds, inHeadlines }: ReadOptions,
 ): Readonly<Record<'kv' | 'health' | 'catalog' | 'agent' | 'a' | 'srv', LoadFigure>> {
-  const figure = (name: string, goal: number | undefined, load: LoadFigure['load']): LoadFigure => ({
+  const figure = (name: string, threshold?: number, headline?: Figure['headline']): Figure => ({
     name: `${where}: ${name}`,
-    unit: 'answers/s',
-    ...(goal === undefined ? {} : { goal }),
-    load,
+    unit: 'requests/s',
+    table: 'reads',
+    headline: inHeadlines ? headline : undefined,
+    threshold,
   });
-  const get = (name: string, path: string, goal?: number): LoadFigure =>
-    figure(name, goal, (subject, seconds) => httpLoad(subject, { path, connections: clients }, seconds));
-  const dns = (type: 'A' | 'SRV', goal?: number): LoadFigure =>
-    figure(`DNS ${type}, 5 instances`, goal, (subject, seconds) =>
+  const get = (path: string, base: Figure): LoadFigure => ({
+    ...base,
+    load: (subject, seconds) => httpLoad(subject, { path, connections: clients }, seconds),
+  });
+  const dns = (type: 'A' | 'SRV', threshold: number): LoadFigure => ({
+    ...figure(`DNS ${type} query`, threshold, 'dns'),
+    load: (subject, seconds) =>
       dnsLoad(subject, { name: `${service}.service.consul`, type, edns: false, inFlight: clients }, seconds),
-    );
+  });
   return {
-    kv: get('KV reads', '/v1/kv/bench', goals.kv),
-    health: get('health of 5 instances', `/v1/health/service/${service}`, goals.health),
-    catalog: get('catalog services', '/v1/catalog/services'),
-    agent: get('agent services', '/v1/agent/services'),
-    a: dns('A', goals.a),
-    srv: dns('SRV', goals.srv),
+    kv: get('/v1/kv/bench', figure('key/value read', thresholds.kv, 'kv')),
+    health: get(`/v1/health/service/${service}`, figure('health query', thresholds.health, 'health')),
+    catalog: get('/v1/catalog/services', figure('list of catalog services')),
+    agent: get('/v1/agent/services', figure('list of local services')),
+    a: dns('A', thresholds.a),
+    srv: dns('SRV', thresholds.srv),
   };
 }
 

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Context } from '../support/context.ts';
 import { measureFanOut } from '../support/fan-out.ts';
 import { missingTool } from '../support/load.ts';
-import { progress, type Section } from '../support/report.ts';
+import { count, progress, type Section } from '../support/report.ts';
 import {
   consulOrReason,
   portolan,
@@ -19,7 +19,7 @@ import {
 import { measureCommands, measureStarts } from './commands.ts';
 import { fillFew, fillMany } from './seed-data.ts';
 import { complete, type Scale, quick } from './scale.ts';
-import { type Figure, Measurements, type Recorder } from './figures.ts';
+import { type Comparison, type Figure, Measurements, type Recorder } from './figures.ts';
 import { measureGrowth } from './growth.ts';
 import { measureLoads, readLoads } from './loads.ts';
 import { measureWrites } from './writes.ts';
@@ -39,41 +39,51 @@ const registratorMb = 7;
 /** The duration of a load that lists the large catalog (s). In a shorter one, Consul may complete no response. */
 const longListS = 3;
 
-const goals = { kv: 2.2, health: 7, a: 2.2, srv: 3.5 };
-/** The goals are lower for client agents, because both use the same Consul server. */
-const goalsOfClient = { kv: 1, health: 1, a: 1, srv: 1 };
+const serverReads = { thresholds: { kv: 2.2, health: 7, a: 2.2, srv: 3.5 }, inHeadlines: true };
+/** The thresholds are lower for client agents, because both use the same Consul server. */
+const clientReads = { thresholds: { kv: 1, health: 1, a: 1, srv: 1 }, inHeadlines: false };
 const idleFigure: Figure = {
-  name: '`-dev`: processor time when idle',
+  name: 'Development mode: CPU usage when idle',
   unit: '% of a core',
+  table: 'resources',
   lowerIsBetter: true,
-  goal: 0.4,
+  threshold: 0.4,
 };
 const idleMemoryFigure: Figure = {
-  name: '`-dev`: memory when idle, registrator included',
+  name: 'Development mode: memory when idle, with registrator',
   unit: 'MB',
+  table: 'resources',
   lowerIsBetter: true,
-  goal: 1.3,
+  threshold: 1.3,
 };
 const wakeFigure = (watchers: number): Figure => ({
-  name: `\`-dev\`: waking ${watchers} blocking queries`,
+  name: `Development mode: notifying ${count(watchers)} blocking queries`,
   unit: 'ms',
+  table: 'latency',
+  headline: 'wake',
   lowerIsBetter: true,
-  goal: 0.3,
+  threshold: 0.3,
 });
 const memoryFigure = (where: string): Figure => ({
-  name: `${where}: memory after these loads`,
+  name: `${where}: memory after the read benchmarks`,
   unit: 'MB',
+  table: 'resources',
   lowerIsBetter: true,
-  goal: 1,
+  threshold: 1,
 });
-
-const ownMemoryFigure: Figure = {
-  name: 'server: of that, without pages of the program',
+const anonymousMemoryFigure: Figure = {
+  name: 'Server: the same, without file-backed pages',
   unit: 'MB',
+  table: 'resources',
   lowerIsBetter: true,
 };
 
-export async function compareWithConsul(context: Context): Promise<Section> {
+export interface ComparisonSection extends Section {
+  /** The results of the first build, for the manual. They are absent if the comparison was skipped. */
+  readonly comparisons?: readonly Comparison[];
+}
+
+export async function compareWithConsul(context: Context): Promise<ComparisonSection> {
   const consul = consulOrReason(context.root);
   const title = 'Portolan and Consul';
   const reason = typeof consul === 'string' ? consul : missingTool();
@@ -83,10 +93,7 @@ export async function compareWithConsul(context: Context): Promise<Section> {
   const onEachNode = (bundle: string, name: string): Subject[] =>
     context.nodes.map((node) => ({ ...portolan(bundle, node), name: `${name}, Node ${major(node)}` }));
   const { bundle, former } = context;
-  const ours = [
-    ...onEachNode(bundle, 'Portolan'),
-    ...(former === undefined ? [] : onEachNode(former, revision(former))),
-  ];
+  const ours = [...onEachNode(bundle, 'Portolan'), ...(former === undefined ? [] : onEachNode(former, 'Other build'))];
   const subjects = [...ours, consul];
   const scale = context.quick ? quick : complete;
   const measurements = new Measurements();
@@ -98,12 +105,19 @@ export async function compareWithConsul(context: Context): Promise<Section> {
   await measureClients(subjects, consul, scale, note);
   for (const subject of subjects) await measureGrowth(subject, port, scale, note);
   for (const servers of [1, 3] as const) await measureWrites(subjects, servers, port, scale, note);
-  return measurements.section(
-    title,
-    `The same configuration for all, loopback, medians of ${scale.loadRounds} loads of ${scale.loadS} s (writes: ${scale.rounds} of ${scale.writesS} s; the list of the big catalog: as many of ${longListS} s), of ${scale.starts} starts and of ${scale.commands} commands, the programs taking turns, without \`NODE_EXTRA_CA_CERTS\`. \`-dev\` is asked by ${clientsOfDev} clients at a time, a server with its log on disk by ${clientsOfServer}; the generators (wrk, dnsperf) share the machine. Consul's idle memory has ${registratorMb} MB of a registrator added. Its counterpart of \`health\` is \`members\`.`,
-    ours.map(({ name }) => name),
-    consul.name,
-  );
+  const method =
+    'Both programs use the same configuration, run in alternating rounds, and share the machine with the load ' +
+    `generators (wrk and dnsperf) over loopback. Each figure is a median: of ${scale.loadRounds} rounds of ${scale.loadS} s for ` +
+    `reads, ${scale.rounds} rounds of ${scale.writesS} s for writes, ${scale.rounds} rounds of ${longListS} s for the list of the large ` +
+    `catalog, ${scale.starts} starts, and ${scale.commands} runs of each command. Servers have their log on disk and ` +
+    `${clientsOfServer} concurrent clients; other agents have ${clientsOfDev}. Health and DNS queries return five instances. ` +
+    `Consul's idle memory includes ${registratorMb} MB for gliderlabs/registrator. Consul has no \`health\` command, so it ` +
+    'runs `members` instead. `NODE_EXTRA_CA_CERTS` is not set.';
+  const builds = ours.map(({ name }) => name);
+  return {
+    ...measurements.section(title, method, builds, consul.name),
+    comparisons: measurements.compare(builds[0]!, consul.name),
+  };
 }
 
 /** Runs `body` with all programs started, and stops them. */
@@ -131,7 +145,7 @@ async function withAll(
 
 async function measureDev(subjects: readonly Subject[], scale: Scale, note: Recorder): Promise<void> {
   await withAll(subjects, {}, async (running) => {
-    progress('idle');
+    progress('measuring idle agents');
     await pause(scale.settleMs);
     const before = running.map((subject) => subject.exactCpuMs());
     await pause(scale.idleMs);
@@ -142,10 +156,10 @@ async function measureDev(subjects: readonly Subject[], scale: Scale, note: Reco
     }
     await measureCommands(subjects, running, scale, note);
     for (const subject of running) await fillFew(subject);
-    const { kv, health, a, srv } = readLoads('`-dev`', clientsOfDev, 'web', goals);
+    const { kv, health, a, srv } = readLoads('Development mode', clientsOfDev, 'web', serverReads);
     await measureLoads(running, [kv, health, a, srv], scale, note);
     for (const subject of alternating(running, scale.rounds)) {
-      progress(`waking ${scale.watchers} blocking queries: ${subject.name}`);
+      progress(`notifying ${scale.watchers} blocking queries: ${subject.name}`);
       const { lastWakeMs } = await measureFanOut(subject, scale.watchers, scale.wakes);
       for (const wake of lastWakeMs) note(wakeFigure(scale.watchers), subject.name, wake);
     }
@@ -155,18 +169,18 @@ async function measureDev(subjects: readonly Subject[], scale: Scale, note: Reco
 async function measureServers(subjects: readonly Subject[], scale: Scale, note: Recorder): Promise<void> {
   await withAll(subjects, { servers: 1 }, async (running) => {
     for (const subject of running) await fillFew(subject);
-    const few = readLoads('server', clientsOfServer, 'web', goals);
+    const few = readLoads('Server', clientsOfServer, 'web', serverReads);
     await measureLoads(running, Object.values(few), scale, note);
     for (const subject of running) {
-      note(memoryFigure('server'), subject.name, subject.residentBytes() / 1e6);
-      note(ownMemoryFigure, subject.name, subject.residentBytes('RssAnon') / 1e6);
+      note({ ...memoryFigure('Server'), headline: 'memory' }, subject.name, subject.residentBytes() / 1e6);
+      note(anonymousMemoryFigure, subject.name, subject.residentBytes('RssAnon') / 1e6);
     }
-    const where = `server, ${scale.services} services of ${scale.services * 5}`;
+    const where = `Server with ${count(scale.services)} services`;
     for (const subject of running) {
-      progress(`${where}: filling ${subject.name}`);
+      progress(`${where}: registering them with ${subject.name}`);
       await fillMany(subject, scale.services);
     }
-    const { kv, health, catalog, a, srv } = readLoads(where, clientsOfServer, 'many-7', goals);
+    const { kv, health, catalog, a, srv } = readLoads(where, clientsOfServer, 'many-7', serverReads);
     await measureLoads(running, [kv, health, a, srv], scale, note);
     // This load runs last, because Consul keeps processing its requests after it ends.
     await measureLoads(running, [catalog], { ...scale, loadRounds: scale.rounds, loadS: longListS }, note);
@@ -179,7 +193,7 @@ async function measureWithAcls(subjects: readonly Subject[], scale: Scale, note:
   const args = ['-hcl=acl = { enabled = true, default_policy = "allow" }'];
   await withAll(subjects, { servers: 1, args }, async (running) => {
     for (const subject of running) await fillFew(subject);
-    const { kv, health } = readLoads('server with ACLs', clientsOfServer, 'web', goals);
+    const { kv, health } = readLoads('Server with ACLs', clientsOfServer, 'web', serverReads);
     await measureLoads(running, [kv, health], scale, note);
   });
 }
@@ -201,17 +215,12 @@ async function measureClients(
     await server.started();
     await fillFew(server);
     await withAll(subjects, { joins: server.gossipPort }, async (running) => {
-      const { kv, health, a, srv } = readLoads('client of a Consul server', clientsOfDev, 'web', goalsOfClient);
+      const { kv, health, a, srv } = readLoads('Client of a Consul server', clientsOfDev, 'web', clientReads);
       await measureLoads(running, [kv, health, a, srv], scale, note);
     });
   } finally {
     await server.stop();
   }
-}
-
-function revision(bundle: string): string {
-  const output = execFileSync(process.execPath, [bundle, 'version']).toString();
-  return /^Revision (\w{7})/m.exec(output)?.[1] ?? 'former';
 }
 
 function major(node: string): string {

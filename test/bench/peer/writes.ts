@@ -1,5 +1,5 @@
 /**
- * Measures durable writes with one and three servers. A majority syncs each write to disk before it is acknowledged.
+ * Measures durable writes with one and three servers. A quorum syncs each write to disk before it is acknowledged.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { httpLoad } from '../support/load.ts';
@@ -13,8 +13,8 @@ const keys = 10_000;
 const valueBytes = 64;
 /** The number of ports reserved for one server. */
 const portsEach = 10;
-/** The ratios of the first release, measured with the same rounds and durations (results/servers.md). */
-const goals: Readonly<Record<number, number>> = { 1: 1.68, 3: 1.71 };
+/** The lowest expected ratio to Consul's throughput, by number of servers. */
+const thresholds: Readonly<Record<number, number>> = { 1: 1.68, 3: 1.71 };
 
 export async function measureWrites(
   subjects: readonly Subject[],
@@ -25,13 +25,21 @@ export async function measureWrites(
 ): Promise<void> {
   const clusters = subjects.map((subject, at) => startCluster(subject, servers, port + at * servers * portsEach));
   const load = { path: '/v1/kv/load/', connections: clients, body: 'x'.repeat(valueBytes), keys };
-  const name = `durable writes by ${clients}, ${servers} server${servers === 1 ? '' : 's'}`;
+  const name = servers === 1 ? '1 server' : `${servers} servers`;
   const figure: LoadFigure = {
-    name,
+    name: `${name}: durable writes`,
     unit: 'writes/s',
-    goal: goals[servers]!,
+    table: 'writes',
+    headline: 'writes',
+    threshold: thresholds[servers],
     load: (leader, seconds) => httpLoad(leader, load, seconds),
-    memory: { name: `${name}: memory of the leader after each load`, unit: 'MB', lowerIsBetter: true, goal: 1 },
+    memory: {
+      name: `${name}: memory of the leader after writes`,
+      unit: 'MB',
+      table: 'resources',
+      lowerIsBetter: true,
+      threshold: 1,
+    },
   };
   try {
     await Promise.all(clusters.flat().map((server) => server.started()));

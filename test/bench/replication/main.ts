@@ -16,7 +16,16 @@ import { Network } from '../../helpers/agents/namespaces.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import { waitUntil } from '../../helpers/wait.ts';
-import { describeMachine, printSection, progress, type Section, show, writeReport } from '../support/report.ts';
+import {
+  checkThresholds,
+  count,
+  describeMachine,
+  printSection,
+  progress,
+  type Section,
+  show,
+  writeReport,
+} from '../support/report.ts';
 import { consulOrReason, alternating } from '../support/subject.ts';
 
 const { values: options } = parseArgs({
@@ -140,7 +149,7 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
     if (kind === 'portolan') for (const { pid } of [main, branch]) process.kill(pid, 'SIGUSR2');
     const began = performance.now();
     await waitUntil(
-      () => `${kind} to copy everything\n${branch.logTail}`,
+      () => `${kind} to replicate all records\n${branch.logTail}`,
       async () => {
         const status = await branch
           .get<{ ReplicatedIndex: number; ReplicatedTokenIndex: number }>('/v1/acl/replication')
@@ -154,10 +163,10 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
     const watched = kind === 'portolan' ? [main, branch] : [];
     const pauses = watched.map((member) => JSON.parse(readFileSync(pausesOf(member), 'utf8')) as Pause);
     for (const list of ['/v1/acl/policies', '/v1/acl/tokens']) {
-      const count = async (member: Member): Promise<number> =>
+      const lengthOn = async (member: Member): Promise<number> =>
         (await member.get<unknown[]>(list, { timeoutMs: limitMs })).length;
-      const [there, here] = [await count(main), await count(branch)];
-      if (here !== there) throw new Error(`${kind} has copied ${here} of ${there} records of ${list}`);
+      const [there, here] = [await lengthOn(main), await lengthOn(branch)];
+      if (here !== there) throw new Error(`${kind} has replicated ${here} of ${there} records of ${list}`);
     }
     return { seconds, pauses };
   } finally {
@@ -173,7 +182,7 @@ function formatPause(pause: Pause): string {
 const root = process.cwd();
 const loadAtStart = loadavg()[0]!;
 const peer = consulOrReason(root);
-progress('making tokens and policies');
+progress('creating tokens and policies');
 const snapshot = await archive(Number(options.policies), Number(options.tokens));
 const runs: (Figures & { readonly kind: Kind })[] = [];
 for (const kind of alternating(options.peers.split(',') as Kind[], Number(options.rounds))) {
@@ -182,22 +191,22 @@ for (const kind of alternating(options.peers.split(',') as Kind[], Number(option
   runs.push({ kind, ...figures });
 }
 const section: Section = {
-  title: `A new datacenter copies ${options.tokens} tokens and ${options.policies} policies`,
+  title: `Replicating ${count(Number(options.tokens))} tokens and ${count(Number(options.policies))} policies to a new datacenter`,
   method:
-    'One server in each datacenter, log on disk, both on this machine; from when the new one leads until it has all. A row is a run. A pause is the longest turn of the event loop by the clock; in brackets what of it was waiting for a processor, and what was collecting garbage.',
-  columns: ['', 'takes, s', 'pause of the primary, ms', 'pause of the secondary, ms', 'limit'],
+    'Each datacenter has one server with its log on disk, and both run on this machine. The duration is the time from the election in the new datacenter until it has all records. Each row is one run. A pause is the longest event loop iteration by wall time. The values in parentheses are the time spent waiting for a CPU and the time spent in garbage collection.',
+  columns: ['Program', 'Duration (s)', 'Pause of the primary (ms)', 'Pause of the secondary (ms)'],
   rows: runs.map(({ kind, seconds, pauses }) =>
     kind === 'consul'
-      ? { cells: ['Consul', show(seconds), '', '', ''] }
+      ? { cells: ['Consul', show(seconds), '', ''] }
       : {
-          cells: ['Portolan', show(seconds), ...pauses.map(formatPause), String(pauseMsMax)],
-          kept: pauses.every(({ clockMs }) => clockMs <= pauseMsMax),
+          cells: ['Portolan', show(seconds), ...pauses.map(formatPause)],
+          withinThreshold: pauses.every(({ clockMs }) => clockMs <= pauseMsMax),
         },
   ),
   data: runs,
 };
 printSection(section);
-const machine = describeMachine(root, loadAtStart);
+const machine = describeMachine(loadAtStart);
 const name = process.argv.length > 2 ? 'latest' : 'replication';
 writeReport(join(root, 'test/bench/results'), name, machine, [section], 'npm run bench:replication');
-process.exitCode = section.rows.some(({ kept }) => kept === false) ? 1 : 0;
+checkThresholds([section]);

@@ -1,6 +1,6 @@
 /**
  * `npm run bench:servers [-- --quick] [--servers 1|3] [--record name]`: compares the durable writes of Portolan and
- * Consul servers in alternating rounds on the same disk. A majority syncs each write before it is acknowledged.
+ * Consul servers in alternating rounds on the same disk. A quorum syncs each write before it is acknowledged.
  * Clusters of one and three servers run in network namespaces. The load generator shares the machine, so only the
  * ratios are meaningful.
  */
@@ -12,8 +12,10 @@ import { parseArgs, promisify } from 'node:util';
 import { Cluster, type Kind, type Member, ports } from '../../helpers/agents/cluster.ts';
 import { Network, namespacesSkipReason } from '../../helpers/agents/namespaces.ts';
 import { waitUntil } from '../../helpers/wait.ts';
+import { relativeTitle } from '../support/chart.ts';
 import {
   type Bar,
+  checkThresholds,
   describeMachine,
   printSection,
   progress,
@@ -50,14 +52,14 @@ const writersOfBigState = 16;
 /** The timeout for a restart that loads a million keys (ms). */
 const restartLimitMs = 600_000;
 /** From this many clients on, throughput and 99th percentile latency must be at least as good as Consul's. */
-const goalFromClients = 32;
+const referenceClients = 32;
 const settleMs = 2_000;
 
 interface Figure {
   readonly name: string;
   readonly unit: string;
   readonly lowerIsBetter: boolean;
-  readonly goal: boolean;
+  readonly mustMatchConsul: boolean;
 }
 
 const found = new Map<string, { readonly figure: Figure; readonly values: Map<Kind, number[]> }>();
@@ -106,10 +108,13 @@ end
   }
 }
 
-function noteLoad(kind: Kind, what: string, load: Load, goal: boolean): void {
-  note(kind, load.perSecond, { name: `${what}, writes/s`, unit: '', lowerIsBetter: false, goal });
-  note(kind, load.p50Ms, { name: `${what}, p50`, unit: 'ms', lowerIsBetter: true, goal: false });
-  note(kind, load.p99Ms, { name: `${what}, p99`, unit: 'ms', lowerIsBetter: true, goal });
+function noteThroughput(kind: Kind, what: string, load: Load, mustMatchConsul: boolean): void {
+  note(kind, load.perSecond, { name: `${what}: throughput`, unit: 'writes/s', lowerIsBetter: false, mustMatchConsul });
+}
+
+function noteLatency(kind: Kind, what: string, load: Load, mustMatchConsul: boolean): void {
+  note(kind, load.p50Ms, { name: `${what}: p50 latency`, unit: 'ms', lowerIsBetter: true, mustMatchConsul: false });
+  note(kind, load.p99Ms, { name: `${what}: p99 latency`, unit: 'ms', lowerIsBetter: true, mustMatchConsul });
 }
 
 async function measure(kind: Kind, consul: string, servers: number): Promise<void> {
@@ -124,14 +129,18 @@ async function measure(kind: Kind, consul: string, servers: number): Promise<voi
     await cluster.startAll();
     const leader = await cluster.leader();
     const label = servers === 1 ? '1 server' : `${servers} servers`;
-    await puts(leader, goalFromClients, warmUpS);
+    await puts(leader, referenceClients, warmUpS);
     for (const clients of clientCounts) {
       const load = await puts(leader, clients, loadS);
-      noteLoad(kind, `${label}: PUT by ${clients}`, load, clients >= goalFromClients);
+      const what = `${label}, ${clients} ${clients === 1 ? 'client' : 'clients'}`;
+      if (clients !== referenceClients) noteThroughput(kind, what, load, clients > referenceClients);
+      noteLatency(kind, what, load, clients >= referenceClients);
     }
     await whileSnapshots(cluster, leader, async () => {
-      const load = await puts(leader, goalFromClients, loadS);
-      noteLoad(kind, `${label}: PUT by ${goalFromClients} beside snapshots`, load, false);
+      const load = await puts(leader, referenceClients, loadS);
+      const what = `${label}, ${referenceClients} clients, during snapshots`;
+      noteThroughput(kind, what, load, false);
+      noteLatency(kind, what, load, false);
     });
     if (servers === 1) await measureBigState(kind, leader);
   } finally {
@@ -175,16 +184,16 @@ async function measureBigState(kind: Kind, server: Member): Promise<void> {
   await pause(settleMs);
   const label = `${bigKeys.toLocaleString('en')} keys`;
   note(kind, server.residentBytes / 1e6, {
-    name: `memory with ${label}`,
+    name: `Memory with ${label}`,
     unit: 'MB',
     lowerIsBetter: true,
-    goal: false,
+    mustMatchConsul: false,
   });
   await server.kill();
   const startMs = performance.now();
   server.start();
   await waitUntil(
-    () => `${server.name} to answer again\n${server.logTail}`,
+    () => `${server.name} to respond again\n${server.logTail}`,
     async () => {
       if (server.hasExitedForGood) throw new Error(server.logTail);
       const response = await server
@@ -195,29 +204,29 @@ async function measureBigState(kind: Kind, server: Member): Promise<void> {
     restartLimitMs,
   );
   note(kind, (performance.now() - startMs) / 1_000, {
-    name: `restart with ${label}, to the first consistent answer`,
+    name: `Restart with ${label}, until the first consistent read`,
     unit: 's',
     lowerIsBetter: true,
-    goal: false,
+    mustMatchConsul: false,
   });
 }
 
 function section(): Section {
   const bars: Bar[] = [];
   const rows = [...found.values()].map(({ figure, values }) => {
-    const { name, unit, lowerIsBetter, goal } = figure;
+    const { name, unit, lowerIsBetter, mustMatchConsul } = figure;
     const [ours, theirs] = [median(values.get('portolan') ?? []), median(values.get('consul') ?? [])];
-    const better = lowerIsBetter ? theirs / ours : ours / theirs;
-    bars.push({ name, value: better, text: `${show(ours)} to ${show(theirs, unit)}`, ...(goal ? { goal: 1 } : {}) });
-    const cells = [name, show(ours, unit), show(theirs, unit), better.toFixed(2)];
-    return goal ? { cells, kept: better >= 1 } : { cells };
+    const advantage = lowerIsBetter ? theirs / ours : ours / theirs;
+    bars.push({ name, value: advantage });
+    const cells = [`${name} (${unit})`, show(ours), show(theirs), (ours / theirs).toFixed(2)];
+    return mustMatchConsul ? { cells, withinThreshold: advantage >= 1 } : { cells };
   });
   return {
-    title: 'Servers with their log on disk',
-    method: `Each acknowledged write is synced to disk by a majority, both. Values of ${valueBytes} bytes, \`wrk\` at the leader, ${rounds} alternating rounds of ${loadS} s a load, medians; every server in a network namespace of this machine, default timing. Goal: from ${goalFromClients} clients on at least the peer's throughput, and no worse a 99th percentile. Times as good as the peer in the last column.`,
-    columns: ['', 'Portolan', 'Consul', 'times as good'],
+    title: 'Durable writes on servers',
+    method: `In both programs, a quorum syncs each write to disk before it is acknowledged. \`wrk\` sends values of ${valueBytes} bytes to the leader. Each figure is the median of ${rounds} alternating rounds of ${loadS} s. Each server has its own network namespace and the default Raft timeouts. The ratio is Portolan's value divided by Consul's. \`npm run bench\` measures the throughput with ${referenceClients} clients.`,
+    columns: ['Benchmark', 'Portolan', 'Consul', 'Ratio'],
     rows,
-    bars: { title: 'Portolan servers beside Consul servers: times as good', bars },
+    bars: { title: relativeTitle, bars },
     data: Object.fromEntries([...found].map(([name, { values }]) => [name, Object.fromEntries(values)])),
   };
 }
@@ -248,7 +257,7 @@ for (const servers of options.servers === undefined ? [1, 3] : [Number(options.s
   for (let round = 0; round < rounds; round++) {
     const kinds: readonly Kind[] = round % 2 === 0 ? ['portolan', 'consul'] : ['consul', 'portolan'];
     for (const kind of kinds) {
-      progress(`servers: ${servers} of ${kind}, round ${round + 1} of ${rounds}`);
+      progress(`${kind}, cluster size ${servers}, round ${round + 1} of ${rounds}`);
       await measure(kind, peer.command[0]!, servers);
     }
   }
@@ -256,5 +265,5 @@ for (const servers of options.servers === undefined ? [1, 3] : [Number(options.s
 const result = section();
 printSection(result);
 const results = join(root, 'test', 'bench', 'results');
-writeReport(results, options.record, describeMachine(root, loadAtStart), [result], 'npm run bench:servers');
-process.exitCode = result.rows.some(({ kept }) => kept === false) ? 1 : 0;
+writeReport(results, options.record, describeMachine(loadAtStart), [result], 'npm run bench:servers');
+checkThresholds([result]);

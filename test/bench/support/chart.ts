@@ -4,10 +4,9 @@ export interface Bar {
   readonly name: string;
   /** The ratio to Consul. Values above 1 are better. */
   readonly value: number;
-  /** The absolute numbers, shown next to the bar. */
-  readonly text: string;
-  readonly goal?: number;
 }
+
+export const relativeTitle = 'Performance relative to Consul 1.8.7 (above 1×, Portolan is better)';
 
 export interface BarChart {
   readonly title: string;
@@ -15,9 +14,9 @@ export interface BarChart {
 }
 
 // All in pixels.
-const width = 860;
-const left = 300;
-const right = 190;
+const width = 900;
+const left = 470;
+const right = 80;
 const top = 64;
 const rowHeight = 24;
 const barHeight = 14;
@@ -27,7 +26,7 @@ const valueMax = 32;
 /** Renders a self-contained SVG without external fonts, scripts or styles. */
 export function barChart({ title, bars }: BarChart): string {
   const finite = bars.filter(({ value }) => Number.isFinite(value) && value > 0);
-  const ends = finite.flatMap(({ value, goal }) => [value, goal ?? 1]);
+  const ends = finite.map(({ value }) => value);
   const low = Math.log2(Math.min(0.5, ...ends));
   const high = Math.log2(Math.min(valueMax, Math.max(2, ...ends)));
   const x = (value: number): number => left + ((Math.log2(value) - low) / (high - low)) * (width - left - right);
@@ -43,17 +42,14 @@ export function barChart({ title, bars }: BarChart): string {
         `<text x="${round(x(tick))}" y="${top - 12}" text-anchor="middle" fill="#5b6875">${tick}×</text>`,
     ),
   ];
-  for (const [at, { name, value, text, goal }] of finite.entries()) {
+  for (const [at, { name, value }] of finite.entries()) {
     const y = top + at * rowHeight;
     const [from, to] = [x(1), x(Math.min(value, valueMax))].toSorted((a, b) => a - b) as [number, number];
     parts.push(
-      `<text x="${left - 12}" y="${y + barHeight - 3}" text-anchor="end" fill="#1c2733">${escaped(name)}</text>`,
+      `<text x="${left - 12}" y="${y + barHeight - 3}" text-anchor="end" fill="#1c2733">${escaped(name.replaceAll('`', ''))}</text>`,
       `<rect x="${round(from)}" y="${y}" width="${round(to - from)}" height="${barHeight}" rx="2" fill="${value >= 1 ? '#1f7a8c' : '#c8553d'}"/>`,
-      `<text x="${width - right + 12}" y="${y + barHeight - 3}" fill="#5b6875">${value.toFixed(2)}× (${escaped(text)})</text>`,
+      `<text x="${width - right + 12}" y="${y + barHeight - 3}" fill="#5b6875">${value.toFixed(2)}×</text>`,
     );
-    if (goal !== undefined) {
-      parts.push(`<path d="M${round(x(goal))} ${y - 3}v${barHeight + 6}" stroke="#1c2733" stroke-width="2"/>`);
-    }
   }
   return `${parts.join('\n')}\n</svg>\n`;
 }

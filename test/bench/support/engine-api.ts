@@ -27,7 +27,8 @@ export class EngineApi {
 
   /** @param host `unix:///…` */
   constructor(host: string) {
-    if (!host.startsWith('unix://')) throw new Error(`the bench wants an engine on a unix socket, not ${host}`);
+    if (!host.startsWith('unix://'))
+      throw new Error(`the benchmarks require a Docker daemon on a Unix socket, not ${host}`);
     this.#target = { socketPath: host.slice('unix://'.length), agent: new Agent({ keepAlive: true }) };
   }
 

@@ -74,7 +74,7 @@ async function waitUntilIdle(subject: RunningSubject): Promise<void> {
     await pause(pollMs);
     if (subject.cpuMs() - beforeMs <= idleCpuMs) return;
   }
-  throw new Error(`${subject.name} does not come to rest`);
+  throw new Error(`${subject.name} did not become idle`);
 }
 
 class Watcher {
@@ -99,7 +99,7 @@ class Watcher {
         },
       },
     });
-    this.#socket.setTimeout(limitMs, () => this.#pending?.reject(new Error('a watcher was not woken')));
+    this.#socket.setTimeout(limitMs, () => this.#pending?.reject(new Error('a blocking query timed out')));
     this.#socket.on('error', (error) => this.#pending?.reject(error));
     this.#socket.on('close', () => this.#pending?.reject(new Error('the server closed the connection of a watcher')));
     this.opened = once(this.#socket, 'connect');

@@ -2,7 +2,6 @@
  * Writes benchmark reports as terminal tables, Markdown and JSON. Progress goes to stderr, so stdout contains only the
  * report.
  */
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { cpus, loadavg, release, totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -12,8 +11,8 @@ export type { Bar } from './chart.ts';
 
 export interface Row {
   readonly cells: readonly string[];
-  /** True if the row meets its limit, and undefined if it has no limit. */
-  readonly kept?: boolean;
+  /** False if the result is worse than its regression threshold, and undefined if it has none. Reports omit it. */
+  readonly withinThreshold?: boolean;
 }
 
 export interface Section {
@@ -32,7 +31,6 @@ export interface Section {
 
 export interface Machine {
   readonly date: string;
-  readonly commit: string;
   readonly cpu: string;
   readonly cores: number;
   readonly memoryGib: number;
@@ -43,10 +41,9 @@ export interface Machine {
   readonly loadAtEnd: number;
 }
 
-export function describeMachine(root: string, loadAtStart: number): Machine {
+export function describeMachine(loadAtStart: number): Machine {
   return {
-    date: new Date().toISOString().slice(0, 16).replace('T', ' ') + ' UTC',
-    commit: execFileSync('git', ['describe', '--always', '--dirty'], { cwd: root }).toString().trim(),
+    date: new Date().toISOString().slice(0, 10),
     cpu: cpus()[0]?.model ?? 'unknown',
     cores: cpus().length,
     memoryGib: Math.round(totalmem() / 2 ** 30),
@@ -67,19 +64,29 @@ export function show(value: number, unit = ''): string {
   return unit === '' ? text : `${text} ${unit}`;
 }
 
+/** Formats an integer with thousands separators. */
+export const count = (value: number): string => value.toLocaleString('en');
+
 export function printSection(section: Section): void {
   const color = process.stdout.isTTY && (process.env['NO_COLOR'] ?? '') === '';
   const paint = (code: number, text: string): string => (color ? `\u001b[${code}m${text}\u001b[0m` : text);
   const widths = widthsOf(section);
   const line = (cells: readonly string[]): string =>
     cells.map((cell, at) => (at === 0 ? cell.padEnd(widths[at]!) : cell.padStart(widths[at]!))).join('  ');
-  const lines = section.rows.map(({ cells, kept }) => {
-    const text = line(cells);
-    return kept === undefined ? text : `${text}  ${kept ? paint(32, 'kept') : paint(31, 'MISSED')}`;
-  });
+  const lines = section.rows.map(({ cells }) => line(cells));
   process.stdout.write(
     ['', paint(1, section.title), section.method, '', paint(2, line(section.columns)), ...lines, ''].join('\n'),
   );
+}
+
+/** Prints each result that is worse than its regression threshold, and makes the process fail if there is one. */
+export function checkThresholds(sections: readonly Section[]): void {
+  for (const { title, rows } of sections) {
+    for (const { cells } of rows.filter(({ withinThreshold }) => withinThreshold === false)) {
+      progress(`possible regression in "${title}": ${cells[0]}`);
+      process.exitCode = 1;
+    }
+  }
 }
 
 /**
@@ -100,31 +107,32 @@ export function writeReport(
 }
 
 function markdown(name: string, machine: Machine, sections: readonly Section[], command: string): string {
-  const { date, commit, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
-  const parts = [
-    '# Portolan, measured',
-    `${date}, commit ${commit}, ${cores} cores of ${cpu}, ${memoryGib} GiB, Linux ${kernel}, Node.js ${node}; load average ${loadAtStart.toFixed(1)} before and ${loadAtEnd.toFixed(1)} after. Repeat it with \`${command}\`.`,
-  ];
+  const parts = ['# Benchmark report', machineText(machine, command)];
   for (const section of sections) {
-    const widths = widthsOf(section);
-    const line = (cells: readonly string[]): string =>
-      `| ${cells.map((cell, at) => (at === 0 ? cell.padEnd(widths[at]!) : cell.padStart(widths[at]!))).join(' | ')} |`;
-    const rule = `| ${widths.map((width, at) => (at === 0 ? '-'.repeat(width) : `${'-'.repeat(width - 1)}:`)).join(' | ')} |`;
     parts.push(
       `## ${section.title}`,
       section.method,
       ...(section.bars === undefined ? [] : [`![${section.bars.title}](${name}.svg)`]),
-      [
-        line(section.columns),
-        rule,
-        ...section.rows.map(({ cells, kept }) =>
-          line(kept === false ? [`${cells[0]} (missed)`, ...cells.slice(1)] : cells),
-        ),
-      ].join('\n'),
+      markdownTable(section),
       ...(section.images ?? []).map(({ file, title }) => `![${title}](${file})`),
     );
   }
   return `${parts.join('\n\n')}\n`;
+}
+
+export function machineText(machine: Machine, command: string): string {
+  const { date, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
+  return (
+    `\`${command}\` measured these results on ${date}. The machine had ${cores} cores (${cpu}), ${memoryGib} GiB of ` +
+    `memory, Linux ${kernel} and Node.js ${node}. Its load average was ${loadAtStart.toFixed(1)} before the run and ` +
+    `${loadAtEnd.toFixed(1)} after it.`
+  );
+}
+
+/** The first column is aligned left, and the others are aligned right. */
+export function markdownTable({ columns, rows }: Pick<Section, 'columns' | 'rows'>): string {
+  const rule = columns.map((_, at) => (at === 0 ? '---' : '---:'));
+  return [columns, rule, ...rows.map(({ cells }) => cells)].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
 function widthsOf({ columns, rows }: Section): readonly number[] {
