@@ -24,7 +24,8 @@ export function startupErrorHint(error: unknown, { ports }: Pick<Config, 'ports'
       return `port ${port} is in use, possibly by another agent: stop that process, or choose another port with ${flag}`;
     }
     if (error.message.includes('permission denied') && port < firstUnprivilegedPort) {
-      return `ports below ${firstUnprivilegedPort} require root or CAP_NET_BIND_SERVICE: grant the capability, or choose another port with ${flag}`;
+      // Docker's --cap-add has no effect on a process that is not root, so containers need other advice.
+      return `ports below ${firstUnprivilegedPort} require root or CAP_NET_BIND_SERVICE: grant the capability (for a container on the host network, run "sysctl -w net.ipv4.ip_unprivileged_port_start=${port}" on the host instead), or choose another port with ${flag}`;
     }
   }
   if (path !== undefined && (code === 'EACCES' || code === 'EPERM' || code === 'EROFS')) {
