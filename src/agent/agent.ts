@@ -18,6 +18,7 @@ import {
 import { type Clock, runSliced, type LogLevel } from '../interfaces/index.ts';
 import { compatibleVersion, multiErrorText } from '../lib/index.ts';
 import {
+  type AgentProblem,
   type CheckDefinition,
   type CheckStatus,
   type HealthCheck,
@@ -44,6 +45,7 @@ export interface AgentHooks {
   readonly acl?: AgentAcl;
   readonly registrator: RegistratorApi;
   readonly timeline: TimelineApi;
+  readonly problems: () => readonly AgentProblem[];
   /** Builds the `DebugConfig` of the current configuration in time slices. */
   readonly debugConfig: () => Generator<void, Readonly<Record<string, unknown>>>;
   readonly nodeMeta: () => Readonly<Record<string, string>>;
@@ -56,7 +58,7 @@ export interface AgentHooks {
     options: { readonly level: LogLevel; readonly json: boolean },
     onLine: (line: string) => void,
   ) => () => void;
-  readonly reload: () => Promise<void>;
+  readonly reload: AgentApi['reload'];
   /** Resolves when the leave has been announced to the cluster. The process exits afterwards. */
   readonly leave: () => Promise<void>;
 }
@@ -112,6 +114,10 @@ export class Agent implements AgentApi {
 
   get isServer(): boolean {
     return this.#info.isServer;
+  }
+
+  problems(): readonly AgentProblem[] {
+    return this.#hooks.problems();
   }
 
   async self(): Promise<AgentSelf> {
@@ -243,8 +249,8 @@ export class Agent implements AgentApi {
     await this.#hooks.leave();
   }
 
-  async reload(): Promise<void> {
-    await this.#hooks.reload();
+  async reload(): Promise<readonly string[]> {
+    return await this.#hooks.reload();
   }
 
   metrics(): MetricsSnapshot {

@@ -166,6 +166,7 @@ export function effectiveConfig(first: Config, next: Config): Config {
     checks: next.checks,
     watches: next.watches,
     nodeMeta: next.nodeMeta,
+    join: { ...first.join, retry: next.join.retry, retryWan: next.join.retryWan },
     checkUpdateIntervalMs: next.checkUpdateIntervalMs,
     discardCheckOutput: next.discardCheckOutput,
     dns: next.dns,

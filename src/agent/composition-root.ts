@@ -36,6 +36,9 @@ export interface AgentIo {
   readonly isTTY: boolean;
 }
 
+/** The source locations of the settings are dropped, because they take more memory than the settings. */
+type StartupConfig = Pick<LoadedConfig, 'config' | 'warnings' | 'restartSettings'>;
+
 type OnStarted = (role: { readonly copiesPrimary: boolean }) => void;
 
 /**
@@ -45,8 +48,7 @@ type OnStarted = (role: { readonly copiesPrimary: boolean }) => void;
  * @returns the exit code.
  */
 export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?: OnStarted): Promise<number> {
-  // The source locations of the settings are dropped, because they take more memory than the settings.
-  let loaded: Pick<LoadedConfig, 'config' | 'warnings'>;
+  let loaded: StartupConfig;
   const parsed = parseFlags(agentFlags, argv);
   if (parsed.args.length > 0) {
     io.stderr.write(`==> Unexpected extra arguments: [${parsed.args.join(' ')}]\n`);
@@ -84,10 +86,10 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
 }
 
 /** @throws ConfigError */
-function readAtStart(...sources: Parameters<typeof readConfig>): Pick<LoadedConfig, 'config' | 'warnings'> {
+function readAtStart(...sources: Parameters<typeof readConfig>): StartupConfig {
   const loaded = readConfig(...sources);
   requireLogLevel(loaded);
-  return { config: loaded.config, warnings: loaded.warnings };
+  return { config: loaded.config, warnings: loaded.warnings, restartSettings: loaded.restartSettings };
 }
 
 /** One run of the agent, from start to exit. */
@@ -104,15 +106,10 @@ class RunningAgent {
   readonly #logger: Logger;
   readonly #lifecycle: AgentLifecycle;
 
-  constructor(
-    loaded: Pick<LoadedConfig, 'config' | 'warnings'>,
-    read: () => Iterator<void, LoadedConfig>,
-    io: AgentIo,
-    onStarted?: OnStarted,
-  ) {
+  constructor(loaded: StartupConfig, read: () => Iterator<void, LoadedConfig>, io: AgentIo, onStarted?: OnStarted) {
     this.#io = io;
     this.#onStarted = onStarted;
-    this.#settings = new CurrentConfig(loaded.config, read);
+    this.#settings = new CurrentConfig(loaded, read);
     this.#warnings = loaded.warnings;
     const { log } = loaded.config;
     this.#log = createLogger({
@@ -182,6 +179,8 @@ class RunningAgent {
     const cluster = await assembleCluster(context, {
       onNodeMetaChange: () => local.sync.nodeInfoChanged(),
       onServersChange: () => local.sync.serversChanged(),
+      onTokensChange: () => local.sync.tokensChanged(),
+      sync: { pause: () => local.sync.pause(), resume: () => local.sync.resume() },
       onUserEvent: (message) => local.events.receive(message),
     });
     const local: LocalComponents = assembleLocal(context, cluster);
@@ -198,7 +197,7 @@ class RunningAgent {
       clock,
       policy: { skipLeaveOnInterrupt: config.skipLeaveOnInterrupt, leaveOnTerminate: config.leaveOnTerminate },
       actions: {
-        reload: () => this.#lifecycle.reload(components),
+        reload: async () => void (await this.#lifecycle.reload(components)),
         leave: () => this.#lifecycle.shutDown(components, 'leave'),
         exit: (code) => this.#lifecycle.exit(code),
         abort: (code) => {

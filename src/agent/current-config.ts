@@ -1,11 +1,20 @@
 /** Holds the current configuration and the certificates that were read with it. A reload replaces both. */
-import { type Config, ConfigError, type LoadedConfig, logLevelProblem, withLocation } from '../config/index.ts';
+import {
+  changedSettings,
+  type Config,
+  ConfigError,
+  type LoadedConfig,
+  logLevelProblem,
+  withLocation,
+} from '../config/index.ts';
 import { type Clock, runSliced } from '../interfaces/index.ts';
 import { readTlsFiles, type TlsFiles } from './security/tls-files.ts';
 
 /** A configuration that a reload has read but not yet applied. */
 export interface PendingConfig extends LoadedConfig {
   readonly tlsFiles: TlsFiles;
+  /** The keys of the settings that differ from the running ones and that only a restart applies. */
+  readonly needsRestart: readonly string[];
 }
 
 /** Validates the log level. @throws ConfigError */
@@ -16,6 +25,7 @@ export function requireLogLevel(loaded: LoadedConfig): void {
 
 export class CurrentConfig {
   readonly #read: () => Iterator<void, LoadedConfig>;
+  readonly #startupSettings: LoadedConfig['restartSettings'];
   /** Resolves when the latest read has finished. Reads are serialized, so that the last request wins. */
   #reading: Promise<void> = Promise.resolve();
   #config: Config;
@@ -25,10 +35,11 @@ export class CurrentConfig {
    * @param read reads all configuration sources again, in time slices.
    * @throws ConfigError if the certificates are unusable.
    */
-  constructor(first: Config, read: () => Iterator<void, LoadedConfig>) {
+  constructor(first: Pick<LoadedConfig, 'config' | 'restartSettings'>, read: () => Iterator<void, LoadedConfig>) {
     this.#read = read;
-    this.#config = first;
-    this.#tlsFiles = readTlsFiles(first);
+    this.#startupSettings = first.restartSettings;
+    this.#config = first.config;
+    this.#tlsFiles = readTlsFiles(first.config);
   }
 
   get config(): Config {
@@ -47,7 +58,8 @@ export class CurrentConfig {
     this.#reading = reading.then(end, end);
     const loaded = await reading;
     requireLogLevel(loaded);
-    return { ...loaded, tlsFiles: readTlsFiles(loaded.config) };
+    const needsRestart = changedSettings(this.#startupSettings, loaded.restartSettings);
+    return { ...loaded, tlsFiles: readTlsFiles(loaded.config), needsRestart };
   }
 
   apply({ config, tlsFiles }: PendingConfig): void {

@@ -23,6 +23,7 @@ import { fileRulesOf } from './local/file-definitions.ts';
 import type { LocalState } from './local/local-state.ts';
 import type { Registry } from './local/registry.ts';
 import { tokensOf } from './security/acl.ts';
+import type { CertificateMonitor } from './security/certificate-monitor.ts';
 import type { AgentTokens } from './security/tokens.ts';
 import type { SignalHandler } from './signals.ts';
 import { type Addresses, registersPorts, usesHostAddress } from './startup/addresses.ts';
@@ -42,6 +43,7 @@ export interface Components {
   readonly telemetry: { stop(): void };
   readonly cacheGeneration: Pick<CacheGeneration, 'allChanged'>;
   readonly tokens: AgentTokens;
+  readonly certificates: CertificateMonitor;
   readonly role: ClusterRole;
   readonly membership: Membership;
   readonly cache: AgentCache;
@@ -168,6 +170,8 @@ export class AgentLifecycle {
     const logger = this.#logger;
     const steps: readonly (() => Promise<void> | void)[] = [
       () => tokens.load(),
+      // An invalid certificate can block the next step, so it is reported first.
+      () => components.certificates.check(),
       () => role.prepare(),
       async () => {
         await membership.start();
@@ -237,16 +241,22 @@ export class AgentLifecycle {
     // These stop concurrently, because each has its own timeout and a supervisor would not wait for their sum.
     await Promise.all([registry.stop(), dns.stop(), http.stop(), membership.shutdown()]);
     cache.stop();
+    components.certificates.stop();
     await role.stop();
     this.#logger.info('shutdown complete');
     telemetry.stop();
     if (this.#pidFile !== undefined) await rm(this.#pidFile, { force: true });
   }
 
-  /** Applies the reloadable settings. @throws ConfigError before anything has been changed. */
-  async reload({ registry, state, tokens, dns, http, watches, sync, cacheGeneration }: Components): Promise<void> {
+  /**
+   * Applies the reloadable settings.
+   * @returns the keys of the changed settings that only a restart applies.
+   * @throws ConfigError before anything has been changed.
+   */
+  async reload(components: Components): Promise<readonly string[]> {
+    const { registry, state, tokens, certificates, dns, http, watches, sync, cacheGeneration } = components;
     const read = await this.#settings.readNext(this.#clock);
-    const { config: next, warnings } = read;
+    const { config: next, warnings, needsRestart } = read;
     // Settings that only a restart applies are validated too: a configuration that reloads must also start.
     requireStartableSettings(next);
     const nextHttp = this.#httpOptions(next);
@@ -259,12 +269,17 @@ export class AgentLifecycle {
     this.#setLogLevel(logLevelOf(next.log.level));
     state.setOptions(localStateOptions(next));
     tokens.configure(tokensOf(next));
+    certificates.check();
     activateDns();
     http.reload(nextHttp);
     cacheGeneration.allChanged();
     watches.replace(next.watches);
     if (metaChanged) sync.nodeInfoChanged();
     this.#logger.info('Configuration reloaded');
+    if (needsRestart.length > 0) {
+      this.#logger.warn('Some changed settings take effect only after a restart', { settings: needsRestart.join(',') });
+    }
+    return needsRestart;
   }
 
   /** Makes the single attempt of `-join` and `-join-wan`. @throws Error if it fails, which aborts the start. */

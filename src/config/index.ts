@@ -8,6 +8,7 @@ export type { FlagKind, FlagTable, FlagValues } from './sources/flags.ts';
 export { type Cidr, cidrContains, formatIp, parseCidr, parseIp } from './ip.ts';
 export { loadConfig, type LoadedConfig, loadConfigSliced, withLocation } from './load.ts';
 export { type RegistratorConfig, registratorConfig } from './registrator-config.ts';
+export { changedSettings } from './restart-settings.ts';
 export type { ConfigHost } from './validate.ts';
 export { ConfigError } from './schema/schema.ts';
 export { expandTemplate, TemplateError, type TemplateHost } from './address-templates.ts';

@@ -6,6 +6,7 @@
 import { runSync } from '../interfaces/index.ts';
 import { buildConfigSliced } from './build.ts';
 import type { Config } from './config.ts';
+import { type RestartSettings, restartSettingsOf } from './restart-settings.ts';
 import { defaults, devDefaults } from './schema/defaults.ts';
 import { agentKeys, type RawConfig } from './schema/keys.ts';
 import { ConfigError, merge } from './schema/schema.ts';
@@ -28,6 +29,7 @@ export interface LoadedConfig {
   readonly config: Config;
   /** Warnings for the log, or for the stderr of `validate`. */
   readonly warnings: readonly string[];
+  readonly restartSettings: RestartSettings;
   /** Returns the source location of a setting path such as `services[2]`, or "" if no file sets it. */
   readonly locationOf: (key: string) => string;
   /** Removes the values of the `-hcl-env` fragments from a message. */
@@ -82,7 +84,7 @@ export function* loadConfigSliced({
         warn(location === '' ? redact(text) : `${isSecret ? redact(text) : text} (${location})`);
       },
     });
-    return { config, warnings, locationOf, redact };
+    return { config, warnings, restartSettings: restartSettingsOf(merged), locationOf, redact };
   } catch (error) {
     throw error instanceof ConfigError ? withLocation(error, { locationOf, redact }) : error;
   }

@@ -24,13 +24,14 @@ export function validateLanMerge(local: LanIdentity, members: readonly Member[])
   for (const member of members) {
     const { Name, Tags } = member;
     const id = Tags['id'] ?? '';
-    if (id !== '' && member.Status !== memberStatus.left) {
+    // The ID of a failed member is free, because its agent may have restarted under another name.
+    if (id !== '' && member.Status !== memberStatus.left && member.Status !== memberStatus.failed) {
       if (id === local.nodeId && Name !== local.nodeName) {
         return `Member '${Name}' has conflicting node ID '${id}' with this agent's ID`;
       }
       if (hasUniqueId(member)) {
         const other = names.get(id);
-        if (other !== undefined) return `Member '${Name}' has conflicting node ID '${id}' with member '${other}'`;
+        if (other !== undefined) return idConflict(Name, id, other);
         names.set(id, Name);
       }
     }
@@ -44,6 +45,21 @@ export function validateLanMerge(local: LanIdentity, members: readonly Member[])
     }
   }
   return null;
+}
+
+/**
+ * Returns the reason why a member cannot be admitted to the LAN pool besides the current members, or null if it can.
+ * @param ownerOf returns the name of the live member that has a node ID.
+ */
+export function validateLanMember(member: Member, ownerOf: (id: string) => string | undefined): string | null {
+  const id = member.Tags['id'] ?? '';
+  const owner = ownerOf(id);
+  if (owner === undefined || owner === member.Name || !hasUniqueId(member)) return null;
+  return idConflict(member.Name, id, owner);
+}
+
+function idConflict(name: string, id: string, other: string): string {
+  return `Member '${name}' has conflicting node ID '${id}' with member '${other}'`;
 }
 
 /** Returns the reason why these members cannot join the WAN pool, or null if they can. */

@@ -68,6 +68,7 @@ const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/metrics': agentRead,
   '/v1/agent/metrics/stream': agentRead,
   '/v1/agent/monitor': agentRead,
+  '/v1/agent/problems': agentRead,
   '/v1/agent/registrator': agentRead,
   '/v1/agent/registrator/': agentRead,
   '/v1/agent/timeline': agentRead,

@@ -6,6 +6,7 @@ import type { RegistratorConfig } from '../config/index.ts';
 import type { LogLevel } from '../interfaces/index.ts';
 import type { Indexed } from '../lib/index.ts';
 import type {
+  AgentProblem,
   CheckDefinition,
   CheckStatus,
   HealthCheck,
@@ -146,6 +147,7 @@ export interface AgentApi {
   readonly timeline?: TimelineApi | undefined;
   readonly isServer: boolean;
   self(): Promise<AgentSelf>;
+  problems(): readonly AgentProblem[];
   members(options: { readonly wan: boolean }): readonly Member[];
   /** Services of this agent by ID (the server's own `consul` service is not among them). */
   services(): LocalRecords<NodeService>;
@@ -176,7 +178,8 @@ export interface AgentApi {
   forceLeave(node: string, prune: boolean): Promise<void>;
   /** Resolves once the other members have been notified. The process exits afterwards. */
   leave(): Promise<void>;
-  reload(): Promise<void>;
+  /** @returns the keys of the changed settings that only a restart applies. */
+  reload(): Promise<readonly string[]>;
   metrics(): MetricsSnapshot;
   /** Calls `callback` with the metrics of each completed interval. Returns a function that unsubscribes. */
   onMetrics(callback: (interval: MetricsSnapshot) => void): () => void;

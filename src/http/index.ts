@@ -13,6 +13,7 @@ export {
   type RegistratorApi,
   type TimelineApi,
 } from './agent-api.ts';
+export type { ProblemsView } from './endpoints/agent-problems.ts';
 export type { RegistratorView } from './endpoints/agent-registrator.ts';
 export type { DatacenterView } from './endpoints/datacenters.ts';
 export type { SummaryView } from './endpoints/ui-summary.ts';

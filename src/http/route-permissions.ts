@@ -69,6 +69,7 @@ export const routePermissions = {
   '/v1/agent/metrics': { GET: agentRead },
   '/v1/agent/metrics/stream': { GET: agentRead },
   '/v1/agent/monitor': { GET: agentRead },
+  '/v1/agent/problems': { GET: agentRead },
   '/v1/agent/registrator': { GET: agentRead },
   '/v1/agent/registrator/': { GET: agentRead },
   '/v1/agent/timeline': {

@@ -22,8 +22,10 @@ export type ProblemCode =
   | 'certificate_expiring'
   /** ACLs reject a registration. The subject is the node, service or check. */
   | 'registration_blocked'
-  /** Two agents have the same node ID. The subject is the name of the other node. */
-  | 'duplicate_node_id';
+  /** Two agents have the same node ID. No subject. */
+  | 'duplicate_node_id'
+  /** This agent has lost its name to another agent. No subject. */
+  | 'duplicate_node_name';
 
 export interface ProblemReport {
   readonly code: ProblemCode;

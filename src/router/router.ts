@@ -214,6 +214,7 @@ class ClientRouter implements Router {
     const server = this.#list.next(tried);
     if (server === undefined) {
       this.#managerLogger.warn('No servers available');
+      metrics.count(['client', 'rpc', 'failed'], 1, [{ name: 'server', value: '' }]);
       throw new CallError(noKnownServers);
     }
     metrics.count(['client', 'rpc']);

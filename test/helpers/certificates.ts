@@ -8,6 +8,12 @@ export interface KeyPair {
   readonly key: string;
 }
 
+/** The default period began an hour ago and ends in a day. */
+interface Validity {
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+}
+
 export class TestAuthority {
   readonly cert: string;
   readonly #key: KeyObject;
@@ -18,10 +24,11 @@ export class TestAuthority {
     this.#key = key;
   }
 
-  static async create(name = 'test authority'): Promise<TestAuthority> {
+  static async create(name = 'test authority', validity?: Validity): Promise<TestAuthority> {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const cert = await makeCertificate({
       ...certificateFields(name),
+      ...validity,
       serial: 1n,
       publicKey,
       signingKey: privateKey,
@@ -30,10 +37,11 @@ export class TestAuthority {
     return new TestAuthority(cert, privateKey);
   }
 
-  async issue(name: string): Promise<KeyPair> {
+  async issue(name: string, validity?: Validity): Promise<KeyPair> {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const cert = await makeCertificate({
       ...certificateFields(name),
+      ...validity,
       serial: this.#serial++,
       issuer: this.cert,
       publicKey,

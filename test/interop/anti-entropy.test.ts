@@ -13,6 +13,7 @@ import { SystemProcessRunner } from '../../src/platform/process-runner.ts';
 import { SystemClock } from '../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../src/platform/system-random.ts';
 import { recordingLogger } from '../helpers/logger.ts';
+import { nullProblems } from '../helpers/problems.ts';
 import { realRouter, type TestRouter } from '../helpers/router.ts';
 import { uncached } from '../helpers/uncached.ts';
 import { waitUntil } from '../helpers/wait.ts';
@@ -73,6 +74,7 @@ function openAgent(routing: TestRouter, identity: NodeIdentity, settings: Settin
     clock,
     random,
     logger,
+    problems: nullProblems,
     acl: {
       user: () => tokens.user,
       files: () => tokens.user,

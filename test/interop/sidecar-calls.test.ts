@@ -152,7 +152,13 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }
         const [ours, real] = counters.map(({ counts }) => counts) as [Counts, Counts];
         for (const watch of watches) watch.close();
-        const methods = [...new Set([...Object.keys(ours), ...Object.keys(real)])].toSorted();
+        // Only Portolan's clients probe for a leader, once in five seconds.
+        const probe = 'Status.Leader';
+        const probesMax = Math.ceil((performance.now() - startMs) / 5_000) + callsApartMax;
+        expect((ours[probe] ?? 0) - (real[probe] ?? 0)).toBeLessThanOrEqual(probesMax);
+        const methods = [...new Set([...Object.keys(ours), ...Object.keys(real)])]
+          .filter((method) => method !== probe)
+          .toSorted();
         const lines = methods.map((method) => `${method}: ${ours[method] ?? 0}, a real client: ${real[method] ?? 0}`);
         console.log(`sidecar: calls in ${sideBySideS} s under ${kinds.servers} servers\n  ${lines.join('\n  ')}`);
         const apart = lines.filter((_, at) => {

@@ -45,6 +45,7 @@ export function assembleApis(
         engines: registrators,
       },
       timeline,
+      problems: () => context.problems.current,
       debugConfig: () =>
         debugConfigSliced(effectiveConfig(config, settings.config), {
           nodeId,

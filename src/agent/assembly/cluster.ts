@@ -13,6 +13,8 @@ import { UdpNetwork } from '../../platform/net/udp-network.ts';
 import { AgentCache } from '../agent-cache.ts';
 import { createClientRole } from '../cluster/client-role.ts';
 import { CoordinateReports } from '../cluster/coordinate-reports.ts';
+import { IdentityGuard } from '../cluster/identity-guard.ts';
+import { KnownServers } from '../cluster/known-servers.ts';
 import { Membership, type MembershipHooks } from '../cluster/membership.ts';
 import { rpcTlsLimits } from '../cluster/outgoing-rpc.ts';
 import { RetryJoin } from '../cluster/retry-join.ts';
@@ -21,6 +23,7 @@ import { openServerRole } from '../cluster/server-role.ts';
 import { NodeMeta } from '../node-meta.ts';
 import { tokensOf } from '../security/acl.ts';
 import { AutoEncrypt, serverHosts, createRemoteSigner } from '../security/auto-encrypt.ts';
+import { CertificateMonitor } from '../security/certificate-monitor.ts';
 import { AgentTokens } from '../security/tokens.ts';
 import { registersPorts } from '../startup/addresses.ts';
 import { ReachabilityWarning } from '../startup/reachability-warning.ts';
@@ -30,6 +33,8 @@ import type { AgentContext } from './context.ts';
 interface ClusterHooks {
   readonly onNodeMetaChange: () => void;
   readonly onServersChange: () => void;
+  readonly onTokensChange: () => void;
+  readonly sync: { pause(): void; resume(): void };
   readonly onUserEvent: MembershipHooks['onUserEvent'];
 }
 
@@ -40,6 +45,8 @@ export interface ClusterComponents {
   readonly tokens: AgentTokens;
   readonly role: ClusterRole;
   readonly membership: Membership;
+  readonly knownServers: KnownServers;
+  readonly certificates: CertificateMonitor;
   readonly cache: AgentCache;
   readonly coordinateReports: CoordinateReports;
   readonly joins: readonly RetryJoin[];
@@ -48,7 +55,7 @@ export interface ClusterComponents {
 type Discover = (entry: string) => Promise<readonly string[]>;
 
 export async function assembleCluster(context: AgentContext, hooks: ClusterHooks): Promise<ClusterComponents> {
-  const { config, settings, clock, random, log, logger, metrics, files, nodeId, probes, addresses } = context;
+  const { config, settings, clock, random, log, logger, metrics, problems, files, nodeId, probes, addresses } = context;
   const { nodeAddress } = addresses;
   const reachabilityWarning = new ReachabilityWarning(addresses, registersPorts(config), logger);
 
@@ -66,7 +73,10 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     configured: tokensOf(config),
     files: config.acl.enableTokenPersistence ? files : undefined,
     logger,
-    onChange: cacheGeneration.allChanged,
+    onChange: () => {
+      cacheGeneration.allChanged();
+      hooks.onTokensChange();
+    },
   });
   log.hide(() => [
     ...tokens.secrets,
@@ -80,7 +90,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const streams = new TcpNetwork();
   /** The membership is created after the role, which needs a reference to it. */
   const created: { membership?: Membership } = {};
-  const role: ClusterRole = await openRole(context, {
+  const { role, certificates }: OpenedRole = await openRole(context, {
     tokens,
     cacheGeneration,
     streams,
@@ -89,6 +99,15 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     membership: () => created.membership,
     memberCount: () => membership.memberCount,
     onServerUp: hooks.onServersChange,
+  });
+  const knownServers = new KnownServers(config.datacenter);
+  const identityGuard = new IdentityGuard({
+    nodeName: config.nodeName,
+    nodeId,
+    clock,
+    problems,
+    hasLeader: () => role.hasLeader(),
+    sync: hooks.sync,
   });
   const journalDirectory = config.devMode ? null : config.dataDir;
   const membership: Membership = await Membership.create(
@@ -103,10 +122,12 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     {
       onMembers: (event, pool) => {
         role.membersChanged(event, pool);
+        knownServers.membersChanged(event, pool);
         if (pool === 'lan') nodeMeta.membersChanged(event.members);
         reachabilityWarning.membersChanged(event);
       },
       onUserEvent: hooks.onUserEvent,
+      identityGuard,
       onNewLeader: (leader) => {
         logger.info('New leader elected', { leader });
         hooks.onServersChange();
@@ -149,8 +170,20 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     logger,
   });
 
-  const joins = createRetryJoins(context, membership, discover);
-  return { reachabilityWarning, nodeMeta, cacheGeneration, tokens, role, membership, cache, coordinateReports, joins };
+  const joins = createRetryJoins(context, { membership, role, knownServers }, discover);
+  return {
+    reachabilityWarning,
+    nodeMeta,
+    cacheGeneration,
+    tokens,
+    role,
+    membership,
+    knownServers,
+    certificates,
+    cache,
+    coordinateReports,
+    joins,
+  };
 }
 
 interface RoleDeps {
@@ -164,8 +197,13 @@ interface RoleDeps {
   readonly onServerUp: () => void;
 }
 
+interface OpenedRole {
+  readonly role: ClusterRole;
+  readonly certificates: CertificateMonitor;
+}
+
 /** Creates the server or client role with its TLS configuration. */
-async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterRole> {
+async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRole> {
   const { config, settings, clock, systemClock, random, logger, metrics, lifecycle, files, nodeId, addresses } =
     context;
   const { tokens, cacheGeneration, streams, discover } = deps;
@@ -198,7 +236,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterR
         dnsNames: config.autoEncrypt.dnsSan,
         ipAddresses: config.autoEncrypt.ipSan,
         servers: async () => {
-          const entries = await Promise.all([...config.join.start, ...config.join.retry].map(discover));
+          const entries = await Promise.all([...config.join.start, ...settings.config.join.retry].map(discover));
           return serverHosts(entries.flat(), resolveHost);
         },
         sign: createRemoteSigner(config, { clock, streams, tls: tlsClient }),
@@ -208,7 +246,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterR
         logger,
       })
     : undefined;
-  return config.server.enabled
+  const role = config.server.enabled
     ? await openServerRole({
         config,
         nodeId,
@@ -236,24 +274,34 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<ClusterR
         random,
         logger,
         metrics,
+        problems: context.problems,
         streams,
         tls: tlsClient,
         autoEncrypt,
         memberCount: deps.memberCount,
         onServerUp: deps.onServerUp,
       });
+  const signed = () => autoEncrypt?.identity;
+  return { role, certificates: new CertificateMonitor({ clock, problems: context.problems, settings, signed }) };
 }
 
 /** Creates the `retry_join` loops of both pools without starting them. */
 function createRetryJoins(
   { settings, clock, logger, lifecycle }: AgentContext,
-  membership: Membership,
+  { membership, role, knownServers }: Pick<ClusterComponents, 'membership' | 'role' | 'knownServers'>,
   discover: Discover,
 ): readonly RetryJoin[] {
-  const retryJoin = (cluster: 'LAN' | 'WAN', entries: readonly string[], intervalMs: number, retriesMax: number) =>
+  const isIsolated = {
+    // A server without a leader may know some servers and still miss those that have moved. Clients do not join in
+    // that case, because thousands of joins would slow down the servers' recovery.
+    LAN: () => (settings.config.server.enabled ? !role.hasLeader() : knownServers.count === 0),
+    WAN: () => knownServers.hasLostOtherDatacenters,
+  };
+  const retryJoin = (cluster: 'LAN' | 'WAN', intervalMs: number, retriesMax: number) =>
     new RetryJoin({
       cluster,
-      entries,
+      entries: () => (cluster === 'LAN' ? settings.config.join.retry : settings.config.join.retryWan),
+      isIsolated: isIsolated[cluster],
       intervalMs,
       retriesMax,
       discover,
@@ -262,9 +310,9 @@ function createRetryJoins(
       clock,
       logger,
     });
-  const { retry, retryIntervalMs, retryMax, retryWan, retryIntervalWanMs, retryMaxWan } = settings.config.join;
+  const { retryIntervalMs, retryMax, retryIntervalWanMs, retryMaxWan } = settings.config.join;
   return [
-    retryJoin('LAN', retry, retryIntervalMs, retryMax),
-    ...(membership.wan === undefined ? [] : [retryJoin('WAN', retryWan, retryIntervalWanMs, retryMaxWan)]),
+    retryJoin('LAN', retryIntervalMs, retryMax),
+    ...(membership.wan === undefined ? [] : [retryJoin('WAN', retryIntervalWanMs, retryMaxWan)]),
   ];
 }

@@ -107,6 +107,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     clock,
     random,
     logger,
+    problems: context.problems,
     acl: {
       user: () => tokens.user,
       files: () => tokens.files,

@@ -4,9 +4,17 @@
  */
 import type { Config } from '../../config/index.ts';
 import { parseConsulServer } from '../../gossip/index.ts';
-import type { Clock, Logger, Metrics, Random, StreamNetwork, TlsClient } from '../../interfaces/index.ts';
+import type {
+  Clock,
+  Logger,
+  Metrics,
+  ProblemReporter,
+  Random,
+  StreamNetwork,
+  TlsClient,
+} from '../../interfaces/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
-import { createRouter } from '../../router/index.ts';
+import { createRouter, ServerMonitor } from '../../router/index.ts';
 import { toCallServer, createRpcClient, serverMethods } from '../../rpc/index.ts';
 import { createRemoteResolver, type Snapshots } from '../../server/index.ts';
 import { remoteAclSettings } from '../security/acl.ts';
@@ -21,6 +29,7 @@ export interface ClientRoleOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
+  readonly problems: ProblemReporter;
   readonly streams: StreamNetwork;
   readonly tls: TlsClient;
   /** Set if `auto_encrypt.tls` is enabled. */
@@ -35,12 +44,13 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
   const { clock, random, logger, metrics, streams, tls } = options;
   const config = options.config();
   const rpc = createOutgoingRpc(config, { clock, streams, tls }, options.autoEncrypt);
+  const callServer = toCallServer(createRpcClient({ pool: rpc.pool, shapes: serverMethods, clock }));
   const router = createRouter({
     clock,
     random,
     logger,
     metrics,
-    callServer: toCallServer(createRpcClient({ pool: rpc.pool, shapes: serverMethods, clock })),
+    callServer,
     pool: rpc.pool,
     dial: rpc.dial,
     datacenter: config.datacenter,
@@ -48,6 +58,14 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     rpcHoldTimeoutMs: config.performance.rpcHoldTimeoutMs,
     memberCount: options.memberCount,
     onServerUp: options.onServerUp,
+  });
+  const monitor = new ServerMonitor({
+    clock,
+    problems: options.problems,
+    callServer,
+    datacenter: config.datacenter,
+    servers: () => router.servers,
+    memberCount: options.memberCount,
   });
   const tokens = createRemoteResolver({
     caller: router.caller,
@@ -76,6 +94,7 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
   return {
     caller: router.caller,
     snapshots,
+    hasLeader: () => monitor.hasLeader,
     servesReadsLocally: () => false,
     resolveToken: (secret) => tokens.resolveToken(secret),
     accessorOf: (secret) => tokens.accessorOf(secret),
@@ -94,13 +113,18 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     prepare: async () => options.autoEncrypt?.obtain(),
     start: () => {
       router.start();
+      monitor.start();
       void options.autoEncrypt?.renewPeriodically(router.caller);
       return Promise.resolve();
     },
-    prepareLeave: () => Promise.resolve(),
+    prepareLeave: () => {
+      monitor.stop();
+      return Promise.resolve();
+    },
     finishLeave: () => Promise.resolve(),
     stop: () => {
       options.autoEncrypt?.stop();
+      monitor.stop();
       router.stop();
       rpc.pool.close();
       return Promise.resolve();

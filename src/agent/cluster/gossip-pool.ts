@@ -10,6 +10,7 @@ import {
   type MemberlistProfile,
   type Serf,
   type SerfEvent,
+  type SerfOptions,
   type Tags,
   wanProfile,
 } from '../../gossip/index.ts';
@@ -23,7 +24,6 @@ import type {
   Random,
   StreamNetwork,
 } from '../../interfaces/index.ts';
-import type { Member } from '../../model/index.ts';
 import { openPoolKeyring } from './pool-keyring.ts';
 
 export type PoolKind = 'lan' | 'wan';
@@ -54,10 +54,10 @@ export interface PoolIdentity {
   readonly advertise: string;
 }
 
-export interface PoolHooks {
-  readonly validateMerge: (members: readonly Member[]) => string | null;
-  readonly onEvent: (event: SerfEvent) => void;
-}
+export type PoolHooks = Pick<
+  SerfOptions,
+  'validateMerge' | 'validateMember' | 'onEvent' | 'onNameDisputed' | 'onNameKept' | 'onNameLost'
+>;
 
 /**
  * Creates this agent's member of a pool. No port is bound before its `start` is called.
@@ -105,7 +105,7 @@ export async function createGossipPool(
     ...(snapshotFile === undefined ? {} : { snapshotFile }),
     rejoinAfterLeave: config.join.rejoinAfterLeave,
     coordinates: !config.disableCoordinates,
-    validateMerge: hooks.validateMerge,
+    ...hooks,
     onEvent,
     clock: deps.clock,
     random: deps.random,

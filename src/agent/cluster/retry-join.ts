@@ -1,16 +1,23 @@
 /**
  * Implements `retry_join`. Unlike `start_join`, which makes one attempt that must succeed, it retries in the background
- * until a join succeeds. If the attempts are exhausted, the agent exits so that its supervisor notices.
+ * until a join succeeds. If the attempts are exhausted, the agent exits so that its supervisor notices. After the first
+ * success it joins again whenever the agent has lost its servers, which may have been replaced or moved.
  */
 import type { JoinResult } from '../../gossip/index.ts';
 import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 
+/** A joined agent checks whether it must join again at the retry interval, within these bounds in ms. */
+const isolationCheckMsMin = 1_000;
+const isolationCheckMsMax = 5_000;
+
 export interface RetryJoinOptions {
   readonly cluster: 'LAN' | 'WAN';
-  /** Addresses and cloud auto-join strings. */
-  readonly entries: readonly string[];
+  /** Returns the addresses and cloud auto-join strings, which a reload can change. */
+  readonly entries: () => readonly string[];
+  /** Whether the agent has lost contact with the servers. */
+  readonly isIsolated: () => boolean;
   readonly intervalMs: number;
-  /** The number of attempts after the first, or 0 for no limit. */
+  /** The number of attempts after the first, or 0 for no limit. It applies only to the initial join. */
   readonly retriesMax: number;
   /** Resolves an entry to addresses. @throws Error if the discovery fails. */
   readonly discover: (entry: string) => Promise<readonly string[]>;
@@ -21,7 +28,7 @@ export interface RetryJoinOptions {
   readonly logger: Logger;
 }
 
-/** Runs in the background until it has joined or `stop` is called. */
+/** Runs in the background until `stop` is called. */
 export class RetryJoin {
   readonly #options: RetryJoinOptions;
   readonly #stop = new AbortController();
@@ -31,7 +38,7 @@ export class RetryJoin {
   }
 
   start(): void {
-    if (this.#options.entries.length > 0) void this.#run();
+    void this.#run();
   }
 
   stop(): void {
@@ -39,6 +46,29 @@ export class RetryJoin {
   }
 
   async #run(): Promise<void> {
+    if (this.#options.entries().length > 0) await this.#joinInitially();
+    await this.#rejoinWhileIsolated();
+  }
+
+  async #rejoinWhileIsolated(): Promise<void> {
+    const { cluster, entries, isIsolated, intervalMs, clock, logger } = this.#options;
+    const { signal } = this.#stop;
+    const checkMs = Math.min(Math.max(intervalMs, isolationCheckMsMin), isolationCheckMsMax);
+    let pauseMs = checkMs;
+    for (;;) {
+      await sleep(clock, pauseMs, signal).catch(() => undefined);
+      if (signal.aborted) return;
+      pauseMs = checkMs;
+      if (entries().length === 0 || !isIsolated()) continue;
+      logger.info('Running retry_join again to find servers', { cluster });
+      const addresses = await this.#addresses();
+      // The membership logs the result.
+      if (addresses.length > 0 && !signal.aborted) await this.#join(addresses);
+      pauseMs = Math.max(intervalMs, checkMs);
+    }
+  }
+
+  async #joinInitially(): Promise<void> {
     const { cluster, intervalMs, retriesMax, clock, logger } = this.#options;
     const { signal } = this.#stop;
     logger.info('Joining cluster...', { cluster });
@@ -58,6 +88,7 @@ export class RetryJoin {
       if (retriesMax > 0 && attempt >= retriesMax) {
         const error = new Error(`agent: max join ${cluster} retry exhausted, exiting`);
         logger.error('Retry join failed', { error });
+        this.stop();
         this.#options.onExhausted(error);
         return;
       }
@@ -80,7 +111,7 @@ export class RetryJoin {
 
   async #addresses(): Promise<readonly string[]> {
     const found: string[] = [];
-    for (const entry of this.#options.entries) {
+    for (const entry of this.#options.entries()) {
       try {
         found.push(...(await this.#options.discover(entry)));
       } catch (error) {

@@ -11,6 +11,8 @@ import type { PoolKind } from './gossip-pool.ts';
 export interface ClusterRole {
   readonly caller: NamedCaller;
   readonly snapshots: Snapshots;
+  /** Whether this agent knows a leader of its datacenter. On a client, the value can be a few seconds old. */
+  hasLeader(): boolean;
   /** Whether reads are currently served from this agent's own copy of the replicated state, without an RPC. */
   servesReadsLocally(allowStale: boolean): boolean;
   /**

@@ -243,6 +243,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
   return {
     caller: server.caller,
     snapshots: server.snapshots,
+    hasLeader: () => backing.log.leaderAddress !== '',
     servesReadsLocally: (allowStale) => server.servesReads(allowStale),
     resolveToken: (secret) => server.resolveToken(secret),
     accessorOf: (secret) => server.accessorOf(secret),

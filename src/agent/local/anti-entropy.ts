@@ -6,7 +6,15 @@
  */
 import { setMaxListeners } from 'node:events';
 import { MsgpackError } from '../../codec/index.ts';
-import { type Clock, type Logger, pacer, type Random, type Timer, forEachSliced } from '../../interfaces/index.ts';
+import {
+  type Clock,
+  type Logger,
+  pacer,
+  type ProblemReporter,
+  type Random,
+  type Timer,
+  forEachSliced,
+} from '../../interfaces/index.ts';
 import {
   CallError,
   consulServiceId,
@@ -20,6 +28,7 @@ import { isServerFault } from '../../router/index.ts';
 import { originalErrorText } from '../../rpc/index.ts';
 import { FailedItems } from '../failed-items.ts';
 import { isAclDenial } from '../security/acl.ts';
+import { BlockedRegistrations } from './blocked-registrations.ts';
 import type { LocalState, Origin, Removal } from './local-state.ts';
 
 /** The interval between full syncs, in ms. A random jitter of up to the same length is added. */
@@ -94,6 +103,7 @@ export class AntiEntropy {
   /** The rejections that have been logged, with their reasons, so that each is logged once. */
   readonly #loggedRejections = new Map<string, string>();
   readonly #failedItems = new FailedItems();
+  readonly #blocked: BlockedRegistrations;
   #started = false;
   readonly #stopped = new AbortController();
   #paused = 0;
@@ -106,6 +116,7 @@ export class AntiEntropy {
     readonly random: Random;
     /** The `agent` logger. */
     readonly logger: Logger;
+    readonly problems: ProblemReporter;
     /** The fallback tokens for registrations without a token. If omitted, no token is sent. */
     readonly acl?: SyncTokens;
     /** Returns the size of the LAN pool. */
@@ -119,6 +130,7 @@ export class AntiEntropy {
     this.#clock = dependencies.clock;
     this.#random = dependencies.random;
     this.#logger = dependencies.logger;
+    this.#blocked = new BlockedRegistrations(dependencies.problems);
     this.#acl = dependencies.acl;
     this.#memberCount = dependencies.memberCount;
     this.#isLimited = dependencies.isLimited ?? (() => false);
@@ -165,6 +177,11 @@ export class AntiEntropy {
   serversChanged(): void {
     this.#serversChanged = true;
     if (this.#timer !== undefined) this.#schedule();
+  }
+
+  /** Retries the updates that ACLs have blocked, because the new token may allow them. */
+  tokensChanged(): void {
+    if (!this.#blocked.isEmpty) this.serversChanged();
   }
 
   /** Sends changes soon; errors are logged and retried. */
@@ -224,16 +241,22 @@ export class AntiEntropy {
       if (full) {
         this.#fullDue = false;
         this.#serversChanged = false;
+        this.#blocked.beginFullSync();
       }
       try {
         if (full) await this.#compareWithServers();
         await this.#sendChanges();
         this.#failures = 0;
-        if (full) this.#schedule();
+        if (full) {
+          this.#blocked.endFullSync();
+          this.#schedule();
+        }
       } catch (error) {
         if (this.#stopped.signal.aborted) break;
         const what = full ? 'failed to sync remote state' : 'failed to sync changes';
         this.#logger.named('anti_entropy').error(what, { error });
+        // The servers reject even the comparison if the agent token has been deleted.
+        if (error instanceof CallError && isAclDenial(error)) this.#reportBlocked('node', error, '');
         this.#failures++;
         this.#schedule();
       }
@@ -494,6 +517,7 @@ export class AntiEntropy {
     if (isRemoved) {
       this.#logSynced(`removed ${kind} ${id}`, `Deregistered ${kind}`, { [kind]: id }, origin);
       this.#loggedRejections.delete(`${kind} ${id}`);
+      this.#blocked.resolved(`${kind} ${id}`);
     } else {
       const name = kind === 'service' ? 'Service' : 'Check';
       await this.#logRejected(`removed ${kind} ${id}`, `${name} deregistration`, { [kind]: id }, rejection, token);
@@ -537,6 +561,7 @@ export class AntiEntropy {
 
   #logSynced(key: string, text: string, fields: Fields, origin?: Origin): void {
     this.#loggedRejections.delete(key);
+    this.#blocked.resolved(key);
     // The registrator already logs a line for each container.
     if (origin === 'registrator') this.#logger.trace(text, fields);
     else this.#logger.info(text, fields);
@@ -551,12 +576,22 @@ export class AntiEntropy {
     const known = this.#loggedRejections.get(key) === reason;
     this.#loggedRejections.set(key, reason);
     const accessorID = isAclDenial(rejection) ? ((await this.#acl?.accessorOf(token)) ?? '') : undefined;
+    if (accessorID !== undefined) this.#reportBlocked(key, rejection, accessorID);
     const [text, more] =
       accessorID === undefined
         ? [`${what} failed.`, { error: rejection }]
         : [`${what} blocked by ACLs`, { accessorID }];
     if (known) this.#logger.debug(text, { ...fields, ...more });
     else this.#logger.warn(text, { ...fields, ...more });
+  }
+
+  #reportBlocked(key: string, rejection: CallError, accessorId: string): void {
+    const { services, checks } = this.#state;
+    const [, kind, id = ''] = /^(service|check) (.*)$/s.exec(key) ?? [];
+    const serviceId = kind === 'check' ? checks.get(id)?.check.ServiceID : id;
+    const service = services.get(serviceId ?? '')?.service.Service;
+    const permission = service === undefined ? `node:write on "${this.#node().Node}"` : `service:write on "${service}"`;
+    this.#blocked.rejected(key, { error: originalErrorText(rejection.message), permission, accessorId });
   }
 
   /** Returns the registration's token, or the agent's default token for its origin. */

@@ -1,19 +1,15 @@
 /** The title and severity of each kind of problem. */
 import type { ProblemCode } from '../../interfaces/index.ts';
-
-export interface ProblemKind {
-  readonly title: string;
-  /** `critical` means that requests fail or return outdated data now; `warning` means that they may soon. */
-  readonly severity: 'critical' | 'warning';
-}
+import type { AgentProblem } from '../../model/index.ts';
 
 /** Causes precede their consequences, because problems are listed in this order. */
-export const problemKinds: Readonly<Record<ProblemCode, ProblemKind>> = {
+export const problemKinds: Readonly<Record<ProblemCode, Pick<AgentProblem, 'title' | 'severity'>>> = {
   certificate_expired: { title: 'TLS certificate has expired', severity: 'critical' },
   certificate_not_yet_valid: { title: 'TLS certificate is not yet valid', severity: 'critical' },
   disk_failure: { title: 'Cannot write to the data directory', severity: 'critical' },
   clusters_joined: { title: 'Two clusters are joined', severity: 'critical' },
   duplicate_node_id: { title: 'Duplicate node ID', severity: 'critical' },
+  duplicate_node_name: { title: 'Duplicate node name', severity: 'critical' },
   no_known_server: { title: 'No known servers', severity: 'critical' },
   servers_unreachable: { title: 'Servers are unreachable', severity: 'critical' },
   no_leader: { title: 'No cluster leader', severity: 'critical' },

@@ -1,23 +1,15 @@
 /** The agent's list of current problems. The log, the HTTP API and the metrics all report this one list. */
 import type { Clock, Logger, ProblemCode, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
-import { type ProblemKind, problemKinds } from './kinds.ts';
+import type { AgentProblem } from '../../model/index.ts';
+import { problemKinds } from './kinds.ts';
 
 /** The limit is per code, so that many blocked registrations cannot hide the loss of the leader. */
 const problemsPerCodeMax = 32;
 /** The maximum length of a cause or remedy, in characters. Causes quote errors from other programs. */
 const textLengthMax = 1000;
 
-interface CurrentProblem extends ProblemKind {
-  readonly code: ProblemCode;
-  readonly subject: string;
-  readonly cause: string;
-  readonly remedy: string;
-  /** The wall time at which the problem was first raised. */
-  readonly sinceMs: number;
-}
-
 interface Entry {
-  problem: CurrentProblem;
+  problem: AgentProblem;
   readonly raisedAtMs: number;
   /** Set while the problem is hidden by its grace period. */
   grace?: Timer | undefined;
@@ -35,7 +27,7 @@ export class ProblemList implements ProblemReporter {
   }
 
   /** The problems whose grace period has passed. */
-  get current(): readonly CurrentProblem[] {
+  get current(): readonly AgentProblem[] {
     const entries = [...this.#entries.values()].flatMap((bySubject) => [...bySubject.values()]);
     return entries.filter(({ grace }) => grace === undefined).map(({ problem }) => problem);
   }
@@ -52,7 +44,7 @@ export class ProblemList implements ProblemReporter {
     }
     if (bySubject.size >= problemsPerCodeMax) return;
     const entry: Entry = {
-      problem: { ...problemKinds[code], code, subject, ...texts, sinceMs: this.#clock.wallMs() },
+      problem: { code, ...problemKinds[code], subject, ...texts, since: new Date(this.#clock.wallMs()).toISOString() },
       raisedAtMs: this.#clock.monotonicMs(),
     };
     bySubject.set(subject, entry);
@@ -82,7 +74,7 @@ export class ProblemList implements ProblemReporter {
   }
 }
 
-function identity({ code, subject }: CurrentProblem): Record<string, string> {
+function identity({ code, subject }: AgentProblem): Record<string, string> {
   return subject === '' ? { code } : { code, subject };
 }
 

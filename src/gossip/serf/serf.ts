@@ -42,6 +42,14 @@ import { UserEvents } from './user-events.ts';
 /** The hard limit of a broadcast queue, which applies between the periodic queue checks. */
 const queueLengthMax = 32_768;
 
+/** The status with which a member of a joining peer's list is validated, by its state in that list. */
+const mergeStatus = {
+  alive: memberStatus.none,
+  suspect: memberStatus.none,
+  dead: memberStatus.failed,
+  left: memberStatus.left,
+} as const;
+
 export interface SerfOptions {
   /** Unique in the pool. */
   readonly nodeName: string;
@@ -71,6 +79,8 @@ export interface SerfOptions {
    * member.
    */
   readonly validateMerge?: (members: readonly Member[]) => string | null;
+  /** Like `validateMerge`, but it is called only for single members, so it never rejects the others of a join. */
+  readonly validateMember?: (member: Member) => string | null;
   /** Persists the keyring after a change. @throws Error, which is reported to the originator of the change. */
   readonly saveKeyring?: (keys: readonly Uint8Array[]) => Promise<void>;
   /** Whether this node computes and publishes a network coordinate. The default is true. */
@@ -79,8 +89,12 @@ export interface SerfOptions {
   readonly coalesces?: boolean;
   /** Called synchronously and must not block. */
   readonly onEvent: (event: SerfEvent) => void;
-  /** Called after this node has lost a name conflict and shut itself down. */
-  readonly onNameLost?: () => void;
+  /** Called when another node claims this node's name, before the pool is asked which of them keeps it. */
+  readonly onNameDisputed?: () => void;
+  /** Called when the dispute has ended and this node remains a member. */
+  readonly onNameKept?: () => void;
+  /** Called with the other node's address after this node has lost a name conflict and shut itself down. */
+  readonly onNameLost?: (address: string) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly datagrams: DatagramNetwork;
@@ -398,7 +412,7 @@ class SerfNode implements Serf {
   // The memberlist delegate
 
   #delegate(): Partial<MemberlistDelegate> {
-    const { validateMerge } = this.#options;
+    const { validateMerge, validateMember } = this.#options;
     const pings = this.#pings;
     return {
       nodeMeta: () => this.#meta,
@@ -413,11 +427,11 @@ class SerfNode implements Serf {
       ...(validateMerge === undefined
         ? {}
         : {
-            notifyMerge: (peers) =>
-              validateMerge(
-                peers.map((peer) => toMember(peer, peer.state === 'left' ? memberStatus.left : memberStatus.none)),
-              ),
-            notifyAlive: (peer) => validateMerge([toMember(peer, memberStatus.none)]),
+            notifyMerge: (peers) => validateMerge(peers.map((peer) => toMember(peer, mergeStatus[peer.state]))),
+            notifyAlive: (peer) => {
+              const member = toMember(peer, memberStatus.none);
+              return validateMerge([member]) ?? validateMember?.(member) ?? null;
+            },
           }),
       ...(pings === undefined
         ? {}
@@ -525,6 +539,7 @@ class SerfNode implements Serf {
     );
     if (!resolvesNameConflicts || this.#isResolvingName) return;
     this.#isResolvingName = true;
+    this.#options.onNameDisputed?.();
     try {
       const { addressBytes, port } = this.#memberlist.localMember;
       const wins = await winsNameConflict({
@@ -536,12 +551,13 @@ class SerfNode implements Serf {
       });
       if (wins || this.#state === 'shutdown') return;
       await this.shutdown();
-      this.#options.onNameLost?.();
+      this.#options.onNameLost?.(theirs);
     } catch (error) {
       if (!(error instanceof SerfError)) throw error;
       this.#logger.error('serf: Failed to start name resolution', { error });
     } finally {
       this.#isResolvingName = false;
+      if (this.#state !== 'shutdown') this.#options.onNameKept?.();
     }
   }
 

@@ -26,7 +26,17 @@ import { agentSelfBody } from '../json/nested-lists.ts';
 import { agentServiceView, checkView, memberView } from '../json/record-view.ts';
 import { parseBool, parseIndex, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import { type HttpResponse, badRequest, Body, empty, HttpError, json, jsonBody, text } from '../response.ts';
+import {
+  type HttpResponse,
+  badRequest,
+  Body,
+  empty,
+  headerValue,
+  HttpError,
+  json,
+  jsonBody,
+  text,
+} from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
 import { agentHealthEndpoints } from './agent-health.ts';
 import { setAgentToken } from './agent-token.ts';
@@ -62,7 +72,7 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
     put('/v1/agent/join/', (request) => agent.join(request.name, request.query.get('wan') !== '')),
     put('/v1/agent/leave', () => agent.leave()),
     put('/v1/agent/force-leave/', (request) => agent.forceLeave(request.name, request.query.has('prune'))),
-    put('/v1/agent/reload', () => agent.reload()),
+    { pattern: '/v1/agent/reload', methods: { PUT: () => reload(api) } },
     put('/v1/agent/maintenance', async (request) =>
       agent.setNodeMaintenance(parseEnable(request), request.query.get('reason'), await requesterOf(api, request)),
     ),
@@ -95,6 +105,12 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
     ...localLists(api),
     ...agentHealthEndpoints(api),
   ];
+}
+
+/** The settings that need a restart are reported in a header, because Consul's response has no body. */
+async function reload({ agent }: EndpointContext): Promise<HttpResponse> {
+  const settings = await agent.reload();
+  return empty(200, settings.length === 0 ? [] : [['X-Portolan-Restart-Required', headerValue(settings.join(', '))]]);
 }
 
 async function listMembers(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {

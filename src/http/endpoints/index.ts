@@ -4,6 +4,7 @@ import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { aclEndpoints } from './acl.ts';
 import { agentConnectEndpoints } from './agent-connect.ts';
+import { agentProblemEndpoints } from './agent-problems.ts';
 import { agentRegistratorEndpoints } from './agent-registrator.ts';
 import { agentTimelineEndpoints } from './agent-timeline.ts';
 import { agentEndpoints } from './agent.ts';
@@ -40,6 +41,7 @@ export function apiEndpoints(api: EndpointContext, snapshots: Snapshots | undefi
     ...aclEndpoints(api),
     ...agentEndpoints(api),
     ...agentConnectEndpoints(api),
+    ...agentProblemEndpoints(api),
     ...agentRegistratorEndpoints(api),
     ...agentTimelineEndpoints(api),
     ...catalogEndpoints(api),

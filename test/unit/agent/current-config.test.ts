@@ -16,7 +16,7 @@ test('reloads are read in time slices and finish in the order of their requests'
     return load(`after ${count}`);
   };
   const clock = new BusyClock();
-  const settings = new CurrentConfig(load('first').config, read);
+  const settings = new CurrentConfig(load('first'), read);
   const ended: string[] = [];
   const next = async (): Promise<void> => {
     await settings.readNext(clock).then(

@@ -190,6 +190,7 @@ describe('LAN merge validation', () => {
       [node('a', { id: 'x' }, memberStatus.left), node('b', { id: 'x' })],
       null,
     ],
+    ['accepts the local node ID on a failed member', [node('a', { id: 'id-self' }, memberStatus.failed)], null],
     ['accepts the local node ID on a member that has left', [node('a', { id: 'id-self' }, memberStatus.left)], null],
     ['rejects a client of another datacenter', [node('c', { dc: 'dc9' })], "Member 'c' part of wrong datacenter 'dc9'"],
     [

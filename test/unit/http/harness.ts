@@ -132,7 +132,11 @@ export async function start(
     join: note('join'),
     forceLeave: note('forceLeave'),
     leave: note('leave'),
-    reload: note('reload'),
+    reload: async () => {
+      await note('reload')();
+      return [];
+    },
+    problems: () => [],
     ...agentOverrides,
   } as unknown as AgentApi;
   const { logger, lines } = recordingLogger();

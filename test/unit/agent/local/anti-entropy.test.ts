@@ -18,6 +18,7 @@ import {
   type NodeService,
 } from '../../../../src/model/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
+import { RecordingProblems } from '../../../helpers/problems.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
@@ -100,6 +101,7 @@ function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParamete
   const random = new SeededRandom(1);
   const servers = new FakeServers();
   const { logger, lines } = recordingLogger();
+  const problems = new RecordingProblems();
   const holder: { antiEntropy?: AntiEntropy } = {};
   const state = new LocalState({
     clock,
@@ -114,6 +116,7 @@ function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParamete
     clock,
     random,
     logger,
+    problems,
     memberCount: () => 1,
     ...overrides,
   });
@@ -125,7 +128,7 @@ function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParamete
       state.setCheck({ check, definition, token, origin: 'api' });
     }
   };
-  return { clock, servers, state, antiEntropy, addService, lines };
+  return { clock, servers, state, antiEntropy, addService, lines, problems };
 }
 
 describe('anti-entropy', () => {
@@ -478,6 +481,46 @@ describe('anti-entropy', () => {
     addService('web-1');
     await clock.advance(1);
     expect(lines.at(-1)).toBe('WARN Service registration blocked by ACLs service=web-1 accessorID=the accessor');
+  });
+
+  test('a blocked update is a problem until it succeeds, which a new token triggers at once', async () => {
+    const { clock, servers, antiEntropy, addService, problems } = setUp();
+    servers.reject = (method) => (method === 'Catalog.Register' ? 'Permission denied' : undefined);
+    addService('web-1');
+    antiEntropy.start();
+    await clock.advance(200_000);
+    expect(problems.current).toMatchObject([
+      { subject: 'node', remedy: expect.stringContaining('node:write on "n1"') },
+      { subject: 'service web-1', remedy: expect.stringContaining('service:write on "web"') },
+    ]);
+    servers.reject = () => undefined;
+    antiEntropy.tokensChanged();
+    await clock.advance(3_000);
+    expect(problems.current).toEqual([]);
+  });
+
+  test('a blocked service is no longer a problem after it is deregistered', async () => {
+    const { clock, servers, state, antiEntropy, addService, problems } = setUp();
+    antiEntropy.start();
+    await clock.advance(1);
+    servers.reject = (method) => (/^Catalog\.(?:Register|Deregister)$/.test(method) ? 'Permission denied' : undefined);
+    addService('web-1');
+    await clock.advance(1);
+    expect(problems.current).toHaveLength(1);
+    state.removeService('web-1');
+    await clock.advance(130_000);
+    expect(problems.current.filter(({ subject }) => subject?.endsWith('service web-1'))).toEqual([]);
+  });
+
+  test('a deleted agent token is a problem although no update is attempted', async () => {
+    const { clock, servers, antiEntropy, problems } = setUp();
+    servers.reject = () => 'ACL not found';
+    antiEntropy.start();
+    await clock.advance(1);
+    expect(problems.current).toMatchObject([{ code: 'registration_blocked', subject: 'node' }]);
+    servers.reject = () => undefined;
+    await clock.advance(30_000);
+    expect(problems.current).toEqual([]);
   });
 
   test('a deregistration uses the token of the registration, even after an outage or a rejection', async () => {

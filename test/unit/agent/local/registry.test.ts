@@ -13,6 +13,7 @@ import { createServer, MemoryLog } from '../../../../src/server/index.ts';
 import { StateStore } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 import { silentLogger } from '../../../helpers/logger.ts';
+import { nullProblems } from '../../../helpers/problems.ts';
 import { MemoryFiles } from '../../../helpers/sim/memory-files.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -61,6 +62,7 @@ function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: fal
     onStatus: (id, status, output) => holder.registry?.onCheckResult(id, status, output),
   });
   const antiEntropy = new AntiEntropy({
+    problems: nullProblems,
     state,
     caller,
     node: () => ({

@@ -39,12 +39,12 @@ describe('the problem list', () => {
 
   it('does not restart the grace period when a problem is raised again', () => {
     const { clock, list } = createList();
-    const sinceMs = clock.wallMs();
+    const since = new Date(clock.wallMs()).toISOString();
     list.raise({ ...noLeader, graceMs: 5000 });
     clock.advanceSync(3000);
     list.raise({ ...noLeader, graceMs: 5000 });
     clock.advanceSync(2000);
-    expect(list.current).toMatchObject([{ code: 'no_leader', sinceMs }]);
+    expect(list.current).toMatchObject([{ code: 'no_leader', since }]);
   });
 
   it('limits the problems of each code and the length of their texts', () => {

@@ -1,0 +1,110 @@
+/**
+ * Keeps an agent with a copied data directory from replacing the original. The catalog treats a known node ID under a
+ * new name as a rename, so the LAN pool must not admit a member whose ID belongs to a live member. An ID whose member
+ * has failed or left is free, which lets a renamed agent return.
+ */
+import type { MemberEvent } from '../../gossip/index.ts';
+import type { Clock, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import { hostPort } from '../../lib/index.ts';
+import { type Member, memberStatus } from '../../model/index.ts';
+
+/** A duplicate ID stays reported for this long after it was last seen, in ms. A clone retries its join every 30 s. */
+const sightingLifetimeMs = 90_000;
+
+export interface IdentityGuardOptions {
+  readonly nodeName: string;
+  readonly nodeId: string;
+  readonly clock: Clock;
+  readonly problems: ProblemReporter;
+  /** Whether this agent is part of a working cluster. */
+  readonly hasLeader: () => boolean;
+  /** Suspends and resumes this agent's writes to the catalog. */
+  readonly sync: { pause(): void; resume(): void };
+}
+
+export class IdentityGuard {
+  readonly #options: IdentityGuardOptions;
+  /** The names of the live members, including this agent, by node ID, and the reverse. */
+  readonly #owners = new Map<string, string>();
+  readonly #ids = new Map<string, string>();
+  #expiry: Timer | undefined;
+
+  constructor(options: IdentityGuardOptions) {
+    this.#options = options;
+  }
+
+  membersChanged({ type, members }: MemberEvent): void {
+    for (const { Name, Status, Tags } of members) {
+      const previousId = this.#ids.get(Name);
+      if (previousId !== undefined && this.#owners.get(previousId) === Name) this.#owners.delete(previousId);
+      this.#ids.delete(Name);
+      const id = Tags['id'] ?? '';
+      if (id === '' || type === 'member-reap' || Status !== memberStatus.alive) continue;
+      this.#owners.set(id, Name);
+      this.#ids.set(Name, id);
+    }
+  }
+
+  /** Returns the name of the live member that has this node ID. */
+  ownerOf(id: string): string | undefined {
+    return this.#owners.get(id);
+  }
+
+  /** Reports a problem if one of these members, which gossip is about to validate, has this agent's ID. */
+  inspect(members: readonly Member[]): void {
+    const { nodeName, nodeId, problems } = this.#options;
+    const other = members.find(
+      ({ Name, Status, Tags }) =>
+        Tags['id'] === nodeId && Name !== nodeName && Status !== memberStatus.left && Status !== memberStatus.failed,
+    );
+    if (other === undefined) return;
+    problems.raise({
+      code: 'duplicate_node_id',
+      cause:
+        `Node ${other.Name} (${hostPort(other.Addr, other.Port)}) has the same node ID as this agent, ${nodeId}. ` +
+        'The cluster admits only the agent that joined first.',
+      remedy:
+        'Stop the agent whose data directory was copied, delete that directory or at least its node-id file, remove ' +
+        'any node_id setting, and start the agent again. An agent that was only renamed can join as soon as its old ' +
+        'name is marked as failed.',
+    });
+    this.#scheduleExpiry();
+  }
+
+  /** Called after a join succeeded. The peer's member list then contained no live member with this agent's ID. */
+  joined(): void {
+    if (this.#ids.size > 1) this.#options.problems.clear('duplicate_node_id');
+  }
+
+  /** Another agent claims this agent's name. A full clone would overwrite the original's services in the meantime. */
+  nameDisputed(): void {
+    this.#options.sync.pause();
+  }
+
+  nameKept(): void {
+    this.#options.sync.resume();
+  }
+
+  /** The agent has left the pool for good, so its writes to the catalog stay suspended. */
+  nameLost(otherAddress: string): void {
+    this.#options.problems.raise({
+      code: 'duplicate_node_name',
+      cause:
+        `The cluster knows the node name ${this.#options.nodeName} at ${otherAddress}. This agent has stopped ` +
+        'gossiping and no longer updates the catalog.',
+      remedy:
+        'Set a unique node_name and restart this agent. If its data directory was copied, also delete that directory ' +
+        'or at least its node-id file. If the agent only changed its address, restart it.',
+    });
+  }
+
+  /** A rejected agent that does not retry its join sees no further conflict, but its problem remains. */
+  #scheduleExpiry(): void {
+    const { clock, problems, hasLeader } = this.#options;
+    this.#expiry?.cancel();
+    this.#expiry = clock.after(sightingLifetimeMs, () => {
+      if (hasLeader()) problems.clear('duplicate_node_id');
+      else this.#scheduleExpiry();
+    });
+  }
+}

@@ -1,0 +1,75 @@
+/** Reports certificates that are invalid or expire soon. A reload or a renewal can replace them at any time. */
+import type { Config } from '../../config/index.ts';
+import type { Clock, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import type { AutoEncryptIdentity } from './auto-encrypt.ts';
+import {
+  type CertificateSource,
+  type CertificateValidity,
+  readValidity,
+  validityProblem,
+} from './certificate-validity.ts';
+import { readTlsFiles, type TlsFiles } from './tls-files.ts';
+
+/** The interval between checks, in ms. A timer for the expiry itself would miss a step of the wall clock. */
+const checkIntervalMs = 10_000;
+
+export interface CertificateMonitorOptions {
+  readonly clock: Clock;
+  readonly problems: ProblemReporter;
+  readonly settings: { readonly config: Config; readonly tlsFiles: TlsFiles };
+  /** Returns the certificate that the servers have signed, if `auto_encrypt.tls` is enabled. */
+  readonly signed: () => AutoEncryptIdentity | undefined;
+}
+
+export class CertificateMonitor {
+  readonly #options: CertificateMonitorOptions;
+  /** The inputs of `#certificates`. They are parsed again only when they change. */
+  #parsed: { readonly files: TlsFiles; readonly signed: AutoEncryptIdentity | undefined } | undefined;
+  #certificates: readonly CertificateValidity[] = [];
+  #reported: readonly ProblemReport[] = [];
+  #timer: Timer | undefined;
+
+  constructor(options: CertificateMonitorOptions) {
+    this.#options = options;
+  }
+
+  get current(): readonly CertificateValidity[] {
+    return this.#certificates;
+  }
+
+  /** Checks the certificates now, and then periodically. */
+  check(): void {
+    const { clock, problems, settings } = this.#options;
+    this.#timer?.cancel();
+    this.#timer = clock.after(checkIntervalMs, () => this.check());
+    const nowMs = clock.wallMs();
+    const inputs = { files: settings.tlsFiles, signed: this.#options.signed() };
+    if (inputs.files !== this.#parsed?.files || inputs.signed !== this.#parsed.signed) {
+      this.#parsed = inputs;
+      const configured = configuredSource(settings.config, inputs.files);
+      const signed = inputs.signed && { cert: inputs.signed.cert, ca: [], certSetting: 'auto_encrypt', caSetting: '' };
+      this.#certificates = [configured, ...(signed ? [signed] : [])].flatMap((source) => readValidity(source, nowMs));
+    }
+    const current = this.#certificates.flatMap((certificate) => validityProblem(certificate, nowMs) ?? []);
+    for (const { code, subject } of this.#reported) {
+      if (!current.some((problem) => problem.code === code && problem.subject === subject))
+        problems.clear(code, subject);
+    }
+    for (const problem of current) problems.raise(problem);
+    this.#reported = current;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+}
+
+/** Returns a warning for each configured certificate that is invalid or expires soon. @throws ConfigError */
+export function certificateWarnings(config: Config, nowMs: number): readonly string[] {
+  const certificates = readValidity(configuredSource(config, readTlsFiles(config)), nowMs);
+  return certificates.flatMap((certificate) => validityProblem(certificate, nowMs)?.cause ?? []);
+}
+
+function configuredSource({ tls }: Config, { cert, ca }: TlsFiles): CertificateSource {
+  return { cert, ca, certSetting: 'cert_file', caSetting: tls.caFile === '' ? 'ca_path' : 'ca_file' };
+}

@@ -1,0 +1,97 @@
+/** Checks the validity periods of the agent's certificate and of the CA that it depends on. */
+import { X509Certificate } from 'node:crypto';
+import type { ProblemReport } from '../../interfaces/index.ts';
+
+/** A certificate is reported when less than this time remains, in ms (30 days). */
+const expiryWarningMs = 30 * 24 * 3_600_000;
+/** The limit for short-lived certificates, as a fraction of the lifetime. Automatic renewal happens before it. */
+const expiryWarningFraction = 0.2;
+
+const pemBlock = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]+-----END (?:TRUSTED |X509 )?CERTIFICATE-----/g;
+
+/** A certificate and its trusted CAs as PEM. `cert` is "" if the agent has no certificate. */
+export interface CertificateSource {
+  readonly cert: string;
+  readonly ca: readonly string[];
+  /** The settings from which they come, such as `cert_file`. */
+  readonly certSetting: string;
+  readonly caSetting: string;
+}
+
+export interface CertificateValidity {
+  readonly role: 'agent' | 'ca';
+  readonly setting: string;
+  readonly name: string;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+}
+
+/**
+ * Returns the periods of the certificates that the agent depends on. A bundle of CAs can contain unused or replaced
+ * ones, so only the issuer counts, or any CA if there is no issuer. Among several candidates the best one counts.
+ */
+export function readValidity(source: CertificateSource, nowMs: number): readonly CertificateValidity[] {
+  const chain = parseAll(source.cert);
+  const authorities = source.ca.flatMap(parseAll);
+  const issuers = authorities.filter((authority) => chain.some((cert) => cert.checkIssued(authority)));
+  const [authority] = (issuers.length > 0 ? issuers : authorities)
+    .map((cert) => validityOf(cert, 'ca', source.caSetting))
+    .sort((a, b) => Number(a.notBeforeMs > nowMs) - Number(b.notBeforeMs > nowMs) || b.notAfterMs - a.notAfterMs);
+  // Intermediate certificates limit the validity of the chain.
+  const [own] = chain
+    .map((cert) => validityOf(cert, 'agent', source.certSetting))
+    .sort((a, b) => Number(b.notBeforeMs > nowMs) - Number(a.notBeforeMs > nowMs) || a.notAfterMs - b.notAfterMs);
+  return [own, authority].filter((validity) => validity !== undefined);
+}
+
+/** Returns the problem of a certificate that is invalid at `nowMs` or expires soon. */
+export function validityProblem(validity: CertificateValidity, nowMs: number): ProblemReport | undefined {
+  const { role, setting, name, notBeforeMs, notAfterMs } = validity;
+  const certificate = `The ${role === 'ca' ? 'CA certificate' : 'certificate'} "${name}" (${setting})`;
+  const remedy =
+    setting === 'auto_encrypt'
+      ? 'The agent renews it automatically. Check that the servers are reachable, and search the log for auto_encrypt.'
+      : `Install a new certificate${role === 'ca' ? ' on all agents' : ''} and run "portolan reload".`;
+  if (nowMs > notAfterMs) {
+    const cause = `${certificate} expired at ${formatTime(notAfterMs)}, so new TLS connections fail.`;
+    return { code: 'certificate_expired', subject: setting, cause, remedy };
+  }
+  if (nowMs < notBeforeMs) {
+    return {
+      code: 'certificate_not_yet_valid',
+      subject: setting,
+      cause: `${certificate} is not valid before ${formatTime(notBeforeMs)}, so new TLS connections fail.`,
+      remedy: 'Check the clocks of this host and of the host that issued the certificate.',
+    };
+  }
+  if (notAfterMs - nowMs > Math.min(expiryWarningMs, (notAfterMs - notBeforeMs) * expiryWarningFraction))
+    return undefined;
+  return {
+    code: 'certificate_expiring',
+    subject: setting,
+    cause: `${certificate} expires at ${formatTime(notAfterMs)}.`,
+    remedy,
+  };
+}
+
+/** Skips malformed blocks, which the TLS library ignores or has already rejected. */
+function parseAll(pem: string): readonly X509Certificate[] {
+  return (pem.match(pemBlock) ?? []).flatMap((block) => {
+    try {
+      return [new X509Certificate(block)];
+    } catch {
+      return [];
+    }
+  });
+}
+
+function validityOf(cert: X509Certificate, role: CertificateValidity['role'], setting: string): CertificateValidity {
+  // The subject is undefined if the certificate has only alternative names.
+  const subject = (cert.subject as string | undefined) ?? cert.subjectAltName ?? '';
+  const name = /^CN=(.*)$/m.exec(subject)?.[1] ?? subject.replaceAll('\n', ', ');
+  return { role, setting, name, notBeforeMs: Date.parse(cert.validFrom), notAfterMs: Date.parse(cert.validTo) };
+}
+
+function formatTime(ms: number): string {
+  return new Date(ms).toISOString().replace('.000Z', 'Z');
+}

@@ -1,0 +1,47 @@
+/** Determines which changed settings a reload cannot apply. */
+import type { RawConfig } from './schema/keys.ts';
+
+/** The settings and blocks that a reload applies. */
+const reloadable: ReadonlySet<string> = new Set([
+  ...['service', 'services', 'check', 'checks', 'watches', 'node_meta', 'log_level', 'enable_debug'],
+  ...['check_update_interval', 'discard_check_output', 'retry_join', 'retry_join_wan'],
+  ...['dns_config', 'domain', 'alt_domain', 'recursors'],
+  ...['http_config', 'disable_http_unprintable_char_filter', 'ui', 'ui_dir', 'ui_content_path', 'ui_config'],
+  ...['default_query_time', 'max_query_time', 'discovery_max_stale', 'cache', 'performance.remember_answers'],
+  ...['http_max_conns_per_client', 'kv_max_value_size', 'txn_max_req_len', 'rpc_rate', 'rpc_max_burst'].map(
+    (key) => `limits.${key}`,
+  ),
+  ...['default', 'agent', 'agent_master', 'replication', 'dns', 'config_file_service_registration'].map(
+    (key) => `acl.tokens.${key}`,
+  ),
+  ...['acl_token', 'acl_agent_token', 'acl_agent_master_token', 'acl_replication_token'],
+  ...['', 'tls.defaults.', 'tls.internal_rpc.', 'tls.https.'].flatMap((block) =>
+    ['ca_file', 'ca_path', 'cert_file', 'key_file'].map((key) => block + key),
+  ),
+]);
+
+/** The values of the settings that only a restart applies, as JSON, by dotted key. They include secrets. */
+export type RestartSettings = ReadonlyMap<string, string>;
+
+export function restartSettingsOf(merged: RawConfig): RestartSettings {
+  const settings = new Map<string, string>();
+  const addBlock = (block: object, prefix: string): void => {
+    for (const [name, value] of Object.entries(block) as [string, unknown][]) {
+      const key = prefix + name;
+      if (value === undefined || reloadable.has(key)) continue;
+      if (typeof value === 'object' && value !== null && !Array.isArray(value)) addBlock(value, `${key}.`);
+      else
+        settings.set(
+          key,
+          JSON.stringify(value, (_, item: unknown) => (typeof item === 'bigint' ? String(item) : item)),
+        );
+    }
+  };
+  addBlock(merged, '');
+  return settings;
+}
+
+/** Returns the sorted keys whose values differ. */
+export function changedSettings(running: RestartSettings, next: RestartSettings): readonly string[] {
+  return [...new Set([...running.keys(), ...next.keys()])].filter((key) => running.get(key) !== next.get(key)).sort();
+}
