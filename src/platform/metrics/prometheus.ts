@@ -27,8 +27,11 @@ interface Series {
   readonly window: { readonly atMs: number; readonly value: number }[];
 }
 
+/** Returns the `# HELP` text of a metric, or undefined if it has none. */
+type HelpLookup = (name: readonly string[], kind: Kind) => string | undefined;
+
 interface Family {
-  readonly help: string;
+  readonly name: readonly string[];
   readonly kind: Kind;
   readonly series: Map<string, Series>;
 }
@@ -37,15 +40,22 @@ export class PrometheusRegistry {
   readonly #clock: Clock;
   readonly #retentionMs: number;
   readonly #seriesMax: number;
+  readonly #helpOf: HelpLookup;
   readonly #families = new Map<string, Family>();
   #seriesCount = 0;
   #lastExpiryScanMs = Number.NEGATIVE_INFINITY;
 
   /** @param options.seriesMax the limit above which new series are dropped until others expire. */
-  constructor(options: { readonly clock: Clock; readonly retentionMs: number; readonly seriesMax: number }) {
+  constructor(options: {
+    readonly clock: Clock;
+    readonly retentionMs: number;
+    readonly seriesMax: number;
+    readonly helpOf: HelpLookup;
+  }) {
     this.#clock = options.clock;
     this.#retentionMs = options.retentionMs;
     this.#seriesMax = options.seriesMax;
+    this.#helpOf = options.helpOf;
   }
 
   gauge(name: readonly string[], value: number, labels: MetricLabels): void {
@@ -71,7 +81,9 @@ export class PrometheusRegistry {
     const nowMs = this.#clock.monotonicMs();
     this.#expire(nowMs);
     let text = '';
-    for (const [name, { help, kind, series }] of [...this.#families].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    for (const [name, family] of [...this.#families].sort(([a], [b]) => (a < b ? -1 : 1))) {
+      const { kind, series } = family;
+      const help = this.#helpOf(family.name, kind) ?? name;
       text += `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`;
       for (const one of series.values()) {
         text +=
@@ -102,7 +114,7 @@ export class PrometheusRegistry {
       family = this.#families.get(metric);
     }
     if (!family) {
-      family = { help: metric, kind, series: new Map() };
+      family = { name, kind, series: new Map() };
       this.#families.set(metric, family);
     }
     const series: Series = { labels, touchedMs: nowMs, value: 0, count: 0, window: [] };

@@ -11,6 +11,24 @@ import type { Metrics } from '../../interfaces/index.ts';
 /** The sampling interval of the event loop delay, in ms. At 20 ms, the wake-ups caused most of the idle CPU time. */
 const loopDelayResolutionMs = 100;
 
+/** The standard process metrics of Prometheus. `read` returns undefined if the value is unavailable. */
+export const processMetrics = [
+  {
+    name: 'process_cpu_seconds_total',
+    type: 'counter',
+    help: 'User and system CPU time in seconds.',
+    read: cpuSeconds,
+  },
+  { name: 'process_open_fds', type: 'gauge', help: 'Number of open file descriptors.', read: openFileDescriptors },
+  { name: 'process_resident_memory_bytes', type: 'gauge', help: 'Resident memory size in bytes.', read: residentBytes },
+  {
+    name: 'process_start_time_seconds',
+    type: 'gauge',
+    help: 'Start time of the process since the Unix epoch in seconds.',
+    read: () => performance.timeOrigin / 1000,
+  },
+] as const;
+
 export interface RuntimeMetrics {
   /** Sets the gauges. Pass it to `createMetrics` as `collect`. */
   readonly collect: (metrics: Metrics) => void;
@@ -52,21 +70,11 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       metrics.gauge(['runtime', 'sys_bytes'], rss);
     },
     prometheusProcess() {
-      const { user, system } = process.cpuUsage();
-      const lines: [string, 'counter' | 'gauge', string, number | undefined][] = [
-        ['process_cpu_seconds_total', 'counter', 'User and system CPU time in seconds.', (user + system) / 1e6],
-        ['process_open_fds', 'gauge', 'Number of open file descriptors.', openFileDescriptors()],
-        ['process_resident_memory_bytes', 'gauge', 'Resident memory size in bytes.', residentBytes()],
-        [
-          'process_start_time_seconds',
-          'gauge',
-          'Start time of the process since unix epoch in seconds.',
-          performance.timeOrigin / 1000,
-        ],
-      ];
-      return lines
-        .filter(([, , , value]) => value !== undefined)
-        .map(([name, kind, help, value]) => `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${name} ${value}\n`)
+      return processMetrics
+        .map(({ name, type, help, read }) => {
+          const value = read();
+          return value === undefined ? '' : `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${name} ${value}\n`;
+        })
         .join('');
     },
     stop() {
@@ -74,6 +82,11 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       loopDelay.disable();
     },
   };
+}
+
+function cpuSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1e6;
 }
 
 /** Returns undefined when no file descriptor is left to read `/proc`. */

@@ -32,6 +32,8 @@ export interface MetricsOptions {
    * Prometheus.
    */
   readonly prometheusRetentionMs?: number;
+  /** Returns the Prometheus help text for a dotted name without the prefix and the host name. */
+  readonly prometheusHelp?: (name: string) => string | undefined;
   /** Further receivers of each observation, such as statsd. */
   readonly outlets?: readonly MetricOutlet[];
   /** Called at the end of each interval, before it is closed, to set gauges of the process. */
@@ -118,7 +120,7 @@ interface NameCacheEntry {
 }
 
 const noLabels: MetricLabels = [];
-const droppedName = ['telemetry', 'series_dropped'] as const;
+const droppedCounter = ['telemetry', 'series_dropped'] as const;
 
 /** Starts collecting. Intervals are aligned to multiples of ten seconds of wall time. */
 export function createMetrics(options: MetricsOptions): MetricsSystem {
@@ -162,7 +164,13 @@ class MetricsSink implements Metrics {
     const retentionMs = options.prometheusRetentionMs ?? 0;
     this.#prometheus =
       retentionMs > 0
-        ? new PrometheusRegistry({ clock: options.clock, retentionMs, seriesMax: metricsSeriesMax })
+        ? new PrometheusRegistry({
+            clock: options.clock,
+            retentionMs,
+            seriesMax: metricsSeriesMax,
+            helpOf: (name, kind) =>
+              options.prometheusHelp?.(name.slice(this.#fullName([], kind === 'gauge').length).join('.')),
+          })
         : undefined;
     this.#prometheusProcess = options.prometheusProcess ?? (() => '');
     this.#outlets = [...(this.#prometheus ? [this.#prometheus] : []), ...(options.outlets ?? [])];
@@ -277,7 +285,7 @@ class MetricsSink implements Metrics {
 
   /** Counts a dropped series. This counter is exempt from the series limit. */
   #drop(): void {
-    const name = this.#fullName(droppedName, false).join('.');
+    const name = this.#fullName(droppedCounter, false).join('.');
     const counters = this.#current.counters;
     const aggregate = counters.get(name) ?? newAggregate(name, noLabels, 1);
     counters.set(name, aggregate);

@@ -22,6 +22,14 @@ export function openTelemetry(config: Config['telemetry'], clock: Clock, logger:
     config;
   const runtime = startRuntimeMetrics();
   const statsd = openStatsd(config, clock);
+  let helpOf: ((name: string) => string | undefined) | undefined;
+  if (prometheusRetentionMs > 0) {
+    // The help texts are loaded on demand, so that agents without Prometheus do not pay for them at start-up.
+    import('./metric-help.ts').then(
+      ({ prometheusHelp }) => (helpOf = prometheusHelp),
+      (error: unknown) => logger.warn('Failed to load the help texts of the metrics', { error }),
+    );
+  }
   const system = createMetrics({
     clock,
     logger,
@@ -31,6 +39,7 @@ export function openTelemetry(config: Config['telemetry'], clock: Clock, logger:
     prefixFilter: [...allowedPrefixes.map((name) => `+${name}`), ...blockedPrefixes.map((name) => `-${name}`)],
     filterDefault,
     prometheusRetentionMs,
+    prometheusHelp: (name) => helpOf?.(name),
     outlets: statsd.map(({ outlet }) => outlet),
     collect: runtime.collect,
     prometheusProcess: runtime.prometheusProcess,

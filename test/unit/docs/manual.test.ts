@@ -107,7 +107,7 @@ describe('inline code in the manual', () => {
 
   test.each(manual)('the configuration keys in $name exist', ({ text }) => {
     const keys = inlineCode(text).flatMap((code) => /^([a-z]+(?:[._][a-z]+)*_[a-z_.]+)(?: =|$)/.exec(code)?.[1] ?? []);
-    const others = /^(?:consul|process)_/;
+    const others = /^(?:consul|process)[._]/;
     expect(keys.filter((key) => !others.test(key) && !values.has(key) && !keyNames.has(key))).toEqual([]);
   });
 });

@@ -15,6 +15,9 @@ import { settingsOfFlags } from '../../../src/config/sources/agent-flags.ts';
 import { checkLabelHelp, checkOptionHelp, labelHelp } from '../../../src/registrator/labels/help.ts';
 import { controlKeys } from '../../../src/registrator/labels/parse.ts';
 import { checkWords } from '../../../src/registrator/mapping/checks/checks.ts';
+import { environmentNames, environmentTable } from './environment-table.ts';
+import { metricNames, metricTable, processMetricTable } from './metric-table.ts';
+import { routeNames, routeTable } from './route-table.ts';
 import { cliTables } from './cli-reference.ts';
 
 /** The definition keys, which have separate tables. */
@@ -40,10 +43,10 @@ const blocks = (spec: Spec): Schema => {
 };
 
 const typeNames: Readonly<Record<string, string>> = {
-  bool: 'true or false',
+  bool: 'boolean',
   int: 'number',
   float: 'number',
-  string: 'text',
+  string: 'string',
   strings: 'list',
   map: 'map',
   multimap: 'map',
@@ -87,7 +90,7 @@ function keyTable(schema: Schema, help: Readonly<Record<string, string>>, preset
     const value = preset === undefined || preset === Infinity ? typeOf(spec) : `\`${JSON.stringify(preset)}\``;
     return `| \`${path}\`${flag === undefined ? '' : `<br>\`-${flag}\``} | ${value} | ${cell(text)} |`;
   });
-  return ['| key, flag | default, or what it takes | effect |', '| --- | --- | --- |', ...rows].join('\n');
+  return ['| Key and flag | Default or type | Description |', '| --- | --- | --- |', ...rows].join('\n');
 }
 
 function labelTable(help: Readonly<Record<string, string>>): string {
@@ -95,7 +98,7 @@ function labelTable(help: Readonly<Record<string, string>>): string {
     const names = labels.split(', ').map((label) => (/^[A-Z]/.test(label) ? `\`${label}\`` : label));
     return `| ${names.join(', ')} | ${cell(text)} |`;
   });
-  return ['| label | effect |', '| --- | --- |', ...rows].join('\n');
+  return ['| Label | Description |', '| --- | --- |', ...rows].join('\n');
 }
 
 /** Returns the internal key of every `SERVICE_…` label in the tables. */
@@ -145,7 +148,7 @@ const isIneffective = (path: string): boolean =>
 
 const ineffectiveTable = (): string =>
   [
-    '| key | instead |',
+    '| Key | Reason or alternative |',
     '| --- | --- |',
     ...[...ineffective].map(([path, reason]) => `| \`${path}\` | ${cell(reason)} |`),
   ].join('\n');
@@ -163,6 +166,10 @@ export const tables: Readonly<Record<string, string>> = {
   labels: labelTable(labelHelp),
   'check labels': labelTable(checkLabelHelp),
   'check options': labelTable(checkOptionHelp),
+  metrics: metricTable,
+  'process metrics': processMetricTable,
+  'environment variables': environmentTable,
+  'http routes': routeTable,
   ...cliTables,
 };
 
@@ -180,6 +187,9 @@ export const sourceAndManualNames: Readonly<
   'service keys': [leavesOf(serviceKeys).map(([path]) => path), Object.keys(serviceKeyHelp)],
   'check keys': [Object.keys(blocks(agentKeys.checks)), Object.keys(checkKeyHelp)],
   'watch keys': [leavesOf(blocks(agentKeys.watches)).map(([path]) => path), Object.keys(watchKeyHelp)],
+  'metrics (src/platform/metrics/metric-help.ts)': metricNames,
+  'environment variables (src/config/schema/environment-help.ts)': environmentNames,
+  'HTTP routes (src/http/route-help.ts)': routeNames,
   labels: [controlKeys, labelKeys(labelHelp)],
   'check labels': [
     checkWords.map((word) => `check_${word}`),

@@ -2,6 +2,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { describe, expect, test } from 'vitest';
 import type { MetricsSnapshot } from '../../../../src/http/agent-api.ts';
+import { prometheusHelp } from '../../../../src/platform/metrics/metric-help.ts';
 import { prometheusName } from '../../../../src/platform/metrics/prometheus.ts';
 import { startRuntimeMetrics } from '../../../../src/platform/metrics/runtime.ts';
 import {
@@ -199,6 +200,23 @@ describe('Prometheus text', () => {
         '',
       ].join('\n'),
     );
+  });
+
+  test('has help texts with any prefix and host name, including for names with variable parts', () => {
+    const { metrics, prometheus } = open({
+      prometheusRetentionMs: 60_000,
+      prefix: 'a.b',
+      hostName: 'box.lan',
+      prometheusHelp,
+    });
+    metrics.gauge(['runtime', 'alloc_bytes'], 1);
+    metrics.count(['cache', 'Health.ServiceNodes', 'miss']);
+    metrics.sample(['http', 'GET', 'v1', 'kv', '_'], 1);
+    expect(prometheus()?.match(/^# HELP .*/gm)).toEqual([
+      '# HELP a_b_box_lan_runtime_alloc_bytes JavaScript heap in use. Unit: bytes.',
+      '# HELP a_b_cache_Health_ServiceNodes_miss Reads that the agent cache had to fetch from a server. Unit: requests.',
+      '# HELP a_b_http_GET_v1_kv__ Time to handle an HTTP request, including the wait of a blocking query. Unit: ms.',
+    ]);
   });
 
   test('quantiles of an idle summary are NaN', () => {

@@ -1,0 +1,37 @@
+// Generates the table of environment variables, and finds the variables that the source and the scripts use.
+import { environmentHelp } from '../../../src/config/schema/environment-help.ts';
+import { relevantVariables } from '../../../src/environment/environment-facts.ts';
+import { code, sections, table } from './markdown.ts';
+import { captures, sourceText, textOf } from './source-text.ts';
+
+export const environmentTable = sections('##', environmentHelp, (variables) =>
+  table(
+    ['Variable', 'Description'],
+    Object.entries(variables).map(([names, text]) => [names.split(', ').map(code).join('<br>'), text]),
+  ),
+);
+
+const scripts = textOf(['docker/entrypoint.sh', 'docker/portolan.sh', 'ecs/user-data.sh']);
+const clientOptions = textOf(['src/api-client/client-options.ts']);
+
+const used = [
+  ...captures(sourceText, /\b(?:env|variables)\??(?:\.|\[')([A-Z][A-Z0-9_]+)\b/g),
+  ...captures(sourceText, /\benv: \{ ([A-Z][A-Z0-9_]+):/g),
+  ...captures(clientOptions, /\b(?:pick|clientEnv|boolEnv)\([\w.]+, '(\w+)'\)/g).flatMap((name) => [
+    `PORTOLAN_${name}`,
+    `CONSUL_${name}`,
+  ]),
+  ...captures(scripts, /\$\{([A-Z][A-Z0-9_]+):[-=]/g),
+  ...relevantVariables,
+  // A package reads the first two, and the source computes the other names.
+  'HTTPS_PROXY',
+  'NO_PROXY',
+  'AWS_ENDPOINT_URL_<SERVICE>',
+  'PORTOLAN_EXEC',
+];
+
+/** The variables in the source and in the manual. */
+export const environmentNames = [
+  used,
+  Object.values(environmentHelp).flatMap((variables) => Object.keys(variables).flatMap((names) => names.split(', '))),
+] as const;
