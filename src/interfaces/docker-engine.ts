@@ -5,6 +5,8 @@
 export interface DockerEngine {
   /** The engine's address for messages, such as `unix:///var/run/docker.sock` or `tcp://h:2376`. */
   readonly endpoint: string;
+  /** Returns the IP address of a TCP endpoint on another machine, or undefined if the endpoint is local. */
+  remoteAddress?(): Promise<string | undefined>;
   version(signal?: AbortSignal): Promise<EngineVersion>;
   info(signal?: AbortSignal): Promise<EngineInfo>;
   /** All containers, or running, paused and restarting ones only. */
@@ -50,6 +52,7 @@ export interface EngineInfo {
   readonly ID?: string;
   readonly Name?: string;
   readonly ServerVersion?: string;
+  readonly DockerRootDir?: string;
   readonly OperatingSystem?: string;
   readonly LiveRestoreEnabled?: boolean;
   readonly SecurityOptions?: readonly string[];
@@ -63,6 +66,8 @@ export interface ContainerSummary {
   readonly State?: string;
   readonly Status?: string;
   readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly HostConfig?: { readonly NetworkMode?: string };
+  readonly NetworkSettings?: { readonly Networks?: Readonly<Record<string, EndpointSettings | null>> | null } | null;
 }
 
 export interface PortBinding {
@@ -212,6 +217,9 @@ export interface ExecResult {
   readonly ended?: { readonly gone: boolean; readonly by: string };
 }
 
+/** The statuses with which a socket proxy reports that it cannot reach the engine. */
+const gatewayStatuses: ReadonlySet<number> = new Set([502, 503, 504]);
+
 /** An error response from the engine. `statusCode` is undefined if there was no response. */
 export class EngineError extends Error {
   readonly statusCode: number | undefined;
@@ -220,5 +228,10 @@ export class EngineError extends Error {
     super(message, options);
     this.name = 'EngineError';
     this.statusCode = statusCode;
+  }
+
+  /** Whether the engine was unavailable, as opposed to having rejected the request. */
+  get isOutage(): boolean {
+    return this.statusCode === undefined || gatewayStatuses.has(this.statusCode);
   }
 }

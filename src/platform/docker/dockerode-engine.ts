@@ -31,20 +31,23 @@ import {
   type ServiceInspect,
 } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
+import { negotiateApiVersion } from './api-version.ts';
 import type { EngineEndpoint } from './endpoint.ts';
 import { EventStreamParser } from './events.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
 import { EngineAgent } from './http-agent.ts';
+import { remoteAddressOf } from './remote-address.ts';
 
 /** The request timeout, in ms. A busy engine needs a few seconds to list 1,000 containers. */
 export const engineRequestTimeoutMs = 30_000;
-/** The newest API version that was tested. If the engine's version is older, that one is used. */
-const apiVersionMax = '1.50';
 /**
  * After this time, an event subscription counts as accepted, in ms. Podman 5.1 and 5.2 send the response headers only
  * with the first event, which can take hours on an idle host.
  */
 export const subscribeGraceMs = 1_000;
+
+/** The statuses with which socket proxies deny a request. Unlike the engine, they send no JSON message. */
+const proxyDenials: ReadonlySet<number> = new Set([403, 405]);
 
 interface AbortOptions {
   readonly abortSignal: AbortSignal;
@@ -96,6 +99,10 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
 
   get endpoint(): string {
     return this.#endpoint.url;
+  }
+
+  remoteAddress(): Promise<string | undefined> {
+    return remoteAddressOf(this.#endpoint);
   }
 
   version(signal?: AbortSignal): Promise<EngineVersion> {
@@ -206,7 +213,16 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     isStream: boolean,
     upgrade: boolean,
   ): Promise<Sent<unknown>> {
-    const { modem } = await abortable(this.#connect(), signal);
+    return this.#dialWith(await abortable(this.#connect(), signal), request, signal, isStream, upgrade);
+  }
+
+  #dialWith(
+    { modem }: Client,
+    request: EngineRequest,
+    signal: AbortSignal | undefined,
+    isStream: boolean,
+    upgrade: boolean,
+  ): Promise<Sent<unknown>> {
     const dialOptions = {
       path: request.path,
       method: request.method,
@@ -241,12 +257,11 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       const fail = (error: unknown): void => {
         timer?.cancel();
         release();
-        reject(signal?.aborted ? (signal.reason as Error) : this.#toEngineError(error));
+        reject(signal?.aborted ? (signal.reason as Error) : this.#toEngineError(error, request));
       };
       const onTimeout = (): void => {
-        const what = `${request.method} ${request.path.split('?')[0]}`;
         const error = new EngineError(
-          `the Docker daemon at ${this.endpoint} did not respond to ${what} within ${timeoutMs / 1000} s; check it with "docker ps"`,
+          `the Docker daemon at ${this.endpoint} did not respond to ${describeRequest(request)} within ${timeoutMs / 1000} s; check it with "docker ps"`,
           undefined,
         );
         cancel.abort(error);
@@ -298,16 +313,25 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       const all = { ...options, version: prefix.slice(1) } as Dockerode.DockerOptions;
       return withoutDockerHost(() => new Docker(all) as unknown as Client);
     };
-    const unversioned = clientFor(base);
-    const { data } = await this.#send({ method: 'GET', path: '/version' }, undefined, (abort) =>
-      unversioned.version(abort),
-    );
-    const { ApiVersion = apiVersionMax } = data;
-    return clientFor(`${base}/v${lowerVersion(ApiVersion, apiVersionMax)}`);
+    const apiVersion = await negotiateApiVersion({
+      version: async (version) => {
+        const client = clientFor(version === undefined ? base : `${base}/v${version}`);
+        return (await this.#send({ method: 'GET', path: '/version' }, undefined, (abort) => client.version(abort)))
+          .data;
+      },
+      ping: async () => {
+        const request = { method: 'GET', path: '/_ping', success: [200] } as const;
+        const response = (await this.#dialWith(clientFor(base), request, undefined, true, false))
+          .data as IncomingMessage;
+        response.destroy();
+        return response.headers['api-version']?.toString();
+      },
+    });
+    return clientFor(`${base}/v${apiVersion}`);
   }
 
   /** Converts any failure to an EngineError with a suggested fix. */
-  #toEngineError(error: unknown): EngineError {
+  #toEngineError(error: unknown, request?: RequestSummary): EngineError {
     if (error instanceof EngineError) return error;
     const { statusCode, json, code, message } = error as {
       statusCode?: number;
@@ -316,7 +340,13 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
       message: string;
     };
     if (statusCode !== undefined) {
-      return new EngineError((json?.message ?? message).trim(), statusCode, { cause: error });
+      let text = (json?.message ?? message).trim();
+      // An engine behind a proxy can be upgraded without any failed connection.
+      if (/client version .* is too (old|new)/.test(text)) this.#client = undefined;
+      if (request !== undefined && json?.message === undefined && proxyDenials.has(statusCode)) {
+        text = `${this.endpoint} denied ${describeRequest(request)} with status ${statusCode}; allow this request in the socket proxy`;
+      }
+      return new EngineError(text, statusCode, { cause: error });
     }
     this.#client = undefined;
     return new EngineError(connectionErrorMessage(this.#endpoint, code, message), undefined, { cause: error });
@@ -348,10 +378,8 @@ function withoutDockerHost<T>(make: () => T): T {
   }
 }
 
-/** Compares numerically, so `1.9` is lower than `1.41`. */
-function lowerVersion(a: string, b: string): string {
-  const minor = (version: string): number => Number(version.split('.')[1] ?? 0);
-  return minor(a) < minor(b) ? a : b;
+function describeRequest({ method, path }: RequestSummary): string {
+  return `${method} ${path.split('?')[0]}`;
 }
 
 /** Describes a connection failure and how to fix it. */
@@ -359,10 +387,13 @@ export function connectionErrorMessage(endpoint: EngineEndpoint, code: string | 
   const { url } = endpoint;
   if (endpoint.kind === 'unix') {
     if (code === 'ENOENT') {
-      return `cannot connect to the Docker daemon at ${url}: the socket does not exist. Start Docker, mount the socket into this container, or set DOCKER_HOST`;
+      return `cannot connect to the Docker daemon at ${url}: the socket does not exist. Start Docker, mount the socket's directory into this container, or set DOCKER_HOST`;
     }
     if (code === 'EACCES' || code === 'EPERM') {
       return `permission denied at ${url}: add the socket's group with "docker run --group-add ${groupOf(endpoint.socketPath)}", or on a host run "sudo usermod -aG docker $USER" and log in again`;
+    }
+    if (code === 'ECONNREFUSED' && isUnlinked(endpoint.socketPath)) {
+      return `cannot connect to the Docker daemon at ${url}: the mounted socket file is stale, because the daemon has deleted it on the host. Restart this container. To avoid this, mount the socket's directory: -v /var/run:/host/run:ro -e DOCKER_HOST=unix:///host/run/docker.sock`;
     }
     if (code === 'ECONNREFUSED') {
       return `cannot connect to the Docker daemon at ${url}: connection refused. Check that the daemon is running`;
@@ -382,6 +413,15 @@ export function connectionErrorMessage(endpoint: EngineEndpoint, code: string | 
 function isMissing(path: string): boolean {
   try {
     return statSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** A bind mount keeps a file visible after it has been deleted on the host. */
+function isUnlinked(path: string): boolean {
+  try {
+    return statSync(path).nlink === 0;
   } catch {
     return false;
   }

@@ -70,6 +70,18 @@ describe('requests', () => {
     ]);
   });
 
+  test('work through a proxy that allows only /_ping and versioned paths, and name a request that it denies', async () => {
+    server.removeAllListeners('request').on('request', ({ url = '' }: IncomingMessage, response: ServerResponse) => {
+      if (url === '/_ping') response.writeHead(200, { 'Api-Version': '1.54' }).end('OK');
+      else if (url === '/v1.54/version') json(response, 200, { ApiVersion: '1.54', MinAPIVersion: '1.52' });
+      else if (url.startsWith('/v1.52/containers/json')) json(response, 200, []);
+      else response.writeHead(403).end('<html>403 Forbidden</html>');
+    });
+    const docker = engine();
+    expect(await docker.listContainers({ all: true })).toEqual([]);
+    await expect(docker.info()).rejects.toThrow('denied GET /info with status 403; allow this request');
+  });
+
   test('escape the ID', async () => {
     handleRequest = (_request, response) => json(response, 200, { Id: 'x' });
     await engine().inspectContainer('a/b c');
