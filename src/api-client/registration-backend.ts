@@ -67,6 +67,10 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
     (await call(signal, (options) =>
       client.json<Record<string, T> | null>('GET', path, { ...options, ...extraOptions }),
     )) ?? {};
+  const maintenanceOf = async (serviceId: string, signal?: AbortSignal): Promise<HealthCheck | undefined> => {
+    const checks = await read<HealthCheck>('/v1/agent/checks', signal, filterFor([['ServiceID', serviceId]]));
+    return checks[`${serviceMaintenanceCheckPrefix}${serviceId}`];
+  };
   return {
     name: client.endpoint,
 
@@ -92,6 +96,7 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
     },
 
     async register(definition: ServiceDefinition, signal, others) {
+      const maintenance = others?.previousId === undefined ? undefined : await maintenanceOf(others.previousId, signal);
       // The API replaces either all other checks or none.
       const replacesAll = others === undefined || others.keep.length === 0;
       await put('/v1/agent/service/register', signal, {
@@ -100,6 +105,10 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
         body: serviceRegistrationBody(definition),
       });
       for (const id of replacesAll ? [] : others.remove) await put(`/v1/agent/check/deregister/${id}`, signal);
+      if (maintenance !== undefined) {
+        const query = { enable: 'true', reason: maintenance.Notes };
+        await put(`/v1/agent/service/maintenance/${definition.id}`, signal, { query });
+      }
     },
 
     async deregister(serviceId, signal) {

@@ -56,8 +56,8 @@ export interface ChecksDeps {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly processRunner: ProcessRunner;
-  /** Called on each run, because the engine may be configured later or not at all. */
-  readonly docker: () => DockerEngine | undefined;
+  /** A Docker check runs on the engine that has its container. */
+  readonly engines: readonly DockerEngine[];
   readonly aliasSource: AliasSource;
   readonly options?: ChecksOptions;
   /** Called for every result that meets the thresholds, even if it equals the previous one. */
@@ -216,11 +216,12 @@ class CheckManager implements Checks {
     if (configuredMs < intervalMs) {
       logger.warn('check has interval below minimum', { check: checkId, minimum_interval: `${intervalMsMin / 1000}s` });
     }
+    const restoredStatus = initial.restored === true ? (initial.status as CheckStatus) : undefined;
     const thresholds = new Thresholds({
       successBeforePassing: definition.successBeforePassing ?? 0,
       failuresBeforeCritical: definition.failuresBeforeCritical ?? 0,
       failuresBeforeWarning: definition.failuresBeforeWarning ?? 0,
-      ...(initial.restored === true ? { settled: initial.status as CheckStatus } : {}),
+      ...(restoredStatus === undefined ? {} : { settled: restoredStatus }),
     });
     const runsEagerly = initial.restored === true || initial.runsEagerly === true;
     const schedule = new Schedule({ intervalMs, runsEagerly, random });
@@ -228,6 +229,7 @@ class CheckManager implements Checks {
     const deps = { checkId, type, schedule, runner, timeoutMs, thresholds, limiter, clock, logger, metrics };
     const check = new IntervalCheck({
       ...deps,
+      restoredStatus,
       onStatus: (status, output) => report(status, output, schedule.isEager),
     });
     return { kind: 'interval', check };
@@ -249,7 +251,7 @@ class CheckManager implements Checks {
     timeoutMs: number,
     outputBytesMax: number,
   ): CheckRunner | undefined {
-    const { clock, processRunner, docker, options = {} } = this.#deps;
+    const { clock, processRunner, engines, options = {} } = this.#deps;
     const argv = definition.scriptArgs ?? [];
     const tls = {
       skipVerify: definition.tlsSkipVerify ?? false,
@@ -307,7 +309,8 @@ class CheckManager implements Checks {
           argv,
           timeoutMs,
           outputBytesMax,
-          engine: docker,
+          engines,
+          clock,
         });
       default:
         return undefined;

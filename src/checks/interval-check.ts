@@ -19,6 +19,8 @@ export interface IntervalCheckDeps {
   readonly runner: CheckRunner;
   readonly timeoutMs: number;
   readonly thresholds: Thresholds;
+  /** The status from before the agent restarted. */
+  readonly restoredStatus?: CheckStatus | undefined;
   readonly limiter: Limiter;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -32,9 +34,11 @@ export class IntervalCheck {
   #timer: Timer;
   #running: Promise<void> = Promise.resolve();
   #passed = false;
+  #status: CheckStatus | undefined;
 
   constructor(options: IntervalCheckDeps) {
     this.#options = options;
+    this.#status = options.restoredStatus;
     this.#timer = this.#schedule(options.schedule.next({ passed: false, tookMs: 0 }));
   }
 
@@ -83,6 +87,10 @@ export class IntervalCheck {
 
   #report(result: CheckResult): void {
     const { thresholds, logger, checkId, onStatus } = this.#options;
+    if (result.isInconclusive === true && this.#status !== undefined && this.#status !== 'critical') {
+      onStatus(this.#status, `The check could not run and keeps its last status: ${result.output}`);
+      return;
+    }
     this.#passed = result.status !== 'critical';
     let { status } = result;
     if (result.bypassesThresholds !== true) {
@@ -100,6 +108,7 @@ export class IntervalCheck {
       }
       if (decision.isWarning) status = 'warning';
     }
+    this.#status = status;
     onStatus(status, result.output);
   }
 }

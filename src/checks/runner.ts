@@ -6,6 +6,8 @@ export interface CheckResult {
   readonly output: string;
   /** Bypasses the thresholds. Script timeouts and start failures use this. */
   readonly bypassesThresholds?: boolean;
+  /** The run could not observe its target. A check that has an earlier result keeps its status. */
+  readonly isInconclusive?: boolean;
 }
 
 export interface CheckRunner {

@@ -36,6 +36,11 @@ interface OtherChecks {
   readonly keep: readonly string[];
   /** Checks from an earlier definition. */
   readonly remove: readonly string[];
+  /**
+   * The service's previous ID, after its container was renamed. Its maintenance mode moves to the new service, and so
+   * do the checks from the API if the backend can read their definitions.
+   */
+  readonly previousId?: string | undefined;
 }
 
 /**

@@ -4,10 +4,12 @@
  * reconciler has not processed are mapped here.
  */
 import { type ContainerInspect, type ContainerSummary, EngineError } from '../interfaces/index.ts';
+import type { RegisteredService } from './backend.ts';
 import { composeLabels, containerName, isRunning, labelsOf, shortId, shortIdLength } from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
 import { mapContainer, type Mapping } from './mapping/map-container.ts';
+import { ownershipOf } from './reconcile/ownership.ts';
 import type { Settings } from './settings.ts';
 
 export interface Explanation {
@@ -134,6 +136,12 @@ export function explainMapping(
     skipped: mapping?.skipped ?? [notRunning(name, state?.Status ?? 'unknown', state?.ExitCode)],
     notes,
   };
+}
+
+/** Describes a service that was registered before the registrator started and cannot be mapped again. */
+export function explainRegistered(service: RegisteredService): ServiceExplanation {
+  const { id, name, address, port, tags } = service;
+  return { id, name, address, port, tags, containerPort: ownershipOf(service)?.port ?? '', decisions: [] };
 }
 
 /** Explains a stopped container from its list entry without inspecting it, because an engine may have thousands. */

@@ -85,8 +85,17 @@ export interface RegistratorOptions {
   readonly excludeImages: readonly string[];
   /** Label selector terms (see `labels/selector.ts`). A container must match all of them. */
   readonly labelSelector: readonly string[];
-  /** The IDs (full or at least 12 characters) of the agent's container, which is never registered. */
+  /**
+   * The possible IDs (full or at least 12 characters) of the agent's container, which is never registered. They may
+   * instead belong to the container whose network the agent uses.
+   */
   readonly ownContainerIds: readonly string[];
+  /** The agent's environment, which identifies its container among those that share a network. It is never published. */
+  readonly ownEnvironment: Readonly<Record<string, string | undefined>>;
+  /** Whether the engine is not the agent's first one. Its default IDs then include the engine in case of a conflict. */
+  readonly isAdditionalEngine: boolean;
+  /** Whether the published ports of an engine on another host are registered at that host's address. */
+  readonly usesRemoteAddress: boolean;
   /** Registers ports that are bound to loopback, for use on the same host only. */
   readonly loopback: boolean;
   readonly checkTarget: CheckTarget;
@@ -160,6 +169,9 @@ export function registratorOptions(
     excludeImages: excludedImages,
     labelSelector: [],
     ownContainerIds: [],
+    ownEnvironment: {},
+    isAdditionalEngine: false,
+    usesRemoteAddress: true,
     loopback: false,
     checkTarget: 'service',
     healthcheck: true,

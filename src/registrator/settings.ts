@@ -1,4 +1,5 @@
 /** Validates the registrator's options and parses their templates once for use by the mapping. */
+import type { EngineIdentity } from './engine/identity.ts';
 import { parseTemplate, type Template, TemplateError } from './labels/go-template.ts';
 import { parseSelectorTerm, type SelectorTerm } from './labels/selector.ts';
 import { sampleDocument } from './labels/template-context.ts';
@@ -51,8 +52,28 @@ export interface Settings extends RegistratorOptions {
   readonly tagsTemplate: Template;
   readonly metaTemplates: readonly (readonly [string, Template])[];
   readonly selector: readonly SelectorTerm[];
-  /** The engine's ID for the ownership metadata, and its host name. */
-  readonly engine: { readonly id: string; readonly name: string; readonly podman: boolean };
+  readonly engine: EngineIdentity;
+  /** The first part of every default service ID. */
+  readonly idPrefix: string;
+}
+
+/** Adds the engine's endpoint to the default service IDs: `host-192.0.2.7-2375:web:80`. */
+export function withQualifiedIds(settings: Settings, endpoint: string): Settings {
+  const parts = endpoint.replace(/^\w+:/, '').split(/[^\w.]+/);
+  return { ...settings, idPrefix: [settings.hostname, ...parts.filter((part) => part !== '')].join('-') };
+}
+
+/** The agent's host address and loopback interface do not apply to an engine on another host. */
+function remoteHostOptions(
+  options: RegistratorOptions,
+  { remoteAddress }: EngineIdentity,
+): Partial<RegistratorOptions> {
+  if (remoteAddress === undefined) return {};
+  const family = remoteAddress.includes(':') ? 'ipv6' : 'ipv4';
+  const address = { [family]: remoteAddress, source: 'endpoint of the Docker daemon' };
+  // `ip` describes the host of the first engine.
+  const ip = options.isAdditionalEngine ? '' : options.ip;
+  return { hostAddress: () => address, ip, loopback: ip !== '' && options.loopback };
 }
 
 /**
@@ -63,7 +84,9 @@ export function settingsOf(options: RegistratorOptions, engine: Settings['engine
   const sample = sampleDocument(options);
   return {
     ...options,
+    ...remoteHostOptions(options, engine),
     engine,
+    idPrefix: options.hostname,
     selector: options.labelSelector.flatMap((term) => parseSelectorTerm(term) ?? []),
     tagsTemplate: parseTemplate(options.tags, sample),
     metaTemplates: Object.entries(options.meta).map(([key, text]) => [key, parseTemplate(text, sample)] as const),

@@ -53,7 +53,7 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
         logger: recordingLogger().logger,
         metrics: recordingMetrics().metrics,
         processRunner: new SystemProcessRunner({ clock }),
-        docker: () => remote.engine,
+        engines: [remote.engine],
         aliasSource: {
           local: () => ({ hasService: () => true, checks: () => [] }),
           onLocalChange: () => () => undefined,

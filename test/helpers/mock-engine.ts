@@ -1,6 +1,7 @@
 /**
  * A Docker engine in memory on a Unix socket, so that tests can give containers to the built agent without Docker.
- * It implements what the registrator reads: version, info, list, inspect and events.
+ * It implements what the registrator reads: version, info, list, inspect and events. Commands in containers
+ * exit at once with `execExitCode`.
  */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -30,21 +31,35 @@ export class MockEngine {
   readonly #containers = new Map<string, ContainerInspect>();
   readonly #subscribers = new Set<ServerResponse>();
   #started = 0;
+  id = 'mock-engine';
+  execExitCode = 0;
   readonly socketPath = join(this.#directory, 'docker.sock');
   /** The value for `DOCKER_HOST` or `-docker-host`. */
   readonly host = `unix://${this.socketPath}`;
 
   static async start(): Promise<MockEngine> {
     const engine = new MockEngine();
-    await once(engine.#server.listen(engine.socketPath), 'listening');
+    await engine.listen();
     return engine;
+  }
+
+  /** Creates the socket. After {@link stop}, this simulates the return of a daemon with live restore. */
+  async listen(): Promise<void> {
+    await once(this.#server.listen(this.socketPath), 'listening');
+  }
+
+  /** Removes the socket and keeps the containers. */
+  async stop(): Promise<void> {
+    const closed = once(this.#server.close(), 'close');
+    this.#server.closeAllConnections();
+    await closed;
   }
 
   /** Starts a container and returns its ID. */
   run(container: MockContainer): string {
     if (this.#find(container.name) !== undefined) throw new Error(`the name ${container.name} is in use`);
     const id = createHash('sha256')
-      .update(`${this.#started++}:${container.name}`)
+      .update(`${this.id}:${this.#started++}:${container.name}`)
       .digest('hex');
     const inspect = inspectDocument(id, container);
     this.#containers.set(id, inspect);
@@ -69,14 +84,20 @@ export class MockEngine {
     this.#emit(isPaused ? 'pause' : 'unpause', inspect);
   }
 
+  rename(reference: string, name: string): void {
+    const inspect = this.#find(reference);
+    if (inspect === undefined) throw new Error(`there is no container ${reference}`);
+    const renamed = { ...inspect, Name: `/${name}` };
+    this.#containers.set(inspect.Id, renamed);
+    this.#emit('rename', renamed);
+  }
+
   removeAll(): void {
     for (const id of this.#containers.keys()) this.remove(id);
   }
 
   async close(): Promise<void> {
-    const closed = once(this.#server.close(), 'close');
-    this.#server.closeAllConnections();
-    await closed;
+    await this.stop();
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
@@ -108,6 +129,12 @@ export class MockEngine {
       response.flushHeaders();
       return;
     }
+    const [, container = '', action] = /^\/containers\/([^/]+)\/(exec|archive)$/.exec(path) ?? [];
+    if (this.#find(container) !== undefined || path === '/exec/mock/start') {
+      response.statusCode = action === 'exec' ? 201 : 200;
+      response.end(action === 'exec' ? '{"Id":"mock"}' : '');
+      return;
+    }
     const body = this.#read(path);
     response.statusCode = body === undefined ? 404 : 200;
     response.end(JSON.stringify(body ?? { message: `No such container or route: ${path}` }));
@@ -115,7 +142,8 @@ export class MockEngine {
 
   #read(path: string): unknown {
     if (path === '/version') return { Version: '28.5.2', ApiVersion: '1.51', MinAPIVersion: '1.24' };
-    if (path === '/info') return { ID: 'mock-engine', Name: 'mock-host', ServerVersion: '28.5.2' };
+    if (path === '/exec/mock/json') return { Running: false, ExitCode: this.execExitCode };
+    if (path === '/info') return { ID: this.id, Name: 'mock-host', ServerVersion: '28.5.2' };
     if (path === '/containers/json') {
       return [...this.#containers.values()].map(({ Id, Name, Config, State }) => ({
         Id,

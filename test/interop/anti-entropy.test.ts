@@ -63,7 +63,7 @@ function openAgent(routing: TestRouter, identity: NodeIdentity, settings: Settin
     logger,
     metrics,
     processRunner: new SystemProcessRunner({ clock }),
-    docker: () => undefined,
+    engines: [],
     aliasSource: createAliasSource({ state, caller, datacenter: 'dc1', clock }),
     onStatus: (id, status, output) => state.updateCheck(id, status, output),
   });

@@ -24,6 +24,7 @@ import { Persistence } from '../local/persistence.ts';
 import { createLocalBackend } from '../local/registrator-backend.ts';
 import { Registry } from '../local/registry.ts';
 import { Timeline } from '../local/timeline.ts';
+import { DockerProblem } from '../problems/docker-problem.ts';
 import { readTlsFiles } from '../security/tls-files.ts';
 import type { ClusterComponents } from './cluster.ts';
 import type { AgentContext } from './context.ts';
@@ -77,7 +78,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     logger,
     metrics,
     processRunner: new SystemProcessRunner({ clock }),
-    docker: () => engines[0],
+    engines,
     aliasSource: createAliasSource({
       state,
       caller: role.caller,
@@ -150,20 +151,29 @@ function createRegistrators(
   });
   const problems = validateRegistratorOptions(options);
   if (problems.length > 0) throw new Error(`registrator: ${problems.join(' ')}`);
-  return engines.map((engine) =>
-    createRegistrator({
+  const registrators = engines.map((engine, index) => {
+    const problem = new DockerProblem(context.problems, engine.endpoint, settings.config.registrator.enabled === true);
+    return createRegistrator({
       engine,
       backend,
-      options,
+      options: { ...options, ownEnvironment: context.env, isAdditionalEngine: index > 0 },
       clock,
       random,
       logger: logger.named('registrator'),
       metrics,
       onEngineEvent: (event) => timeline.recordEngineEvent(event),
-      onEngineUp: () => hostAddress.onEngineConnected(),
+      onEngineUp: () => {
+        problem.connected();
+        hostAddress.onEngineConnected();
+      },
+      onEngineDown: (error) => problem.failed(error),
+      onServiceTakenOver: () => {
+        for (const additional of registrators.slice(1)) additional.reconcile();
+      },
       taskAddress: ecsTaskAddresses({ clock, http: requestOverHttp }, () => [hostAddress.current.ipv4]),
-    }),
-  );
+    });
+  });
+  return registrators;
 }
 
 /** Returns the agent's CA and certificate, for checks of services that require a client certificate. */

@@ -27,6 +27,15 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
       checks,
     };
   };
+  const moveChecks = (fromId: string, serviceId: string): Promise<void>[] =>
+    [...state.checkIdsOf(fromId)].flatMap((id) => {
+      const { check, definition, token, origin } = state.checks.get(id)!;
+      if (id.startsWith(serviceMaintenanceCheckPrefix)) {
+        return registry.setServiceMaintenance(serviceId, true, check.Notes, token);
+      }
+      if (origin !== 'api' || definition === undefined) return [];
+      return registry.registerCheck({ ...definition, id, name: check.Name, serviceId }, { token, origin });
+    });
   return {
     name: 'this agent',
     async list() {
@@ -41,14 +50,19 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
       return { service: state.services.has(serviceId) ? registeredService(serviceId) : undefined, checks };
     },
     async register(definition: ServiceDefinition, _signal, others) {
-      await registry
-        .registerService(definition, {
-          token: definition.token ?? '',
-          replaceExistingChecks: true,
-          origin: 'registrator',
-          keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
-        })
-        .catch(rethrowWithStatus);
+      const registering = registry.registerService(definition, {
+        token: definition.token ?? '',
+        replaceExistingChecks: true,
+        origin: 'registrator',
+        keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
+      });
+      // The checks move in the same tick, so the new service is never visible without them.
+      const { id = '' } = definition;
+      const moving =
+        others?.previousId !== undefined && state.services.has(id) ? moveChecks(others.previousId, id) : [];
+      // Their promises also wait for the servers. The local state has already changed, and persistence logs its errors.
+      void Promise.allSettled(moving);
+      await registering.catch(rethrowWithStatus);
     },
     async deregister(serviceId: string) {
       await registry.deregisterService(serviceId, 'registrator').catch(rethrowWithStatus);

@@ -1,42 +1,112 @@
 /**
  * Docker checks run a command inside a container. Unlike in Consul, the output includes stderr, the timeout applies and
  * kills the command, and TLS endpoints work. platform/docker/exec.ts produces error messages that match Consul's.
+ *
+ * A daemon that is unreachable or hung says nothing about the container, so such a run is inconclusive.
  */
-import type { DockerEngine } from '../../interfaces/index.ts';
+import { type Clock, type DockerEngine, EngineError, withTimeout } from '../../interfaces/index.ts';
 import { programOutput, timeoutOutput } from '../output-limit.ts';
-import { statusOfExitCode, type CheckRunner } from '../runner.ts';
+import { type CheckResult, type CheckRunner, statusOfExitCode } from '../runner.ts';
 
 /** The default timeout, in ms. It is the same as for scripts. Consul has none and can hang indefinitely. */
 export const dockerTimeoutMsDefault = 30_000;
 
 /** The timeout applies to the command. A busy engine needs this much more time to create, inspect or kill it, in ms. */
 const engineGraceMs = 5_000;
+/** The timeout of the request that tests whether the daemon itself responds, in ms. */
+const probeTimeoutMs = 2_000;
 
-export function dockerRunner(options: {
+interface DockerRunnerOptions {
   readonly containerId: string;
   readonly argv: readonly string[];
   readonly timeoutMs: number;
   readonly outputBytesMax: number;
-  readonly engine: () => DockerEngine | undefined;
-}): CheckRunner {
-  const { containerId, argv, timeoutMs, outputBytesMax } = options;
+  readonly engines: readonly DockerEngine[];
+  readonly clock: Clock;
+}
+
+export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
+  const { containerId, argv, timeoutMs, outputBytesMax, engines, clock } = options;
+  /** The engine that had the container in the last run. */
+  let located: DockerEngine | undefined;
+
+  const execute = async (signal: AbortSignal): Promise<CheckResult> => {
+    try {
+      located ??= await findEngine(engines, containerId, signal);
+      const result = await located.exec(containerId, { argv, timeoutMs, outputBytesMax }, signal);
+      const output = programOutput(result.output, result.outputBytesTotal);
+      if (result.timedOut) return { status: 'critical', output: timeoutOutput(timeoutMs, output) };
+      return { status: statusOfExitCode(result.exitCode), output };
+    } catch (error) {
+      signal.throwIfAborted();
+      if (isNotFound(error)) located = undefined;
+      const isInconclusive = error instanceof EngineError && error.isOutage;
+      return { status: 'critical', output: (error as Error).message, isInconclusive };
+    }
+  };
+
+  /** A run is overdue because either the container or the daemon hangs. */
+  const explainDelay = async (signal: AbortSignal): Promise<CheckResult> => {
+    const probes = (located === undefined ? engines : [located]).map((engine) => {
+      const timeout = (): Error => new Error(`the Docker daemon at ${engine.endpoint} does not respond`);
+      return withTimeout(clock, probeTimeoutMs, timeout, signal, (probeSignal) => engine.version(probeSignal));
+    });
+    try {
+      await Promise.all(probes);
+    } catch (error) {
+      const hasResponded = error instanceof EngineError && !error.isOutage;
+      if (!hasResponded) return { status: 'critical', output: (error as Error).message, isInconclusive: true };
+    }
+    return { status: 'critical', output: timeoutOutput(timeoutMs, '') };
+  };
+
   return {
-    graceMs: engineGraceMs,
+    // The supervisor's deadline must come after the probe's.
+    graceMs: engineGraceMs + 2 * probeTimeoutMs,
     async run(report, signal) {
-      const engine = options.engine();
-      if (engine === undefined) {
+      if (engines.length === 0) {
         report({ status: 'critical', output: 'no Docker daemon is configured on this agent; set DOCKER_HOST' });
         return;
       }
+      const overdue = clock.after(timeoutMs + engineGraceMs, () => void explainDelay(signal).then(report));
       try {
-        const result = await engine.exec(containerId, { argv, timeoutMs, outputBytesMax }, signal);
-        const output = programOutput(result.output, result.outputBytesTotal);
-        if (result.timedOut) report({ status: 'critical', output: timeoutOutput(timeoutMs, output) });
-        else report({ status: statusOfExitCode(result.exitCode), output });
-      } catch (error) {
-        signal.throwIfAborted();
-        report({ status: 'critical', output: (error as Error).message });
+        report(await execute(signal));
+      } finally {
+        overdue.cancel();
       }
     },
   };
+}
+
+/**
+ * Returns the engine that has the container. If none has it, the first engine is returned and reports the error.
+ * @throws EngineError if the container may be on an engine that is unreachable.
+ */
+async function findEngine(engines: readonly DockerEngine[], ref: string, signal: AbortSignal): Promise<DockerEngine> {
+  if (engines.length === 1) return engines[0]!;
+  const lookUp = (engine: DockerEngine): Promise<DockerEngine> =>
+    engine.inspectContainer(ref, signal).then(() => engine);
+  // A full ID is unique across engines, so an unreachable engine does not delay the others.
+  if (/^[0-9a-f]{64}$/.test(ref)) {
+    try {
+      return await Promise.any(engines.map(lookUp));
+    } catch (error) {
+      const failure: unknown = (error as AggregateError).errors.find((each) => !isNotFound(each));
+      if (failure instanceof Error) throw failure;
+      return engines[0]!;
+    }
+  }
+  // Several engines can have a container with this name. The first one in the configuration is used.
+  for (const engine of engines) {
+    try {
+      return await lookUp(engine);
+    } catch (error) {
+      if (!isNotFound(error)) throw error;
+    }
+  }
+  return engines[0]!;
+}
+
+function isNotFound(error: unknown): boolean {
+  return error instanceof EngineError && error.statusCode === 404;
 }

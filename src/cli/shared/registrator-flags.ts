@@ -11,6 +11,7 @@ import {
   ecsTaskAddresses,
   type EnvironmentFacts,
   HostAddressWatch,
+  isHostAddressConfigured,
 } from '../../environment/index.ts';
 import type { Logger, Metrics } from '../../interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
@@ -168,6 +169,8 @@ export async function createRegistratorContext(
       hostname: values.hostname ?? hostname(),
       hostAddress: () => hostAddress.current,
       ownContainerIds: facts.container.candidates.map(({ id }) => id),
+      ownEnvironment: env,
+      usesRemoteAddress: !isHostAddressConfigured(decideHostAddress(facts, settings)),
       scriptChecks: values['script-checks'] ?? false,
       ...optional('ip', values.ip),
       ...optional('internal', values.internal),

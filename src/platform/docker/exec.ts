@@ -124,6 +124,25 @@ export class DockerExec {
     await this.#killOrphans(containerId);
     const mark = this.#random.uuid();
     const execId = await this.#create(containerId, options, mark, onTerminal);
+    try {
+      return await this.#runCreated({ containerId, execId, mark, onTerminal }, options, signal);
+    } catch (error) {
+      if (!(error instanceof EngineError && error.statusCode === 404)) throw error;
+      // A daemon forgets its execs when it restarts, which is an outage. A removed container fails the next run.
+      throw new EngineError(error.message, undefined, { cause: error });
+    }
+  }
+
+  async #runCreated(
+    {
+      containerId,
+      execId,
+      mark,
+      onTerminal,
+    }: Omit<StartedExec, 'user' | 'terminal'> & { readonly onTerminal: boolean },
+    options: ExecOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<ExecResult> {
     const abort = new AbortController();
     const output = new TailBuffer(options.outputBytesMax);
     const stream = await this.#start(containerId, execId, onTerminal, abort.signal);

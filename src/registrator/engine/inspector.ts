@@ -16,8 +16,9 @@ import { ingressNetwork } from '../mapping/addresses/networks.ts';
 import { isEcsPause } from '../mapping/ports/unpublished.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { withRequestTimeout } from '../reconcile/request-timeout.ts';
-import type { Settings } from '../settings.ts';
 import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf, swarmLabels } from './container-facts.ts';
+import { type EngineIdentity, findOwnContainer, isContainerAddress, stableEngineId } from './identity.ts';
+import { withRestoredHealth } from './inferred-state.ts';
 
 /** The timeout of one engine request, in ms. Listing many hundreds of containers takes about one second. */
 const engineTimeoutMs = 20_000;
@@ -37,9 +38,10 @@ export type TaskAddressLookup = (
 export class EngineInspector {
   readonly #engine: DockerEngine;
   readonly #clock: Clock;
-  readonly #options: Pick<RegistratorOptions, 'engineId' | 'hostname'>;
+  readonly #options: RegistratorOptions;
   readonly #taskAddress: TaskAddressLookup | undefined;
   readonly #stopping: AbortSignal;
+  #ownContainerId: string | undefined;
   readonly #networks = new Map<string, NetworkInspect>();
   readonly #images = new Map<string, readonly string[]>();
 
@@ -47,7 +49,7 @@ export class EngineInspector {
     deps: {
       readonly engine: DockerEngine;
       readonly clock: Clock;
-      readonly options: Pick<RegistratorOptions, 'engineId' | 'hostname'>;
+      readonly options: RegistratorOptions;
       readonly taskAddress?: TaskAddressLookup;
     },
     stopping: AbortSignal,
@@ -64,19 +66,31 @@ export class EngineInspector {
   }
 
   /** Returns the engine's identity. If `/info` is blocked, the endpoint identifies the engine. */
-  async identify(signal: AbortSignal = this.#stopping): Promise<Settings['engine']> {
+  async identify(signal: AbortSignal = this.#stopping): Promise<EngineIdentity> {
     const [info, version] = await Promise.all([
-      this.#unlessRejected(this.#request('info', (requestSignal) => this.#engine.info(requestSignal), signal)),
-      this.#unlessRejected(this.#request('version', (requestSignal) => this.#engine.version(requestSignal), signal)),
+      unlessDenied(this.#request('info', (requestSignal) => this.#engine.info(requestSignal), signal)),
+      unlessDenied(this.#request('version', (requestSignal) => this.#engine.version(requestSignal), signal)),
     ]);
     const name = info?.Name ?? '';
-    const known =
-      info?.ID !== undefined && info.ID !== '' ? info.ID : `${name || this.#options.hostname}:${this.endpoint}`;
+    const podman = (version?.Components ?? []).some((each) => /podman/i.test(each.Name ?? ''));
+    const known = stableEngineId(info, podman) ?? `${name || this.#options.hostname}:${this.endpoint}`;
+    this.#ownContainerId ??= await unlessDenied(findOwnContainer(this, this.#options));
     return {
       id: this.#options.engineId === '' ? known : this.#options.engineId,
       name,
-      podman: (version?.Components ?? []).some((each) => /podman/i.test(each.Name ?? '')),
+      podman,
+      ownContainerId: this.#ownContainerId,
+      remoteAddress: await this.#remoteAddress(),
     };
+  }
+
+  /** A TCP endpoint can also be a socket proxy on the agent's own host. */
+  async #remoteAddress(): Promise<string | undefined> {
+    if (!this.#options.usesRemoteAddress || this.#ownContainerId !== undefined) return undefined;
+    const address = await this.#engine.remoteAddress?.();
+    const { ipv4, ipv6 } = this.#options.hostAddress();
+    if (address === undefined || address === ipv4 || address === ipv6) return undefined;
+    return (await isContainerAddress(this, address)) ? undefined : address;
   }
 
   /** Lists all containers, or only those that are running, paused or restarting. */
@@ -87,7 +101,7 @@ export class EngineInspector {
   /** Returns undefined if the container does not exist. */
   async inspect(id: string): Promise<ContainerInspect | undefined> {
     try {
-      return await this.#request('inspect', (signal) => this.#engine.inspectContainer(id, signal));
+      return withRestoredHealth(await this.#request('inspect', (signal) => this.#engine.inspectContainer(id, signal)));
     } catch (error) {
       if (isUnknownContainer(error)) return undefined;
       throw error;
@@ -183,6 +197,16 @@ export class EngineInspector {
 
   #request<T>(what: string, request: (signal: AbortSignal) => Promise<T>, signal = this.#stopping): Promise<T> {
     return withRequestTimeout(this.#clock, engineTimeoutMs, `the Docker daemon (${what})`, signal, request);
+  }
+}
+
+/** Returns undefined if the request is rejected. An outage behind a proxy must not change the engine's identity. */
+async function unlessDenied<T>(response: Promise<T>): Promise<T | undefined> {
+  try {
+    return await response;
+  } catch (error) {
+    if (error instanceof EngineError && !error.isOutage) return undefined;
+    throw error;
   }
 }
 

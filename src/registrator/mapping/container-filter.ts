@@ -10,7 +10,13 @@ import type { Settings } from '../settings.ts';
 import { flagSetting, labelSetting, type Setting, type Skipped } from './decisions.ts';
 
 /** Whether the agent itself runs in this container. */
-export function isOwnContainer(inspect: ContainerInspect, settings: Settings): boolean {
+function isOwnContainer(inspect: ContainerInspect, settings: Settings): boolean {
+  const { ownContainerId } = settings.engine;
+  return ownContainerId === undefined ? ownsAgentNetwork(inspect, settings) : inspect.Id === ownContainerId;
+}
+
+/** Whether the agent runs in this container or uses its network. */
+export function ownsAgentNetwork(inspect: ContainerInspect, settings: Settings): boolean {
   return settings.ownContainerIds.some((ownId) => ownId.length >= shortIdLength && inspect.Id.startsWith(ownId));
 }
 
@@ -55,6 +61,21 @@ export function oneOffSkipReason(inspect: ContainerInspect, applied: EffectiveVa
     reason: 'a one-off container of "docker compose run"',
     hint: 'run it with -e SERVICE_REGISTER=true',
     set: [labelSetting('SERVICE_REGISTER', 'true', 'registers it as another instance of its service')],
+    meant: true,
+  };
+}
+
+/** Skips the infra container of a Podman pod, which has the pod's ports but no image, unless a label names it. */
+export function podInfraSkipReason(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
+  const isInfra = settings.engine.podman && !inspect.Config?.Image && containerName(inspect).endsWith('-infra');
+  const isName = (label: string): boolean =>
+    /^SERVICE_(.+_)?NAME$/.test(label) || (label.startsWith(`${settings.namespace}.`) && label.endsWith('.name'));
+  if (!isInfra || Object.keys(labelsOf(inspect)).some(isName)) return undefined;
+  return {
+    port: '',
+    reason: 'this is the infra container of a Podman pod',
+    hint: "no action is needed; the pod's other containers are registered with its ports",
+    set: [],
     meant: true,
   };
 }

@@ -9,7 +9,7 @@ import { type EffectiveVariables, isTrue, readVariablesSliced } from '../labels/
 import { skippedMax } from '../limits.ts';
 import type { Settings } from '../settings.ts';
 import { addressFromLabels, internalOf } from './addresses/address.ts';
-import { containerSkipReason, oneOffSkipReason } from './container-filter.ts';
+import { containerSkipReason, oneOffSkipReason, podInfraSkipReason } from './container-filter.ts';
 import { parsePortList, parsePorts, formatPorts } from './ports/container-port.ts';
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
 import { needsPortSuffix } from './naming.ts';
@@ -50,7 +50,10 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   const none = (skipped: Skipped): Mapping => ({ services: [], skipped: [skipped], notes: [] });
   const variables = yield* readVariablesSliced(inspect, settings.namespace, notes);
   const general = variables.for(undefined);
-  const refused = containerSkipReason(inspect, settings) ?? oneOffSkipReason(inspect, general);
+  const refused =
+    containerSkipReason(inspect, settings) ??
+    podInfraSkipReason(inspect, settings) ??
+    oneOffSkipReason(inspect, general);
   if (refused !== undefined) return none(refused);
   if (settings.delayUntilHealthy && hasHealthcheck(inspect) && facts.everHealthy !== true) {
     return none({

@@ -55,6 +55,9 @@ export function orchestratorName({ inspect }: ContainerFacts): { name: string; s
 
 function imageName(facts: ContainerFacts): { name: string; because: string } {
   const image = facts.inspect.Config?.Image ?? '';
+  // Podman can run a container from a directory, without an image.
+  if (image === '')
+    return { name: containerName(facts.inspect), because: 'container name (the container has no image)' };
   if (isImageId(image)) {
     const tag = [...(facts.imageTags ?? [])].sort()[0];
     if (tag !== undefined) return { name: lastElement(tag), because: `image ${tag} (started by image ID)` };

@@ -143,13 +143,13 @@ export class ServiceBuilder {
     const own = applied.nonEmpty('id');
     const id = own
       ? { id: own.value, because: own.source }
-      : { id: defaultId(this.#facts, 0, 'tcp', this.#settings.hostname), because: 'host name, container name, port' };
+      : { id: defaultId(this.#facts, 0, 'tcp', this.#settings.idPrefix), because: 'host name, container name, port' };
     const origin = { candidate: undefined, binding: undefined };
     yield* this.#addNamesSliced(names, id, { ...located, decisions }, applied, false, origin, '0');
   }
 
   #chooseId(candidate: Candidate, applied: EffectiveVariables, bindingSuffix: string): { id: string; because: string } {
-    const plain = defaultId(this.#facts, candidate.port, candidate.protocol, this.#settings.hostname);
+    const plain = defaultId(this.#facts, candidate.port, candidate.protocol, this.#settings.idPrefix);
     const suffix = bindingSuffix === '' ? '' : `:${bindingSuffix}`;
     const own = applied.nonEmpty('id');
     if (own !== undefined) {
@@ -292,7 +292,7 @@ export class ServiceBuilder {
     );
     return {
       id,
-      hasDefaultId: id === defaultId(this.#facts, candidate?.port ?? 0, protocolOf(draft), this.#settings.hostname),
+      hasDefaultId: id === defaultId(this.#facts, candidate?.port ?? 0, protocolOf(draft), this.#settings.idPrefix),
       hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.declaredBy === undefined),
       hasOwnAddress: located.isAddressFromLabel !== true,
       definition,

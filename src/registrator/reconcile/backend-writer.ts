@@ -5,7 +5,7 @@
  */
 import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/index.ts';
 import { Limiter } from '../../lib/index.ts';
-import type { ServiceDefinition } from '../../model/index.ts';
+import { type CheckStatus, checkStatuses, type ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService, IdOwners, RegistrationBackend } from '../backend.ts';
 import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
@@ -30,6 +30,8 @@ export interface WriteContext extends WriterIdentity {
   readonly containerName: string;
   /** The wall-clock time of the event that caused the write, in ms. */
   readonly eventMs: number | undefined;
+  /** The IDs of the container's registered services that it no longer wants. */
+  readonly obsoleteIds: readonly string[];
 }
 
 export interface BackendWriterDeps {
@@ -40,13 +42,22 @@ export interface BackendWriterDeps {
   readonly stopping: AbortSignal;
   /** Called for each request that got no response. */
   lost(error: Error): void;
+  /** Called after a service of another engine's container has been replaced. */
+  readonly onServiceTakenOver?: () => void;
+}
+
+/** The last update of a managed check. */
+interface CheckUpdate {
+  readonly status: CheckStatus;
+  readonly output: string;
+  readonly atMs: number;
 }
 
 export class BackendWriter {
   readonly #deps: BackendWriterDeps;
   readonly #cache = new BackendCache();
   /** The last update of each managed check, by container and check ID. */
-  readonly #checkUpdates = new Map<string, Map<string, { status: string; output: string; atMs: number }>>();
+  readonly #checkUpdates = new Map<string, Map<string, CheckUpdate>>();
   /** Maps check IDs to service IDs for writes in progress, which a read may not show yet. */
   readonly #checksInProgress = new Map<string, string>();
 
@@ -151,6 +162,23 @@ export class BackendWriter {
     return true;
   }
 
+  /** Repeats the last updates of the managed checks, so that their TTLs do not expire while the engine is down. */
+  async renewChecks(): Promise<void> {
+    const { backend, clock } = this.#deps;
+    for (const updates of this.#checkUpdates.values()) {
+      for (const [checkId, { status, output, atMs }] of updates) {
+        if (clock.monotonicMs() - atMs < managedCheckTtlMs / 4) continue;
+        try {
+          await this.#request('check update', (signal) => backend.setCheckStatus(checkId, status, output, signal));
+          updates.set(checkId, { status, output, atMs: clock.monotonicMs() });
+        } catch (error) {
+          // The next full reconciliation registers a missing check again.
+          if (error instanceof BackendUnavailableError) return;
+        }
+      }
+    }
+  }
+
   /** Drops the update records of managed checks that the container no longer has. */
   pruneCheckUpdates(container: string, services: readonly DesiredService[]): void {
     const updates = this.#checkUpdates.get(container);
@@ -168,7 +196,9 @@ export class BackendWriter {
     const { definition } = service;
     const defined = new Set((definition.checks ?? []).map(({ id }) => id));
     const existing = [...(registered?.checks.keys() ?? [])].filter((id) => !defined.has(id));
+    const previous = registered === undefined ? await this.#previousOf(context, service) : undefined;
     const others = {
+      previousId: previous?.id,
       keep: existing.filter((id) => !isContainerCheckId(id, service.id)),
       remove: existing.filter((id) => isContainerCheckId(id, service.id)),
     };
@@ -176,13 +206,19 @@ export class BackendWriter {
     this.#cache.touch(definition.id);
     try {
       await this.#request('registration', (signal) =>
-        backend.register(this.#withoutInitialStatus(service), signal, others),
+        backend.register(
+          previous ? withStatusesOf(previous, service) : this.#withoutInitialStatus(service),
+          signal,
+          others,
+        ),
       );
     } catch (error) {
       if (error instanceof BackendUnavailableError) this.#cache.recordUncertain(definition);
       throw error;
     }
     this.#cache.registered(definition);
+    const replaced = registered && ownershipOf(registered);
+    if (replaced !== undefined && !context.engines.has(replaced.engine)) this.#deps.onServiceTakenOver?.();
     metrics.count(['registrator', 'register']);
     if (context.eventMs !== undefined) {
       metrics.sample(['registrator', 'latency'], Math.max(0, clock.wallMs() - context.eventMs));
@@ -194,6 +230,18 @@ export class BackendWriter {
       port: definition.port,
       container: context.containerName,
     });
+  }
+
+  /** Reads the registered service that becomes `service` under a new ID, as after `docker rename`. */
+  async #previousOf(context: WriteContext, service: DesiredService): Promise<RegisteredService | undefined> {
+    const samePort = context.obsoleteIds
+      .flatMap((id) => this.#cache.get(id) ?? [])
+      .filter((each) => ownershipOf(each)?.port === service.port);
+    // The name changes too if it is derived from the container's name.
+    const found = samePort.length === 1 ? samePort[0] : samePort.find(({ name }) => name === service.definition.name);
+    if (found === undefined) return undefined;
+    const { service: current } = await this.#holders(found.id, [], context.container);
+    return current !== undefined && ownershipOf(current)?.container === context.container ? current : undefined;
   }
 
   /**
@@ -227,8 +275,7 @@ export class BackendWriter {
   async #updateCheck(container: string, serviceId: string, check: ManagedCheck): Promise<void> {
     const { checkId, status, output } = check;
     if (status === undefined || !this.#isDue(container, serviceId, check)) return;
-    const updates =
-      this.#checkUpdates.get(container) ?? new Map<string, { status: string; output: string; atMs: number }>();
+    const updates = this.#checkUpdates.get(container) ?? new Map<string, CheckUpdate>();
     const nowMs = this.#deps.clock.monotonicMs();
     const { backend } = this.#deps;
     try {
@@ -286,6 +333,17 @@ export class BackendWriter {
       error: problem?.message,
     });
   }
+}
+
+/** Starts each check with the status that the corresponding check of the previous service has. */
+function withStatusesOf(previous: RegisteredService, { id, definition, managed }: DesiredService): ServiceDefinition {
+  const checks = (definition.checks ?? []).map((check) => {
+    if (managed.some(({ checkId, status }) => checkId === check.id && status !== undefined)) return check;
+    const before = previous.checks.get(`service:${previous.id}${check.id!.slice(`service:${id}`.length)}`);
+    const status = checkStatuses.find((known) => known === before?.status);
+    return status === undefined ? check : { ...check, status };
+  });
+  return { ...definition, checks };
 }
 
 /**

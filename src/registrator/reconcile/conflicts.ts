@@ -12,6 +12,8 @@ export interface WriterIdentity {
   readonly engines: ReadonlySet<string>;
   /** Whether `-cleanup` is set, which allows replacing the services of gliderlabs/registrator. */
   readonly importsLeftovers: boolean;
+  /** Whether the containers of other engines have priority for an ID. This is true for all but an agent's first engine. */
+  readonly yieldsToOtherEngines: boolean;
 }
 
 /** Returns a note that names the owner of a conflicting ID, or undefined if the service may be written. */
@@ -39,6 +41,7 @@ function mayReplace(service: DesiredService, existing: RegisteredService, writer
   const owner = ownershipOf(existing);
   // `Claims` resolves conflicts between containers of the same engine.
   if (owner !== undefined && (writer.engines.has(owner.engine) || owner.container === writer.container)) return true;
+  if (owner !== undefined && writer.yieldsToOtherEngines) return false;
   return isLeftover(service, existing, writer.importsLeftovers);
 }
 

@@ -32,8 +32,8 @@ type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'flapsMax' | 'f
 const stopTimeoutMsDefault = 10_000;
 /** The time that the engine needs to tear down a killed container, in ms. */
 const stopSlackMs = 2_000;
-/** A container that is being removed is inspected again after this delay, in ms, in case its last event is lost. */
-const removingRecheckMs = 1_000;
+/** A container that is being removed or restarted is inspected again after this delay, in ms, without an event. */
+const transitionRecheckMs = 1_000;
 /**
  * The engine's initial restart delay, in ms. It doubles with each restart and resets after the container has run for
  * ten seconds.
@@ -94,14 +94,16 @@ export class ContainerState {
       const startedAt = state.StartedAt ?? '';
       const first = this.#startedAt === '';
       if (startedAt !== this.#startedAt && (first || isRunning(inspect))) {
-        // The engine's restart count reveals restarts that happened between two inspections.
-        const missed = Math.max(1, (inspect.RestartCount ?? 0) - this.#restartCount);
-        for (let i = 0; i < (first ? 1 : missed); i++) this.#starts.push(nowMs);
-        const estimated = estimateRecentStarts(inspect, nowMs, wallMs);
-        if (estimated.length > this.#starts.length) this.#starts.splice(0, Infinity, ...estimated);
+        // Only the restart policy increases the engine's restart count. A start by a user ends any restart loop.
+        const restarts = first ? 0 : (inspect.RestartCount ?? 0) - this.#restartCount;
+        if (restarts <= 0) this.#starts.length = 0;
+        for (let i = 0; i < Math.max(1, restarts); i++) this.#starts.push(nowMs);
+        this.#addUnobservedStarts(inspect, nowMs, wallMs);
         this.#startedAt = startedAt;
         this.#restartCount = inspect.RestartCount ?? 0;
         this.#signal = undefined;
+      } else if (state.Restarting === true) {
+        this.#addUnobservedStarts(inspect, nowMs, wallMs);
       }
       if (isRunning(inspect)) this.#endedAtMs = undefined;
     } else {
@@ -110,6 +112,11 @@ export class ContainerState {
     }
     if (state?.Running !== true || state.Restarting === true) this.#exitCode = state?.ExitCode ?? this.#exitCode;
     while (this.#starts.length > policy.flapsMax) this.#starts.shift();
+  }
+
+  #addUnobservedStarts(inspect: ContainerInspect, nowMs: number, wallMs: number): void {
+    const estimated = estimateRecentStarts(inspect, nowMs, wallMs);
+    if (estimated.length > this.#starts.length) this.#starts.splice(0, Infinity, ...estimated);
   }
 
   /** Returns whether all recorded starts have expired, so that this state can be discarded. */
@@ -134,7 +141,9 @@ export class ContainerState {
     if (status === 'created') return { kind: 'absent' };
     if (loop !== undefined && inspect !== undefined) return { kind: 'kept', ...loop };
     const restarting = inspect?.State?.Restarting === true;
-    const recheck = status === 'removing' ? { recheckMs: removingRecheckMs } : {};
+    // The length of the restart delay reveals a loop that began before the registrator started.
+    const mayBeLooping = restarting && policy.flapsMax > 0 && (inspect.RestartCount ?? 0) >= policy.flapsMax;
+    const recheck = status === 'removing' || mayBeLooping ? { recheckMs: transitionRecheckMs } : {};
     switch (policy.deregister.kind) {
       case 'always':
         return { kind: 'absent', ...recheck };
@@ -142,7 +151,7 @@ export class ContainerState {
         return { kind: 'kept' };
       case 'on-success':
         if (inspect === undefined) return { kind: 'absent' };
-        if (restarting) return { kind: 'kept' };
+        if (restarting) return { kind: 'kept', ...recheck };
         return { kind: isFailure(inspect.State?.ExitCode ?? 0) ? 'kept' : 'absent', ...recheck };
       case 'keep-critical': {
         const remainingMs = policy.deregister.keepMs - this.#endedSinceMs(inspect, nowMs, wallMs);

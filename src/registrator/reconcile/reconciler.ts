@@ -14,6 +14,7 @@ import {
   type Clock,
   type ContainerInspect,
   type DockerEngine,
+  EngineError,
   type EngineEvent,
   type Logger,
   type Metrics,
@@ -26,11 +27,13 @@ import { ChangeIndex, Limiter } from '../../lib/index.ts';
 import type { RegistrationBackend } from '../backend.ts';
 import { type ContainerFacts, containerName, isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
+import { asRestarted } from '../engine/inferred-state.ts';
 import { EngineInspector, type TaskAddressLookup } from '../engine/inspector.ts';
 import {
   type ContainerExplanation,
   explain,
   explainMapping,
+  explainRegistered,
   type Explanation,
   matchesContainerRef,
   isRelevant,
@@ -42,7 +45,7 @@ import type { DesiredService } from '../mapping/service-builder.ts';
 import { notPublished } from '../mapping/ports/unpublished.ts';
 import type { HostAddress, RegistratorOptions } from '../options.ts';
 import { deepEqualSliced } from '../deep-equal.ts';
-import { type Settings, settingsOf } from '../settings.ts';
+import { type Settings, settingsOf, withQualifiedIds } from '../settings.ts';
 import { BackendUnavailableError, BackendWriter } from './backend-writer.ts';
 import { Claims } from './claims.ts';
 import { backendMessages, engineMessages, ConnectionTracker, type ConnectionStatus } from './connection-status.ts';
@@ -82,6 +85,10 @@ export interface RegistratorDeps {
   readonly onEngineEvent?: (event: EngineEvent) => void;
   /** Called when the engine connects or reconnects. */
   readonly onEngineUp?: () => void;
+  /** Called for each failed attempt to reach the engine. */
+  readonly onEngineDown?: (error: Error) => void;
+  /** Called after a service of another engine's container has been replaced. That engine must then be reconciled. */
+  readonly onServiceTakenOver?: () => void;
 }
 
 export interface RegistratorStatus {
@@ -156,13 +163,22 @@ interface ContainerRecord {
   /** The service IDs that the container has claimed or is waiting for. */
   readonly claims: Set<string>;
   owner: string | undefined;
+  /** Whether the default service IDs include the engine, because a container of another engine has the plain ones. */
+  hasQualifiedIds: boolean;
   /** The last logged report, kept to avoid logging it twice. */
   reported: string;
+  /** The last logged reason for which the backend rejected a service as invalid. */
+  rejection: string | undefined;
   problems: readonly string[];
   /** The result of the last step, which `explain` returns. */
   explanation: ContainerExplanation | undefined;
   /** The wall-clock time of the event that is being processed, in ms. */
   eventMs: number | undefined;
+}
+
+/** Returns whether the backend responded with 400 Bad Request. */
+function isInvalidRegistration(error: Error): boolean {
+  return !(error instanceof EngineError) && 'statusCode' in error && error.statusCode === 400;
 }
 
 class Reconciler implements Registrator {
@@ -187,6 +203,8 @@ class Reconciler implements Registrator {
   readonly #stopping = new AbortController();
   readonly #backendBackoff: Backoff;
   #settings: Settings | undefined;
+  /** The settings for containers with qualified IDs. Undefined for the agent's first engine. */
+  #qualifiedSettings: Settings | undefined;
   #eventLoop: Promise<void> | undefined;
   #fullRun: Promise<void> | undefined;
   #fullAgain = false;
@@ -227,7 +245,7 @@ class Reconciler implements Registrator {
           this.#deps.onEngineUp?.();
           this.#runFull();
         },
-        lost: (error) => this.#engineConnection.down(error),
+        lost: (error) => this.#engineLost(error),
         event: (event) => this.#onEvent(event),
       },
       this.#stopping.signal,
@@ -304,6 +322,11 @@ class Reconciler implements Registrator {
 
   // Connections
 
+  #engineLost(error: Error): void {
+    this.#engineConnection.down(error);
+    this.#deps.onEngineDown?.(error);
+  }
+
   #backendLost(error: Error): void {
     if (this.#stopping.signal.aborted) return;
     this.#backendConnection.down(error);
@@ -315,13 +338,19 @@ class Reconciler implements Registrator {
     const engine = await this.#inspector.identify(signal);
     this.#engineIds.add(engine.id);
     const old = this.#settings;
-    if (old?.engine.id === engine.id && old.engine.name === engine.name && old.engine.podman === engine.podman) {
-      return old;
-    }
+    if (old !== undefined && isDeepStrictEqual(old.engine, engine)) return old;
     if (old !== undefined && old.engine.id !== engine.id) {
       this.#logger.warn('the ID of the Docker daemon has changed', { before: old.engine.id, after: engine.id });
     }
     this.#settings = settingsOf(this.#options, engine);
+    if (this.#options.isAdditionalEngine)
+      this.#qualifiedSettings = withQualifiedIds(this.#settings, this.#inspector.endpoint);
+    if (engine.remoteAddress !== undefined && this.#settings.ip === '') {
+      this.#logger.info('the Docker daemon is on another host; its published ports are registered at its address', {
+        engine: this.#inspector.endpoint,
+        address: engine.remoteAddress,
+      });
+    }
     return this.#settings;
   }
 
@@ -380,7 +409,7 @@ class Reconciler implements Registrator {
     this.#fullAgain = false;
     // Any remaining error comes from a malformed engine response, which must not crash the agent.
     const onUnexpectedError = (error: Error): void => {
-      this.#engineConnection.down(error);
+      this.#engineLost(error);
       this.#eventStream.restart(error);
     };
     this.#fullRun = this.#reconcileAll()
@@ -392,7 +421,7 @@ class Reconciler implements Registrator {
   }
 
   async #reconcileAll(): Promise<void> {
-    if (!this.#engineConnection.isUp) return;
+    if (!this.#engineConnection.isUp) return await this.#writer.renewChecks();
     const [listed, refreshed] = await Promise.allSettled([
       this.#inspector.list({ all: false }),
       this.#writer.refresh(),
@@ -401,7 +430,7 @@ class Reconciler implements Registrator {
     if (listed.status === 'rejected') {
       const error = listed.reason as Error;
       // The stream may appear open on a dead connection. Reopening it triggers another list.
-      this.#engineConnection.down(error);
+      this.#engineLost(error);
       this.#eventStream.restart(error);
       return;
     }
@@ -414,6 +443,7 @@ class Reconciler implements Registrator {
     this.#backendBackoff.reset();
     this.#backendConnection.up();
     const running = new Set(listed.value.map(({ Id }) => Id));
+    this.#adoptEngineIds(running);
     this.#adoptClaims(running);
     const { deregister } = this.#options;
     // With `never`, the registrator does not remove the services of containers that no longer exist.
@@ -434,6 +464,17 @@ class Reconciler implements Registrator {
       if (isFirst) this.#changes.increment();
     }
     this.#deps.metrics.gauge(['registrator', 'containers'], this.#records.size);
+  }
+
+  /**
+   * Container IDs are globally unique, so the services of a running container reveal an earlier ID of this engine. The
+   * services of removed containers that have the same engine ID can then be deregistered.
+   */
+  #adoptEngineIds(running: ReadonlySet<string>): void {
+    for (const service of this.#writer.cache.all()) {
+      const owner = ownershipOf(service);
+      if (owner !== undefined && running.has(owner.container)) this.#engineIds.add(owner.engine);
+    }
   }
 
   /** Claims the ID of each registered service for its container before another container can request it. */
@@ -488,7 +529,9 @@ class Reconciler implements Registrator {
         healthyRun: undefined,
         claims: new Set(),
         owner: undefined,
+        hasQualifiedIds: false,
         reported: '',
+        rejection: undefined,
         problems: [],
         explanation: undefined,
         eventMs: undefined,
@@ -533,17 +576,23 @@ class Reconciler implements Registrator {
     if (this.#stopping.signal.aborted) return;
     // When the connection is restored, a full reconciliation inspects every known container.
     if (error instanceof BackendUnavailableError || !this.#engineConnection.isUp) return;
-    const delayMs = record.backoff.next();
     this.#deps.metrics.count(['registrator', 'error']);
-    this.#logger.warn('failed to update the services of a container; retrying', {
-      container: record.name,
-      error: error.message,
-      retryMs: Math.round(delayMs),
-    });
+    const fields = { container: record.name, error: error.message };
+    if (isInvalidRegistration(error)) {
+      // A retry would send the same definition. The next event or full reconciliation tries again.
+      if (record.rejection !== error.message) this.#logger.warn('the agent rejected a service of a container', fields);
+      record.rejection = error.message;
+    } else {
+      const delayMs = record.backoff.next();
+      this.#logger.warn('failed to update the services of a container; retrying', {
+        ...fields,
+        retryMs: Math.round(delayMs),
+      });
+      this.#enqueueLater(record, delayMs);
+    }
     record.problems = [error.message];
     if (record.explanation !== undefined) record.explanation = { ...record.explanation, notes: record.problems };
     this.#changes.increment();
-    this.#enqueueLater(record, delayMs);
   }
 
   #enqueueLater(record: ContainerRecord, delayMs: number): void {
@@ -583,7 +632,7 @@ class Reconciler implements Registrator {
 
   /** Inspects a container once and applies the result. */
   async #step(record: ContainerRecord): Promise<void> {
-    const settings = this.#settings!;
+    const settings = this.#settingsFor(record);
     const inspect = this.#takeEnded(record) ?? (await this.#inspector.inspect(record.id));
     const nowMs = this.#clock.monotonicMs();
     record.inspect = inspect;
@@ -602,6 +651,17 @@ class Reconciler implements Registrator {
       if (verdict.note === undefined) mapping = undefined;
       else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note: verdict.note }, settings);
       else if (this.#haveStateCheck(record)) mapping = undefined;
+      else {
+        // The registrator has never seen this container running.
+        const restarted = inspect && asRestarted(inspect);
+        if (restarted !== undefined) {
+          mapping = await this.#map(
+            record,
+            await this.#inspector.factsOf(restarted, undefined, verdict.note),
+            settings,
+          );
+        }
+      }
     }
     const weak = verdict.kind === 'kept';
     let recheckMs = verdict.recheckMs;
@@ -617,13 +677,23 @@ class Reconciler implements Registrator {
     this.#forgetWhenDone(record, verdict.kind, nowMs);
   }
 
+  /** A container keeps its qualified IDs, also across restarts of the registrator. */
+  #settingsFor(record: ContainerRecord): Settings {
+    const qualified = this.#qualifiedSettings;
+    if (qualified === undefined) return this.#settings!;
+    const owned = this.#writer.cache.ownedBy(record.id, this.#engineIds);
+    record.hasQualifiedIds ||= owned.some((id) => id.startsWith(`${qualified.idPrefix}:`));
+    return record.hasQualifiedIds ? qualified : this.#settings!;
+  }
+
   /**
-   * Returns whether all of the container's services already have a container state check from before the registrator
-   * restarted.
+   * Returns whether the container has services and all of them already have a container state check from before the
+   * registrator restarted.
    */
   #haveStateCheck(record: ContainerRecord): boolean {
     const { cache: view } = this.#writer;
-    return view.ownedBy(record.id, this.#engineIds).every((id) => view.get(id)!.checks.has(managedCheckId.state(id)));
+    const owned = view.ownedBy(record.id, this.#engineIds);
+    return owned.length > 0 && owned.every((id) => view.get(id)!.checks.has(managedCheckId.state(id)));
   }
 
   /**
@@ -652,9 +722,13 @@ class Reconciler implements Registrator {
     const after = inspect && explainMapping(inspect, kind === 'absent' ? undefined : mapping, problems);
     if (after === undefined) record.explanation = undefined;
     else if (kind === 'kept') {
-      const services = mapping === undefined ? (before?.services ?? []) : after.services;
+      const { cache } = this.#writer;
+      const registered = cache.ownedBy(record.id, this.#engineIds).map((id) => explainRegistered(cache.get(id)!));
+      const services = mapping === undefined ? (before?.services ?? registered) : after.services;
+      const isUnexplained = services.length === 0 && record.facts === undefined && inspect?.State?.Restarting === true;
+      const skipped = isUnexplained ? explainMapping(inspect, undefined, problems).skipped : (mapping?.skipped ?? []);
       const state = record.inspect === undefined ? 'removed' : after.state;
-      record.explanation = { ...after, state, startedAt: '', services, skipped: mapping?.skipped ?? [] };
+      record.explanation = { ...after, state, startedAt: '', services, skipped };
     } else record.explanation = after;
     if (record.inspect === undefined || !isDeepStrictEqual(record.explanation, before)) this.#changes.increment();
   }
@@ -694,6 +768,8 @@ class Reconciler implements Registrator {
       eventMs: record.eventMs,
       engines: this.#engineIds,
       importsLeftovers: this.#options.importLeftovers,
+      yieldsToOtherEngines: this.#options.isAdditionalEngine,
+      obsoleteIds: this.#writer.cache.ownedBy(record.id, this.#engineIds).filter((id) => !wanted.has(id)),
     };
     // The in-process agent may respond without yielding to the event loop.
     const paced = pacer(this.#clock);
@@ -704,6 +780,11 @@ class Reconciler implements Registrator {
       try {
         const conflict = await this.#writer.write(writing, service, found);
         if (conflict === undefined) continue;
+        if (service.hasDefaultId && this.#qualifiedSettings !== undefined && !record.hasQualifiedIds) {
+          record.hasQualifiedIds = true;
+          record.again = true;
+          return { hasConflict };
+        }
         hasConflict = true;
         found.push(conflict);
         wanted.delete(service.id);

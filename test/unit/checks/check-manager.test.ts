@@ -49,7 +49,7 @@ function create(more: Partial<ChecksDeps> = {}): Checks {
     logger: log.logger,
     metrics: recordingMetrics().metrics,
     processRunner: programs,
-    docker: () => engine,
+    engines: [engine],
     aliasSource: {
       local: () => ({ hasService: () => true, checks: () => [] }),
       onLocalChange: () => () => undefined,
@@ -386,6 +386,26 @@ describe('a docker check', () => {
     expect(usedTimeoutMs).toBe(30_000);
   });
 
+  test.each([
+    ['is down', () => engine.down(), 'ECONNREFUSED'],
+    ['hangs', () => void (engine.latencyMs = 3_600_000), 'does not respond'],
+  ])('keeps its status while the daemon %s', async (_, fail, reason) => {
+    add(engine.run({ name: 'web' }));
+    await clock.advanceUntil(() => statuses.length > 0, 10_000);
+    fail();
+    await clock.advance(120_000);
+    expect(statuses.filter((status) => !status.startsWith('d passing: '))).toEqual([]);
+    expect(statuses.at(-1)).toMatch(new RegExp(`keeps its last status: .*${reason}`));
+  });
+
+  test('is critical if the daemon has been down since the check was registered', async () => {
+    const id = engine.run({ name: 'web' });
+    engine.down();
+    add(id);
+    await clock.advanceUntil(() => statuses.length > 0, 10_000);
+    expect(statuses[0]).toMatch(/^d critical: .*ECONNREFUSED/);
+  });
+
   test('is critical with a reason if the engine is down or not configured, or the container is paused or removed', async () => {
     const id = engine.run({ name: 'web' });
     add(id);
@@ -403,7 +423,7 @@ describe('a docker check', () => {
     engine.remove(id);
     expect(await next()).toContain('No such container');
     checks.remove('d');
-    checks = create({ docker: () => undefined });
+    checks = create({ engines: [] });
     add(id);
     expect(await next()).toBe('d critical: no Docker daemon is configured on this agent; set DOCKER_HOST');
   });

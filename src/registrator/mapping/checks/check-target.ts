@@ -8,7 +8,7 @@ import { type ContainerFacts, networkModeOf } from '../../engine/container-facts
 import type { Settings } from '../../settings.ts';
 import type { ServiceLocation } from '../addresses/address.ts';
 import type { HostBinding } from '../ports/bindings.ts';
-import { isOwnContainer } from '../container-filter.ts';
+import { ownsAgentNetwork } from '../container-filter.ts';
 import type { Candidate } from '../ports/service-candidate.ts';
 
 export interface Endpoint {
@@ -77,8 +77,8 @@ function isContainerPort(endpoint: Endpoint, host: string, protocol: string, isL
   return bound?.port === location.port && (bound.address === host || (isLoopback && isUnspecified(bound.address)));
 }
 
-function sharesAgentNetwork({ owner }: ContainerFacts, settings: Settings): boolean {
-  return owner !== undefined && isOwnContainer(owner, settings);
+function sharesAgentNetwork({ inspect, owner }: ContainerFacts, settings: Settings): boolean {
+  return ownsAgentNetwork(owner ?? inspect, settings);
 }
 
 /**

@@ -57,7 +57,7 @@ function build(clock: VirtualClock, files: MemoryFiles, scripts = { fromApi: fal
     logger: silentLogger,
     metrics: noMetrics,
     processRunner: noProcesses,
-    docker: () => undefined,
+    engines: [],
     aliasSource: createAliasSource({ state, caller, datacenter: 'dc1', clock }),
     onStatus: (id, status, output) => holder.registry?.onCheckResult(id, status, output),
   });

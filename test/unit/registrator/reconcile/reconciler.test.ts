@@ -134,6 +134,26 @@ describe('events', () => {
     await h.settle();
     expect(h.ids).toEqual([web]);
   });
+  test('restarts by a user are not a restart loop, and one such restart ends a loop', async () => {
+    const h = await host();
+    const id = h.run('web');
+    for (let i = 0; i < 8; i++) {
+      await h.settle(1_000);
+      h.engine.restart(id);
+    }
+    await h.settle();
+    expect([h.ids, h.check(web, 'container')]).toEqual([[web], undefined]);
+    for (let i = 0; i < 5; i++) {
+      h.engine.dieRestarting(id, 1);
+      await h.settle();
+      h.engine.startAgain(id);
+      await h.settle();
+    }
+    expect(h.check(web, 'container')?.output).toContain('restart loop');
+    h.engine.restart(id);
+    await h.settle();
+    expect([h.ids, h.check(web, 'container')]).toEqual([[web], undefined]);
+  });
   test('kill -s HUP changes nothing', async () => {
     const h = await host({ onStop: 'deregister' });
     const id = h.run('web');
@@ -374,7 +394,7 @@ describe('deregister modes', () => {
       expect(deregistrations(h)).toEqual([]);
       expect(h.check(web, 'container')).toMatchObject({ status: 'critical' });
     });
-    test('services that look healthy are removed until the looping container starts again', async () => {
+    test('services that look healthy become critical while the looping container waits to restart', async () => {
       const h = new Host();
       const first = h.boot();
       const id = h.run('web');
@@ -385,12 +405,25 @@ describe('deregister modes', () => {
       await h.settle(20_000);
       h.boot();
       await h.settle();
-      expect(h.ids).toEqual([]);
+      expect(h.check(web, 'container')).toMatchObject({ status: 'critical' });
       await h.settle(40_000);
       h.engine.startAgain(id);
       await crash(h, id, 3, 60_000);
       expect(h.check(web, 'container')).toMatchObject({ status: 'critical' });
-      expect(deregistrations(h)).toEqual([`deregister ${web}`]);
+      expect(deregistrations(h)).toEqual([]);
+    });
+    test('a looping container is registered and explained as critical before its next start', async () => {
+      const h = new Host();
+      const id = h.run('web');
+      await crash(h, id, 12);
+      h.engine.dieRestarting(id, 1);
+      for (let boots = 0; boots < 2; boots++) {
+        const registrator = h.boot();
+        await h.settle(6_000);
+        expect(h.check(web, 'container')?.output).toContain('restart loop');
+        expect((await registrator.explain('web')).containers).toMatchObject([{ services: [{ id: web }], skipped: [] }]);
+        await registrator.stop('leave-services');
+      }
     });
     test('a container that crashes rarely, or has stabilized, is not in a restart loop', async () => {
       const h = new Host();
@@ -458,6 +491,39 @@ describe('cleanup by ownership', () => {
     await h.settle();
     expect(h.ids).toEqual(['custom-1', 'otherhost:gone:80', 'reghost:web:80']);
     expect(h.backend.services.get(web)?.name).toBe('busybox');
+  });
+  test('a running container reveals an earlier engine ID, whose stale services are then removed', async () => {
+    const h = new Host();
+    const before = h.boot({ engineId: 'A' });
+    h.run('web');
+    const gone = h.run('gone');
+    await h.settle();
+    await before.stop('leave-services');
+    h.engine.remove(gone);
+    h.boot({ engineId: 'B' });
+    await h.settle();
+    expect(h.ids).toEqual([web]);
+  });
+  test('the TTL of a mirrored HEALTHCHECK is renewed while the engine is down', async () => {
+    const h = await host();
+    h.run('web', { healthcheck: { Test: ['CMD', 'true'] } });
+    await h.settle();
+    h.engine.down();
+    h.backend.log.length = 0;
+    await h.settle(managedCheckTtlMs / 2);
+    expect(h.backend.writes).toContain(`check service:${web}:health critical`);
+  });
+  test('a registration that is rejected as invalid is logged once and not retried at once', async () => {
+    const { logger, lines } = recordingLogger();
+    const h = new Host();
+    let attempts = 0;
+    h.backend.register = () => Promise.reject(Object.assign(new Error('invalid'), { statusCode: 400, n: attempts++ }));
+    h.run('web');
+    h.boot({}, logger);
+    await h.settle(30_000);
+    expect(attempts).toBe(1);
+    await h.settle(200_000);
+    expect(lines.filter((line) => line.startsWith('WARN'))).toHaveLength(1);
   });
   test('services of another engine are not removed', async () => {
     const h = new Host();

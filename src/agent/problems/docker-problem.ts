@@ -1,0 +1,35 @@
+/** Reports the connection state of one Docker daemon to the list of problems. */
+import type { ProblemReporter } from '../../interfaces/index.ts';
+
+/** A daemon usually restarts within this time, in ms. */
+const graceMs = 5_000;
+
+export class DockerProblem {
+  readonly #problems: ProblemReporter;
+  readonly #endpoint: string;
+  #isExpected: boolean;
+
+  /** @param isRequired False if the host may have no Docker, as with `-dev`. Only a lost daemon is a problem then. */
+  constructor(problems: ProblemReporter, endpoint: string, isRequired: boolean) {
+    this.#problems = problems;
+    this.#endpoint = endpoint;
+    this.#isExpected = isRequired;
+  }
+
+  connected(): void {
+    this.#isExpected = true;
+    this.#problems.clear('docker_unreachable', this.#endpoint);
+  }
+
+  failed(error: Error): void {
+    if (!this.#isExpected) return;
+    this.#problems.raise({
+      code: 'docker_unreachable',
+      subject: this.#endpoint,
+      cause: `Container changes are not registered, and Docker checks keep their last status: ${error.message}.`,
+      remedy:
+        'Check that the Docker daemon is running and that the agent can access it. The agent reconnects automatically.',
+      graceMs,
+    });
+  }
+}

@@ -1,0 +1,69 @@
+/** Determines the identity of an engine and its relation to the agent. */
+import { createHash } from 'node:crypto';
+import type { ContainerInspect, ContainerSummary, EngineInfo } from '../../interfaces/index.ts';
+import type { RegistratorOptions } from '../options.ts';
+import { containerName } from './container-facts.ts';
+
+export interface EngineIdentity {
+  /** The ID in the ownership metadata. */
+  readonly id: string;
+  /** The engine's host name. */
+  readonly name: string;
+  readonly podman: boolean;
+  /** The full ID of the container in which the agent runs, if this engine has it. */
+  readonly ownContainerId?: string | undefined;
+  /** The address of the engine's host, if that is not the agent's host. */
+  readonly remoteAddress?: string | undefined;
+}
+
+interface ContainerReader {
+  list(which: { readonly all: boolean }): Promise<readonly ContainerSummary[]>;
+  inspect(id: string): Promise<ContainerInspect | undefined>;
+}
+
+/** The number of hexadecimal digits in an ID that is derived from a digest. */
+const derivedIdLength = 32;
+
+/**
+ * Returns an ID that survives restarts. Podman generates a new ID for every request, so its host name and storage
+ * directory identify it. Returns undefined if `/info` is blocked or has no ID.
+ */
+export function stableEngineId(info: EngineInfo | undefined, isPodman: boolean): string | undefined {
+  if (info === undefined) return undefined;
+  if (!isPodman) return info.ID || undefined;
+  const digest = createHash('sha256').update(`${info.Name}:${info.DockerRootDir}`).digest('hex');
+  return `podman-${digest.slice(0, derivedIdLength)}`;
+}
+
+/**
+ * Finds the agent's own container. With `--network container:app`, the mounts and the host name give the ID of `app`.
+ * The agent is then the container in that network namespace whose environment best matches the process's.
+ */
+export async function findOwnContainer(
+  reader: ContainerReader,
+  { ownContainerIds, ownEnvironment }: Pick<RegistratorOptions, 'ownContainerIds' | 'ownEnvironment'>,
+): Promise<string | undefined> {
+  let found: ContainerInspect | undefined;
+  for (const id of ownContainerIds) found ??= await reader.inspect(id);
+  if (found === undefined) return undefined;
+  const modes = [`container:${found.Id}`, `container:${containerName(found)}`];
+  const score = ({ Config }: ContainerInspect): number =>
+    (Config?.Env ?? []).reduce((sum, entry) => {
+      const at = entry.indexOf('=');
+      return sum + (ownEnvironment[entry.slice(0, at)] === entry.slice(at + 1) ? 1 : -1);
+    }, 0);
+  for (const { Id, HostConfig } of await reader.list({ all: false })) {
+    const other = modes.includes(HostConfig?.NetworkMode ?? '') ? await reader.inspect(Id) : undefined;
+    if (other !== undefined && score(other) > score(found)) found = other;
+  }
+  return found.Id;
+}
+
+/** Returns whether one of the engine's containers has this address, as a socket proxy on a bridge network does. */
+export async function isContainerAddress(reader: ContainerReader, address: string): Promise<boolean> {
+  return (await reader.list({ all: false })).some(({ NetworkSettings }) =>
+    Object.values(NetworkSettings?.Networks ?? {}).some(
+      (network) => network?.IPAddress === address || network?.GlobalIPv6Address === address,
+    ),
+  );
+}

@@ -1,0 +1,39 @@
+/** Infers the parts of a container's state that the engine temporarily omits from its inspect response. */
+import type { ContainerInspect } from '../../interfaces/index.ts';
+
+/** Docker's default number of consecutive failures after which a container is unhealthy. */
+const healthRetriesDefault = 3;
+
+/**
+ * A daemon that restarts with live restore resets every health status to `starting` until the next probe. The probe log
+ * survives, and it shows whether the container was healthy in its current run.
+ */
+export function withRestoredHealth(inspect: ContainerInspect): ContainerInspect {
+  const { State: state } = inspect;
+  if (state?.Health?.Status !== 'starting') return inspect;
+  const startedMs = Date.parse(state.StartedAt ?? '');
+  const wasHealthy = (state.Health.Log ?? [])
+    .slice(-(inspect.Config?.Healthcheck?.Retries || healthRetriesDefault))
+    .some(({ Start = '', ExitCode }) => ExitCode === 0 && Date.parse(Start) > startedMs);
+  return wasHealthy ? { ...inspect, State: { ...state, Health: { ...state.Health, Status: 'healthy' } } } : inspect;
+}
+
+/**
+ * Describes a container that waits for its restart as it will be when it runs. The engine lists no runtime ports during
+ * the wait, but the configured ones are known. Returns undefined if the engine chooses a host port at each start.
+ */
+export function asRestarted(inspect: ContainerInspect): ContainerInspect | undefined {
+  if (inspect.State?.Restarting !== true) return undefined;
+  const configured = inspect.HostConfig?.PortBindings ?? {};
+  const bindings = Object.values(configured).flatMap((list) => list ?? []);
+  if (!bindings.every(({ HostPort = '' }) => /^[1-9]\d*$/.test(HostPort))) return undefined;
+  const exposed = Object.keys(inspect.Config?.ExposedPorts ?? {}).map((port) => [port, null] as const);
+  const published = Object.entries(configured).map(
+    ([port, list]) => [port, (list ?? []).map((each) => ({ ...each, HostIp: each.HostIp || '0.0.0.0' }))] as const,
+  );
+  return {
+    ...inspect,
+    State: { ...inspect.State, Restarting: false },
+    NetworkSettings: { ...inspect.NetworkSettings, Ports: Object.fromEntries([...exposed, ...published]) },
+  };
+}
