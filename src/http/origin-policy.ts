@@ -1,12 +1,13 @@
 /**
  * Prevents web pages from using the agent through the browser of a user who can reach it. Cross-origin requests are
  * detected by the headers that browsers add, and are rejected unless the configuration allows the origin. With DNS
- * rebinding a request looks same-origin, so the `Host` header is checked too. Clients that are not browsers are never
- * rejected.
+ * rebinding a request looks same-origin, so the `Host` header is checked too. Other clients are not rejected, unless
+ * their headers cannot be distinguished from those of a browser.
  *
- * Pages can set any header except `Origin`, `Host`, `Connection` and `Sec-Fetch-*`. Browsers omit `Sec-Fetch-*` for
- * plain HTTP to hosts other than localhost, and same-origin reads have no `Origin` either. A browser is then recognized
- * by `Accept-Language`, which it always sends. Node's fetch also sends that header, but together with `Sec-Fetch-Mode`.
+ * Pages can set any header except `Origin`, `Host`, `Connection`, `Accept-Encoding` and `Sec-Fetch-*`. Browsers omit
+ * `Sec-Fetch-*` for plain HTTP to hosts other than localhost, and same-origin reads have no `Origin` either. A browser
+ * is then recognized by `Accept-Language`, which it always sends, together with its `User-Agent` or with the headers
+ * that pages cannot set. Node's fetch also sends `Accept-Language`, but together with `Sec-Fetch-Mode`.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
@@ -81,8 +82,11 @@ export class OriginPolicy {
 export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
   if (headers['accept-language'] === undefined || headers['sec-fetch-mode'] !== undefined) return false;
-  // Proxies can change `Connection` and pages can change `User-Agent`, so either one is sufficient.
-  return headers.connection?.toLowerCase() === 'keep-alive' || headers['user-agent']?.startsWith('Mozilla/') === true;
+  if (headers['user-agent']?.startsWith('Mozilla/') === true) return true;
+  // A page can replace `User-Agent`, so the headers that it cannot set decide. Browsers change `Accept-Encoding` only
+  // for range requests.
+  const hasBrowserEncodings = /^gzip, ?deflate/.test(headers['accept-encoding'] ?? '') || headers.range !== undefined;
+  return hasBrowserEncodings && headers.connection?.toLowerCase() === 'keep-alive';
 }
 
 /**

@@ -49,6 +49,15 @@ describe('clients that are not browsers are allowed with any host name', () => {
     ['Deno fetch', { 'user-agent': 'Deno/2.5.6', accept: '*/*', 'accept-language': '*' }],
     ['PowerShell', { 'user-agent': 'Mozilla/5.0 (Windows NT; en-US) WindowsPowerShell/5.1', connection: 'Keep-Alive' }],
     ['no headers', {}],
+    ['a script with Accept-Language', { 'accept-language': 'en', connection: 'keep-alive' }],
+    [
+      'OkHttp with Accept-Language',
+      { 'user-agent': 'okhttp/4.12.0', 'accept-language': 'de', 'accept-encoding': 'gzip', connection: 'Keep-Alive' },
+    ],
+    [
+      'axios with Accept-Language',
+      { ...browser, 'user-agent': 'axios/1.7.9', 'accept-encoding': 'gzip, compress, deflate, br' },
+    ],
   ])('%s', (_, headers) => {
     expect(check({ host: 'consul.example.com:8500', ...headers })).toBeNull();
     expect(check({ host: 'consul.example.com:8500', ...headers }, {}, 'PUT')).toBeNull();
@@ -118,6 +127,10 @@ describe('DNS rebinding', () => {
     ['a read is rejected', browser],
     ['a write is rejected', { ...browser, origin: `http://${host}` }],
     ['a forged User-Agent is rejected', { ...browser, 'user-agent': 'curl/8' }],
+    [
+      'a range request with a forged User-Agent is rejected',
+      { ...browser, 'user-agent': 'curl/8', 'accept-encoding': 'identity', range: 'bytes=0-' },
+    ],
     ['a request through a proxy is rejected', { ...browser, connection: 'close' }],
   ])('%s', (_, headers) => {
     const verdict = check({ ...headers, host });

@@ -143,7 +143,7 @@ describe('the cache is bypassed for', () => {
     ['an unknown parameter', '/v1/kv/a?new'],
     ['another datacenter', '/v1/kv/a?dc=dc2'],
     ['a missing key', '/v1/kv/none'],
-    ['a browser request', '/v1/kv/a', 'Accept-Language: de\r\nConnection: keep-alive\r\n'],
+    ['a browser request', '/v1/kv/a', 'Accept-Language: de\r\nUser-Agent: Mozilla/5.0\r\n'],
     ['a blocking query that times out', '/v1/kv/a?index=5&wait=1ms'],
   ])('%s', async (_, path, headers = '') => {
     expect(await countRpcs(path, headers)).toBe(3);
