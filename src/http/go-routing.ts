@@ -16,6 +16,7 @@ import type { FastifyInstance } from 'fastify';
 import { type ByteString, byteStringToUtf8 } from '../lib/index.ts';
 import type { Endpoint } from './endpoint.ts';
 import { percentDecode } from './query-string.ts';
+import type { HttpOptions } from './options.ts';
 import { type HttpResponse, Body, empty, type Header, text } from './response.ts';
 
 /** The method under which all routes are registered. */
@@ -86,13 +87,16 @@ export function unmatchedResponse(
   app: FastifyInstance,
   method: string,
   url: string,
-  mayBeUnprintable: boolean,
+  { disableUnprintableFilter, ui }: Pick<HttpOptions, 'disableUnprintableFilter' | 'ui'>,
 ): HttpResponse {
   const { path, search } = targetOf(url);
   if (path === null) return { ...text(400, '400 Bad Request'), close: true };
-  if (!(mayBeUnprintable || isPrintable(path))) return empty(400);
+  if (!(disableUnprintableFilter || isPrintable(path))) return empty(400);
   const clean = cleanPath(path);
   if (clean !== path) return redirect(method, clean, search);
+  if (ui === null && /^\/ui(?:\/|$)/.test(path)) {
+    return text(404, 'The web UI is disabled. Start the agent with -ui, or set ui = true in its configuration.');
+  }
   return patternAt(app, `${path}/`) === null ? empty(404) : redirect(method, `${path}/`, search);
 }
 

@@ -127,9 +127,7 @@ class FastifyHttpServer implements HttpServer {
     app.decorateRequest('apiRequest');
     app.setErrorHandler(dispatch.onError);
     app.setNotFoundHandler(
-      dispatch.nonEndpointHandler(({ method, url }) =>
-        unmatchedResponse(app, method, url, this.#options.disableUnprintableFilter),
-      ),
+      dispatch.nonEndpointHandler(({ method, url }) => unmatchedResponse(app, method, url, this.#options)),
     );
     app.register(apiPlugin, { api, dispatch, snapshots });
     app.register(uiPlugin, { api, dispatch, snapshots });
