@@ -1,11 +1,13 @@
 /**
- * Renders the configuration for `/v1/agent/self` with secrets redacted. It uses Consul's field names, so that existing
- * tools can read it. Only `HTTPAllowedOrigins` and `Registrator` are specific to Portolan.
+ * Renders the configuration for `/v1/agent/self` with secrets redacted. Each setting appears under Consul's field name,
+ * so that Consul's tools can read it, and under its path in {@link Config}, such as `acl.enabled`, which Portolan's
+ * users may rely on. Of the capitalized fields, only `HTTPAllowedOrigins` and `Registrator` are specific to Portolan.
  */
 import { formatGoDuration } from '../codec/index.ts';
 import { mapSliced } from '../interfaces/index.ts';
-import { hostPort, redactUrlPasswords } from '../lib/index.ts';
+import { hostPort } from '../lib/index.ts';
 import type { Config, GossipConfig } from './config.ts';
+import { isSecretName, redacted, sanitized, sanitizedDefinition } from './debug-redaction.ts';
 
 /** The values that the agent detects at run time if they are not configured. */
 export interface DetectedAddresses {
@@ -15,9 +17,6 @@ export interface DetectedAddresses {
   readonly tagged: Readonly<Record<string, string>>;
 }
 
-const hidden = 'hidden';
-/** Names of settings whose values are secrets. */
-const secret = /token|secret|password|authorization|accesskey|privatekey/i;
 const nsPerMs = 1e6;
 
 /** Builds the debug config, yielding after each definition. Empty secrets stay empty, to show that they are unset. */
@@ -222,7 +221,27 @@ export function* debugConfigSliced(
     VerifyServerHostname: tls.verifyServerHostname,
     Watches: config.watches.map(({ type }) => ({ Type: type })),
   };
-  return Object.fromEntries(Object.entries(view).sort(([a], [b]) => (a < b ? -1 : Number(a > b))));
+  const { services, checks, watches, ...settings } = config;
+  const entries: (readonly [string, unknown])[] = [
+    ...Object.entries(view),
+    ...settingsByPath(settings, '', false),
+    ['services', yield* mapSliced(services, sanitizedDefinition)],
+    ['checks', yield* mapSliced(checks, sanitizedDefinition)],
+    ['watches', watches.map(sanitizedDefinition)],
+  ];
+  return Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : Number(a > b))));
+}
+
+/** Flattens nested settings into pairs of a dotted path and a redacted value. Lists are not flattened. */
+function settingsByPath(block: object, prefix: string, isSecretBlock: boolean): (readonly [string, unknown])[] {
+  return Object.entries(block).flatMap(([key, value]: [string, unknown]) => {
+    const path = prefix + key;
+    const isSecret = isSecretBlock || isSecretName(key) || path === 'gossip.encrypt';
+    if (typeof value === 'object' && value !== null && !Array.isArray(value)) {
+      return settingsByPath(value, `${path}.`, isSecret);
+    }
+    return [[path, isSecret ? redacted(value) : sanitized(value)] as const];
+  });
 }
 
 function gossipView(pool: 'LAN' | 'WAN', settings: GossipConfig): Readonly<Record<string, unknown>> {
@@ -248,32 +267,4 @@ function at(host: string, port: number): string {
 function listeners(hosts: readonly string[], port: number): readonly string[] {
   if (port <= 0) return [];
   return hosts.map((host) => (host.startsWith('unix:') ? host : at(host, port)));
-}
-
-function redacted(value: string): string {
-  return value === '' ? '' : hidden;
-}
-
-/** Redacts the values of keys that are named like a secret, and the credentials in join strings. */
-function sanitized(value: unknown): unknown {
-  if (typeof value === 'string') return redactUrlPasswords(withoutCredentials(value));
-  if (Array.isArray(value)) return value.map(sanitized);
-  if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([key, field]) => [
-      key,
-      secret.test(key.replaceAll(/[_-]/g, '')) && field !== '' && (typeof field === 'string' || Array.isArray(field))
-        ? hidden
-        : sanitized(field),
-    ]),
-  );
-}
-
-/** Redacts the credentials in a cloud join string such as `provider=aws … secret_access_key=x`. */
-function withoutCredentials(text: string): string {
-  if (!text.includes('provider=')) return text;
-  return text.replaceAll(
-    /(?<![\w-])(?=[\w-]*?(?:secret|token|password|access_key))([\w-]+=)(?:"(?:[^"\\]|\\.)*"|\S+)/g,
-    `$1${hidden}`,
-  );
 }

@@ -43,7 +43,7 @@ export function listsBody(
 /** Builds the body of `/v1/agent/self`. The configuration can contain thousands of definitions. */
 export function agentSelfBody(self: AgentSelf, context: BodyContext): Body | Promise<Body> {
   const chunked = ([name, value]: [string, unknown]): [string, unknown] => {
-    if (name !== 'Services' && name !== 'Checks') return [name, value];
+    if (!/^(?:services|checks)$/i.test(name)) return [name, value];
     return [name, uncachedList(value as readonly object[], (definition) => definition)];
   };
   const DebugConfig: ChunkedField = (layout, depth) =>

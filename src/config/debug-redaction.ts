@@ -1,0 +1,50 @@
+/** Removes secrets from the settings that `/v1/agent/self` shows. */
+import { redactUrl, redactUrlPasswords } from '../lib/index.ts';
+
+const hidden = 'hidden';
+/** Names of settings whose values are secrets, without `_` and `-`. */
+const secretName = /token|secret|password|authorization|credential|cookie|accesskey|privatekey|apikey/i;
+/** The fields of checks and watch handlers that often contain credentials under arbitrary names. */
+const opaqueFields = new Set(['header', 'body', 'scriptArgs', 'args', 'command']);
+const urlFields = new Set(['http', 'url']);
+
+export function isSecretName(name: string): boolean {
+  return secretName.test(name.replaceAll(/[_-]/g, ''));
+}
+
+/** Hides a secret. Empty values, booleans and numbers are kept, because they only show how a feature is set up. */
+export function redacted(value: unknown): unknown {
+  return value === '' || value === null || (typeof value !== 'string' && typeof value !== 'object') ? value : hidden;
+}
+
+/** Redacts the values of keys that are named like a secret, URL passwords and the credentials in join strings. */
+export function sanitized(value: unknown): unknown {
+  if (typeof value === 'string') return redactUrlPasswords(withoutCredentials(value));
+  return mapChildren(value, (key, field) => (isSecretName(key) ? redacted(field) : sanitized(field)));
+}
+
+/** Like {@link sanitized}, for a service, check or watch. It also hides headers, bodies, commands and query strings. */
+export function sanitizedDefinition(value: unknown): unknown {
+  if (typeof value === 'string') return sanitized(value);
+  return mapChildren(value, (key, field) => {
+    if (opaqueFields.has(key) || isSecretName(key)) return redacted(field);
+    if (urlFields.has(key) && typeof field === 'string') return redactUrl(field).replace(/\?.*/s, `?${hidden}`);
+    return sanitizedDefinition(field);
+  });
+}
+
+/** Maps the elements of a list, which have the key "", or the fields of an object. Other values are unchanged. */
+function mapChildren(value: unknown, map: (key: string, child: unknown) => unknown): unknown {
+  if (Array.isArray(value)) return value.map((element) => map('', element));
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, map(key, field)]));
+}
+
+/** Redacts the credentials in a cloud join string such as `provider=aws … secret_access_key=x`. */
+function withoutCredentials(text: string): string {
+  if (!text.includes('provider=')) return text;
+  return text.replaceAll(
+    /(?<![\w-])(?=[\w-]*?(?:secret|token|password|access_key))([\w-]+=)(?:"(?:[^"\\]|\\.)*"|\S+)/g,
+    `$1${hidden}`,
+  );
+}
