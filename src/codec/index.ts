@@ -31,6 +31,7 @@ export { compileHil, HilError, type HilScope } from './text/hil.ts';
 export { decodeUserEvent, encodeUserEvent, UserEventError } from './user-event.ts';
 export { HclError, type HclValue, isJsonInHcl, parseHcl, parseHclOrJson, parseHclOrJsonSliced } from './text/hcl.ts';
 export { decodeText, TextError } from './text/decode-text.ts';
+export { describeLookalike } from './text/lookalike-characters.ts';
 export { parseYamlFile, parseYamlFileSliced, YamlFileError } from './text/yaml-file.ts';
 export { SourcePositions } from './text/source-positions.ts';
 export * from './msgpack/index.ts';

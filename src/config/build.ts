@@ -25,7 +25,7 @@ import { warnAboutEnterprise, withDeprecated } from './schema/deprecated.ts';
 import type { RawConfig } from './schema/keys.ts';
 import { rejectUnsafeSettings, withTlsBlock } from './schema/newer-keys.ts';
 import { ConfigError, type Warn } from './schema/schema.ts';
-import { warnAboutUnsupported } from './schema/unsupported.ts';
+import { supportedConfigEntries, warnAboutUnsupported } from './schema/unsupported.ts';
 import {
   checkDefinition,
   validateDefinitionsSliced,
@@ -40,7 +40,6 @@ import {
   requireBase64,
   validateAddresses,
   validateLimits,
-  rejectGatewayFederation,
   validateNames,
   warnAboutRisks,
 } from './validate.ts';
@@ -111,7 +110,6 @@ export function* buildConfigSliced({
   if (nodeName === '') throw new ConfigError('node_name cannot be empty', 'node_name');
   validateAddresses(addresses, ports, recursors);
   validateNames(c, datacenter);
-  rejectGatewayFederation(c);
   const nodeMeta = c.node_meta ?? {};
   const metaText = metaProblem(nodeMeta);
   if (metaText !== null) throw new ConfigError(`node_meta invalid: ${metaText}`, 'node_meta');
@@ -185,7 +183,7 @@ export function* buildConfigSliced({
       healthIntervalMs: devMode ? serverHealthIntervalDevMs : serverHealthIntervalMs,
       coordinateUpdatePeriodMs: devMode ? coordinateUpdatePeriodDevMs : coordinateUpdatePeriodMs,
       sessionTtlMinMs: ms('session_ttl_min', c.session_ttl_min),
-      configEntries: c.config_entries?.bootstrap ?? [],
+      configEntries: supportedConfigEntries(c, warn),
       centralServiceConfig: c.enable_central_service_config,
     },
     raft: {

@@ -147,17 +147,6 @@ export function validateNames(c: FilledConfig, datacenter: string): void {
   }
 }
 
-/** Rejects federation through mesh gateways. The server would silently fail to reach any other datacenter. */
-export function rejectGatewayFederation({ server, connect }: FilledConfig): void {
-  if (!server || connect?.enable_mesh_gateway_wan_federation !== true) return;
-  throw new ConfigError(
-    'connect.enable_mesh_gateway_wan_federation: servers reach those of other datacenters directly here, not through mesh ' +
-      'gateways. Leave it out, let TCP port 8300 and TCP and UDP port 8302 through between the servers, and name theirs in ' +
-      'retry_join_wan',
-    'connect.enable_mesh_gateway_wan_federation',
-  );
-}
-
 /** Validates the key as Go's strict base64. Its length is checked when it is used. */
 export function requireBase64(key: string): void {
   const bad = /[^A-Za-z0-9+/]/.exec(key.replace(/={0,2}$/, ''))?.index ?? (key.length % 4 === 0 ? -1 : key.length);

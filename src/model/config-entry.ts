@@ -186,6 +186,10 @@ const newerKinds: ReadonlyMap<string, string> = new Map([
   ['control-plane-request-limit', 'rate limits for server requests'],
 ]);
 
+export function isNewerConfigEntryKind(kind: string): boolean {
+  return newerKinds.has(kind);
+}
+
 /** Returns the error message for a kind that is not in {@link configEntryKinds}. */
 export function unknownKindText(kind: string): string {
   const purpose = newerKinds.get(kind);

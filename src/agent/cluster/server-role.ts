@@ -21,7 +21,6 @@ import type {
 } from '../../interfaces/index.ts';
 import { hostPort, splitServerAddress } from '../../lib/index.ts';
 import {
-  CallError,
   type ConfigEntryBody,
   type Member,
   memberStatus,
@@ -49,17 +48,11 @@ import {
   serverMethods,
   serveSnapshot,
 } from '../../rpc/index.ts';
-import {
-  type Consensus,
-  createServer,
-  requireUsableCaSettings,
-  MeasuredState,
-  MemoryLog,
-  RaftLog,
-} from '../../server/index.ts';
+import { type Consensus, createServer, MeasuredState, MemoryLog, RaftLog } from '../../server/index.ts';
 import { ReplicatedState, StateStore } from '../../state/index.ts';
 import { aclOptions, remoteAclSettings } from '../security/acl.ts';
 import { requireServerCertificate } from '../security/raft-peer-verification.ts';
+import { connectCaSettings } from '../security/ca-settings.ts';
 import { serverNameOf } from '../security/server-name.ts';
 import { autopilotSettings } from './autopilot-config.ts';
 import type { Membership } from './membership.ts';
@@ -195,7 +188,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     keyring: (request) => options.membership()!.keyring(request),
     autopilot: autopilotSettings(config),
     connectEnabled: config.connect.enabled,
-    connectSettings: connectCaSettings(config),
+    connectSettings: validCaSettings(config, options.logger),
     // An in-memory server creates its CA root lazily, unless auto-encrypt needs the root to issue agent certificates.
     lazyConnectRoot: options.disk === undefined && !config.autoEncrypt.allowTls,
     coordinatePeriodMs: config.server.coordinateUpdatePeriodMs,
@@ -304,17 +297,10 @@ export function bootstrapEntries({ server }: Config): readonly ConfigEntryBody[]
   });
 }
 
-/** @throws ConfigError if the CA settings are invalid. */
-export function connectCaSettings({ connect }: Config): Config['connect']['caConfig'] {
-  if (!connect.enabled) return {};
-  try {
-    requireUsableCaSettings(connect.caConfig);
-    return connect.caConfig;
-  } catch (error) {
-    if (!(error instanceof CallError)) throw error;
-    const text = error.message.replace('error configuring provider: ', '');
-    throw new ConfigError(`connect.ca_config: ${text}`, 'connect.ca_config');
-  }
+function validCaSettings(config: Config, logger: Logger): Config['connect']['caConfig'] {
+  const { settings, warnings } = connectCaSettings(config);
+  for (const warning of warnings) logger.warn(warning);
+  return settings;
 }
 
 function hasOtherAliveMembers(members: readonly Member[], self: string): boolean {

@@ -94,7 +94,8 @@ function read(setting: string, path: string): string {
   try {
     const bytes = readFileSync(path);
     // An ASN.1 sequence indicates a binary file, which is how Windows exports certificates.
-    if (bytes[0] !== 0x30 || bytes[1]! < 0x80) return decodeText(bytes);
+    // Latin-1 needs no warning, because it can only occur in the comments around the PEM blocks.
+    if (bytes[0] !== 0x30 || bytes[1]! < 0x80) return decodeText(bytes, () => undefined);
   } catch (error) {
     throw new ConfigError(`${setting}: ${error instanceof TextError ? `${path}: ` : ''}${(error as Error).message}`);
   }

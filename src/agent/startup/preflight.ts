@@ -8,14 +8,15 @@ import { type Config, ConfigError, logLevelProblem } from '../../config/index.ts
 import { Keyring, KeyringError } from '../../gossip/index.ts';
 import { runSync } from '../../interfaces/index.ts';
 import { validateRegistratorOptions } from '../../registrator/index.ts';
-import { connectCaSettings, bootstrapEntries } from '../cluster/server-role.ts';
+import { bootstrapEntries } from '../cluster/server-role.ts';
 import { registratorOptionsOf } from '../component-options.ts';
 import { fileRulesOf, planFileDefinitions } from '../local/file-definitions.ts';
 import { remoteAclSettings } from '../security/acl.ts';
+import { connectCaSettings } from '../security/ca-settings.ts';
 import { readTlsFiles } from '../security/tls-files.ts';
 
-/** @throws ConfigError */
-export function requireStartable(config: Config): void {
+/** Returns the warnings that the start would log in addition to those of the loader. @throws ConfigError */
+export function requireStartable(config: Config): readonly string[] {
   requireStartableSettings(config);
   const { dataDir } = config;
   const plan = runSync(
@@ -28,6 +29,7 @@ export function requireStartable(config: Config): void {
     }),
   );
   if ('text' in plan) throw new ConfigError(plan.text, plan.key);
+  return config.server.enabled ? connectCaSettings(config).warnings : [];
 }
 
 /** Validates everything except services and checks. @throws ConfigError */
@@ -35,10 +37,8 @@ export function requireStartableSettings(config: Config): void {
   const level = logLevelProblem(config.log.level);
   if (level !== null) throw new ConfigError(level, 'log_level');
   readTlsFiles(config);
-  if (config.server.enabled) {
-    bootstrapEntries(config);
-    connectCaSettings(config);
-  } else remoteAclSettings(config);
+  if (config.server.enabled) bootstrapEntries(config);
+  else remoteAclSettings(config);
   requireKey(config.gossip.encrypt);
   if (config.registrator.enabled !== false) {
     const options = registratorOptionsOf(config, {

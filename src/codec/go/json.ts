@@ -44,8 +44,8 @@ export function parseGoJson(input: Uint8Array | string): unknown {
 export interface JsonFileOptions {
   /** Allows a trailing comma, as HCL 1 does when it parses JSON. */
   readonly trailingCommas?: boolean;
-  /** Ignores any text after the value. */
-  readonly ignoreTrailingText?: boolean;
+  /** Decides whether the text after the value, which starts at `offset`, is ignored. By default it is an error. */
+  readonly ignoresTrailingText?: (offset: number) => boolean;
   /** Receives the source position of each value. */
   readonly positions?: SourcePositions;
 }
@@ -87,9 +87,10 @@ class Parser {
   *parseFileSliced(): Generator<void, unknown> {
     this.#begin();
     const value = this.#text.charCodeAt(this.#at) === 0x7b ? yield* this.#topLevelObject() : this.#value();
-    if (this.#file?.ignoreTrailingText === true) return value;
     this.#skipSpace();
-    if (this.#at < this.#text.length) throw this.#unexpected('after top-level value');
+    if (this.#at < this.#text.length && this.#file?.ignoresTrailingText?.(this.#at) !== true) {
+      throw this.#unexpected('after top-level value');
+    }
     return value;
   }
 

@@ -45,7 +45,7 @@ export function findLookalike(text: string, start = 0): number {
   return found === null ? -1 : start + found.index;
 }
 
-/** Returns whether `text` is enclosed in typographic quotes. */
+/** Returns whether `text` is enclosed in one pair of typographic quotes. A sentence with several quotations is not. */
 export function hasTypographicQuotes(text: string): boolean {
-  return /^[“”„‟″«»‘’‚‛′].*[“”„‟″«»‘’‚‛′"']$/su.test(text);
+  return /^[“”„‟″«»‘’‚‛′][^“”„‟″«»]*[“”„‟″«»‘’‚‛′"']$/su.test(text);
 }

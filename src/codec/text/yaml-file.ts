@@ -14,6 +14,8 @@ const depthMax = 128;
 const bracketsMax = 400;
 /** The maximum number of values that aliases may add. It prevents a "billion laughs" expansion. */
 const aliasedValuesMax = 100_000;
+/** The key whose value is only read by people, so that typographic characters in it are harmless. */
+const proseKey = 'notes';
 
 export class YamlFileError extends Error {
   readonly line: number;
@@ -192,6 +194,8 @@ class Reader {
           this.#depth++;
           map[name] = yield* this.#readList(value.items as (Node | null)[]);
           this.#depth--;
+        } else if (name.toLowerCase() === proseKey && isScalar(value) && value.anchor === undefined) {
+          map[name] = value.value;
         } else map[name] = this.read(value);
       }
     }

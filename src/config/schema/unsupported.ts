@@ -2,6 +2,7 @@
  * Lists the valid settings that this version does not implement. Each one causes a warning at startup, so none is
  * ignored silently. A test checks that every key in the schema either has an effect or is listed here.
  */
+import { isNewerConfigEntryKind } from '../../model/index.ts';
 import { unsupportedCaSettings } from '../ca-settings.ts';
 import { defaults, type FilledConfig } from './defaults.ts';
 import type { RawConfig } from './keys.ts';
@@ -174,4 +175,15 @@ export function warnAboutUnsupported(given: RawConfig, c: FilledConfig, warn: Wa
     const text = typeof reason === 'function' ? reason(value, c) : reason;
     if (text !== undefined) warn(`no effect in this version: ${key}${text === '' ? '' : `: ${text}`}`, key);
   }
+}
+
+/** Returns `config_entries.bootstrap` without the kinds that only newer Consul versions support, and warns about those. */
+export function supportedConfigEntries(c: FilledConfig, warn: Warn): readonly unknown[] {
+  return (c.config_entries?.bootstrap ?? []).filter((entry, index) => {
+    const kind: unknown = Object.entries(entry as object).find(([key]) => key.toLowerCase() === 'kind')?.[1];
+    if (typeof kind !== 'string' || !isNewerConfigEntryKind(kind)) return true;
+    const key = `config_entries.bootstrap[${index}]`;
+    warn(`no effect in this version: ${key}: config entries of the kind ${kind} are not supported`, key);
+    return false;
+  });
 }

@@ -56,7 +56,7 @@ export function* parseConfigFileSliced(
     return {};
   }
   const positions = new SourcePositions();
-  const values = yield* parseSliced(file, format, positions);
+  const values = yield* parseSliced(file, format, positions, warn);
   for (const { key, first, last } of positions.repeated) {
     warn(`${path}: ${key} is set in line ${first.line} and again in line ${last.line}: the last value is used`);
   }
@@ -85,13 +85,20 @@ function* parseSliced(
   { path, text, isSecret }: ConfigFile,
   format: ConfigFormat,
   positions: SourcePositions,
+  warn: (text: string) => void,
 ): Generator<void, readonly unknown[]> {
+  const ignoresTrailingText = (offset: number): boolean => {
+    if (mayContainSettings(text.slice(offset))) return false;
+    const { line, column } = positions.at(offset);
+    warn(`${path}: ignoring the text after the closing } (line ${line}, column ${column}); remove it`);
+    return true;
+  };
   try {
     switch (format) {
       case 'json':
-        return [settingsOf(path, yield* parseJsonFileSliced(text, { positions }))];
+        return [settingsOf(path, yield* parseJsonFileSliced(text, { positions, ignoresTrailingText }))];
       case 'hcl':
-        return [yield* parseHclOrJsonSliced(text, { positions })];
+        return [yield* parseHclOrJsonSliced(text, { positions, ignoresTrailingText })];
       case 'yaml':
         return (yield* parseYamlFileSliced(text, positions)).map((value) => settingsOf(path, value));
     }
@@ -113,6 +120,12 @@ function* parseSliced(
     }
     throw error;
   }
+}
+
+/** Every setting has a `:` or `=`. Text without one outside comments, such as an extra `}`, can be ignored safely. */
+function mayContainSettings(text: string): boolean {
+  const leadingComments = /^[\t },;\]]*(?:(?:\/\/|#).*|\/\*[^]*?(?:\*\/|$(?![^])))/gm;
+  return /[:=]/.test(text.replaceAll(leadingComments, ''));
 }
 
 function settingsOf(path: string, value: unknown): unknown {

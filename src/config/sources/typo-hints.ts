@@ -1,4 +1,5 @@
 /** Suggests corrections for misspelled keys and for values of the wrong type. */
+import { describeLookalike } from '../../codec/index.ts';
 import { editDistance } from '../../lib/index.ts';
 import type { Schema } from '../schema/schema.ts';
 
@@ -33,6 +34,11 @@ export function suggestFix(type: string, value: unknown, path: string): string |
     return `use a list: [${JSON.stringify(String(value))}]`;
   }
   if (typeof value !== 'string') return undefined;
+  if (type === 'a map') {
+    // Without a regular space after the colon, YAML reads `key: value` as one string.
+    const lookalike = describeLookalike(/:(\P{ASCII})/u.exec(value)?.[1] ?? '');
+    return lookalike === undefined ? undefined : `the colon is followed by ${lookalike}`;
+  }
   if (type === 'bool' && /^(?:true|false)$/i.test(value)) return `remove the quotes: ${value.toLowerCase()}`;
   if (type === 'bool') return 'use true or false, without quotes';
   if ((type === 'int' || type === 'float64') && /^\s*-?\d+(?:\.\d+)?\s*$/.test(value)) {

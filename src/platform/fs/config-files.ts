@@ -31,7 +31,7 @@ export function* readConfigFilesSliced(paths: readonly string[], format?: Config
     } else {
       const bytes = attempt('ReadFile', 'open', path, () => readBytes(path));
       yield;
-      files.push({ path, text: textOf(path, bytes), format: ofFile });
+      files.push({ path, text: textOf(path, bytes, warnings), format: ofFile });
     }
   };
   for (const path of paths) {
@@ -61,9 +61,11 @@ function readBytes(path: string): Uint8Array {
 }
 
 /** @throws ConfigError naming the file and the encoding it should have. */
-function textOf(path: string, bytes: Uint8Array): string {
+function textOf(path: string, bytes: Uint8Array, warnings: string[]): string {
   try {
-    return decodeText(bytes);
+    return decodeText(bytes, (problem) => {
+      warnings.push(`${path}: ${problem}. Such bytes are read as Latin-1; save the file as UTF-8`);
+    });
   } catch (error) {
     if (error instanceof TextError) throw new ConfigError(`failed to parse ${path}: ${error.message}`);
     throw error;

@@ -145,12 +145,6 @@ describe("errors use Consul's wording", () => {
       {},
       'alt_domain cannot start with {service,connect,node,query,addr,dc1}',
     ],
-    [
-      'federation through mesh gateways',
-      ['-server', '-data-dir=/tmp', '-hcl=connect { enable_mesh_gateway_wan_federation = true }'],
-      {},
-      'connect.enable_mesh_gateway_wan_federation: servers reach those of other datacenters directly here, not through',
-    ],
     ['recursor', ['-dev', '-recursor=::'], {}, 'DNS recursor address cannot be 0.0.0.0, :: or [::]'],
     [
       'node meta',
@@ -177,7 +171,7 @@ describe("errors use Consul's wording", () => {
       ['-dev'],
       { 'c.json': '{"log_level": 1, "retry_join": "x"}' },
       "failed to parse c.json: 2 error(s) decoding:\n\n* 'log_level' expected type 'string', got unconvertible type " +
-        "'float64'\n  put it in quotes: \"1\"\n* 'retry_join': source data must be an array or slice, got string\n  write a " +
+        "'float64'\n  put it in quotes: \"1\"\n* 'retry_join': source data must be an array or slice, got string\n  use a " +
         'list: ["x"]',
     ],
     [

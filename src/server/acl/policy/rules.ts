@@ -105,7 +105,7 @@ function nameRule(
 
 function parseText(text: string, ignoreTrailingText: boolean): Fields {
   try {
-    return parseHclOrJson(text, { ignoreTrailingText }) as Fields;
+    return parseHclOrJson(text, { ignoresTrailingText: () => ignoreTrailingText }) as Fields;
   } catch (error) {
     if (error instanceof GoJsonError) {
       throw new CallError(`Failed to parse ACL rules: ${error.message} (line ${error.line}, column ${error.column})`, {

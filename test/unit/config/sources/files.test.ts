@@ -144,6 +144,9 @@ describe('hand-written YAML', () => {
       '“web” has a typographic quote (U+201C): replace it with " (line 2, column 12)',
     ],
     ['“node_name”: web', 'a typographic quote'],
+    ['node_name:\u00a0web', 'the colon is followed by a no-break space (U+00A0)'],
+    ['ports:\n  http:\u00a080', 'line 2, column 3: the colon is followed by a no-break space (U+00A0)'],
+    ['server: true\nnode_name:\u00a0web', 'a no-break space (U+00A0)'],
     ['node_name: web\u00a0', 'a no-break space (U+00A0): replace it with a regular space (line 1, column 15)'],
     [
       'ports:\n\u00a0\u00a0http: 80',
@@ -194,6 +197,8 @@ describe('an error gives the position, the cause and the fix', () => {
     ['a.json', '{"server": true,}', 'remove the comma before it'],
     ['a.json', '{"server": true // yes\n}', 'JSON does not allow comments'],
     ['a.json', '{"services": [{"name": "a"},\n{"name": "a"}]}', 'a.json, line 2, column 1'],
+    ['a.json', '{"ports": {"http": 1}}, // x\n"server": true}', 'after top-level value'],
+    ['a.hcl', '{"server": true}\nnode_name = "x"', 'after top-level value'],
     ['a.hcl', 'node_name = “x”', 'a typographic quote (U+201C): replace it with "'],
     ['a.hcl', 'log_level = "INFO"\nretry_interval = "5"', 'missing unit in duration "5"\n\t  a.hcl, line 2, column 18'],
     ['a.hcl', 'check {\n  name = "x"\n  ttl = "5"\n}', 'a.hcl, line 3, column 9'],
