@@ -218,43 +218,38 @@ class Parser {
 
   #string(): string {
     const text = this.#text;
-    let start = ++this.#at;
-    let result = '';
+    const start = this.#at++;
+    let hasEscapes = false;
     for (;;) {
       const c = text.charCodeAt(this.#at);
-      if (c === 0x22) {
-        result += text.slice(start, this.#at++);
-        // Lone surrogates (from `\\ud800` escapes) have no UTF-8 form.
-        return result.toWellFormed();
-      }
+      if (c === 0x22) break;
       if (c === 0x5c) {
-        result += text.slice(start, this.#at++) + this.#escape();
-        start = this.#at;
+        hasEscapes = true;
+        this.#skipEscape();
       } else if (c >= 0x20) {
         this.#at++;
       } else {
         throw this.#unexpected('in string literal');
       }
     }
+    const end = ++this.#at;
+    // JSON.parse decodes the validated literal in one pass. Concatenating per escape costs ten times as much.
+    const value: unknown = hasEscapes ? JSON.parse(text.slice(start, end)) : text.slice(start + 1, end - 1);
+    // Lone surrogates (from `\\ud800` escapes) have no UTF-8 form.
+    return String(value).toWellFormed();
   }
 
-  #escape(): string {
-    const c = this.#text[this.#at];
+  #skipEscape(): void {
+    const text = this.#text;
+    const c = text[++this.#at];
     if (c === 'u') {
-      let code = 0;
       for (let i = 0; i < 4; i++) {
-        this.#at++;
-        const digit = this.#text[this.#at] ?? '';
-        if (!/^[\da-fA-F]$/.test(digit)) throw this.#unexpected('in \\u hexadecimal character escape');
-        code = code * 16 + Number.parseInt(digit, 16);
+        if (!isHexDigit(text.charCodeAt(++this.#at))) throw this.#unexpected('in \\u hexadecimal character escape');
       }
-      this.#at++;
-      return String.fromCharCode(code);
+    } else if (c === undefined || !simpleEscapes.includes(c)) {
+      throw this.#unexpected('in string escape code');
     }
-    const character = c === undefined ? undefined : simpleEscapes[c];
-    if (character === undefined) throw this.#unexpected('in string escape code');
     this.#at++;
-    return character;
   }
 
   #number(): number | bigint {
@@ -341,16 +336,11 @@ class Parser {
   }
 }
 
-const simpleEscapes: Readonly<Record<string, string>> = {
-  '"': '"',
-  '\\': '\\',
-  '/': '/',
-  b: '\b',
-  f: '\f',
-  n: '\n',
-  r: '\r',
-  t: '\t',
-};
+const simpleEscapes = '"\\/bfnrt';
+
+function isHexDigit(c: number): boolean {
+  return isDigit(c) || (c >= 0x41 && c <= 0x46) || (c >= 0x61 && c <= 0x66);
+}
 
 function isDigit(c: number): boolean {
   return c >= 0x30 && c <= 0x39;
