@@ -120,6 +120,7 @@ class Scanner {
       const end = this.#lookahead.from === at ? at + this.#lookahead.columns : at;
       return { kind: 'EOF', text: '', at: end, end };
     }
+    if (c === '"') return { kind: 'STRING', text: this.#string(), at, end: this.#at };
     const name = this.#match(/[\p{L}_][\p{L}\p{Nd}_.-]*/uy);
     if (name !== undefined) {
       this.#lookahead = { from: this.#at, columns: 1 };
@@ -132,7 +133,6 @@ class Scanner {
       this.#lookahead = { from: this.#at, columns: integer ? 2 : 1 };
       return { kind: integer ? 'NUMBER' : 'FLOAT', text: number, at, end: this.#at };
     }
-    if (c === '"') return { kind: 'STRING', text: this.#string(), at, end: this.#at };
     if (c === '<') return { kind: 'HEREDOC', text: this.#heredoc(), at, end: this.#at };
     const kind = punctuation[c];
     if (kind === undefined) {
@@ -178,6 +178,7 @@ class Scanner {
     let result = '';
     let braces = 0;
     for (;;) {
+      result += this.#match(/[^"\\${}\n]+/y) ?? '';
       const c = this.#text[this.#at];
       if (c === undefined || (c === '\n' && braces === 0)) throw this.error('literal not terminated', start);
       this.#at++;

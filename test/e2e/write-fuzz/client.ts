@@ -8,6 +8,8 @@ import { loopback } from './targets.ts';
 
 /** A response that takes longer on a busy machine counts as missing, in ms. */
 const responseTimeoutMs = 60_000;
+/** A redirect repeats the URL of the request, which can exceed the default limit of the Node.js client. */
+const headerBytesMax = 4 * 2 ** 20;
 const dnsTimeoutMs = 10_000;
 
 export interface Response {
@@ -47,7 +49,7 @@ export class Client {
     const headers = { 'X-Consul-Token': token, ...(method === 'GET' ? {} : length) };
     return new Promise((resolve, reject) => {
       const options = { host: loopback, port: this.ports.http, method, path, headers, agent: this.#agent };
-      const outgoing = request(options, (response) => {
+      const outgoing = request({ ...options, maxHeaderSize: headerBytesMax }, (response) => {
         const chunks: Buffer[] = [];
         response.on('data', (chunk: Buffer) => chunks.push(chunk)).on('error', reject);
         response.on('end', () => {

@@ -132,11 +132,13 @@ const valueOf = (fields: Fields, word: string): unknown => valuesOf(fields, word
  * JSON.
  */
 function labelledBlocks(block: string, value: unknown): (readonly [string, Fields])[] {
-  return objectsOf(block, value).flatMap((group) =>
-    Object.entries(group).flatMap(([label, inner]) =>
-      objectsOf(block, inner).map((fields): readonly [string, Fields] => [label, fields]),
-    ),
-  );
+  const blocks: (readonly [string, Fields])[] = [];
+  for (const group of objectsOf(block, value)) {
+    for (const label of Object.keys(group)) {
+      for (const fields of objectsOf(block, group[label])) blocks.push([label, fields]);
+    }
+  }
+  return blocks;
 }
 
 function objectsOf(block: string, value: unknown): readonly Fields[] {
