@@ -269,6 +269,9 @@ export const routeHelp: Readonly<Record<string, { readonly [P in RoutePattern]?:
       GET: 'Returns the registration details of one container, by name or ID.',
     },
     '/v1/agent/timeline': { GET: 'Lists the [recent events](#timeline) on this host.' },
+    '/v1/agent/problems': {
+      GET: "Lists the agent's [current problems](#agent-problems), each with a cause and a remedy.",
+    },
     '/v1/internal/ui/summary': { GET: 'Returns a [summary](#catalog-summary) of all services and nodes.' },
     '/v1/internal/ui/datacenters': { GET: 'Returns the [status of each datacenter](#datacenter-status).' },
   },
