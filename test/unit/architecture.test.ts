@@ -171,10 +171,12 @@ describe('the import graph', () => {
 
 test('documents that comments refer to exist in the repository', () => {
   const root = resolve(src, '..');
+  // Help texts are rendered into docs/reference, so their links are relative to that directory.
+  const bases = [root, join(root, 'docs'), join(root, 'docs/reference')];
   const missing = files.flatMap((file) =>
     [...readFileSync(file, 'utf8').matchAll(/[\w./-]+\.md\b/g)]
       .map(([path]) => path)
-      .filter((path) => ![root, join(root, 'docs'), dirname(file)].some((from) => existsSync(join(from, path))))
+      .filter((path) => ![...bases, dirname(file)].some((from) => existsSync(join(from, path))))
       .map((path) => `${relative(src, file)} → ${path}`),
   );
   expect(missing).toEqual([]);
