@@ -5,6 +5,7 @@
 import { type Clock, sleep } from '../interfaces/index.ts';
 import { type LogEntry, logTypes } from './log-entry.ts';
 import type { StateMachine } from './state-machine.ts';
+import type { DiskMonitor } from './storage/disk-monitor.ts';
 import type { LogStore } from './storage/stores.ts';
 
 /** The size of one read from the log, in bytes. */
@@ -21,6 +22,8 @@ interface Waiter {
 
 export interface ApplierOptions {
   readonly log: LogStore;
+  /** Repeats failed reads. */
+  readonly monitor: DiskMonitor | undefined;
   readonly stateMachine: StateMachine;
   readonly clock: Clock;
   /** The last index that the state machine already contains. */
@@ -103,7 +106,7 @@ export class Applier {
   }
 
   async #run(): Promise<void> {
-    const { log, clock } = this.#options;
+    const { log, clock, monitor } = this.#options;
     let budget = entriesPerSlice;
     while (this.#stopped === undefined) {
       const job = this.#jobs.shift();
@@ -118,7 +121,8 @@ export class Applier {
         this.#running = false;
         return;
       }
-      const entries = await log.read(this.#appliedIndex + 1, through, readBytes);
+      const read = (): Promise<readonly LogEntry[]> => log.read(this.#appliedIndex + 1, through, readBytes);
+      const entries = await (monitor?.run(read) ?? read());
       if (this.#stopped !== undefined) return;
       for (const entry of entries) this.#apply(entry);
       this.#settleWaiters();

@@ -27,6 +27,8 @@ export const emptyConfiguration: Configuration = { Servers: [] };
 export type ConfigurationChange =
   | { readonly kind: 'addVoter'; readonly id: string; readonly address: string }
   | { readonly kind: 'addNonvoter'; readonly id: string; readonly address: string }
+  /** Changes only addresses. If another server has the new address, it gets the old one, which is just as outdated. */
+  | { readonly kind: 'moveServer'; readonly id: string; readonly address: string }
   | { readonly kind: 'demoteVoter'; readonly id: string }
   | { readonly kind: 'removeServer'; readonly id: string };
 
@@ -71,6 +73,13 @@ export function changedConfiguration(current: Configuration, change: Configurati
       const server = { Suffrage: kept ? present.Suffrage : wanted, ID: change.id, Address: change.address };
       if (present === undefined) servers.push(server);
       else servers[at] = server;
+      break;
+    }
+    case 'moveServer': {
+      if (present === undefined) throw new ConfigurationError(`server ${change.id} is not in the configuration`);
+      const holder = servers.findIndex(({ Address }) => Address === change.address);
+      if (holder >= 0) servers[holder] = { ...servers[holder]!, Address: present.Address };
+      servers[at] = { ...present, Address: change.address };
       break;
     }
     case 'demoteVoter':

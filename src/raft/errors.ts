@@ -10,6 +10,7 @@ export type RaftErrorCode =
   | 'shutdown'
   | 'already-bootstrapped'
   | 'nothing-new'
+  | 'snapshot-in-progress'
   | 'invalid';
 
 export class RaftError extends Error {
@@ -44,7 +45,7 @@ export function rejectionError(reason: RejectionReason): RaftError {
     case 'transfer timed out':
       return new RaftError('leadership-transfer', 'leadership transfer timeout');
     case 'too many changes':
-      return new RaftError('queue-full', 'too many membership changes are waiting');
+      return new RaftError('queue-full', 'too many membership changes are pending');
   }
 }
 

@@ -4,6 +4,7 @@ export {
   type Configuration,
   decodeConfiguration,
   encodeConfiguration,
+  quorumOf,
   type Server,
   suffrage,
   votersOf,
@@ -13,8 +14,10 @@ export { RaftError } from './errors.ts';
 export { type LogEntry, logTypes } from './log-entry.ts';
 export * from './messages.ts';
 export { type RaftOptions, raftOptions } from './options.ts';
-export { protocolViolationMessage, RaftNode } from './raft-node.ts';
-export { parsePeers, readPeersFile, recoverCluster } from './peers-json-recovery.ts';
+export { protocolViolationMessage, type RaftHealth, RaftNode } from './raft-node.ts';
+export { parsePeers, recoverFromPeersFile } from './peers-json-recovery.ts';
+export { type DiskFailure, diskFailureOf, DiskMonitor } from './storage/disk-monitor.ts';
+export { openRaftDirectory } from './storage/raft-directory.ts';
 export { SegmentedLog } from './storage/segmented-log.ts';
 export { NetworkTransport } from './net/network-transport.ts';
 export { DirectorySnapshotStore, parseSnapshotMeta, snapshotMeta } from './storage/snapshot-store.ts';

@@ -13,7 +13,15 @@ export const rpcTypes = {
   requestPreVote: 4,
 } as const;
 
-export interface AppendEntriesRequest {
+interface Addressed {
+  /**
+   * The ID of the server that the request is meant for. Another server at the same address rejects the request, because
+   * its response would be counted for the wrong server. Consul neither sends nor checks this field.
+   */
+  readonly RecipientID?: string | undefined;
+}
+
+export interface AppendEntriesRequest extends Addressed {
   /** null in a heartbeat. */
   readonly Entries: readonly LogEntry[] | null;
   /** The leader's address. */
@@ -33,7 +41,7 @@ interface AppendEntriesResponse {
   readonly Term: number;
 }
 
-export interface RequestVoteRequest {
+export interface RequestVoteRequest extends Addressed {
   /** The candidate's address. */
   readonly Candidate: string;
   readonly LastLogIndex: number;
@@ -51,7 +59,7 @@ interface RequestVoteResponse {
 }
 
 /** Asks whether a server would grant its vote, without changing any term. Later hashicorp/raft releases added it. */
-export interface RequestPreVoteRequest {
+export interface RequestPreVoteRequest extends Addressed {
   readonly Addr: string;
   readonly ID: string;
   readonly LastLogIndex: number;
@@ -67,7 +75,7 @@ interface RequestPreVoteResponse {
 }
 
 /** The request is followed by exactly `Size` bytes of state. */
-export interface InstallSnapshotRequest {
+export interface InstallSnapshotRequest extends Addressed {
   readonly Configuration: Uint8Array | null;
   readonly ConfigurationIndex: number;
   readonly LastLogIndex: number;
@@ -86,7 +94,7 @@ interface InstallSnapshotResponse {
   readonly Term: number;
 }
 
-interface TimeoutNowRequest {
+interface TimeoutNowRequest extends Addressed {
   readonly ProtocolVersion: number;
 }
 
@@ -108,6 +116,23 @@ export type RaftResponse =
   | { readonly rpc: 'requestPreVote'; readonly response: RequestPreVoteResponse }
   | { readonly rpc: 'installSnapshot'; readonly response: InstallSnapshotResponse }
   | { readonly rpc: 'timeoutNow'; readonly response: TimeoutNowResponse };
+
+/** Returns a response that grants nothing, to accompany an error text. */
+export function rejectionOf(rpc: RaftRequest['rpc'], term: number): RaftResponse {
+  const common = { ProtocolVersion: protocolVersion, Term: term };
+  switch (rpc) {
+    case 'appendEntries':
+      return { rpc, response: { ...common, LastLog: 0, NoRetryBackoff: false, Success: false } };
+    case 'requestVote':
+      return { rpc, response: { ...common, Granted: false, Peers: null } };
+    case 'requestPreVote':
+      return { rpc, response: { ...common, Granted: false } };
+    case 'installSnapshot':
+      return { rpc, response: { ...common, Success: false } };
+    case 'timeoutNow':
+      return { rpc, response: common };
+  }
+}
 
 /** Detects a heartbeat, which only signals that the leader is alive. hashicorp/raft uses the same field pattern. */
 export function isHeartbeat(request: AppendEntriesRequest): boolean {

@@ -4,52 +4,107 @@
  * snapshot with the new configuration and continues with an empty log.
  */
 import { decodeText, GoJsonError, parseJsonFile } from '../codec/index.ts';
-import type { Disk, Logger } from '../interfaces/index.ts';
-import { checkConfiguration, type Configuration, ConfigurationError, suffrage } from './configuration.ts';
+import type { Clock, Disk, Logger } from '../interfaces/index.ts';
+import { splitServerAddress } from '../lib/index.ts';
+import {
+  checkConfiguration,
+  type Configuration,
+  ConfigurationError,
+  isVoter,
+  type Server,
+  serverById,
+  suffrage,
+} from './configuration.ts';
 import { type LogEntry, logTypes } from './log-entry.ts';
 import { recover } from './startup.ts';
 import type { StateMachine } from './state-machine.ts';
-import type { LogStore, SnapshotStore, StableStore } from './storage/stores.ts';
+import { SegmentedLog } from './storage/segmented-log.ts';
+import { DirectorySnapshotStore } from './storage/snapshot-store.ts';
+import { FileStableStore } from './storage/stable-store.ts';
+import type { RaftStores } from './storage/stores.ts';
 
 const peersFile = 'peers.json';
-/** If this file exists, a `peers.json` was written intentionally and is not left over from an old version. */
+/** Instructions for the operator. */
 const peersInfoFile = 'peers.info';
 
 const peersBytesMax = 1024 * 1024;
 const readBytes = 4 * 1024 * 1024;
+const nodeIdPattern = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 
-const peersInfoText = `Servers of this cluster find each other without a list of peers. When a majority of them is lost for good, write
-${peersFile} into this directory on every server that is left, with all servers stopped:
+const peersInfoText = `Servers normally discover each other through gossip, also when their addresses change. Use ${peersFile} only if a
+majority of the servers is permanently lost. Stop all remaining servers and write the same ${peersFile} into this
+directory on each of them:
 
 [
-  { "id": "<node-id>", "address": "<ip>:<port of server RPC>", "non_voter": false }
+  { "id": "<node ID>", "address": "<IP address>:8300", "non_voter": false }
 ]
 
-and start them. The node id is in the file node-id of the data directory and in the start of the log. The file is
-removed when it was taken. Entries that only one of the servers has come true by this.
+List only the remaining servers, then start them. A server's node ID is in the file node-id in its data directory.
+The recovery commits all entries in the server's log, including uncommitted ones, and then deletes ${peersFile}.
 `;
 
+export interface PeersFileOptions {
+  readonly disk: Disk;
+  /** The Raft directory. */
+  readonly directory: string;
+  /** The node ID and the advertised `ip:port` of this server. */
+  readonly id: string;
+  readonly address: string;
+  /** Returns an empty state machine, which is discarded afterwards. */
+  readonly createStateMachine: () => StateMachine;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
 /**
- * Reads `peers.json`. On the first start, it writes the help text to `peers.info` instead.
- * @returns The configuration to recover with, or undefined.
- * @throws ConfigurationError if the file is invalid.
+ * Installs the configuration in `peers.json` and deletes the file, if there is one. Call it before the stores are opened.
+ * @throws Error if the file cannot lead to a leader or the recovery fails. The file is kept.
  */
-export async function readPeersFile(disk: Disk, directory: string): Promise<Configuration | undefined> {
+export async function recoverFromPeersFile(options: PeersFileOptions): Promise<void> {
+  const { disk, directory, clock, logger } = options;
   await disk.makeDirectory(directory);
   const names = await disk.list(directory);
-  if (!names.includes(peersInfoFile)) {
-    await disk.remove(`${directory}/${peersFile}`);
-    const info = await disk.open(`${directory}/${peersInfoFile}`, { create: true });
-    await info.write(Buffer.from(peersInfoText), 0);
-    await info.sync();
-    await info.close();
-    await disk.syncDirectory(directory);
-    return undefined;
-  }
-  if (!names.includes(peersFile)) return undefined;
-  const file = await disk.open(`${directory}/${peersFile}`, { create: false });
+  // The instructions are optional, so a full disk must not prevent the start.
+  if (!names.includes(peersInfoFile)) await writeInstructions(disk, directory).catch(() => undefined);
+  if (!names.includes(peersFile)) return;
+  const path = `${directory}/${peersFile}`;
   try {
-    return parsePeers(await file.read(0, peersBytesMax));
+    const configuration = parsePeers(await readFile(disk, path));
+    checkPeers(configuration, options);
+    // These stores have no monitor, because the recovery must fail on a full disk instead of waiting.
+    const snapshots = await DirectorySnapshotStore.open({ disk, directory: `${directory}/snapshots`, clock });
+    const log = await SegmentedLog.open({ disk, directory: `${directory}/log`, logger });
+    const stable = await FileStableStore.open(disk, directory, 'term');
+    let index: number;
+    try {
+      index = await installConfiguration({ log, stable, snapshots }, configuration, options);
+    } finally {
+      await Promise.allSettled([log.close(), stable.close()]);
+    }
+    await disk.remove(path);
+    await disk.syncDirectory(directory);
+    logger.warn('recovered the cluster from peers.json', { index, servers: configuration.Servers.length });
+  } catch (error) {
+    const reason = (error as Error).message;
+    throw new Error(`cannot recover from ${path}: ${reason}. The file was kept; correct or delete it`, {
+      cause: error,
+    });
+  }
+}
+
+async function writeInstructions(disk: Disk, directory: string): Promise<void> {
+  const file = await disk.open(`${directory}/${peersInfoFile}`, { create: true });
+  try {
+    await file.write(Buffer.from(peersInfoText), 0);
+  } finally {
+    await file.close();
+  }
+}
+
+async function readFile(disk: Disk, path: string): Promise<Uint8Array> {
+  const file = await disk.open(path, { create: false });
+  try {
+    return await file.read(0, peersBytesMax);
   } finally {
     await file.close();
   }
@@ -62,47 +117,64 @@ export function parsePeers(content: Uint8Array | string): Configuration {
     peers = parseJsonFile(typeof content === 'string' ? content : decodeText(content));
   } catch (error) {
     const place = error instanceof GoJsonError ? ` (line ${error.line}, column ${error.column})` : '';
-    throw new ConfigurationError(`${peersFile} is no JSON: ${(error as Error).message}${place}`);
+    throw new ConfigurationError(`the file is not valid JSON: ${(error as Error).message}${place}`);
   }
-  if (!Array.isArray(peers)) throw new ConfigurationError(`${peersFile} must be a list of servers`);
+  if (!Array.isArray(peers)) throw new ConfigurationError('the file must contain a list of servers');
   const configuration = { Servers: peers.map(serverOf) };
   checkConfiguration(configuration);
   return configuration;
 }
 
-function serverOf(peer: unknown): Configuration['Servers'][number] {
-  if (typeof peer === 'string') return { Suffrage: suffrage.voter, ID: peer, Address: peer };
-  const { id, address, non_voter: nonVoter = false } = (peer ?? {}) as Record<string, unknown>;
+function serverOf(peer: unknown): Server {
+  // Consul ignores the case of the keys.
+  const entries = typeof peer === 'object' && peer !== null ? Object.entries(peer) : [];
+  const fields: Record<string, unknown> = Object.fromEntries(entries.map(([key, value]) => [key.toLowerCase(), value]));
+  const { id, address, non_voter: nonVoter = false } = fields;
   if (typeof id !== 'string' || typeof address !== 'string' || typeof nonVoter !== 'boolean') {
     throw new ConfigurationError(
-      `${peersFile}: a server is {"id": "<node-id>", "address": "<ip>:<port>"}, got ${JSON.stringify(peer)}`,
+      `each server must have the form {"id": "<node ID>", "address": "<IP address>:<port>"}, got ${JSON.stringify(peer)}`,
     );
   }
-  return { Suffrage: nonVoter ? suffrage.nonvoter : suffrage.voter, ID: id, Address: address };
+  const ID = nodeIdPattern.test(id) ? id.toLowerCase() : id;
+  return { Suffrage: nonVoter ? suffrage.nonvoter : suffrage.voter, ID, Address: address };
 }
 
-export interface RecoveryStores {
-  readonly log: LogStore;
-  readonly stable: StableStore;
-  readonly snapshots: SnapshotStore;
-  /** An empty state machine, which is discarded afterwards. */
-  readonly stateMachine: StateMachine;
-  readonly logger: Logger;
+/** @throws ConfigurationError if the servers could not elect a leader with this configuration. */
+function checkPeers(configuration: Configuration, self: { readonly id: string; readonly address: string }): void {
+  const ownEntry = JSON.stringify({ id: self.id, address: self.address });
+  for (const { ID, Address } of configuration.Servers) {
+    if (splitServerAddress(Address) === undefined) {
+      throw new ConfigurationError(`the address ${JSON.stringify(Address)} must have the form <IP address>:<port>`);
+    }
+    // A Consul server with Raft protocol 2 uses its address as its ID.
+    if (!nodeIdPattern.test(ID) && ID !== Address) {
+      throw new ConfigurationError(
+        `the ID ${JSON.stringify(ID)} is not a node ID; use the UUID in the file node-id in that server's data ` +
+          `directory. The entry for this server is ${ownEntry}`,
+      );
+    }
+  }
+  const own = serverById(configuration, self.id);
+  if (own === undefined) throw new ConfigurationError(`this server is not listed; its entry is ${ownEntry}`);
+  if (!isVoter(own)) {
+    throw new ConfigurationError(
+      'this server is listed as a non-voter, so it could not be elected; set "non_voter" to false, or delete its ' +
+        'raft directory and let it join the recovered cluster',
+    );
+  }
 }
 
-/**
- * Installs `configuration` before the server starts, and removes `peers.json`.
- * @throws Error if the server has no state to recover.
- */
-export async function recoverCluster(
-  stores: RecoveryStores,
+/** @returns The index of the new snapshot. */
+async function installConfiguration(
+  stores: RaftStores,
   configuration: Configuration,
-  peers: { readonly disk: Disk; readonly directory: string },
-): Promise<void> {
-  const { log, stateMachine, snapshots, logger } = stores;
-  const recovered = await recover(stores);
+  { createStateMachine, logger }: PeersFileOptions,
+): Promise<number> {
+  const { log, snapshots } = stores;
+  const stateMachine = createStateMachine();
+  const recovered = await recover({ ...stores, stateMachine, logger });
   if (recovered.snapshot === undefined && log.lastIndex === 0) {
-    throw new Error(`${peersFile} is there, but this server has no state to recover: remove the file and let it join`);
+    throw new Error('this server has no state to recover, so it must join the cluster without the file');
   }
   let last = { index: recovered.snapshot?.index ?? 0, term: recovered.snapshot?.term ?? 0 };
   for (let index = last.index + 1; index <= log.lastIndex;) {
@@ -117,7 +189,5 @@ export async function recoverCluster(
   for await (const chunk of stateMachine.snapshot()) await sink.write(chunk);
   await sink.commit();
   await log.reset(last.index + 1);
-  await peers.disk.remove(`${peers.directory}/${peersFile}`);
-  await peers.disk.syncDirectory(peers.directory);
-  logger.warn('recovered the cluster from peers.json', { index: last.index, servers: configuration.Servers.length });
+  return last.index;
 }

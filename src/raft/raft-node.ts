@@ -13,18 +13,21 @@ import { RaftError, rejectionError, shutdownError } from './errors.ts';
 import { type ApplyResult, Futures } from './futures.ts';
 import { logTypes } from './log-entry.ts';
 import { protocolVersion, type RaftRequest } from './messages.ts';
-import { Sender } from './net/sender.ts';
-import { type RaftReply, type RaftTransport, type SnapshotBody } from './net/transport.ts';
+import { type PeerFailure, Sender } from './net/sender.ts';
+import { type RaftPeer, type RaftReply, type RaftTransport, type SnapshotBody } from './net/transport.ts';
 import type { RaftOptions } from './options.ts';
 import { Snapshotter, snapshotVersionMax } from './snapshotter.ts';
 import { recover } from './startup.ts';
 import type { StateMachine } from './state-machine.ts';
-import type { LogStore, SnapshotMeta, SnapshotPoint, SnapshotStore, StableStore } from './storage/stores.ts';
+import type { DiskFailure } from './storage/disk-monitor.ts';
+import type { RaftStores, SnapshotMeta, SnapshotPoint } from './storage/stores.ts';
 
 /** The maximum number of pending commands. Further ones fail with `queue-full`. */
 const pendingCommandsMax = 65_536;
+/** The interval between checks that the files of the log still exist, in ms. */
+const fileCheckIntervalMs = 2_000;
 
-export interface RaftNodeOptions {
+export interface RaftNodeOptions extends RaftStores {
   readonly id: string;
   /** The advertised `ip:port` of this server. */
   readonly address: string;
@@ -32,13 +35,12 @@ export interface RaftNodeOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly log: LogStore;
-  readonly stable: StableStore;
-  readonly snapshots: SnapshotStore;
   readonly stateMachine: StateMachine;
   readonly transport: RaftTransport;
   readonly speaksPreVote?: (id: string) => boolean;
-  /** Called when the disk or the state machine fails. The process must exit, and it recovers from disk on restart. */
+  /** Returns a server's current address, or undefined if it has none. The default is its configured address. */
+  readonly addressOf?: (peer: RaftPeer) => string | undefined;
+  /** Called after a fatal error, such as corrupt data. The process must exit, and it recovers from disk on restart. */
   readonly onFailure: (error: Error) => void;
   /** Used only by simulation tests. */
   readonly rules?: SafetyRules;
@@ -51,8 +53,19 @@ export interface Leadership {
   readonly leader: string;
 }
 
+/** What currently keeps a server from working normally. */
+export interface RaftHealth {
+  /** The server takes no part in elections and replication while this is set. */
+  readonly diskFailure: DiskFailure | undefined;
+  readonly snapshotFailure: DiskFailure | undefined;
+  /** The servers that this leader or candidate cannot reach, by ID. */
+  readonly peerFailures: ReadonlyMap<string, PeerFailure>;
+  /** The last request from a leader whose log conflicts with committed entries. `atMs` is monotonic. */
+  readonly conflict: { readonly leader: string; readonly error: string; readonly atMs: number } | undefined;
+}
+
 /** The log message for a rejected request that violates the Raft protocol. */
-export const protocolViolationMessage = 'refusing what another server sends as leader: it contradicts what is settled';
+export const protocolViolationMessage = 'rejected a request from a leader that conflicts with the committed state';
 
 export class RaftNode {
   readonly #options: RaftNodeOptions;
@@ -72,15 +85,24 @@ export class RaftNode {
   #stepping = false;
   #timer: Timer | undefined;
   #timerDueMs = Number.POSITIVE_INFINITY;
+  #fileCheckTimer: Timer | undefined;
   #hasSeenLeader = false;
+  /** The commit index that was recovered from the disk. */
+  readonly #recoveredIndex: number;
+  /** The index in the commit record. */
+  #recordedIndex: number;
+  #conflict: RaftHealth['conflict'];
   #stopped: Error | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(options: RaftNodeOptions, core: RaftCore, appliedIndex: number) {
     this.#options = options;
     this.#core = core;
+    this.#recoveredIndex = core.commitIndex;
+    this.#recordedIndex = core.commitIndex;
     this.#applier = new Applier({
       log: options.log,
+      monitor: options.monitor,
       stateMachine: options.stateMachine,
       clock: options.clock,
       appliedIndex,
@@ -106,12 +128,17 @@ export class RaftNode {
       random,
       nowMs: clock.monotonicMs(),
       ...recovered,
+      committed: options.commitRecord?.recovered,
       ...(speaksPreVote && { speaksPreVote }),
       ...(rules && { rules }),
     });
     const node = new RaftNode(options, core, recovered.snapshot?.index ?? 0);
     options.transport.serve((request, body) => node.#serve(request, body));
+    options.monitor?.onChange(() => node.#diskChanged());
+    if (node.diskFailure !== undefined) node.#diskChanged();
+    node.#applier.commit(core.commitIndex);
     node.#schedule();
+    node.#scheduleFileCheck();
     node.#snapshotter.start();
     return node;
   }
@@ -156,6 +183,25 @@ export class RaftNode {
     return this.#core.configuration;
   }
 
+  /** Whether the state machine contains committed state, from the disk or from a leader. It may be outdated. */
+  get hasCommittedState(): boolean {
+    return this.#recoveredIndex > 0 ? this.appliedIndex >= this.#recoveredIndex : this.#hasSeenLeader;
+  }
+  get diskFailure(): DiskFailure | undefined {
+    return this.#options.monitor?.failure;
+  }
+  get health(): RaftHealth {
+    const { Servers } = this.#core.configuration.configuration;
+    // A follower sends no requests, so it cannot tell whether earlier failures persist.
+    const failures = this.#core.role === 'follower' ? [] : [...this.#sender.failures];
+    return {
+      diskFailure: this.diskFailure,
+      snapshotFailure: this.#snapshotter.diskFailure,
+      peerFailures: new Map(failures.filter(([id]) => Servers.some(({ ID }) => ID === id))),
+      conflict: this.#conflict,
+    };
+  }
+
   /**
    * The time since the last contact with the leader, in ms. It is 0 on the leader and undefined before the first
    * contact.
@@ -198,7 +244,7 @@ export class RaftNode {
     };
   }
 
-  /** Calls `listener` after each change of role or leader. @returns A function that unsubscribes. */
+  /** Calls `listener` after each change of role, leader or disk health. @returns A function that unsubscribes. */
   onLeadership(listener: (leadership: Leadership) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -236,6 +282,10 @@ export class RaftNode {
   addNonvoter(id: string, address: string, prevIndex = 0): Promise<number> {
     return this.#change({ kind: 'addNonvoter', id, address }, prevIndex);
   }
+  /** Changes the address of a server and keeps its voting rights. */
+  moveServer(id: string, address: string): Promise<number> {
+    return this.#change({ kind: 'moveServer', id, address }, 0);
+  }
   removeServer(id: string, prevIndex = 0): Promise<number> {
     return this.#change({ kind: 'removeServer', id }, prevIndex);
   }
@@ -268,7 +318,12 @@ export class RaftNode {
 
   /** Returns the current state and its log position, for a caller that stores it elsewhere. */
   capture(): Promise<{ readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> }> {
-    return this.#snapshotter.capture();
+    return this.#snapshotter.capture(0);
+  }
+
+  /** Resolves when the entries that were known to be committed at startup have been applied. */
+  untilRecovered(): Promise<void> {
+    return this.#applier.until(this.#recoveredIndex);
   }
 
   /**
@@ -279,7 +334,7 @@ export class RaftNode {
   async restore(archive: { readonly index: number; chunks(): AsyncIterable<Uint8Array> }): Promise<void> {
     const { index } = await this.#submit((id) => ({ kind: 'restoreBegin', id, archiveIndex: archive.index }), true);
     const { term } = this.#core;
-    const restoreError = new RaftError('restore-in-progress', 'the state was replaced by a snapshot meanwhile');
+    const restoreError = new RaftError('restore-in-progress', 'the request was aborted by a snapshot restore');
     this.#futures.abort(restoreError, () => true);
     let replaced = false;
     try {
@@ -287,6 +342,8 @@ export class RaftNode {
       const sink = await this.#options.snapshots.create({ index, term, configuration, configurationIndex });
       try {
         for await (const chunk of archive.chunks()) await sink.write(chunk);
+        // A full disk must be detected before the state is replaced.
+        await sink.finish();
         await this.#applier.exclusively(async () => {
           this.#assertLeader(term);
           await this.#options.stateMachine.restore(archive.chunks());
@@ -309,13 +366,18 @@ export class RaftNode {
     await this.barrier();
   }
 
-  /** Stops the node and waits for pending writes. Proposals in flight are rejected but may still be committed. */
+  /**
+   * Stops the node and waits for pending writes, unless the disk has failed. Proposals in flight are rejected but may
+   * still be committed.
+   */
   close(): Promise<void> {
     this.#closing ??= (async () => {
       this.#stop(shutdownError());
-      await this.#options.transport.close();
-      await this.#options.log.close();
-      await this.#options.stable.close();
+      const { transport, log, stable, commitRecord, monitor } = this.#options;
+      await transport.close();
+      const closed = Promise.all([log.close(), stable.close(), commitRecord?.close()]);
+      await (monitor?.unlessFailed(monitor.run(() => closed)) ?? closed);
+      monitor?.stop();
     })();
     return this.#closing;
   }
@@ -327,7 +389,7 @@ export class RaftNode {
     if (this.#core.role !== 'leader') return Promise.reject(rejectionError('not leader'));
     if (this.#futures.size >= pendingCommandsMax) {
       return Promise.reject(
-        new RaftError('queue-full', 'timed out enqueuing operation: too many commands are waiting'),
+        new RaftError('queue-full', 'timed out enqueuing operation: too many commands are pending'),
       );
     }
     const id = ++this.#ids;
@@ -346,11 +408,15 @@ export class RaftNode {
     this.#flushQueued = true;
     this.#options.clock.after(0, () => {
       this.#flushQueued = false;
-      if (this.#appending > 0 || this.#proposals.length === 0) return;
-      const proposals = this.#proposals;
-      this.#proposals = [];
-      this.#step({ kind: 'propose', proposals });
+      if (this.#appending === 0) this.#flush();
     });
+  }
+
+  #flush(): void {
+    if (this.#proposals.length === 0) return;
+    const proposals = this.#proposals;
+    this.#proposals = [];
+    this.#step({ kind: 'propose', proposals });
   }
 
   /** Submits an event that completes with a `done` action, or with `accepted` if `untilAccepted` is set. */
@@ -388,7 +454,34 @@ export class RaftNode {
     } finally {
       this.#stepping = false;
     }
+    this.#recordCommit();
     this.#schedule();
+  }
+
+  #recordCommit(): void {
+    const index = this.#core.durableCommitIndex;
+    if (index <= this.#recordedIndex) return;
+    this.#recordedIndex = index;
+    const term = this.#core.termOf(index);
+    if (term !== undefined) this.#options.commitRecord?.update({ index, term });
+  }
+
+  #diskChanged(): void {
+    if (this.#stopped !== undefined) return;
+    this.#step({ kind: 'disk', failure: this.diskFailure?.message });
+    const { role, term, leader } = this.#core;
+    for (const listener of this.#listeners) listener({ role, term, leader });
+  }
+
+  #scheduleFileCheck(): void {
+    const { clock, log, monitor } = this.#options;
+    if (this.#stopped !== undefined || monitor === undefined) return;
+    this.#fileCheckTimer = clock.after(fileCheckIntervalMs, () => {
+      log.checkFiles().then(
+        () => this.#scheduleFileCheck(),
+        (error: unknown) => this.#fail(error as Error),
+      );
+    });
   }
 
   #schedule(): void {
@@ -435,9 +528,13 @@ export class RaftNode {
       case 'reply':
         this.#sendReply(action.replyId, { error: '', message: action.message });
         break;
+      case 'conflict':
+        if (action.error !== this.#conflict?.error) {
+          this.#options.logger.error(protocolViolationMessage, { leader: action.leader, error: action.error });
+        }
+        this.#conflict = { leader: action.leader, error: action.error, atMs: this.#options.clock.monotonicMs() };
+        break;
       case 'replyError':
-        if (action.message.rpc === 'appendEntries')
-          this.#options.logger.error(protocolViolationMessage, { error: action.error });
         this.#sendReply(action.replyId, { error: action.error, message: action.message });
         break;
       case 'receiveSnapshot':
@@ -475,7 +572,12 @@ export class RaftNode {
     if (leadership.leader !== '') this.#hasSeenLeader = true;
     // Committed entries are still applied after leadership is lost, so their callers keep waiting.
     const { commitIndex } = this.#core;
-    if (leadership.role !== 'leader') this.#futures.abort(rejectionError('leadership lost'), (at) => at > commitIndex);
+    if (leadership.role !== 'leader') {
+      this.#futures.abort(rejectionError('leadership lost'), (at) => at > commitIndex);
+      // The core rejects the queued proposals, which would otherwise wait for a write that may never complete.
+      this.#flush();
+    }
+    if (leadership.role === 'follower' && leadership.leader !== '') this.#sender.failures.clear();
     this.#options.logger.info(`entering ${leadership.role} state`, {
       term: leadership.term,
       leader: leadership.leader,
@@ -485,7 +587,9 @@ export class RaftNode {
 
   #fail(error: Error): void {
     if (this.#stopped !== undefined) return;
-    this.#options.logger.error('raft stops: restart this server, it recovers from its disk', { error });
+    this.#options.logger.error('raft stopped after a fatal error; restart this server to recover from its disk', {
+      error,
+    });
     this.#stop(error);
     this.#options.onFailure(error);
   }
@@ -494,6 +598,7 @@ export class RaftNode {
     if (this.#stopped !== undefined) return;
     this.#stopped = reason;
     this.#timer?.cancel();
+    this.#fileCheckTimer?.cancel();
     this.#applier.stop(reason);
     this.#sender.stop();
     this.#snapshotter.stop();

@@ -15,12 +15,16 @@ import type { SnapshotBody } from './net/transport.ts';
 import type { RaftOptions } from './options.ts';
 import { sliceSnapshotStream } from './sliced-restore.ts';
 import type { StateMachine } from './state-machine.ts';
+import { type DiskFailure, diskFailureOf } from './storage/disk-monitor.ts';
 import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from './storage/stores.ts';
 
 /** The highest snapshot version that can be installed. */
 export const snapshotVersionMax = 1;
 /** The approximate time slice for writing a snapshot, in ms. */
 const snapshotSliceMs = 2;
+
+/** A failed snapshot is reported for this many snapshot intervals, which is long enough for the next attempt. */
+const failureIntervals = 3;
 
 export interface SnapshotterOptions {
   readonly timing: RaftOptions;
@@ -45,9 +49,19 @@ export class Snapshotter {
   #isTaking = false;
   #isInstalling = false;
   #isStopped = false;
+  #lastFailure: { readonly failure: DiskFailure; readonly atMs: number } | undefined;
 
   constructor(options: SnapshotterOptions) {
     this.#options = options;
+  }
+
+  /** The disk error of a recent attempt to write a snapshot. The disk may still have room for the log. */
+  get diskFailure(): DiskFailure | undefined {
+    const { clock, timing } = this.#options;
+    const last = this.#lastFailure;
+    const isRecent =
+      last !== undefined && clock.monotonicMs() - last.atMs < failureIntervals * timing.snapshotIntervalMs;
+    return isRecent ? last.failure : undefined;
   }
 
   /** Starts the timer that takes a snapshot whenever one is due. */
@@ -57,7 +71,7 @@ export class Snapshotter {
       const newEntries = core.last.index - core.snapshot.index;
       if (newEntries >= timing.snapshotThreshold && !this.#isTaking) {
         this.take().catch((error: unknown) => {
-          if (!this.#isStopped) logger.error('cannot take a snapshot, trying again later', { error });
+          if (!this.#isStopped) logger.error('failed to take a snapshot, will retry', { error });
         });
       }
       this.start();
@@ -71,19 +85,11 @@ export class Snapshotter {
 
   /** @throws RaftError `nothing-new` when nothing was applied since the last one. */
   async take(): Promise<SnapshotMeta> {
-    if (this.#isTaking) throw new RaftError('invalid', 'a snapshot is being taken already');
+    if (this.#isTaking) throw new RaftError('snapshot-in-progress', 'another snapshot is in progress');
     this.#isTaking = true;
     try {
-      const { point, chunks } = await this.capture();
-      const sink = await this.#options.snapshots.create(point);
-      let meta: SnapshotMeta;
-      try {
-        await this.#writeSliced(chunks, sink);
-        meta = await sink.commit();
-      } catch (error) {
-        await sink.abort().catch(() => {});
-        throw error;
-      }
+      const { point, chunks } = await this.capture(this.#options.core.snapshot.index);
+      const meta = await this.#store(point, (sink) => this.#writeSliced(chunks, sink));
       this.#options.emit({ kind: 'snapshotTaken', position: point });
       return meta;
     } finally {
@@ -91,13 +97,16 @@ export class Snapshotter {
     }
   }
 
-  /** Returns the current state and its log position. */
-  capture(): Promise<{ readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> }> {
+  /**
+   * Returns the current state and its log position.
+   * @throws RaftError `nothing-new` if the state is not newer than the entry `afterIndex`.
+   */
+  capture(afterIndex: number): Promise<{ readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> }> {
     const { applier, clock, stateMachine } = this.#options;
     return applier.exclusively(async () => {
       const preparing = stateMachine.prepareSnapshot?.();
       if (preparing !== undefined) await runSliced(clock, preparing);
-      return this.#capture();
+      return this.#capture(afterIndex);
     });
   }
 
@@ -132,16 +141,10 @@ export class Snapshotter {
           : decodeConfiguration(request.Configuration);
       const configurationIndex = request.Configuration === null ? request.LastLogIndex : request.ConfigurationIndex;
       const position = { index: request.LastLogIndex, term: request.LastLogTerm };
-      const sink = await snapshots.create({ ...position, configuration, configurationIndex });
-      let meta: SnapshotMeta;
-      try {
+      const meta = await this.#store({ ...position, configuration, configurationIndex }, async (sink) => {
         for await (const chunk of sliceSnapshotStream(body?.chunks ?? [], clock)) await sink.write(chunk);
         if (sink.size !== request.Size) throw new Error('short read');
-        meta = await sink.commit();
-      } catch (error) {
-        await sink.abort().catch(() => {});
-        throw error;
-      }
+      });
       await applier.exclusively(async () => {
         if (position.index <= applier.appliedIndex) return;
         await stateMachine.restore(sliceSnapshotStream(snapshots.read(meta), clock));
@@ -158,11 +161,27 @@ export class Snapshotter {
     }
   }
 
-  #capture(): { readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> } {
+  async #store(point: SnapshotPoint, write: (sink: SnapshotSink) => Promise<void>): Promise<SnapshotMeta> {
+    let sink: SnapshotSink | undefined;
+    try {
+      sink = await this.#options.snapshots.create(point);
+      await write(sink);
+      const meta = await sink.commit();
+      this.#lastFailure = undefined;
+      return meta;
+    } catch (error) {
+      const failure = diskFailureOf(error);
+      if (failure !== undefined) this.#lastFailure = { failure, atMs: this.#options.clock.monotonicMs() };
+      await sink?.abort().catch(() => {});
+      throw error;
+    }
+  }
+
+  #capture(afterIndex: number): { readonly point: SnapshotPoint; readonly chunks: AsyncIterable<Uint8Array> } {
     const { applier, core, stateMachine } = this.#options;
     const index = applier.appliedIndex;
     const term = core.termOf(index);
-    if (index === 0 || term === undefined || index <= core.snapshot.index) {
+    if (term === undefined || index <= afterIndex) {
       throw new RaftError('nothing-new', 'nothing new to snapshot');
     }
     const committed = core.committedConfiguration;

@@ -6,7 +6,14 @@ import type { Logger } from '../interfaces/index.ts';
 import type { IndexedConfiguration } from './core/configuration-history.ts';
 import { type LogEntry, type LogPosition, logStart } from './log-entry.ts';
 import type { StateMachine } from './state-machine.ts';
-import type { HardState, LogStore, SnapshotMeta, SnapshotStore, StableStore } from './storage/stores.ts';
+import {
+  type HardState,
+  type LogStore,
+  type RaftStores,
+  recoveryAdvice,
+  type SnapshotMeta,
+  type SnapshotStore,
+} from './storage/stores.ts';
 
 /** The size of one read from the log, in bytes. */
 const readBytes = 4 * 1024 * 1024;
@@ -19,24 +26,22 @@ export interface Recovered {
 }
 
 /** @throws Error if snapshots exist but none can be restored, or if there is a gap between the snapshot and the log. */
-export async function recover(stores: {
-  readonly log: LogStore;
-  readonly stable: StableStore;
-  readonly snapshots: SnapshotStore;
-  readonly stateMachine: StateMachine;
-  readonly logger: Logger;
-}): Promise<Recovered> {
-  const { log } = stores;
+export async function recover(
+  stores: RaftStores & { readonly stateMachine: StateMachine; readonly logger: Logger },
+): Promise<Recovered> {
+  const { log, monitor } = stores;
   const hard = await stores.stable.read();
   const meta = await restoreNewest(stores);
   const position = meta === undefined ? logStart : { index: meta.Index, term: meta.Term };
   if (log.firstIndex > position.index + 1) {
     throw new Error(
-      `the raft log starts at entry ${log.firstIndex} and no snapshot reaches up to it (the newest one ends at ` +
-        `${position.index}): move this server's raft directory away and start it again to fetch everything from the others`,
+      `the raft log starts at entry ${log.firstIndex}, but the newest snapshot ends at entry ${position.index}; ${recoveryAdvice}`,
     );
   }
-  if (position.index > 0 && !(await continues(log, position))) await log.reset(position.index + 1);
+  if (position.index > 0 && !(await continues(log, position))) {
+    const reset = log.reset(position.index + 1);
+    await (monitor?.unlessFailed(reset) ?? reset);
+  }
   // The term before the first entry is not stored, so the first entry serves as the log base.
   const first = log.firstIndex > 1 ? (await log.read(log.firstIndex, log.firstIndex, 0))[0] : undefined;
   const logBase = first !== undefined && first.Index <= position.index ? positionOf(first) : position;
@@ -85,7 +90,7 @@ async function restoreNewest(stores: {
       await stores.stateMachine.restore(stores.snapshots.read(meta));
       return meta;
     } catch (error) {
-      stores.logger.error('cannot restore a snapshot, trying the one before it', { id: meta.ID, error });
+      stores.logger.error('failed to restore a snapshot, trying the previous one', { id: meta.ID, error });
     }
   }
   if (metas.length > 0) throw new Error(`none of the ${metas.length} snapshots in the raft directory can be restored`);

@@ -37,7 +37,8 @@ export function validateRequest(message: RaftRequest): string | undefined {
     }
     case 'installSnapshot': {
       const { Term, LastLogIndex, LastLogTerm, ConfigurationIndex, Leader, Size } = message.request;
-      if (!(Size >= 0 && Size <= snapshotBytesMax)) return `a snapshot of ${Size} bytes, not 0 to ${snapshotBytesMax}`;
+      if (!(Size >= 0 && Size <= snapshotBytesMax))
+        return `the snapshot size ${Size} is not between 0 and ${snapshotBytesMax} bytes`;
       return validateCounters({ Term, LastLogIndex, LastLogTerm, ConfigurationIndex }) ?? validateAddress(Leader);
     }
     case 'timeoutNow':
@@ -52,15 +53,16 @@ function validateCounters(counts: Readonly<Record<string, number>>): string | un
 
 function validateAddress(address: string): string | undefined {
   const bytes = Buffer.byteLength(address);
-  return bytes > addressBytesMax ? `an address of ${bytes} bytes` : undefined;
+  return bytes > addressBytesMax ? `an address of ${bytes} bytes is too long` : undefined;
 }
 
 function validateEntries({ Entries, PrevLogEntry, PrevLogTerm, Term }: AppendEntriesRequest): string | undefined {
   let { index, term } = { index: PrevLogEntry, term: PrevLogTerm };
   for (const entry of Entries ?? []) {
     index++;
-    if (entry.Index !== index) return `entry ${entry.Index} stands where entry ${index} should`;
-    if (entry.Term < term || entry.Term > Term) return `entry ${index} of term ${entry.Term} does not follow ${term}`;
+    if (entry.Index !== index) return `expected entry ${index}, got entry ${entry.Index}`;
+    if (entry.Term < term || entry.Term > Term)
+      return `entry ${index} has term ${entry.Term}, expected ${term} to ${Term}`;
     term = entry.Term;
     if (!knownTypes.has(entry.Type)) return `entry ${index} has the unknown type ${entry.Type}`;
     try {

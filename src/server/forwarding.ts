@@ -21,8 +21,8 @@ import {
 } from '../rpc/index.ts';
 import type { Cluster } from './cluster.ts';
 import type { LanServers } from './lan-servers.ts';
-import { type Consensus, neverContactedNs } from './log/command-log.ts';
-import { noClusterLeader } from './log/raft-log.ts';
+import type { Consensus } from './log/command-log.ts';
+import { noClusterLeader, noLeaderError } from './log/raft-log.ts';
 
 /** The delay between retries is random, up to the hold time divided by this number. */
 const pausesInHoldTime = 16;
@@ -106,17 +106,18 @@ export class Forwarding {
     if (kind === 'any') return !request?.Datacenter || request.Datacenter === this.#datacenter;
     if (request === null || targetDatacenter(method, request) !== this.#datacenter) return false;
     if (this.#isReady()) return request.RequireConsistent !== true;
-    return kind === 'read' && request.AllowStale === true && this.#hasContactedLeader;
+    return kind === 'read' && request.AllowStale === true && this.#servesStaleReads;
   }
 
   /** Returns whether this server can currently serve reads for its datacenter. */
   servesReads(allowStale: boolean): boolean {
-    return !this.#stopped && (this.#isReady() || (allowStale && this.#hasContactedLeader));
+    return !this.#stopped && (this.#isReady() || (allowStale && this.#servesStaleReads));
   }
 
-  /** A server that has never had contact with a leader cannot serve even stale reads. */
-  get #hasContactedLeader(): boolean {
-    return this.#log.lastContactNs !== neverContactedNs;
+  /** The state of a server with a failed disk no longer changes, so that server uses a leader while it knows one. */
+  get #servesStaleReads(): boolean {
+    const log = this.#log;
+    return log.hasCommittedState && (log.diskFailure === undefined || log.leaderAddress === '');
   }
 
   /**
@@ -133,7 +134,8 @@ export class Forwarding {
     const datacenter = targetDatacenter(method, request ?? {}) ?? '';
     if (datacenter !== this.#datacenter) return await this.#toDatacenter(datacenter, method, request, { signal });
     const isRead = callKinds[method] !== 'write';
-    const { RequireConsistent } = request as Routed;
+    const { RequireConsistent, AllowStale } = request as Routed;
+    const isStaleRead = callKinds[method] === 'read' && AllowStale === true;
     let deadlineMs: number | undefined;
     for (;;) {
       let failure: Error;
@@ -145,11 +147,12 @@ export class Forwarding {
         const leader = this.#leader();
         if (leader !== undefined) return await this.#toLeader(leader, method, request, signal);
         const isSettling = this.#log.isLeader && RequireConsistent === true;
-        failure = new CallError(isSettling ? 'Not ready to serve consistent reads' : noClusterLeader);
+        failure = isSettling ? new CallError('Not ready to serve consistent reads') : noLeaderError(this.#log);
       } catch (error) {
         if (this.#stopped || !mayRetry(error, isRead)) throw asCallError(error);
         failure = asCallError(error);
       }
+      if (isStaleRead && this.#log.hasCommittedState) return await handleLocally();
       // The hold time starts at the first failure, because a blocking query may already have waited for minutes.
       const nowMs = this.#clock.monotonicMs();
       deadlineMs ??= nowMs + this.#holdMs;
@@ -189,7 +192,7 @@ export class Forwarding {
       const leader = this.#leader();
       if (leader !== undefined) return [leader];
       const pauseMs = this.#pauseMs();
-      if (this.#stopped || this.#clock.monotonicMs() + pauseMs > deadlineMs) throw new CallError(noClusterLeader);
+      if (this.#stopped || this.#clock.monotonicMs() + pauseMs > deadlineMs) throw noLeaderError(this.#log);
       await sleep(this.#clock, pauseMs, signal);
     }
   }
@@ -258,7 +261,8 @@ export class Forwarding {
     };
     const onLeaderChange = (): void => {
       const { leaderAddress } = this.#log;
-      if (leaderAddress === '' || leaderAddress === address) return;
+      // A stale read does not wait for the next leader, because this server can respond to it.
+      if (leaderAddress === address || (leaderAddress === '' && !(isRead && (request as Routed).AllowStale))) return;
       if (isRead) abortCall();
       else grace ??= this.#clock.after(deposedGraceMs, abortCall);
     };

@@ -58,7 +58,7 @@ export class GracefulLeave {
     const { self, log, clock, logger } = this.#deps;
     const { address } = self;
     const deadlineMs = clock.monotonicMs() + removalTimeoutMs;
-    while (log.peers.includes(address)) {
+    while (log.configuration.Servers.some(({ ID }) => ID === self.id)) {
       if (clock.monotonicMs() >= deadlineMs) {
         logger.warn('timed out waiting for this server to be removed from the Raft configuration', { address });
         return;

@@ -30,6 +30,28 @@ export class LanServers {
     return same.find(isAlive) ?? same[0];
   }
 
+  /**
+   * Returns the server of an entry in the Raft configuration. If several servers have the ID, the one at the configured
+   * address is preferred, so that a clone cannot displace the original.
+   */
+  ofEntry(id: string, address: string): ConsulServer | undefined {
+    const occupant = this.at(address);
+    // In Raft protocol 2 the ID of a server is its address.
+    if (id === address || (occupant?.id === id && isAlive(occupant))) return occupant;
+    return this.withId(id);
+  }
+
+  /**
+   * Returns the address at which to contact an entry in the Raft configuration. It is undefined if the only known
+   * address belongs to another server, because a Consul server would respond in place of the intended one.
+   */
+  currentAddress({ id, address }: { readonly id: string; readonly address: string }): string | undefined {
+    const server = this.ofEntry(id, address);
+    if (server !== undefined && isAlive(server)) return raftAddress(server);
+    const occupant = this.at(address);
+    return occupant !== undefined && isAlive(occupant) ? undefined : address;
+  }
+
   /** Rebuilds the index from the current members. */
   replace(members: readonly Member[]): void {
     this.#byName.clear();

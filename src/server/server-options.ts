@@ -1,5 +1,5 @@
 /** The configuration and dependencies of a server. */
-import type { Clock, FileStore, HttpClient, Logger, Metrics, Random } from '../interfaces/index.ts';
+import type { Clock, FileStore, HttpClient, Logger, Metrics, ProblemReporter, Random } from '../interfaces/index.ts';
 import type { AutopilotConfig, ConfigEntryBody } from '../model/index.ts';
 import type { StateStore } from '../state/index.ts';
 import type { AclSettings, RemoteAclSettings } from './acl/index.ts';
@@ -8,6 +8,7 @@ import type { Cluster } from './cluster.ts';
 import type { AutoEncryptSettings } from './endpoints/auto-encrypt.ts';
 import type { KeyringOperation } from './endpoints/keyring.ts';
 import type { BroadcastEvent } from './endpoints/user-event.ts';
+import type { LanServers } from './lan-servers.ts';
 import type { Consensus } from './log/command-log.ts';
 
 export interface ServerOptions {
@@ -34,6 +35,9 @@ export interface ServerOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
+  readonly problems?: ProblemReporter;
+  /** The index of this datacenter's servers, if Raft uses it too. The server keeps it up to date. */
+  readonly lan?: LanServers;
   /** The state store to which `log` applies commands. */
   readonly store: StateStore;
   readonly log: Consensus;

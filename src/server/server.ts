@@ -19,9 +19,11 @@ import { GracefulLeave } from './graceful-leave.ts';
 import { createHandlerTable, type Dispatch, type MethodHandler } from './handler-table.ts';
 import { insecureHandlers } from './internal-calls.ts';
 import { LanServers, raftAddress } from './lan-servers.ts';
+import { statsTimeoutMs } from './leader/autopilot.ts';
 import { Bootstrapper } from './leader/bootstrapper.ts';
 import { LeaderDuties } from './leader/duties.ts';
 import { Leadership } from './leader/leadership.ts';
+import { OtherClusters } from './leader/other-clusters.ts';
 import { LockDelays } from './lock-delays.ts';
 import { noClusterLeader } from './log/raft-log.ts';
 import { createPrimary, routeToPrimary, type PrimarySettings, type SecureCallName } from './primary/routing.ts';
@@ -103,7 +105,7 @@ export function createServer(options: ServerOptions): Server {
       ? Promise.reject(new CallError(noClusterLeader))
       : cluster.callServer(to, method, request, callOptions);
   // The index is filled in `start`, because the gossip pool may be created after this server.
-  const lan = new LanServers(datacenter);
+  const lan = options.lan ?? new LanServers(datacenter);
 
   let stopped: CallError | undefined;
   const dispatch: Dispatch = (method, original, signal) => {
@@ -161,7 +163,24 @@ export function createServer(options: ServerOptions): Server {
     serverNames: () => ({ domain: options.domain ?? 'consul', datacenters: [datacenter, ...otherDatacenters()] }),
   });
   const replication = createReplication(options, endpoint);
-  const duties = new LeaderDuties(options, { endpoint, lan, members, callServer, connectCa, replication });
+  const otherClusters = new OtherClusters({
+    log,
+    lan,
+    clock,
+    problems: options.problems,
+    leaderOf: (server) =>
+      callServer(server, 'Status.Leader', { Datacenter: datacenter }, { timeoutMs: statsTimeoutMs }),
+    peersOf: (server) => callServer(server, 'Status.Peers', { Datacenter: datacenter }, { timeoutMs: statsTimeoutMs }),
+  });
+  const duties = new LeaderDuties(options, {
+    endpoint,
+    lan,
+    members,
+    callServer,
+    connectCa,
+    replication,
+    otherClusters,
+  });
   const leadership = new Leadership({ log, clock, logger, metrics, duties });
   const bootstrapper = new Bootstrapper({
     expect: options.bootstrapExpect ?? 0,
@@ -216,6 +235,7 @@ export function createServer(options: ServerOptions): Server {
     if (stopped !== undefined) return;
     stopped = reason;
     bootstrapper.stop();
+    otherClusters.stop();
     leadership.stop();
     forwarding.stop();
     duties.revoke();
@@ -262,6 +282,7 @@ export function createServer(options: ServerOptions): Server {
     }),
     async start() {
       lan.replace(members());
+      if (cluster !== undefined) otherClusters.start();
       void bootstrapper.attempt();
       await leadership.start();
     },

@@ -26,9 +26,7 @@ describe('a cluster', () => {
       if (isOneSeed) return;
       // Check that every kind of event occurred, because otherwise the run proves nothing.
       const happened = Object.entries(total).filter(([, value]) => value >= seeds.length / 10);
-      expect(happened.map(([name]) => name).sort()).toEqual(
-        ['acknowledged', 'changes', 'crashes', 'elections', 'installs', 'reads', 'snapshots', 'transfers'].sort(),
-      );
+      expect(happened.map(([name]) => name)).toEqual(Object.keys(total));
     },
     timeoutMs,
   );

@@ -4,6 +4,7 @@ import { byteStringFromUtf8 } from '../../src/lib/index.ts';
 import { autopilotDefaults, type CallReply } from '../../src/model/index.ts';
 import { suffrage } from '../../src/raft/index.ts';
 import { seedsOf } from '../helpers/settings.ts';
+import { diskFaults } from '../helpers/sim/faulty-disk.ts';
 import { electionMs, isOutcomeUnknown, type Machine, ServerCluster, suspicionMs } from './support/server-cluster.ts';
 
 const key = byteStringFromUtf8;
@@ -230,6 +231,58 @@ describe('cluster membership', () => {
     for (const machine of cluster.alive) expect(votersOf(machine)).not.toContain(`${old.address}:8300`);
   });
 
+  test.each<[string, (machines: readonly Machine[]) => readonly string[]]>([
+    ['all at new addresses', (machines) => machines.map((_, i) => `10.0.1.${i}`)],
+    [
+      'all but one at new addresses',
+      (machines) => machines.map(({ address }, i) => (i === 0 ? address : `10.0.1.${i}`)),
+    ],
+    ["at each other's addresses", (machines) => machines.map((_, i) => machines[(i + 1) % machines.length]!.address)],
+  ])('servers that return %s elect one leader and keep their votes', async (_, addressesOf) => {
+    const cluster = await ServerCluster.start({ seed: 58, expect: 3 });
+    await put(cluster, cluster.leader!, 'k', 'v');
+    const addresses = addressesOf(cluster.machines);
+    for (const machine of cluster.machines) cluster.kill(machine);
+    for (const [i, machine] of cluster.machines.entries()) machine.address = addresses[i]!;
+    for (const machine of cluster.machines) await cluster.join(machine);
+    const leader = await cluster.waitForLeader();
+    const { term } = leader.process!.node;
+    for (let second = 0; second < 15; second++) {
+      await cluster.clock.advance(1_000);
+      for (const machine of cluster.alive) expect(votersOf(machine)).toHaveLength(3);
+    }
+    expect([cluster.leader, leader.process!.node.term]).toEqual([leader, term]);
+    const { Servers } = leader.process!.node.configuration.configuration;
+    expect(Object.fromEntries(Servers.map(({ ID, Address }) => [ID, Address]))).toEqual(
+      Object.fromEntries(cluster.machines.map(({ id, address }) => [id, `${address}:8300`])),
+    );
+    expect(await get(cluster, cluster.followers[0]!, 'k')).toBe('v');
+  });
+
+  test('a server that returns with a new name and address is not removed with its former name', async () => {
+    const cluster = await ServerCluster.start({ seed: 59, expect: 3 });
+    const [renamed] = cluster.followers as [Machine];
+    cluster.kill(renamed);
+    Object.assign(renamed, { name: 'renamed', address: '10.0.1.1' });
+    await cluster.join(renamed);
+    for (let second = 0; second < 25; second++) {
+      await cluster.clock.advance(1_000);
+      expect(votersOf(cluster.leader!)).toHaveLength(3);
+    }
+    expect(votersOf(cluster.leader!)).toContain('10.0.1.1:8300');
+  });
+
+  test('a removal that would lose the quorum is rejected', async () => {
+    const cluster = await ServerCluster.start({ seed: 60, expect: 3 });
+    const [dead, healthy] = cluster.followers as [Machine, Machine];
+    cluster.kill(dead);
+    await cluster.clock.advance(1_000);
+    await expect(cluster.call(healthy, 'Operator.RaftRemovePeerByID', { ID: healthy.id })).rejects.toThrow(
+      'without a quorum: only 1 of its 2 voters would be reachable',
+    );
+    await put(cluster, healthy, 'k', 'v');
+  });
+
   test('a server that returns with a new ID at its old address replaces its old entry', async () => {
     const cluster = await ServerCluster.start({ seed: 55, expect: 3 });
     const [old] = cluster.followers as [Machine];
@@ -272,6 +325,36 @@ describe('cluster membership', () => {
     expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(electionMs);
     expect(votersOf(cluster.leader!)).toEqual(followers.map(({ address }) => `${address}:8300`).toSorted());
   });
+});
+
+describe('a disk failure', () => {
+  test.each(diskFaults)(
+    '(%s) on the leader moves the leadership, and the server recovers afterwards',
+    async (fault) => {
+      const cluster = await ServerCluster.start({ seed: 70, expect: 3 });
+      const failed = cluster.leader!;
+      failed.disk.fault = fault;
+      // The value is larger than the preallocated space. The outcome of this write is unknown.
+      for (let attempt = 0; attempt < 10 && cluster.leader === failed; attempt++) {
+        await put(cluster, failed, 'large', 'x'.repeat(300_000)).catch(() => undefined);
+        await cluster.clock.advance(500);
+      }
+      await put(
+        cluster,
+        cluster.followers.find((other) => other !== failed)!,
+        'k',
+        'during',
+      );
+      expect(cluster.leader).not.toBe(failed);
+      await cluster.clock.advance(2_000);
+      expect(await get(cluster, failed, 'k', { AllowStale: true })).toBe('during');
+      failed.disk.fault = undefined;
+      await put(cluster, failed, 'k', 'after');
+      await cluster.waitForConvergence();
+      expectEqualStates(cluster);
+      expect(cluster.failure).toBeUndefined();
+    },
+  );
 });
 
 describe('a snapshot', () => {

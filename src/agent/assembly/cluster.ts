@@ -256,6 +256,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         membership: deps.membership,
         clock,
         raftClock: systemClock,
+        problems: context.problems,
         random,
         logger,
         metrics,

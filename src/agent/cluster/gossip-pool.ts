@@ -81,7 +81,9 @@ export async function createGossipPool(
   });
   const onEvent = (event: SerfEvent): void => {
     if (event.type === 'member-join' && event.members.some(({ Name }) => Name !== identity.name)) {
-      keys?.confirm().catch((error: unknown) => logger.warn('cannot note that the key is right', { error }));
+      keys
+        ?.confirm()
+        .catch((error: unknown) => logger.warn('failed to record that the gossip key is confirmed', { error }));
     }
     hooks.onEvent(event);
   };

@@ -296,10 +296,9 @@ export class Membership {
       if (server.wanJoinPort === 0 || wan.member(name)?.Status === memberStatus.alive) continue;
       try {
         const { errors } = await wan.join([`${name}/${hostPort(server.address, server.wanJoinPort)}`], true);
-        if (errors.length > 0)
-          this.#logger.warn('cannot invite a server into the WAN pool', { name, error: errors[0] });
+        if (errors.length > 0) this.#logger.warn('failed to join a server to the WAN pool', { name, error: errors[0] });
       } catch (error) {
-        this.#logger.debug('cannot invite a server into the WAN pool', { name, error });
+        this.#logger.debug('failed to join a server to the WAN pool', { name, error });
       }
     }
   }

@@ -25,7 +25,8 @@ export interface KeyringOptions {
   readonly logger: Logger;
 }
 
-const unconfirmedMarkerText = 'The key beside this file comes from the configuration and has met no other agent yet.\n';
+const unconfirmedMarkerText =
+  'The key in this keyring comes from the configuration and has not been used to join another agent yet.\n';
 
 /**
  * Returns undefined if gossip is not encrypted.
@@ -70,12 +71,14 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
     if (configuredKey === undefined || keyring.has(configuredKey)) return opened(keyring);
     const name = pool.toUpperCase();
     if (isUnconfirmed) {
-      logger.info('the key provided with -encrypt takes the place of one that met no other agent', { keyring: name });
+      logger.info('the key provided with -encrypt replaces a stored key that was never used to join another agent', {
+        keyring: name,
+      });
       return await initialize(configuredKey);
     }
     logger.warn("keyring doesn't include key provided with -encrypt, using keyring", {
       keyring: name,
-      advice: `to begin anew with that key, delete ${path} in the data directory`,
+      advice: `to use that key instead, delete ${path} in the data directory`,
     });
     return opened(keyring);
   } catch (error) {

@@ -72,7 +72,7 @@ export class RemoteExec {
       return;
     }
     if (this.#runs >= runsMax) {
-      logger.warn('remote exec refused, too many are running', { running: this.#runs });
+      logger.warn('remote exec rejected because too many commands are running', { running: this.#runs });
       return;
     }
     this.#runs++;
@@ -87,7 +87,7 @@ export class RemoteExec {
 
   async #execute({ Payload }: Pick<UserEvent, 'Payload'>): Promise<void> {
     const { Prefix, Session } = parseGoJson(Payload ?? new Uint8Array()) as { Prefix?: string; Session?: string };
-    if (!Prefix || !Session) throw new Error('the event names no folder and session');
+    if (!Prefix || !Session) throw new Error('the event lacks a key prefix or a session');
     const folder = new JobFolder(this.#options, Prefix, Session);
     const job = await folder.readJob();
     if (job === undefined) {
@@ -95,7 +95,7 @@ export class RemoteExec {
       return;
     }
     if (!(await folder.write('ack'))) {
-      this.#options.logger.debug('remote exec aborted, its session is gone');
+      this.#options.logger.debug('remote exec aborted, session not found');
       return;
     }
     let exitCode = failedExitCode;
@@ -122,14 +122,14 @@ export class RemoteExec {
           outputBytesMax: 0,
           signal,
           onOutput: (chunk) => {
-            if (!output.push(chunk)) ended.abort(new Error('it says more than can be written'));
+            if (!output.push(chunk)) ended.abort(new Error('the command produces output faster than it can be stored'));
           },
         })
         .finally(() => output.end());
       // The rejection is handled below, after the output has been written.
       running.catch(() => undefined);
       for (let chunk = await output.next(); chunk !== undefined; chunk = await output.next()) {
-        if (!(await folder.writeOutput(chunk))) ended.abort(new Error('its session is gone'));
+        if (!(await folder.writeOutput(chunk))) ended.abort(new Error('the session of the command has ended'));
       }
       const { exitCode, startError } = await running;
       if (startError === undefined) return exitCode ?? -1;
@@ -137,7 +137,7 @@ export class RemoteExec {
       return failedExitCode;
     } finally {
       // After any failure, the command must not keep running with its output unreported.
-      ended.abort(new Error('its output cannot be written'));
+      ended.abort(new Error('failed to store the output of the command'));
       output.end();
       await script?.remove();
     }

@@ -4,7 +4,6 @@
  */
 import { goNetError } from '../../api-client/index.ts';
 import { type Config, ConfigError } from '../../config/index.ts';
-import { parseConsulServer } from '../../gossip/index.ts';
 import { ConfigEntryError, decodeConfigEntry } from '../../http/index.ts';
 import type {
   Clock,
@@ -13,6 +12,7 @@ import type {
   HttpClient,
   Logger,
   Metrics,
+  ProblemReporter,
   Random,
   StreamListener,
   StreamNetwork,
@@ -27,17 +27,7 @@ import {
   serviceIntentionsKind,
   unmeasuredCoordinate,
 } from '../../model/index.ts';
-import {
-  DirectorySnapshotStore,
-  FileStableStore,
-  NetworkTransport,
-  RaftNode,
-  type RaftOptions,
-  raftOptions,
-  readPeersFile,
-  recoverCluster,
-  SegmentedLog,
-} from '../../raft/index.ts';
+import { NetworkTransport } from '../../raft/index.ts';
 import {
   toCallServer,
   createRpcClient,
@@ -48,8 +38,8 @@ import {
   serverMethods,
   serveSnapshot,
 } from '../../rpc/index.ts';
-import { type Consensus, createServer, MeasuredState, MemoryLog, RaftLog } from '../../server/index.ts';
-import { ReplicatedState, StateStore } from '../../state/index.ts';
+import { createServer, LanServers, MemoryLog } from '../../server/index.ts';
+import { StateStore } from '../../state/index.ts';
 import { aclOptions, remoteAclSettings } from '../security/acl.ts';
 import { requireServerCertificate } from '../security/raft-peer-verification.ts';
 import { connectCaSettings } from '../security/ca-settings.ts';
@@ -57,13 +47,11 @@ import { serverNameOf } from '../security/server-name.ts';
 import { autopilotSettings } from './autopilot-config.ts';
 import type { Membership } from './membership.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
+import { type LogBacking, openRaftBacking } from './raft-backing.ts';
 import type { ClusterRole } from './role.ts';
 import { WanMap } from './wan-map.ts';
 
-/** Raft's subdirectory in the data directory. */
-const raftDirectory = 'raft';
-
-export interface ServerRoleOptions {
+interface ServerRoleOptions {
   readonly config: Config;
   readonly nodeId: string;
   /** Address that this server advertises. */
@@ -80,6 +68,7 @@ export interface ServerRoleOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
+  readonly problems: ProblemReporter;
   readonly streams: StreamNetwork;
   readonly http: HttpClient;
   /** Small files in the data directory, if there is one. */
@@ -91,7 +80,7 @@ export interface ServerRoleOptions {
   readonly disk: Disk | undefined;
   /** Called before the replicated state changes, and when the leader changes. */
   readonly onClusterChange: () => void;
-  /** Called after a disk or state machine failure. The process must exit, and the next start recovers from the disk. */
+  /** Called after a fatal error in Raft. The process must exit, and the next start recovers from the disk. */
   readonly onFailure: (error: Error) => void;
 }
 
@@ -105,22 +94,23 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
   const localAddress = hostPort(address, ports.server);
   const members = (): readonly Member[] => options.membership()?.members({ wan: false }) ?? [];
 
+  const lan = new LanServers(datacenter);
   const transport = new NetworkTransport({
     clock: options.raftClock,
     logger: logger.named('server.raft'),
     dial: async ({ id, address: to }) => {
       const parts = splitServerAddress(to);
-      if (parts === undefined) throw new Error(`server ${id} has no address to dial: ${JSON.stringify(to)}`);
+      if (parts === undefined) throw new Error(`server ${id} has an invalid address: ${JSON.stringify(to)}`);
       return await rpc.dial({ name: id, datacenter, address: parts.host, port: parts.port }, selectors.raft);
     },
   });
-  const backing =
+  const backing: LogBacking =
     options.disk === undefined
       ? {
           log: new MemoryLog({ store, id: nodeId, address: localAddress, clock, metrics }),
           close: () => Promise.resolve(),
         }
-      : await openRaftLog({ ...options, disk: options.disk }, store, localAddress, transport);
+      : await openRaftBacking({ ...options, disk: options.disk, address: localAddress, store, transport, lan });
 
   backing.log.onLeadership(options.onClusterChange);
   const server = createServer({
@@ -136,6 +126,8 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     random,
     logger,
     metrics,
+    problems: options.problems,
+    lan,
     store,
     log: backing.log,
     cluster: {
@@ -255,11 +247,16 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     },
     start: async () => {
       await server.start();
+      backing.problems?.start();
       const { log } = backing;
       if (log instanceof MemoryLog && config.dataDir !== null)
         log.onFirstUserWrite(() => warnOfInMemoryState(config, logger));
     },
-    prepareLeave: () => server.prepareLeave(),
+    prepareLeave: () => {
+      // A server that leaves loses contact with the leader on purpose.
+      backing.problems?.stop();
+      return server.prepareLeave();
+    },
     finishLeave: async () => {
       if (hasOtherAliveMembers(members(), config.nodeName))
         await server.finishLeave(config.performance.leaveDrainTimeMs);
@@ -277,8 +274,8 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
 /** A user who sets a data directory, or runs an image that has one as a volume, expects data to be persisted. */
 function warnOfInMemoryState({ dataDir }: Config, logger: Logger): void {
   logger.warn(
-    'with -dev keys, sessions and ACLs are kept in memory and gone after a restart; to keep them in the data directory ' +
-      'start a server instead: agent -server -bootstrap-expect=1',
+    'with -dev, keys, sessions and ACLs are stored in memory and lost on restart; to persist them in the data ' +
+      'directory, run: agent -server -bootstrap-expect=1',
     { data_dir: dataDir },
   );
 }
@@ -289,7 +286,9 @@ export function bootstrapEntries({ server }: Config): readonly ConfigEntryBody[]
     try {
       const decoded = decodeConfigEntry(entry);
       if (decoded.Kind !== serviceIntentionsKind) return decoded;
-      throw new ConfigEntryError(`${decoded.Kind} cannot stand here; write it with "portolan config write"`);
+      throw new ConfigEntryError(
+        `${decoded.Kind} entries are not supported here; create them with "portolan config write"`,
+      );
     } catch (error) {
       if (!(error instanceof ConfigEntryError)) throw error;
       throw new ConfigError(`config_entries.bootstrap[${at}]: ${error.detail}`, `config_entries.bootstrap[${at}]`);
@@ -305,56 +304,4 @@ function validCaSettings(config: Config, logger: Logger): Config['connect']['caC
 
 function hasOtherAliveMembers(members: readonly Member[], self: string): boolean {
   return members.some(({ Name, Status }) => Name !== self && Status === memberStatus.alive);
-}
-
-async function openRaftLog(
-  options: ServerRoleOptions & { readonly disk: Disk },
-  store: StateStore,
-  address: string,
-  transport: NetworkTransport,
-): Promise<{ readonly log: Consensus; close(): Promise<void> }> {
-  const { disk, config, raftClock: clock, random, metrics, nodeId } = options;
-  const logger = options.logger.named('server.raft');
-  await disk.makeDirectory('');
-  const recovery = await readPeersFile(disk, raftDirectory);
-  const log = await SegmentedLog.open({ disk, directory: `${raftDirectory}/log`, logger });
-  const stable = await FileStableStore.open(disk, raftDirectory, 'term');
-  const snapshots = await DirectorySnapshotStore.open({ disk, directory: `${raftDirectory}/snapshots`, clock });
-  if (recovery !== undefined) {
-    const stateMachine = new ReplicatedState(new StateStore());
-    const stores = { log, stable, snapshots, stateMachine, logger };
-    await recoverCluster(stores, recovery, { disk, directory: raftDirectory });
-  }
-  const node = await RaftNode.start({
-    id: nodeId,
-    address,
-    timing: raftTiming(config),
-    clock,
-    random,
-    logger,
-    log,
-    stable,
-    snapshots,
-    stateMachine: new MeasuredState({ store, clock, metrics, logger }),
-    transport,
-    speaksPreVote: (id) =>
-      (options.membership()?.members({ wan: false }) ?? []).some((member) => {
-        const server = parseConsulServer(member);
-        return server?.id === id && server.isPortolan;
-      }),
-    onFailure: options.onFailure,
-  });
-  return { log: new RaftLog({ node, snapshots, clock, random, metrics }), close: () => node.close() };
-}
-
-function raftTiming({ raft }: Config): RaftOptions {
-  return {
-    ...raftOptions(),
-    heartbeatTimeoutMs: raft.heartbeatTimeoutMs,
-    electionTimeoutMs: raft.electionTimeoutMs,
-    leaderLeaseMs: raft.leaderLeaseTimeoutMs,
-    snapshotIntervalMs: raft.snapshotIntervalMs,
-    snapshotThreshold: raft.snapshotThreshold,
-    trailingLogs: raft.trailingLogs,
-  };
 }

@@ -30,6 +30,8 @@ const retryPauseMsMax = 100;
 const attemptsMax = 50;
 /** What `bind` reports on file systems without sockets, such as SMB shares and the shared folders of virtual machines. */
 const unsupportedCodes: ReadonlySet<string> = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM', 'EINVAL']);
+/** A server must start on a full disk, because it can still serve stale reads. */
+const fullDiskCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
 
 export interface DataDirectoryLock {
   /** Set if the directory cannot hold a lock, in which case nothing prevents a second process from using it. */
@@ -170,7 +172,8 @@ class SocketDirectory {
   #bindError(error: NodeJS.ErrnoException): Error {
     const { code } = error;
     if (code === undefined) return error;
-    if (unsupportedCodes.has(code)) return new SocketsUnsupported(`cannot create a Unix socket in it: ${code}`);
+    if (unsupportedCodes.has(code) || fullDiskCodes.has(code))
+      return new SocketsUnsupported(`cannot create a Unix socket in it: ${code}`);
     const message = `cannot create a lock in data_dir "${this.#path}": ${code}`;
     return Object.assign(new Error(message, { cause: error }), { code, path: this.#path });
   }

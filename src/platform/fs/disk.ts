@@ -1,5 +1,5 @@
-/** Implements {@link Disk} on a directory. All I/O runs in the thread pool and never blocks the event loop. */
-import { constants } from 'node:fs';
+/** Implements {@link Disk} on a directory. All reads and writes run in the thread pool. */
+import { constants, fstatSync } from 'node:fs';
 import { mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Disk, DiskFile } from '../../interfaces/index.ts';
@@ -12,7 +12,9 @@ export function nodeDisk(root: string): Disk {
   return {
     async open(path, { create, durable = false }) {
       const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0) | (durable ? constants.O_DSYNC : 0);
-      return new NodeFile(await open(join(root, path), flags, fileMode));
+      const handle = await open(join(root, path), flags, fileMode);
+      // Some network file systems report no links for any file.
+      return new NodeFile(handle, durable && fstatSync(handle.fd).nlink > 0 ? join(root, path) : undefined);
     },
     async list(directory) {
       try {
@@ -44,9 +46,12 @@ export function nodeDisk(root: string): Disk {
 
 class NodeFile implements DiskFile {
   readonly #handle: FileHandle;
+  /** The path of a durable file. Each write checks that the file has not been deleted. */
+  readonly #durablePath: string | undefined;
 
-  constructor(handle: FileHandle) {
+  constructor(handle: FileHandle, durablePath: string | undefined) {
     this.#handle = handle;
+    this.#durablePath = durablePath;
   }
 
   async size(): Promise<number> {
@@ -68,6 +73,10 @@ class NodeFile implements DiskFile {
     for (let done = 0; done < bytes.length;) {
       const { bytesWritten } = await this.#handle.write(bytes, done, bytes.length - done, position + done);
       done += bytesWritten;
+    }
+    // A write to a deleted file succeeds. The inode is in memory after the write, so `fstat` does not wait for the disk.
+    if (this.#durablePath !== undefined && fstatSync(this.#handle.fd).nlink === 0) {
+      throw Object.assign(new Error(`ENOENT: ${this.#durablePath} has been deleted`), { code: 'ENOENT' });
     }
   }
 

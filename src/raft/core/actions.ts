@@ -28,6 +28,8 @@ interface Proposal {
 /** The caller chooses the IDs, and the resulting actions refer to them. */
 export type RaftEvent =
   | { readonly kind: 'tick' }
+  /** @property failure Why the disk cannot be written, or undefined when it has recovered. */
+  | { readonly kind: 'disk'; readonly failure: string | undefined }
   /** A write has become durable. */
   | { readonly kind: 'persisted'; readonly sequence: number }
   | { readonly kind: 'request'; readonly replyId: number; readonly message: RaftRequest }
@@ -90,6 +92,8 @@ export type Action =
       readonly message: Outgoing;
     }
   | { readonly kind: 'reply'; readonly replyId: number; readonly message: RaftResponse }
+  /** The leader at this address sent a request that no leader of this server's cluster can send. */
+  | { readonly kind: 'conflict'; readonly leader: string; readonly error: string }
   | { readonly kind: 'replyError'; readonly replyId: number; readonly error: string; readonly message: RaftResponse }
   /** The driver reads and restores the snapshot, then reports `snapshotInstalled` or `snapshotRefused`. */
   | { readonly kind: 'receiveSnapshot'; readonly replyId: number }

@@ -12,6 +12,7 @@ import {
   configurationOf,
   encodeConfiguration,
   isVoter,
+  quorumOf,
   serverById,
   votersOf,
 } from '../configuration.ts';
@@ -21,7 +22,9 @@ import {
   type InstallSnapshotRequest,
   isHeartbeat,
   protocolVersion,
+  type RaftRequest,
   type RaftResponse,
+  rejectionOf,
   type RequestVoteRequest,
 } from '../messages.ts';
 import type { RaftOptions } from '../options.ts';
@@ -62,6 +65,8 @@ export interface RaftCoreOptions {
   readonly logBase: LogPosition;
   /** Entries on the disk, ascending. */
   readonly log: Iterable<Pick<LogEntry, 'Index' | 'Term' | 'Type' | 'Data'>>;
+  /** An entry that was committed before the restart. It is ignored unless the log contains it. */
+  readonly committed?: LogPosition | undefined;
   readonly nowMs: number;
   /** Returns whether the server with this ID supports pre-vote. Consul 1.8 servers do not. */
   readonly speaksPreVote?: (id: string) => boolean;
@@ -101,6 +106,8 @@ interface QueuedChange {
   readonly id: number;
   readonly change: Parameters<typeof changedConfiguration>[1];
   readonly prevIndex: number;
+  /** The change waits until this time for enough servers to respond, in monotonic ms. */
+  readonly deadlineMs: number;
 }
 
 /** The state that exists only while this server is the leader. */
@@ -135,6 +142,10 @@ export class RaftCore {
   #snapshot: LogPosition;
   #lastContactMs: number;
   #electionDueMs: number;
+  /** Why the disk cannot be written. While it is set, this server takes no part in elections and replication. */
+  #diskFailure: string | undefined;
+  /** The time of the leader's last request that was rejected because of the disk, in monotonic ms. */
+  #leaderSeenMs = Number.NEGATIVE_INFINITY;
   #tally: Tally | undefined;
   #preVoting = false;
   #leadership: Leadership | undefined;
@@ -156,6 +167,12 @@ export class RaftCore {
     this.#terms.reset(options.logBase);
     for (const entry of options.log) this.#trackEntry(entry);
     this.#durability = new Durability(this.#terms.last.index);
+    const { committed = logStart } = options;
+    // Logs that match at one entry match at all earlier ones, so those are committed too.
+    if (committed.index > this.#commitIndex && this.#terms.term(committed.index) === committed.term) {
+      this.#commitIndex = committed.index;
+      this.#configurations.committedThrough(committed.index);
+    }
     // A follower may have stored entries of a term before the term itself.
     this.#hard =
       this.#terms.last.term > options.hard.currentTerm
@@ -180,6 +197,10 @@ export class RaftCore {
   }
   get commitIndex(): number {
     return this.#commitIndex;
+  }
+  /** The last entry that is both committed and on the local disk. */
+  get durableCommitIndex(): number {
+    return Math.min(this.#commitIndex, this.#durability.durableIndex);
   }
   get snapshot(): LogPosition {
     return this.#snapshot;
@@ -229,6 +250,9 @@ export class RaftCore {
     switch (event.kind) {
       case 'tick':
         this.#tick();
+        break;
+      case 'disk':
+        this.#diskChanged(event.failure);
         break;
       case 'persisted':
         this.#persisted(event.sequence);
@@ -294,11 +318,18 @@ export class RaftCore {
       this.#reject(leadership.transfer.id, 'transfer timed out');
       leadership.transfer = undefined;
     }
+    this.#continueChanges(leadership);
+    if (this.#leadership === undefined) return;
     this.#replicate(leadership);
   }
 
   #electionTimeout(): void {
     const { heartbeatTimeoutMs } = this.#timing;
+    if (this.#diskFailure !== undefined) {
+      this.#electionDueMs = this.#nowMs + heartbeatTimeoutMs;
+      if (this.#nowMs - this.#leaderSeenMs >= heartbeatTimeoutMs) this.#becomeFollower('');
+      return;
+    }
     if (this.#role === 'follower' && this.#nowMs - this.#lastContactMs < heartbeatTimeoutMs && !this.#isOnlyVoter()) {
       this.#electionDueMs = this.#nowMs + randomTimeout(heartbeatTimeoutMs, this.#random);
       return;
@@ -426,7 +457,7 @@ export class RaftCore {
         this.#actions.push({ kind: 'done', id: leadership.transfer.id, index: this.#commitIndex });
       }
       for (const id of leadership.verification.takeAll()) this.#reject(id, 'leadership lost');
-      for (const { id } of leadership.changes) this.#reject(id, 'leadership lost');
+      for (const { id } of leadership.changes.splice(0)) this.#reject(id, 'leadership lost');
     }
     if (changed) this.#actions.push({ kind: 'role', role: 'follower', term: this.term, leader });
   }
@@ -448,7 +479,18 @@ export class RaftCore {
 
   // --- incoming requests --------------------------------------------------------------------------------------------
 
-  #receive(replyId: number, message: Extract<RaftEvent, { kind: 'request' }>['message']): void {
+  #receive(replyId: number, message: RaftRequest): void {
+    const recipient = message.request.RecipientID;
+    // In Raft protocol 2 the ID of a server is its address.
+    if (recipient !== undefined && recipient !== this.id && recipient !== this.address) {
+      this.#replyError(replyId, message.rpc, `the server at this address has the ID ${this.id}, not ${recipient}`);
+      return;
+    }
+    if (this.#diskFailure !== undefined) {
+      this.#rememberLeader(message);
+      this.#replyError(replyId, message.rpc, `the server cannot write to its disk: ${this.#diskFailure}`);
+      return;
+    }
     switch (message.rpc) {
       case 'appendEntries':
         this.#receiveAppend(replyId, message.request);
@@ -472,6 +514,13 @@ export class RaftCore {
     }
   }
 
+  /** A server with a failed disk still tracks the leader, so that it can forward requests. */
+  #rememberLeader({ rpc, request }: RaftRequest): void {
+    if (rpc !== 'appendEntries' || request.Term < this.term) return;
+    this.#adoptTerm(request.Term, request.Leader);
+    this.#leaderSeenMs = this.#nowMs;
+  }
+
   #voterState(): Parameters<typeof decideVote>[0] {
     return {
       hard: this.#hard,
@@ -485,9 +534,7 @@ export class RaftCore {
     const { granted, adoptTerm } = decideVote(this.#voterState(), request);
     if (adoptTerm) this.#adoptTerm(request.Term, '');
     if (granted) {
-      if (this.#hard.votedTerm !== request.Term) {
-        this.#save({ currentTerm: request.Term, votedTerm: request.Term, votedFor: request.Candidate });
-      }
+      this.#save({ currentTerm: request.Term, votedTerm: request.Term, votedFor: request.Candidate });
       this.#lastContactMs = this.#nowMs;
     }
     const response = { Granted: granted, Peers: null, ProtocolVersion: protocolVersion, Term: this.term };
@@ -517,9 +564,8 @@ export class RaftCore {
       return;
     }
     const reject = (error: string): void => {
-      const response = { LastLog: lastLog, NoRetryBackoff: true, ProtocolVersion: protocolVersion, Success: false };
-      const message = { rpc: 'appendEntries', response: { ...response, Term: this.term } } as const;
-      this.#actions.push({ kind: 'replyError', replyId, error, message });
+      this.#actions.push({ kind: 'conflict', leader: request.Leader, error });
+      this.#replyError(replyId, 'appendEntries', error);
     };
     // A correct peer never sends such a request. The fault is not local, so this server rejects it and keeps running.
     if (this.#role === 'leader' && request.Term === this.term) {
@@ -571,7 +617,7 @@ export class RaftCore {
     const fresh = entries.slice(missing);
     const [{ Index: from, Term: term }] = fresh as readonly LogEntry[] as readonly [LogEntry];
     if (from <= this.#commitIndex || term < (this.#terms.term(from - 1) ?? 0)) {
-      return `entry ${from} of term ${term} contradicts what is committed up to ${this.#commitIndex}`;
+      return `entry ${from} of term ${term} conflicts with the log, which is committed up to entry ${this.#commitIndex}`;
     }
     if (from <= this.#terms.last.index) {
       this.#terms.truncateFrom(from);
@@ -669,6 +715,24 @@ export class RaftCore {
     return sequence;
   }
 
+  /** Pending writes stay pending during a failure, so the responses that depend on them are still withheld. */
+  #diskChanged(failure: string | undefined): void {
+    this.#diskFailure = failure;
+    if (failure === undefined) {
+      this.#electionDueMs = this.#nowMs + this.#firstElectionInMs();
+      return;
+    }
+    this.#leaderSeenMs = this.#lastContactMs;
+    if (this.#role === 'follower') return;
+    const followers = this.#otherVoters().flatMap(({ ID }) => this.#leadership?.followers.get(ID) ?? []);
+    const [successor] = followers.toSorted((a, b) => b.matchIndex - a.matchIndex || b.lastContactMs - a.lastContactMs);
+    this.#becomeFollower('');
+    // The successor starts an election at once instead of waiting for its heartbeat timeout.
+    if (successor !== undefined) {
+      this.#send(successor.id, successor.address, { rpc: 'timeoutNow' }, { kind: 'timeoutNow', term: this.term });
+    }
+  }
+
   #persisted(sequence: number): void {
     for (const deferred of this.#durability.complete(sequence)) {
       if (deferred.kind === 'ownVote') this.#countVote(this.id, deferred.term);
@@ -679,6 +743,10 @@ export class RaftCore {
 
   #reply(replyId: number, message: RaftResponse, after: number): void {
     this.#emit({ kind: 'reply', replyId, message }, after);
+  }
+
+  #replyError(replyId: number, rpc: RaftRequest['rpc'], error: string): void {
+    this.#actions.push({ kind: 'replyError', replyId, error, message: rejectionOf(rpc, this.term) });
   }
 
   #emit(action: Action, after: number): void {
@@ -720,8 +788,9 @@ export class RaftCore {
     if (leadership === undefined || !('follower' in pending)) return;
     const { follower } = pending;
     follower.lastContactMs = Math.max(follower.lastContactMs, pending.sentMs);
+    follower.hasResponded = true;
     if (message.rpc === 'appendEntries' && pending.kind === 'heartbeat') {
-      follower.heartbeatCompleted(true, this.#nowMs);
+      follower.heartbeatCompleted(true, this.#nowMs, this.#timing.heartbeatTimeoutMs);
       if (message.response.Success) leadership.verification.answer(follower.id, pending.verifyRound);
       this.#completeVerifications(leadership);
     } else if (message.rpc === 'appendEntries' && pending.kind === 'append') {
@@ -761,7 +830,7 @@ export class RaftCore {
         pending.follower.failed(this.#nowMs);
         break;
       case 'heartbeat':
-        pending.follower.heartbeatCompleted(false, this.#nowMs);
+        pending.follower.heartbeatCompleted(false, this.#nowMs, this.#timing.heartbeatTimeoutMs);
         break;
       case 'snapshot':
         pending.follower.snapshotInFlight = false;
@@ -945,7 +1014,7 @@ export class RaftCore {
 
   // --- membership ---------------------------------------------------------------------------------------------------
 
-  #requestChange(waiting: QueuedChange): void {
+  #requestChange(waiting: Omit<QueuedChange, 'deadlineMs'>): void {
     const rejection = this.#proposalRejection();
     if (rejection !== undefined) {
       this.#reject(waiting.id, rejection);
@@ -956,7 +1025,7 @@ export class RaftCore {
       this.#reject(waiting.id, 'too many changes');
       return;
     }
-    leadership.changes.push(waiting);
+    leadership.changes.push({ ...waiting, deadlineMs: this.#nowMs + this.#timing.electionTimeoutMs });
     this.#continueChanges(leadership);
   }
 
@@ -967,28 +1036,50 @@ export class RaftCore {
       this.#commitIndex >= leadership.start &&
       leadership.changes.length > 0
     ) {
-      const { id, change, prevIndex } = leadership.changes.shift()!;
-      const rejection = this.#proposalRejection();
-      if (rejection !== undefined) this.#reject(id, rejection);
-      else this.#changeConfiguration(leadership, id, change, prevIndex);
+      const queued = leadership.changes[0]!;
+      const outcome = this.#checkChange(leadership, queued);
+      if (outcome === undefined) return;
+      leadership.changes.shift();
+      if ('rejection' in outcome) this.#reject(queued.id, outcome.rejection);
+      else this.#changeConfiguration(leadership, queued.id, outcome);
     }
   }
 
-  #changeConfiguration(leadership: Leadership, id: number, change: QueuedChange['change'], prevIndex: number): void {
+  /** @returns The new configuration, a rejection, or undefined if the change must wait for more responses. */
+  #checkChange(
+    leadership: Leadership,
+    { change, prevIndex, deadlineMs }: QueuedChange,
+  ): Configuration | { readonly rejection: RejectionReason } | undefined {
+    const rejection = this.#proposalRejection();
+    if (rejection !== undefined) return { rejection };
     const { index, configuration } = this.#configurations.latest;
     if (prevIndex !== 0 && prevIndex !== index) {
-      const invalid = `configuration changed since ${prevIndex} (latest is ${index})`;
-      this.#reject(id, { invalid });
-      return;
+      return { rejection: { invalid: `configuration changed since ${prevIndex} (latest is ${index})` } };
     }
     let changed: Configuration;
     try {
       changed = changedConfiguration(configuration, change);
     } catch (error) {
       if (!(error instanceof ConfigurationError)) throw error;
-      this.#reject(id, { invalid: error.message });
-      return;
+      return { rejection: { invalid: error.message } };
     }
+    // A configuration takes effect before it is committed, so one without a reachable quorum could not be undone.
+    const voters = votersOf(changed);
+    const reachable = voters.filter(({ ID }) => this.#isReachable(leadership, ID)).length;
+    if (reachable >= quorumOf(voters.length)) return changed;
+    if (this.#nowMs < deadlineMs) return undefined;
+    const counts = `${reachable} of its ${voters.length} voters would be reachable`;
+    return { rejection: { invalid: `the change would leave the cluster without a quorum: only ${counts}` } };
+  }
+
+  /** A server that is not in the configuration yet has never been contacted, and counts as reachable. */
+  #isReachable(leadership: Leadership, id: string): boolean {
+    const follower = leadership.followers.get(id);
+    if (follower === undefined) return true;
+    return follower.hasResponded && this.#nowMs - follower.lastContactMs <= this.#timing.leaderLeaseMs;
+  }
+
+  #changeConfiguration(leadership: Leadership, id: number, changed: Configuration): void {
     this.#actions.push({ kind: 'accepted', id, index: this.#terms.last.index + 1 });
     this.#appendAsLeader([{ type: logTypes.configuration, data: encodeConfiguration(changed), extensions: null }]);
     // Replicate before updating the followers, so that a removed server gets one attempt at receiving its removal.
@@ -1070,7 +1161,7 @@ export class RaftCore {
       return;
     }
     if (!this.#configurations.latestIsCommitted) {
-      this.#reject(id, { invalid: 'cannot restore while a configuration change is not committed' });
+      this.#reject(id, { invalid: 'cannot restore a snapshot while a configuration change is in progress' });
       return;
     }
     this.#leadership!.restoring = true;

@@ -33,9 +33,9 @@ export function decideVote(voter: VoterState, request: RequestVoteRequest): Vote
   }
   if (request.Term < voter.hard.currentTerm) return { granted: false, adoptTerm: false };
   const adoptTerm = request.Term > voter.hard.currentTerm;
-  if (voter.hard.votedTerm === request.Term) {
-    return { granted: voter.hard.votedFor === request.Candidate, adoptTerm };
-  }
+  // A request names its candidate only by address, and another server may have that address by now. Unlike
+  // hashicorp/raft, this server therefore never repeats a vote. Candidates send one request per term.
+  if (voter.hard.votedTerm === request.Term) return { granted: false, adoptTerm };
   return { granted: isUpToDate(request, voter.last), adoptTerm };
 }
 

@@ -41,7 +41,7 @@ export class LogTerms {
 
   /** Removes the entry at `index` and all later entries. */
   truncateFrom(index: number): void {
-    invariant(index > this.#base.index, `cannot cut the log at ${index}: it starts at ${this.firstIndex}`);
+    invariant(index > this.#base.index, `cannot truncate the log at ${index}: it starts at ${this.firstIndex}`);
     this.#lastIndex = Math.min(this.#lastIndex, index - 1);
     while (this.#runs.length > 0 && this.#runs.at(-1)!.first > this.#lastIndex) this.#runs.pop();
   }

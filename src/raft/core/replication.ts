@@ -30,6 +30,8 @@ export class Follower {
   matchIndex = 0;
   /** The send time of the latest request that the follower responded to, in ms. */
   lastContactMs: number;
+  /** False until the first response. `lastContactMs` is then the time at which tracking began. */
+  hasResponded = false;
   streaming = false;
   inFlight = 0;
   snapshotInFlight = false;
@@ -88,10 +90,13 @@ export class Follower {
     this.#retryAtMs = nowMs + backoffMs(this.#failures);
   }
 
-  heartbeatCompleted(ok: boolean, nowMs: number): void {
+  /** The backoff stays below the heartbeat timeout, so that a follower that returns does not start an election. */
+  heartbeatCompleted(ok: boolean, nowMs: number, heartbeatTimeoutMs: number): void {
     this.heartbeatInFlight = false;
+    // The follower is available again, so its entries need not wait for their backoff.
+    if (ok && this.#heartbeatFailures > 0) this.#retryAtMs = 0;
     this.#heartbeatFailures = ok ? 0 : this.#heartbeatFailures + 1;
-    this.#heartbeatRetryAtMs = nowMs + backoffMs(this.#heartbeatFailures);
+    this.#heartbeatRetryAtMs = nowMs + Math.min(backoffMs(this.#heartbeatFailures), heartbeatTimeoutMs / 2);
   }
 
   scheduleKeepalive(nowMs: number, commitTimeoutMs: number, random: Random): void {

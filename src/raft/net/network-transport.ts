@@ -228,7 +228,7 @@ class ClientConnection {
     const error = this.#error;
     this.#error = undefined;
     const call = this.#calls.shift();
-    if (call === undefined) throw new Error('an answer without a request');
+    if (call === undefined) throw new Error('received a response that matches no request');
     if (this.#calls.length === 0) this.#resetTimer();
     try {
       call.resolve(decodeReply(call.rpc, error, value));

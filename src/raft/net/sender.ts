@@ -23,11 +23,21 @@ export interface SenderOptions {
   readonly snapshots: SnapshotStore;
   readonly transport: RaftTransport;
   readonly logger: Logger;
+  /** Returns a server's current address, or undefined if it has none. The default is its configured address. */
+  readonly addressOf?: (peer: RaftPeer) => string | undefined;
   /** Reports the outcome to the core, as exactly one `response` or `failed` event per request. */
   readonly emit: (event: RaftEvent) => void;
 }
 
+/** Why the last heartbeat or vote request to a server failed. */
+export interface PeerFailure {
+  readonly address: string;
+  readonly error: unknown;
+}
+
 export class Sender {
+  /** The servers that are unreachable, by ID. */
+  readonly failures = new Map<string, PeerFailure>();
   readonly #options: SenderOptions;
   /** For each server, the last request that had to read entries. The next such request waits for it. */
   readonly #reading = new Map<string, Promise<void>>();
@@ -37,12 +47,23 @@ export class Sender {
     this.#options = options;
   }
 
-  send(requestId: number, to: RaftPeer, message: Outgoing): void {
-    const { logger, emit } = this.#options;
+  send(requestId: number, configured: RaftPeer, message: Outgoing): void {
+    const { logger, emit, addressOf } = this.#options;
+    const address = addressOf === undefined ? configured.address : addressOf(configured);
+    const to = { id: configured.id, address: address ?? configured.address };
     const failed = (error: unknown): void => {
       logger.debug('raft request failed', { rpc: message.rpc, peer: to.id, address: to.address, error });
-      emit({ kind: 'failed', requestId, unsupported: error instanceof UnsupportedRequest });
+      const unsupported = error instanceof UnsupportedRequest;
+      // Entries and snapshots can fail while the heartbeats succeed, so they do not count.
+      const isControl = message.rpc === 'appendEntries' ? message.heartbeat : message.rpc !== 'installSnapshot';
+      if (isControl && !unsupported) this.failures.set(to.id, { address: to.address, error });
+      emit({ kind: 'failed', requestId, unsupported });
     };
+    if (address === undefined) {
+      // The core retries its first failures at once, so a synchronous failure would run inside its current step.
+      queueMicrotask(() => failed(new Error('another server has this address now, and gossip reports no new address')));
+      return;
+    }
     if (message.rpc === 'appendEntries' && message.through > message.prev.index) {
       const before = this.#reading.get(to.id) ?? Promise.resolve();
       const sent = before.then(async () => {
@@ -114,14 +135,17 @@ export class Sender {
   #call(
     requestId: number,
     to: RaftPeer,
-    request: RaftRequest,
+    { rpc, request }: RaftRequest,
     failed: (error: unknown) => void,
     sentIndex?: number,
   ): void {
     if (this.#isStopped) return;
     this.#options.transport
-      .call(to, request)
-      .then((message) => this.#options.emit({ kind: 'response', requestId, message, sentIndex }), failed);
+      .call(to, { rpc, request: { ...request, RecipientID: to.id } } as RaftRequest)
+      .then((message) => {
+        this.failures.delete(to.id);
+        this.#options.emit({ kind: 'response', requestId, message, sentIndex });
+      }, failed);
   }
 
   async #sendSnapshot(requestId: number, to: RaftPeer, term: number): Promise<void> {
@@ -137,6 +161,7 @@ export class Sender {
       Leader: this.#options.address,
       Peers: encodePeers(meta.Configuration),
       ProtocolVersion: protocolVersion,
+      RecipientID: to.id,
       Size: meta.Size,
       SnapshotVersion: meta.Version,
       Term: term,

@@ -84,7 +84,7 @@ export class ServerConnection {
       else this.#feedBody(bytes);
       this.#parse();
       if (!this.#countUnfinished(this.#values.bufferedBytes)) {
-        throw new Error(`its address has begun requests of more than ${this.#options.unfinished.bytesMax} bytes`);
+        throw new Error(`the incomplete requests from this address exceed ${this.#options.unfinished.bytesMax} bytes`);
       }
     } catch (error) {
       this.#closeWithError(error);
@@ -115,7 +115,7 @@ export class ServerConnection {
       }
       const request = decodeRequest(this.#rpc, value);
       const problem = validateRequest(request);
-      if (problem !== undefined) throw new Error(`a ${this.#rpc} request that cannot be: ${problem}`);
+      if (problem !== undefined) throw new Error(`invalid ${this.#rpc} request: ${problem}`);
       this.#rpc = undefined;
       this.#dispatch(request, value.length);
     }
@@ -175,7 +175,7 @@ export class ServerConnection {
     this.#bodyTimer = this.#options.clock.after(requestTimeoutMs, () => {
       const isSlow = missing - body.missing < snapshotBytesPerTimeout;
       if (isSlow && body.bufferedBytes <= readAheadBytesMax)
-        this.#closeWithError(new Error('the rest of a snapshot does not come'));
+        this.#closeWithError(new Error('timed out waiting for the rest of a snapshot'));
       else this.#watchBody(body);
     });
   }

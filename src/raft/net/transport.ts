@@ -4,7 +4,7 @@ import type { RaftRequest, RaftResponse } from '../messages.ts';
 /** A remote Raft server. */
 export interface RaftPeer {
   readonly id: string;
-  /** The `ip:port` in the configuration. If gossip has a newer address for the ID, that address is dialled instead. */
+  /** The `ip:port` of its RPC port. */
   readonly address: string;
 }
 

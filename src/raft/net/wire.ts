@@ -27,9 +27,19 @@ const address: Shape<string> = {
 
 const header = { ProtocolVersion: int };
 
+/** An extension that is absent from Consul's requests. */
+const recipient: Shape<string | undefined> = {
+  write: (writer, value) => writer.str(value ?? ''),
+  read: (reader) => reader.str(),
+  zero: undefined,
+};
+
+function requestShape(fields: Parameters<typeof struct>[0]): Shape<unknown, never> {
+  return struct({ ...header, ...fields, RecipientID: recipient }, { omitEmpty: ['RecipientID'] });
+}
+
 const requestShapes = {
-  appendEntries: struct({
-    ...header,
+  appendEntries: requestShape({
     Term: uint,
     Leader: address,
     PrevLogEntry: uint,
@@ -37,17 +47,15 @@ const requestShapes = {
     Entries: list(logShape),
     LeaderCommitIndex: uint,
   }),
-  requestVote: struct({
-    ...header,
+  requestVote: requestShape({
     Term: uint,
     Candidate: address,
     LastLogIndex: uint,
     LastLogTerm: uint,
     LeadershipTransfer: bool,
   }),
-  requestPreVote: struct({ ...header, ID: address, Addr: address, Term: uint, LastLogIndex: uint, LastLogTerm: uint }),
-  installSnapshot: struct({
-    ...header,
+  requestPreVote: requestShape({ ID: address, Addr: address, Term: uint, LastLogIndex: uint, LastLogTerm: uint }),
+  installSnapshot: requestShape({
     SnapshotVersion: int,
     Term: uint,
     Leader: address,
@@ -58,7 +66,7 @@ const requestShapes = {
     ConfigurationIndex: uint,
     Size: int,
   }),
-  timeoutNow: struct(header),
+  timeoutNow: requestShape({}),
 };
 
 const responseShapes = {

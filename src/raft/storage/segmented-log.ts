@@ -5,12 +5,16 @@
  *
  * Opening the log verifies every record. A damaged tail is truncated if it can only be a write interrupted by a crash.
  * Any other damage is reported with its location and never served. segment.ts explains how the two are distinguished.
+ *
+ * Each change consists of steps that the disk monitor repeats after an error. A repeated step relies on nothing that
+ * the failed attempt did: it opens the file again, truncates it to the last durable record and writes from memory.
  */
 import type { Disk, DiskFile, Logger } from '../../interfaces/index.ts';
 import { invariant } from '../../lib/index.ts';
 import { entryBytes, type LogEntry } from '../log-entry.ts';
+import { type DiskMonitor, diskFailureOf } from './disk-monitor.ts';
 import { findRecord, markType, readRecord, recordSize, segmentHeader, writeRecord } from './segment.ts';
-import { LogCompactedError, LogCorruptionError, type LogStore } from './stores.ts';
+import { LogCompactedError, LogCorruptionError, type LogStore, recoveryAdvice } from './stores.ts';
 
 /** The size at which a segment is closed. It is small enough to read whole and large enough to make rotation rare. */
 const segmentBytesDefault = 16 * 1024 * 1024;
@@ -34,6 +38,9 @@ const batchBytesMax = 4 * 1024 * 1024;
  * takes nearly twice as long, so it adds space for about the next thousand small entries.
  */
 const preallocateBytes = 256 * 1024;
+
+/** These errors mean that the process has no free file descriptor, and say nothing about the disk. */
+const descriptorErrors: ReadonlySet<string | undefined> = new Set(['EMFILE', 'ENFILE']);
 
 interface Segment {
   readonly path: string;
@@ -65,6 +72,8 @@ export interface SegmentedLogOptions {
   /** The size at which a new segment is started. */
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
+  /** Repeats failed steps. Without it, the first failure is final. */
+  readonly monitor?: DiskMonitor;
 }
 
 export class SegmentedLog implements LogStore {
@@ -74,7 +83,9 @@ export class SegmentedLog implements LogStore {
   readonly #cacheBytesMax: number;
   /** The segments on disk, including the effect of the operation in progress. The list is never empty. */
   readonly #segments: Segment[] = [];
-  #file: DiskFile;
+  readonly #monitor: DiskMonitor | undefined;
+  /** The last segment. It is opened on demand and closed after an error. */
+  #file: DiskFile | undefined;
   /** The entries from `#cacheFirst` to `#lastIndex`. It includes queued entries, which makes them visible to `read`. */
   #cache: LogEntry[] = [];
   #cacheFirst: number;
@@ -92,13 +103,13 @@ export class SegmentedLog implements LogStore {
   #closing: Promise<void> | undefined;
   #whenIdle: (() => void) | undefined;
 
-  private constructor(options: SegmentedLogOptions, segments: Segment[], file: DiskFile) {
+  private constructor(options: SegmentedLogOptions, segments: Segment[]) {
     this.#disk = options.disk;
     this.#directory = options.directory;
     this.#segmentBytes = options.segmentBytes ?? segmentBytesDefault;
     this.#cacheBytesMax = options.cacheBytes ?? cacheBytesDefault;
     this.#segments = segments;
-    this.#file = file;
+    this.#monitor = options.monitor;
     const last = segments.at(-1)!;
     this.#firstIndex = segments[0]!.firstIndex;
     this.#lastIndex = last.firstIndex + last.offsets.length - 1;
@@ -115,8 +126,9 @@ export class SegmentedLog implements LogStore {
     await disk.makeDirectory(directory);
     const names = (await disk.list(directory)).filter((name) => /^\d{20}\.log$/.test(name));
     const segments: Segment[] = [];
+    let unconfirmed: Uint8Array = segmentHeader;
     for (const [i, name] of names.entries()) {
-      const segment = await loadSegment(disk, `${directory}/${name}`, i === names.length - 1, logger);
+      const { segment, lastWrite } = await loadSegment(disk, `${directory}/${name}`, i === names.length - 1, logger);
       const before = segments.at(-1);
       const expected = before === undefined ? segment.firstIndex : before.firstIndex + before.offsets.length;
       if (segment.firstIndex !== expected) {
@@ -126,10 +138,14 @@ export class SegmentedLog implements LogStore {
         );
       }
       segments.push(segment);
+      unconfirmed = lastWrite;
     }
-    if (segments.length === 0) segments.push(await createSegment(disk, directory, 1));
-    const file = await disk.open(segments.at(-1)!.path, { create: false, durable: true });
-    return new SegmentedLog(options, segments, file);
+    if (segments.length === 0) segments.push(emptySegment(directory, 1));
+    const log = new SegmentedLog(options, segments);
+    // If the previous process ended after a failed sync, its last write may exist only in the kernel's cache.
+    const written = log.#change(() => log.#step(() => writeEnd(disk, directory, segments.at(-1)!, unconfirmed)));
+    await (options.monitor?.unlessFailed(written) ?? written);
+    return log;
   }
 
   get firstIndex(): number {
@@ -158,7 +174,7 @@ export class SegmentedLog implements LogStore {
   }
 
   truncateFrom(index: number): Promise<void> {
-    invariant(index >= this.#firstIndex, `cannot cut the log at ${index}, before its start ${this.#firstIndex}`);
+    invariant(index >= this.#firstIndex, `cannot truncate the log at ${index}, before its start ${this.#firstIndex}`);
     if (index > this.#lastIndex) return this.#change(async () => {});
     this.#lastIndex = index - 1;
     if (index <= this.#cacheFirst) {
@@ -182,20 +198,32 @@ export class SegmentedLog implements LogStore {
     this.#cache = [];
     this.#cacheBytes = 0;
     return this.#enqueueTruncation(nextIndex, async () => {
-      await this.#file.close();
+      await this.#closeFile();
       // Oldest first, so that a crash leaves a log without holes.
-      for (const segment of this.#segments) await this.#disk.remove(segment.path);
-      await this.#disk.syncDirectory(this.#directory);
+      await this.#removeSegments(this.#segments);
       this.#segments.length = 0;
       this.#durableIndex = nextIndex - 1;
-      this.#segments.push(await createSegment(this.#disk, this.#directory, nextIndex));
-      this.#file = await this.#disk.open(this.#segments[0]!.path, { create: false, durable: true });
+      await this.#startSegment();
     });
+  }
+
+  checkFiles(): Promise<void> {
+    return this.#change(() =>
+      this.#step(async () => {
+        try {
+          await this.#openLastSegment();
+          // An open file remains writable after its directory has been moved or unmounted.
+          await (await this.#disk.open(this.#segments.at(-1)!.path, { create: false })).close();
+        } catch (error) {
+          if (!descriptorErrors.has(diskFailureOf(error)?.code)) throw error;
+        }
+      }),
+    );
   }
 
   async read(from: number, through: number, bytesMax: number): Promise<readonly LogEntry[]> {
     if (from < this.#firstIndex) throw new LogCompactedError(from, this.#firstIndex);
-    invariant(through <= this.#lastIndex, `entry ${through} is behind the end of the log, ${this.#lastIndex}`);
+    invariant(through <= this.#lastIndex, `entry ${through} is after the end of the log, ${this.#lastIndex}`);
     if (from >= this.#cacheFirst) {
       const found: LogEntry[] = [];
       for (let index = from, bytes = 0; index <= through; index++) {
@@ -213,8 +241,8 @@ export class SegmentedLog implements LogStore {
   close(): Promise<void> {
     this.#closing ??= (async () => {
       if (this.#working) await new Promise<void>((resolve) => (this.#whenIdle = resolve));
-      if (this.#failure === undefined) await this.#writeMark();
-      await this.#file.close();
+      if (this.#failure === undefined) await this.#step(() => this.#writeMark());
+      await this.#closeFile();
     })();
     return this.#closing;
   }
@@ -241,10 +269,7 @@ export class SegmentedLog implements LogStore {
     });
   }
 
-  /**
-   * Processes the queue in batches until it is empty. After a disk failure, all remaining and later operations are
-   * rejected.
-   */
+  /** Processes the queue in batches until it is empty. After a final failure, all other operations are rejected. */
   async #processQueue(): Promise<void> {
     this.#working = true;
     while (this.#queue.length > 0 && this.#failure === undefined) {
@@ -282,7 +307,7 @@ export class SegmentedLog implements LogStore {
     const segment = this.#segments.at(-1)!;
     const size = batch.reduce((sum, { entries }) => sum + entries.reduce((n, entry) => n + recordSize(entry), 0), 0);
     const fits = size <= segment.preallocated;
-    const preallocated = fits ? segment.preallocated - size : this.#preallocationAfter(segment.end, size);
+    const preallocated = fits ? 0 : this.#preallocationAfter(segment.end, size);
     const bytes = fits ? Buffer.allocUnsafe(size) : Buffer.alloc(size + preallocated);
     const offsets: number[] = [];
     let at = 0;
@@ -294,10 +319,14 @@ export class SegmentedLog implements LogStore {
         lastIndex = entry.Index;
       }
     }
-    await this.#file.write(bytes, segment.end);
+    await this.#step(async () => {
+      const file = this.#file ?? (await this.#openLastSegment());
+      await file.write(bytes, segment.end);
+    });
     for (const offset of offsets) segment.offsets.push(offset);
     segment.end += size;
-    segment.preallocated = preallocated;
+    // Opening the file again discards the space that was preallocated before.
+    segment.preallocated = fits ? Math.max(0, segment.preallocated - size) : preallocated;
     this.#durableIndex = lastIndex;
     this.#trimCache();
   }
@@ -309,45 +338,83 @@ export class SegmentedLog implements LogStore {
     return Math.max(0, Math.min(preallocateBytes, this.#segmentBytes - position - bytes));
   }
 
+  /** Runs a step of a change. The step must be repeatable. */
+  #step(step: () => Promise<unknown>): Promise<void> {
+    const attempt = async (): Promise<void> => {
+      try {
+        await step();
+      } catch (error) {
+        await this.#closeFile();
+        throw error;
+      }
+    };
+    return this.#monitor?.run(attempt) ?? attempt();
+  }
+
+  /** Opens the last segment unless it is open, and removes whatever follows its last record. */
+  async #openLastSegment(): Promise<DiskFile> {
+    if (this.#file !== undefined) return this.#file;
+    const segment = this.#segments.at(-1)!;
+    const file = await this.#disk.open(segment.path, { create: false, durable: true });
+    try {
+      await requireLastRecord(file, segment);
+      segment.preallocated = 0;
+      await file.truncate(segment.end);
+      await file.sync();
+    } catch (error) {
+      await file.close().catch(() => undefined);
+      throw error;
+    }
+    this.#file = file;
+    return file;
+  }
+
+  async #closeFile(): Promise<void> {
+    const file = this.#file;
+    this.#file = undefined;
+    // Every write was synced, so an error from `close` does not affect the data.
+    await file?.close().catch(() => undefined);
+  }
+
   async #startSegment(): Promise<void> {
-    await this.#file.close();
-    const segment = await createSegment(this.#disk, this.#directory, this.#durableIndex + 1);
+    await this.#closeFile();
+    const segment = emptySegment(this.#directory, this.#durableIndex + 1);
+    await this.#step(() => writeEnd(this.#disk, this.#directory, segment, segmentHeader));
     this.#segments.push(segment);
-    this.#file = await this.#disk.open(segment.path, { create: false, durable: true });
+  }
+
+  async #removeSegments(segments: readonly Segment[]): Promise<void> {
+    if (segments.length === 0) return;
+    await this.#step(async () => {
+      for (const { path } of segments) await this.#disk.remove(path);
+      await this.#disk.syncDirectory(this.#directory);
+    });
   }
 
   async #truncateOnDisk(index: number): Promise<void> {
-    let removed = false;
+    await this.#closeFile();
+    const removed = this.#segments.slice(1).filter(({ firstIndex }) => firstIndex >= index);
     // Newest first, so that a crash leaves a log without holes.
-    while (this.#segments.length > 1 && this.#segments.at(-1)!.firstIndex >= index) {
-      const segment = this.#segments.pop()!;
-      await this.#file.close();
-      await this.#disk.remove(segment.path);
-      this.#file = await this.#disk.open(this.#segments.at(-1)!.path, { create: false, durable: true });
-      removed = true;
-    }
-    if (removed) await this.#disk.syncDirectory(this.#directory);
+    await this.#removeSegments(removed.toReversed());
+    this.#segments.length -= removed.length;
     const segment = this.#segments.at(-1)!;
     const kept = index - segment.firstIndex;
     if (kept < segment.offsets.length) {
       segment.end = segment.offsets[kept]!;
       segment.offsets.length = kept;
-      segment.preallocated = 0;
-      await this.#file.truncate(segment.end);
-      await this.#file.sync();
     }
+    await this.#step(() => this.#openLastSegment());
     this.#durableIndex = index - 1;
   }
 
   async #compactOnDisk(index: number): Promise<void> {
-    let removed = false;
+    const removed: Segment[] = [];
     while (this.#segments.length > 1 && this.#segments[1]!.firstIndex <= index + 1) {
-      const segment = this.#segments.shift()!;
-      this.#firstIndex = this.#segments[0]!.firstIndex;
-      await this.#disk.remove(segment.path);
-      removed = true;
+      removed.push(this.#segments.shift()!);
+      // A queued reset may have moved the first index further already.
+      this.#firstIndex = Math.max(this.#firstIndex, this.#segments[0]!.firstIndex);
     }
-    if (removed) await this.#disk.syncDirectory(this.#directory);
+    await this.#removeSegments(removed);
   }
 
   /**
@@ -360,9 +427,9 @@ export class SegmentedLog implements LogStore {
     const mark = { Index: this.#durableIndex, Term: 0, Type: markType, Data: null, Extensions: null };
     const bytes = Buffer.alloc(recordSize(mark));
     writeRecord(bytes, 0, mark, this.#durableIndex);
-    await this.#file.write(bytes, segment.end);
-    segment.end += bytes.length;
-    await this.#file.truncate(segment.end);
+    const file = await this.#openLastSegment();
+    await file.write(bytes, segment.end);
+    await file.truncate(segment.end + bytes.length);
   }
 
   #trimCache(): void {
@@ -417,10 +484,6 @@ export class SegmentedLog implements LogStore {
   }
 }
 
-const recoveryAdvice =
-  'stop this server, move its raft directory away and start it again: it fetches everything from the others. If it is ' +
-  'the only server, restore a snapshot (portolan snapshot restore)';
-
 function damaged(path: string, offset: number, index: number): LogCorruptionError {
   return new LogCorruptionError(
     `raft log: entry ${index} in ${path} at byte ${offset} is damaged: its checksum does not match; ${recoveryAdvice}`,
@@ -431,65 +494,87 @@ function segmentName(firstIndex: number): string {
   return `${String(firstIndex).padStart(20, '0')}.log`;
 }
 
-async function createSegment(disk: Disk, directory: string, firstIndex: number): Promise<Segment> {
+function emptySegment(directory: string, firstIndex: number): Segment {
   const path = `${directory}/${segmentName(firstIndex)}`;
-  const file = await disk.open(path, { create: true });
+  return { path, firstIndex, offsets: [], end: segmentHeader.length, preallocated: 0 };
+}
+
+/** Writes the last `bytes` of a segment, removes whatever follows them, and makes the file durable. */
+async function writeEnd(disk: Disk, directory: string, segment: Segment, bytes: Uint8Array): Promise<void> {
+  const position = segment.end - bytes.length;
+  const file = await disk.open(segment.path, { create: position === 0 });
   try {
-    await file.truncate(0);
-    await file.write(segmentHeader, 0);
+    await file.write(bytes, position);
+    await file.truncate(segment.end);
     await file.sync();
   } finally {
     await file.close();
   }
   await disk.syncDirectory(directory);
-  return { path, firstIndex, offsets: [], end: segmentHeader.length, preallocated: 0 };
 }
 
-/** Reads a whole segment. If it is the last segment, a torn tail is truncated. */
-async function loadSegment(disk: Disk, path: string, isLast: boolean, logger: Logger): Promise<Segment> {
+/** Detects a file that was replaced by an older copy, which lacks acknowledged entries. */
+async function requireLastRecord(file: DiskFile, segment: Segment): Promise<void> {
+  const offset = segment.offsets.at(-1);
+  if (offset === undefined) return;
+  const index = segment.firstIndex + segment.offsets.length - 1;
+  if (readRecord(asBuffer(await file.read(offset, segment.end - offset)), 0)?.entry.Index === index) return;
+  throw Object.assign(new Error(`${segment.path} no longer contains entry ${index}`), { code: 'ESTALE' });
+}
+
+/**
+ * Reads a whole segment without changing it. A torn tail of the last segment is ignored.
+ * @returns The segment, and the bytes at its end that no later record confirms as durable.
+ */
+async function loadSegment(
+  disk: Disk,
+  path: string,
+  isLast: boolean,
+  logger: Logger,
+): Promise<{ readonly segment: Segment; readonly lastWrite: Uint8Array }> {
   const firstIndex = Number(path.slice(-24, -4));
   const segment: Segment = { path, firstIndex, offsets: [], end: segmentHeader.length, preallocated: 0 };
   const file = await disk.open(path, { create: false });
+  let bytes: Buffer;
   try {
-    const bytes = asBuffer(await file.read(0, await file.size()));
-    if (!bytes.subarray(0, segmentHeader.length).equals(segmentHeader)) {
-      // A crash during creation leaves a segment without records. Records without a header indicate corruption.
-      if (!isLast || findRecord(bytes, 0) !== undefined) {
-        throw new LogCorruptionError(`raft log: ${path} does not start as a segment of the log; ${recoveryAdvice}`);
-      }
-      await file.truncate(0);
-      await file.write(segmentHeader, 0);
-      await file.sync();
-      return segment;
-    }
-    for (let at = segment.end; at < bytes.length;) {
-      const index = firstIndex + segment.offsets.length;
-      const record = readRecord(bytes, at);
-      if (record?.entry.Type === markType && record.entry.Index === index - 1) {
-        at = record.end;
-        segment.end = at;
-        continue;
-      }
-      if (record === undefined || record.entry.Index !== index) {
-        // Trailing zeros are unused preallocated space. If they replaced entries of an earlier segment, the gap to the
-        // next segment reveals it.
-        const torn = bytes.subarray(at).findLastIndex((byte) => byte !== 0) + 1;
-        if (torn > 0) {
-          if (!isLast || isKnownDurable(bytes, at, index)) throw damaged(path, at, index);
-          logger.warn('cut an unfinished write off the end of the raft log', { file: path, offset: at, bytes: torn });
-        }
-        await file.truncate(at);
-        await file.sync();
-        break;
-      }
-      segment.offsets.push(at);
-      at = record.end;
-      segment.end = at;
-    }
-    return segment;
+    bytes = asBuffer(await file.read(0, await file.size()));
   } finally {
     await file.close();
   }
+  if (!bytes.subarray(0, segmentHeader.length).equals(segmentHeader)) {
+    // A crash during creation leaves a segment without records. Records without a header indicate corruption.
+    if (!isLast || findRecord(bytes, 0) !== undefined) {
+      throw new LogCorruptionError(`raft log: ${path} does not start with a segment header; ${recoveryAdvice}`);
+    }
+    return { segment, lastWrite: segmentHeader };
+  }
+  let confirmedIndex = 0;
+  while (segment.end < bytes.length) {
+    const at = segment.end;
+    const index = firstIndex + segment.offsets.length;
+    const record = readRecord(bytes, at);
+    const isMark = record?.entry.Type === markType && record.entry.Index === index - 1;
+    if (record === undefined || (!isMark && record.entry.Index !== index)) {
+      // Trailing zeros are unused preallocated space. If they replaced entries of an earlier segment, the gap to the
+      // next segment reveals it.
+      const torn = bytes.subarray(at).findLastIndex((byte) => byte !== 0) + 1;
+      if (torn > 0) {
+        if (!isLast || isKnownDurable(bytes, at, index)) throw damaged(path, at, index);
+        logger.warn('removing an incomplete write from the end of the raft log', {
+          file: path,
+          offset: at,
+          bytes: torn,
+        });
+      }
+      break;
+    }
+    if (!isMark) segment.offsets.push(at);
+    segment.end = record.end;
+    // A mark may itself be the write that failed, so it confirms nothing here.
+    if (!isMark) confirmedIndex = record.durableIndex;
+  }
+  const lastWriteStart = segment.offsets[Math.max(0, confirmedIndex + 1 - firstIndex)] ?? 0;
+  return { segment, lastWrite: bytes.subarray(lastWriteStart, segment.end) };
 }
 
 /** Returns whether a valid record after `offset` reports the entry `index` as durable. */

@@ -35,7 +35,8 @@ export async function* writeArchive(
     size += chunk.length;
     yield chunk;
   }
-  if (size !== meta.Size) throw new Error(`the snapshot's state has ${size} bytes, its meta.json says ${meta.Size}`);
+  if (size !== meta.Size)
+    throw new Error(`the snapshot's state has ${size} bytes, but its meta.json specifies ${meta.Size}`);
   yield tarPadding(size);
 
   const metaSum = createHash('sha256').update(metaBytes).digest('hex');
@@ -99,7 +100,7 @@ export async function readArchive(tar: AsyncIterable<Uint8Array>): Promise<Archi
   const meta = parseSnapshotMeta(text(metaName));
   const state = members.get(stateName)!;
   if (state.bytes !== meta.Size) {
-    throw new Error(`the snapshot's state has ${state.bytes} bytes, its meta.json says ${meta.Size}`);
+    throw new Error(`the snapshot's state has ${state.bytes} bytes, but its meta.json specifies ${meta.Size}`);
   }
   return { meta, state: state.chunks };
 }

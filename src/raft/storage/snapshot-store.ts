@@ -72,6 +72,16 @@ export class DirectorySnapshotStore implements SnapshotStore {
       await file.write(bytes, written);
       written += bytes.length;
     };
+    const writeFiles = async (): Promise<SnapshotMeta> => {
+      await flush();
+      await file.sync();
+      await file.close();
+      const meta = { ...snapshotMeta(id, point, written), CRC: Buffer.from(crc.digest()).toString('base64') };
+      await this.#writeMeta(temporary, meta);
+      await this.#disk.syncDirectory(temporary);
+      return meta;
+    };
+    let finished: Promise<SnapshotMeta> | undefined;
     return {
       get size() {
         return written + bufferedBytes;
@@ -82,16 +92,11 @@ export class DirectorySnapshotStore implements SnapshotStore {
         bufferedBytes += bytes.length;
         if (bufferedBytes >= writeBytes) await flush();
       },
+      finish: async () => {
+        await (finished ??= writeFiles());
+      },
       commit: async () => {
-        await flush();
-        await file.sync();
-        await file.close();
-        const meta: SnapshotMeta = {
-          ...snapshotMeta(id, point, written),
-          CRC: Buffer.from(crc.digest()).toString('base64'),
-        };
-        await this.#writeMeta(temporary, meta);
-        await this.#disk.syncDirectory(temporary);
+        const meta = await (finished ??= writeFiles());
         await this.#disk.rename(temporary, `${this.#directory}/${id}`);
         await this.#disk.syncDirectory(this.#directory);
         await this.#removeOld();
@@ -130,7 +135,7 @@ export class DirectorySnapshotStore implements SnapshotStore {
       }
       if (meta.Size === 0) checkCrc(path, meta, crc);
       if ((await file.size()) !== meta.Size)
-        throw new Error(`${path} is not ${meta.Size} bytes long as its meta.json says`);
+        throw new Error(`${path} is damaged: its size differs from the ${meta.Size} bytes in meta.json`);
     } finally {
       await file.close();
     }
@@ -207,6 +212,6 @@ function newestFirst(a: SnapshotMeta, b: SnapshotMeta): number {
 function checkCrc(path: string, meta: SnapshotMeta, crc: Crc64): void {
   const found = Buffer.from(crc.digest()).toString('base64');
   if (meta.CRC !== undefined && meta.CRC !== found) {
-    throw new Error(`${path} is damaged: its CRC-64 is ${found}, meta.json says ${meta.CRC}`);
+    throw new Error(`${path} is damaged: its CRC-64 is ${found}, but meta.json specifies ${meta.CRC}`);
   }
 }

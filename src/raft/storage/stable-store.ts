@@ -4,7 +4,8 @@
  */
 import type { Disk, DiskFile } from '../../interfaces/index.ts';
 import { crc32c, invariant } from '../../lib/index.ts';
-import type { HardState, StableStore } from './stores.ts';
+import type { DiskMonitor } from './disk-monitor.ts';
+import { type HardState, recoveryAdvice, type StableStore } from './stores.ts';
 
 /** Each copy has a page of its own, so that no write touches both. */
 const copyBytes = 4096;
@@ -17,40 +18,47 @@ interface Copy extends HardState {
 }
 
 export class FileStableStore implements StableStore {
-  readonly #file: DiskFile;
+  readonly #disk: Disk;
+  readonly #directory: string;
   readonly #path: string;
+  readonly #monitor: DiskMonitor | undefined;
+  /** The file is closed after an error and opened again by the next attempt. */
+  #file: DiskFile | undefined;
+  #isEntryDurable = false;
   #generation = 0;
   #writing: Promise<void> = Promise.resolve();
 
-  private constructor(file: DiskFile, path: string) {
-    this.#file = file;
-    this.#path = path;
+  private constructor(disk: Disk, directory: string, name: string, monitor: DiskMonitor | undefined) {
+    this.#disk = disk;
+    this.#directory = directory;
+    this.#path = `${directory}/${name}`;
+    this.#monitor = monitor;
   }
 
-  /** Opens the file, creating it if necessary. Its directory must exist. */
-  static async open(disk: Disk, directory: string, name: string): Promise<FileStableStore> {
-    const path = `${directory}/${name}`;
-    const file = await disk.open(path, { create: true, durable: true });
-    await disk.syncDirectory(directory);
-    return new FileStableStore(file, path);
+  /**
+   * Opens the file, creating it if necessary. Its directory must exist.
+   * @param monitor Repeats failed writes. Without it, the first failure is final.
+   */
+  static async open(disk: Disk, directory: string, name: string, monitor?: DiskMonitor): Promise<FileStableStore> {
+    const store = new FileStableStore(disk, directory, name, monitor);
+    store.#file = await disk.open(store.#path, { create: true, durable: true });
+    return store;
   }
 
   async read(): Promise<HardState> {
+    const file = await this.#openFile();
     const found: Copy[] = [];
     for (const copy of copies) {
-      const bytes = Buffer.from(await this.#file.read(copy * copyBytes, copyBytes));
+      const bytes = Buffer.from(await file.read(copy * copyBytes, copyBytes));
       const decoded = decodeCopy(bytes);
       if (decoded !== undefined) found.push(decoded);
     }
     const newest = found.toSorted((a, b) => b.generation - a.generation)[0];
     if (newest === undefined) {
       // The first copy is complete before the second is started, so a crash cannot damage both.
-      const size = await this.#file.size();
+      const size = await file.size();
       if (size > copyBytes) {
-        throw new Error(
-          `${this.#path}: both copies of the term and the vote are damaged; move this server's raft directory away and ` +
-            'start it again: it fetches everything from the others',
-        );
+        throw new Error(`${this.#path}: both copies of the term and the vote are damaged; ${recoveryAdvice}`);
       }
       return { currentTerm: 0, votedTerm: 0, votedFor: '' };
     }
@@ -61,7 +69,10 @@ export class FileStableStore implements StableStore {
   write(state: HardState): Promise<void> {
     const bytes = encodeCopy({ ...state, generation: ++this.#generation });
     const written = this.#writing.then(async () => {
-      for (const copy of copies) await this.#file.write(bytes, copy * copyBytes);
+      for (const copy of copies) {
+        const attempt = (): Promise<void> => this.#writeCopy(bytes, copy);
+        await (this.#monitor?.run(attempt) ?? attempt());
+      }
     });
     this.#writing = written;
     return written;
@@ -69,7 +80,30 @@ export class FileStableStore implements StableStore {
 
   async close(): Promise<void> {
     await this.#writing.catch(() => {});
-    await this.#file.close();
+    await this.#closeFile();
+  }
+
+  async #writeCopy(bytes: Buffer, copy: number): Promise<void> {
+    try {
+      const file = await this.#openFile();
+      if (!this.#isEntryDurable) await this.#disk.syncDirectory(this.#directory);
+      this.#isEntryDurable = true;
+      await file.write(bytes, copy * copyBytes);
+    } catch (error) {
+      await this.#closeFile();
+      throw error;
+    }
+  }
+
+  /** It never creates the file, because a missing file means that the log may be missing too. */
+  async #openFile(): Promise<DiskFile> {
+    return (this.#file ??= await this.#disk.open(this.#path, { create: false, durable: true }));
+  }
+
+  async #closeFile(): Promise<void> {
+    const file = this.#file;
+    this.#file = undefined;
+    await file?.close().catch(() => undefined);
   }
 }
 

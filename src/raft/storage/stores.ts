@@ -1,10 +1,23 @@
 /** The interfaces of Raft's persistent stores. */
 import type { Configuration } from '../configuration.ts';
 import type { LogEntry } from '../log-entry.ts';
+import type { CommitRecord } from './commit-record.ts';
+import type { DiskMonitor } from './disk-monitor.ts';
+
+/** The persistent state of one server. */
+export interface RaftStores {
+  readonly log: LogStore;
+  readonly stable: StableStore;
+  readonly snapshots: SnapshotStore;
+  /** Without it, a restarted server knows only that its snapshot is committed. */
+  readonly commitRecord?: CommitRecord;
+  /** The monitor that `log` and `stable` use. Without it, a disk error stops the server. */
+  readonly monitor?: DiskMonitor;
+}
 
 /**
  * The Raft log. Changes are visible to `read` immediately, are written in order and are durable when their promise
- * resolves. A rejection means that the disk has failed and the server must stop.
+ * resolves. A rejection is final, and the server must stop.
  */
 export interface LogStore {
   /** Index of the oldest entry; 0 when there is none. */
@@ -25,16 +38,23 @@ export interface LogStore {
    * @throws LogCorruptionError if an entry is corrupt.
    */
   read(from: number, through: number, bytesMax: number): Promise<readonly LogEntry[]>;
+  /** Checks that the files of the log still exist. It fails in the same way as a change. */
+  checkFiles(): Promise<void>;
   close(): Promise<void>;
 }
 
 /** The requested entry has been compacted and is covered by a snapshot. */
 export class LogCompactedError extends Error {
   constructor(index: number, firstIndex: number) {
-    super(`log entry ${index} was compacted away; the log starts at ${firstIndex}`);
+    super(`log entry ${index} has been compacted; the log starts at entry ${firstIndex}`);
     this.name = 'LogCompactedError';
   }
 }
+
+/** The remedy for every kind of damage to the Raft directory. */
+export const recoveryAdvice =
+  'stop this server, move its raft directory elsewhere and start it again, so that it copies the state from the other ' +
+  'servers. If it is the only server, restore a snapshot afterwards with "portolan snapshot restore"';
 
 /** Data that was acknowledged as durable cannot be read back. */
 export class LogCorruptionError extends Error {
@@ -91,6 +111,8 @@ export interface SnapshotSink {
   write(bytes: Uint8Array): Promise<void>;
   /** The number of bytes written so far. */
   readonly size: number;
+  /** Makes all data durable, so that `commit` needs no more disk space. Nothing can be written afterwards. */
+  finish(): Promise<void>;
   /** Resolves when the snapshot is complete, durable and listed as the newest. */
   commit(): Promise<SnapshotMeta>;
   /** Discards the snapshot. */

@@ -38,7 +38,7 @@ export function operatorHandlers(
 
   const servers = (): readonly RaftServer[] =>
     log.configuration.Servers.map(({ ID, Address, Suffrage }) => {
-      const known = lan.withId(ID) ?? lan.at(Address);
+      const known = lan.ofEntry(ID, Address);
       return {
         ID: known?.id ?? ID,
         Node: known?.name ?? unknownNode,

@@ -53,6 +53,8 @@ export class Autopilot {
   readonly #deps: AutopilotDeps;
   /** The latest health of each server, by ID. */
   #health: ReadonlyMap<string, ServerHealth> = new Map();
+  /** When each server's health last changed, in monotonic ms. `StableSince` is wall time and only for display. */
+  #stableSinceMs: ReadonlyMap<string, number> = new Map();
   #healthTimer: Timer | undefined;
   /** The delay until the next health poll. It increases while no server's health changes. */
   #healthPauseMs = 0;
@@ -113,12 +115,12 @@ export class Autopilot {
     const { Servers } = log.configuration;
     const stats = await Promise.all(
       Servers.map(async ({ ID, Address }) => {
-        const server = lan.withId(ID) ?? lan.at(Address);
+        const server = lan.ofEntry(ID, Address);
         if (server === undefined || server.status === memberStatus.left) return undefined;
         try {
           return await statsOf(server);
         } catch (error) {
-          logger.debug('a server does not say how it is', { server: server.name, error });
+          logger.debug('failed to fetch the Raft statistics of a server', { server: server.name, error });
           return undefined;
         }
       }),
@@ -126,6 +128,13 @@ export class Autopilot {
     if (!this.#isRunning) return;
     const before = this.#health;
     this.#health = new Map(Servers.map((server, i) => [server.ID, this.#healthOf(server, stats[i])]));
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#stableSinceMs = new Map(
+      [...this.#health].map(([id, { Healthy }]) => [
+        id,
+        before.get(id)?.Healthy === Healthy ? this.#stableSinceMs.get(id)! : nowMs,
+      ]),
+    );
     const isSame =
       before.size === this.#health.size &&
       [...this.#health].every(([id, { Healthy }]) => before.get(id)?.Healthy === Healthy);
@@ -137,7 +146,7 @@ export class Autopilot {
 
   #healthOf({ ID, Address, Suffrage }: RaftServer, stats: ServerStats | undefined): ServerHealth {
     const { log, lan, clock } = this.#deps;
-    const server = lan.withId(ID) ?? lan.at(Address);
+    const server = lan.ofEntry(ID, Address);
     const isAlive = server?.status === memberStatus.alive;
     const LastContact = stats === undefined ? 0 : contactNs(stats.LastContact);
     const Healthy = isAlive && stats !== undefined && this.#isHealthy(stats, LastContact);
@@ -180,7 +189,7 @@ export class Autopilot {
     for (const { ID, Address, Suffrage } of log.configuration.Servers) {
       const health = this.#health.get(ID);
       if (!this.#isRunning || Suffrage === suffrage.voter || health === undefined || !health.Healthy) continue;
-      if (clock.wallMs() - health.StableSince < stableMs) continue;
+      if (clock.monotonicMs() - this.#stableSinceMs.get(ID)! < stableMs) continue;
       logger.info('promoting a server to voter', { id: ID, address: Address });
       try {
         await log.addVoter(ID, Address);
@@ -209,28 +218,36 @@ export class Autopilot {
     const { log, lan, logger, forceLeave } = this.#deps;
     const { Servers } = log.configuration;
     const voters = Servers.filter(({ Suffrage }) => Suffrage === suffrage.voter);
-    const stale = Servers.filter(({ ID, Address }) => lan.at(Address) === undefined && lan.withId(ID) === undefined);
+    const stale = Servers.filter(({ ID, Address }) => lan.ofEntry(ID, Address) === undefined);
     const failed: ConsulServer[] = [];
     for (const server of lan.all.filter(({ status }) => status === memberStatus.failed)) {
-      const configured = Servers.find(({ ID, Address }) => ID === server.id || Address === raftAddress(server));
-      if (configured !== undefined && configured.Suffrage !== suffrage.voter) {
-        logger.info('taking out a failed server that does not vote', { server: server.name });
+      const configured = Servers.find(({ ID }) => ID === server.id || ID === raftAddress(server));
+      if (configured === undefined) continue;
+      if (lan.ofEntry(configured.ID, configured.Address)?.status === memberStatus.alive) {
+        logger.info('removing the former name of a server', { server: server.name });
         await forceLeave(server.name);
-      } else if (configured !== undefined) failed.push(server);
+      } else if (configured.Suffrage !== suffrage.voter) {
+        logger.info('removing a failed non-voting server', { server: server.name });
+        await forceLeave(server.name);
+      } else failed.push(server);
     }
     const dead = stale.length + failed.length;
     if (dead === 0) return;
     const { MinQuorum } = this.#settings;
     if (voters.length - dead < MinQuorum || dead > (voters.length - 1) / 2) {
-      logger.debug('too many servers are dead to take them out', { dead, voters: voters.length, minQuorum: MinQuorum });
+      logger.debug('not removing failed servers, because too few voters would remain', {
+        dead,
+        voters: voters.length,
+        minQuorum: MinQuorum,
+      });
       return;
     }
     for (const { name } of failed) {
-      logger.info('taking out a failed server', { server: name });
+      logger.info('removing a failed server', { server: name });
       await forceLeave(name);
     }
     for (const { ID, Address } of stale) {
-      logger.info('taking out a server that gossip does not know', { id: ID, address: Address });
+      logger.info('removing a server that is not in the gossip pool', { id: ID, address: Address });
       await log.removeServer(ID);
     }
   }

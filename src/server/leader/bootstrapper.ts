@@ -70,7 +70,7 @@ export class Bootstrapper {
 
   stop(): void {
     this.#isDone = true;
-    this.#stopped.abort(new Error('the server stops'));
+    this.#stopped.abort(new Error('the server is shutting down'));
   }
 
   async #bootstrap(): Promise<void> {
@@ -84,7 +84,7 @@ export class Bootstrapper {
     if (servers === undefined) return;
     for (const server of servers) {
       if ((await this.#fetchPeers(server)).length === 0) continue;
-      this.#logger.info('a cluster exists already; this server waits to be taken in', { known: server.name });
+      this.#logger.info('found an existing cluster; waiting for its leader to add this server', { known: server.name });
       this.#isDone = true;
       return;
     }
@@ -107,7 +107,7 @@ export class Bootstrapper {
     const servers = this.#lan.all.filter(isAlive);
     for (const { name, expect, bootstrap } of servers) {
       if (expect !== 0 && expect !== this.#expect) {
-        this.#logger.error('a server expects another number of servers; set bootstrap_expect alike on all', {
+        this.#logger.error('bootstrap_expect differs between servers; set the same value on all of them', {
           server: name,
           expects: expect,
           here: this.#expect,
@@ -115,7 +115,7 @@ export class Bootstrapper {
         return undefined;
       }
       if (bootstrap) {
-        this.#logger.error('a server is in bootstrap mode; bootstrap_expect does nothing beside it', { server: name });
+        this.#logger.error('ignoring bootstrap_expect, because a server is in bootstrap mode', { server: name });
         return undefined;
       }
     }
@@ -129,7 +129,7 @@ export class Bootstrapper {
         return await this.#peersOf(server);
       } catch (error) {
         if (this.#stopped.signal.aborted) throw error;
-        this.#logger.warn('failed to ask a server for its peers, asking again', { server: server.name, error });
+        this.#logger.warn('failed to fetch the peers of a server, will retry', { server: server.name, error });
         await sleep(this.#clock, retryDelayMs * 2 ** (attempt - 1), this.#stopped.signal);
       }
     }

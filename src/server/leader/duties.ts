@@ -13,6 +13,7 @@ import type { ServerOptions } from '../server-options.ts';
 import { Autopilot, healthIntervalMsDefault, statsTimeoutMs } from './autopilot.ts';
 import type { Duties } from './leadership.ts';
 import { type MemberChange, MemberReconciler } from './member-reconciler.ts';
+import type { OtherClusters } from './other-clusters.ts';
 import { SessionTimers } from './session-timers.ts';
 import { TombstoneGc } from './tombstone-gc.ts';
 
@@ -27,6 +28,7 @@ interface LeaderDutiesDeps {
   readonly callServer: CallServer;
   readonly connectCa: ConnectCa;
   readonly replication: Replication;
+  readonly otherClusters: OtherClusters;
 }
 
 export class LeaderDuties implements Duties<MemberChange> {
@@ -42,7 +44,7 @@ export class LeaderDuties implements Duties<MemberChange> {
   #restoredMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ServerOptions, deps: LeaderDutiesDeps) {
-    const { datacenter, nodeName, store, log, clock, metrics } = options;
+    const { datacenter, nodeName, nodeId, store, log, clock, metrics } = options;
     const { endpoint, lan } = deps;
     const { logger, primary } = endpoint;
     const common = { datacenter, store, log, clock, logger };
@@ -60,7 +62,9 @@ export class LeaderDuties implements Duties<MemberChange> {
     this.#reconciler = new MemberReconciler({
       ...common,
       nodeName,
+      nodeId,
       lan,
+      isInOtherCluster: (server) => deps.otherClusters.includes(server),
       onServerAdded: () => void this.autopilot.removeDeadServers(),
     });
   }

@@ -70,7 +70,12 @@ export class Leadership<Item> {
   async start(): Promise<void> {
     this.#unsubscribe ??= this.#log.onLeadership(() => this.#onLeadershipChange());
     this.#onLeadershipChange();
-    await this.#loop?.firstPass;
+    try {
+      await this.#loop?.firstPass;
+    } catch (error) {
+      // A server that loses its leadership at once, as on a full disk, can still serve stale reads.
+      if (this.#log.isLeader) throw error;
+    }
   }
 
   stop(): void {
@@ -204,7 +209,7 @@ class LeaderLoop<Item> {
         await pass;
       } catch (error) {
         if (signal.aborted) return;
-        logger.error('failed to take up the duties of a leader', { error });
+        logger.error('failed to establish leadership', { error });
         if (await this.#transferLeadership()) return;
         await sleep(clock, establishRetryMs, signal).catch(() => undefined);
       }

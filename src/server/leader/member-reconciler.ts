@@ -2,6 +2,7 @@
 import { type ConsulServer, clientRole } from '../../gossip/index.ts';
 import { type Clock, runSliced, type Logger, pacer, filterSliced } from '../../interfaces/index.ts';
 import { consulServiceId, type Member, memberStatus, type Node, serfHealthCheckId } from '../../model/index.ts';
+import type { Server as RaftServer } from '../../raft/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
@@ -14,8 +15,6 @@ export interface MemberChange {
   readonly isReaped: boolean;
 }
 
-/** With fewer servers than this, the leader does not reconcile its own entry in the Raft configuration. */
-const selfReconcileServersMin = 3;
 /**
  * The first Raft protocol version with autopilot promotion. If any server is older, new servers are added directly as
  * voters.
@@ -25,26 +24,32 @@ const autopilotRaftVersion = 3;
 export class MemberReconciler {
   readonly #datacenter: string;
   readonly #nodeName: string;
+  readonly #nodeId: string;
   readonly #store: StateStore;
   readonly #log: Consensus;
   readonly #lan: LanServers;
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #isInOtherCluster: (server: ConsulServer) => Promise<boolean>;
   readonly #onServerAdded: () => void;
 
   constructor(deps: {
     readonly datacenter: string;
     readonly nodeName: string;
+    readonly nodeId: string;
     readonly store: StateStore;
     readonly log: Consensus;
     readonly lan: LanServers;
     readonly clock: Clock;
     readonly logger: Logger;
+    readonly isInOtherCluster: (server: ConsulServer) => Promise<boolean>;
     /** Called when a server is added, because it may replace a dead server. */
     readonly onServerAdded: () => void;
   }) {
     this.#datacenter = deps.datacenter;
     this.#nodeName = deps.nodeName;
+    this.#nodeId = deps.nodeId;
+    this.#isInOtherCluster = deps.isInOtherCluster;
     this.#store = deps.store;
     this.#log = deps.log;
     this.#lan = deps.lan;
@@ -75,7 +80,7 @@ export class MemberReconciler {
       if (signal.aborted) return;
       if (currentNames.has(node.Node.toLowerCase())) continue;
       await this.#removeFormerMember(node.Node, node.Address).catch((error: unknown) =>
-        this.#logger.error('failed to reconcile a node that gossip forgot', { node: node.Node, error }),
+        this.#logger.error('failed to deregister a node that is no longer a member', { node: node.Node, error }),
       );
     }
   }
@@ -96,6 +101,8 @@ export class MemberReconciler {
     const isClient = member.Tags['role'] === clientRole && member.Tags['dc'] === this.#datacenter;
     if (!isClient && (server === undefined || server.segment !== '')) return;
     const { Status } = member;
+    // When a member fails, another member with its ID may become the current one.
+    if (server !== undefined) await this.#updateAddress(server.id);
     if (isReaped || Status === memberStatus.left) {
       // The next leader deregisters this server.
       if (member.Name === this.#nodeName) return;
@@ -127,36 +134,68 @@ export class MemberReconciler {
     await this.#write({ name, address, id: '', status: 'left' });
   }
 
+  /** The ID may be in use under another node name, as with a container that was created again on its old volume. */
   async #removeFromRaft(id: string): Promise<void> {
-    if (!this.#log.configuration.Servers.some(({ ID }) => ID === id)) return;
-    this.#logger.info('removing a server that is gone', { id });
+    if (id === this.#nodeId || this.#aliveWithId(id) !== undefined || this.#entryOf(id) === undefined) return;
+    this.#logger.info('removing a server that has left the cluster', { id });
     await this.#log.removeServer(id);
   }
 
   async #joinRaft(server: ConsulServer): Promise<void> {
+    const id = server.raftVersion < autopilotRaftVersion ? raftAddress(server) : server.id;
+    if (this.#entryOf(id) === undefined && server.name !== this.#nodeName) await this.#add(server, id);
+  }
+
+  /** The server keeps its vote, so the change affects neither the quorum nor the leader. */
+  async #updateAddress(id: string): Promise<void> {
+    const from = this.#entryOf(id)?.Address;
+    if (from === undefined) return;
+    const server = this.#lan.ofEntry(id, from);
+    if (server === undefined || !isAlive(server) || raftAddress(server) === from) return;
+    const to = raftAddress(server);
+    const holder = this.#entryAt(to);
+    // Gossip can still list a server at the address that it had before a restart.
+    if (holder?.ID === this.#nodeId && this.#log.leaderAddress === to) return;
+    this.#logger.info('updating the address of a server', { server: server.name, id, from, to });
+    await this.#log.moveServer(id, to);
+  }
+
+  async #add(server: ConsulServer, id: string): Promise<void> {
     const others = this.#lan.all.filter((other) => isAlive(other) && other.name !== server.name);
     if (server.bootstrap && others.some(({ bootstrap }) => bootstrap)) {
-      this.#logger.error('two servers are in bootstrap mode; only one may be. The other is not added', {
+      this.#logger.error('not adding a server in bootstrap mode, because only one server may use -bootstrap', {
         server: server.name,
       });
       return;
     }
-    const { Servers } = this.#log.configuration;
-    if (server.name === this.#nodeName && Servers.length < selfReconcileServersMin) return;
+    if (await this.#isInOtherCluster(server)) return;
     const address = raftAddress(server);
-    const versions = [server, ...others].map(({ raftVersion }) => raftVersion);
-    const isOld = Math.min(...versions) < autopilotRaftVersion;
-    const id = server.raftVersion < autopilotRaftVersion ? address : server.id;
-    for (const { ID, Address } of Servers) {
-      if (Address === address && ID === id) return;
-      if (Address !== address && ID !== id) continue;
-      this.#logger.info('removing a server whose address or id another one has now', { id: ID, address: Address });
-      await this.#log.removeServer(ID);
+    const previous = this.#entryAt(address);
+    if (previous !== undefined) await this.#updateAddress(previous.ID);
+    // The second lookup finds a server that has lost its data, or one that has not returned yet.
+    const replaced = this.#entryAt(address);
+    if (replaced?.ID === this.#nodeId) return;
+    if (replaced !== undefined) {
+      this.#logger.info('removing a server whose address belongs to a new server', { id: replaced.ID, address });
+      await this.#log.removeServer(replaced.ID);
     }
     this.#logger.info('adding a server', { server: server.name, id, address });
-    if (isOld) await this.#log.addVoter(id, address);
+    const hasOldServers = [server, ...others].some(({ raftVersion }) => raftVersion < autopilotRaftVersion);
+    if (hasOldServers) await this.#log.addVoter(id, address);
     else await this.#log.addNonvoter(id, address);
     this.#onServerAdded();
+  }
+
+  #entryOf(id: string): RaftServer | undefined {
+    return this.#log.configuration.Servers.find(({ ID }) => ID === id);
+  }
+
+  #entryAt(address: string): RaftServer | undefined {
+    return this.#log.configuration.Servers.find(({ Address }) => Address === address);
+  }
+
+  #aliveWithId(id: string): ConsulServer | undefined {
+    return this.#lan.all.find((server) => server.id === id && isAlive(server));
   }
 }
 

@@ -97,10 +97,13 @@ export class SessionTimers {
     } catch (error) {
       if (this.#unsubscribe === undefined) return;
       if (attempt >= destroyAttemptsMax) {
-        this.#logger.error('giving up on an expired session; destroy it by hand', { session: id, error });
+        this.#logger.error('failed to destroy an expired session and will not retry; destroy it manually', {
+          session: id,
+          error,
+        });
         return;
       }
-      this.#logger.warn('failed to destroy an expired session, will try again', { session: id, error });
+      this.#logger.warn('failed to destroy an expired session, will retry', { session: id, error });
       this.#set(id, destroyRetryMs * 2 ** (attempt - 1), () => this.#expire(id, attempt + 1));
     } finally {
       this.#metrics.sample(invalidateSample, this.#clock.monotonicMs() - startMs);

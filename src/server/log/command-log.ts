@@ -34,7 +34,7 @@ export interface CommandLog {
   readonly term: number;
   /**
    * Removes a server from the configuration by its ID.
-   * @throws CallError if no voter would remain or there is no leader.
+   * @throws CallError if the remaining voters would have no quorum, or if there is no leader.
    */
   removeServer(id: string): Promise<void>;
   /**
@@ -58,6 +58,10 @@ export interface Consensus extends CommandLog {
    * leader keeps its role after it resumes until it checks the time.
    */
   readonly isLeaseHeld: boolean;
+  /** Whether the local state is committed state, from the disk or from a leader, so that it can serve stale reads. */
+  readonly hasCommittedState: boolean;
+  /** Why this server cannot write to its disk, or undefined if it can. */
+  readonly diskFailure: string | undefined;
   /** Resolves when all earlier entries are applied locally. Only the leader can call it. */
   barrier(): Promise<void>;
   /**
@@ -66,12 +70,14 @@ export interface Consensus extends CommandLog {
   verifyLeader(): Promise<void>;
   addVoter(id: string, address: string): Promise<void>;
   addNonvoter(id: string, address: string): Promise<void>;
+  /** Changes the address of a server and keeps its voting rights. */
+  moveServer(id: string, address: string): Promise<void>;
   /** Transfers leadership to the voter with this ID, or by default to the most up-to-date voter. */
   transferLeadership(to?: string): Promise<void>;
   /** Writes the initial configuration of a new cluster. */
   bootstrap(configuration: Configuration): Promise<void>;
   /**
-   * Calls `listener` whenever the leader or this server's role changes.
+   * Calls `listener` whenever the leader, this server's role or the health of its disk changes.
    * @returns a function that unsubscribes.
    */
   onLeadership(listener: () => void): () => void;

@@ -43,6 +43,8 @@ const derivedCommands: ReadonlySet<CommandName> = new Set([
 export class MemoryLog implements Consensus {
   readonly isLeader = true;
   readonly isLeaseHeld = true;
+  readonly hasCommittedState = true;
+  readonly diskFailure = undefined;
   readonly term = term;
   readonly lastTerm = term;
   readonly configurationIndex = 1;
@@ -110,6 +112,9 @@ export class MemoryLog implements Consensus {
   addNonvoter(): Promise<void> {
     return rejectMembershipChange();
   }
+  moveServer(): Promise<void> {
+    return rejectMembershipChange();
+  }
   transferLeadership(): Promise<void> {
     return Promise.reject(new CallError('cannot find peer to transfer leadership to'));
   }
@@ -172,10 +177,12 @@ export class MemoryLog implements Consensus {
 
 function rejectMembershipChange(): Promise<never> {
   return Promise.reject(
-    new CallError('this server keeps its state in memory and has no others; start it with a data directory instead'),
+    new CallError(
+      'a server in development mode cannot form a cluster; start it with -server and -data-dir instead of -dev',
+    ),
   );
 }
 
-async function* streamOf(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* streamOf(chunks: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   yield* chunks;
 }

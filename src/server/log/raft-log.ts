@@ -6,10 +6,13 @@ import { type Clock, type Metrics, type Random, sleep } from '../../interfaces/i
 import { CallError } from '../../model/index.ts';
 import {
   type Configuration,
+  diskFailureOf,
   RaftError,
   type RaftNode,
   type Role,
+  sliceSnapshotStream,
   type SnapshotMeta,
+  snapshotMeta,
   type SnapshotStore,
 } from '../../raft/index.ts';
 import {
@@ -21,6 +24,7 @@ import {
   prepareCommand,
 } from '../../state/index.ts';
 import { type Consensus, neverContactedNs, type SavedState } from './command-log.ts';
+import { streamOf } from './memory-log.ts';
 
 const applyCounter: readonly string[] = ['raft', 'apply'];
 const barrierCounter: readonly string[] = ['raft', 'barrier'];
@@ -37,6 +41,15 @@ export const noClusterLeader = 'No cluster leader';
 /** The polling interval (in ms) and the attempt limit while waiting for a snapshot in progress. */
 const snapshotPauseMs = 100;
 const snapshotAttemptsMax = 600;
+
+/** Returns the error for a call that needs a leader. Callers match its start and retry on another server. */
+export function noLeaderError({ diskFailure }: Pick<Consensus, 'diskFailure'>): CallError {
+  return new CallError(withDiskFailure(noClusterLeader, diskFailure));
+}
+
+function withDiskFailure(message: string, diskFailure: string | undefined): string {
+  return diskFailure === undefined ? message : `${message}: this server cannot write to its disk (${diskFailure})`;
+}
 
 export interface RaftLogOptions {
   readonly node: RaftNode;
@@ -77,6 +90,12 @@ export class RaftLog implements Consensus {
   get isLeaseHeld(): boolean {
     return this.#node.isLeaseHeld;
   }
+  get hasCommittedState(): boolean {
+    return this.#node.hasCommittedState;
+  }
+  get diskFailure(): string | undefined {
+    return this.#node.diskFailure?.message;
+  }
   get leaderAddress(): string {
     return this.#node.leaderAddress;
   }
@@ -98,7 +117,7 @@ export class RaftLog implements Consensus {
   }
 
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {
-    if (!this.#node.isLeader) throw new CallError(noClusterLeader);
+    if (!this.#node.isLeader) throw noLeaderError(this);
     const startMs = this.#clock.monotonicMs();
     const { bytes } = prepareCommand(command as Command);
     this.#metrics.count(applyCounter);
@@ -108,7 +127,7 @@ export class RaftLog implements Consensus {
     const proposed = splitCommand(bytes, this.#operation).map(({ data, extensions }) =>
       this.#node.propose(data, extensions),
     );
-    const applied = await withCallErrors(Promise.all(proposed));
+    const applied = await this.#withCallErrors(Promise.all(proposed));
     this.#metrics.sample(commitSample, this.#clock.monotonicMs() - startMs);
     const { result } = applied.at(-1)!;
     if (result instanceof CallError) throw result;
@@ -117,26 +136,29 @@ export class RaftLog implements Consensus {
 
   async barrier(): Promise<void> {
     this.#metrics.count(barrierCounter);
-    await withCallErrors(this.#node.barrier());
+    await this.#withCallErrors(this.#node.barrier());
   }
   verifyLeader(): Promise<void> {
     this.#metrics.count(verifyCounter);
-    return withCallErrors(this.#node.verifyLeader());
+    return this.#withCallErrors(this.#node.verifyLeader());
   }
   async addVoter(id: string, address: string): Promise<void> {
-    await withCallErrors(this.#node.addVoter(id, address));
+    await this.#withCallErrors(this.#node.addVoter(id, address));
   }
   async addNonvoter(id: string, address: string): Promise<void> {
-    await withCallErrors(this.#node.addNonvoter(id, address));
+    await this.#withCallErrors(this.#node.addNonvoter(id, address));
+  }
+  async moveServer(id: string, address: string): Promise<void> {
+    await this.#withCallErrors(this.#node.moveServer(id, address));
   }
   async removeServer(id: string): Promise<void> {
-    await withCallErrors(this.#node.removeServer(id));
+    await this.#withCallErrors(this.#node.removeServer(id));
   }
   transferLeadership(to?: string): Promise<void> {
-    return withCallErrors(this.#node.transferLeadership(to));
+    return this.#withCallErrors(this.#node.transferLeadership(to));
   }
   bootstrap(configuration: Configuration): Promise<void> {
-    return withCallErrors(this.#node.bootstrap(configuration));
+    return this.#withCallErrors(this.#node.bootstrap(configuration));
   }
   onLeadership(listener: () => void): () => void {
     return this.#node.onLeadership(listener);
@@ -149,12 +171,19 @@ export class RaftLog implements Consensus {
     // A snapshot must end at a command or a barrier. After a barrier it includes everything, also configuration
     // changes.
     if (this.#node.isLeader) await this.barrier();
-    const meta = await this.#newestSnapshot();
-    return { meta, chunks: () => this.#snapshots.read(meta) };
+    else await this.#withCallErrors(this.#node.untilRecovered());
+    if (this.#node.diskFailure !== undefined) return await this.#saveInMemory();
+    try {
+      const meta = await this.#withCallErrors(this.#newestSnapshot());
+      return { meta, chunks: () => this.#snapshots.read(meta) };
+    } catch (error) {
+      if (diskFailureOf(error) === undefined) throw error;
+      return await this.#saveInMemory();
+    }
   }
 
   async restore({ meta, chunks }: SavedState): Promise<void> {
-    await withCallErrors(this.#node.restore({ index: meta.Index, chunks }));
+    await this.#withCallErrors(this.#node.restore({ index: meta.Index, chunks }));
   }
 
   /** Counts role changes. A follower that switches to another leader is not counted. */
@@ -172,23 +201,36 @@ export class RaftLog implements Consensus {
         if (!(error instanceof RaftError)) throw error;
         const [newest] = await this.#snapshots.list();
         if (newest !== undefined && newest.Index >= this.#node.appliedIndex) return newest;
-        // Another snapshot is in progress, or a snapshot cannot end at the latest entries.
-        if (attempt === snapshotAttemptsMax) throw new CallError(error.message, { cause: error });
+        // A snapshot cannot end before the last configuration entry, which only a leader can confirm.
+        const isTemporary = error.code === 'snapshot-in-progress' || this.#node.leaderAddress !== '';
+        if (!isTemporary && newest !== undefined) return newest;
+        if (!isTemporary || attempt === snapshotAttemptsMax) throw error;
         await sleep(this.#clock, snapshotPauseMs);
       }
     }
   }
-}
 
-/**
- * Converts Raft errors to CallErrors. `not-leader` becomes `No cluster leader`, which callers can retry on another
- * server.
- */
-async function withCallErrors<T>(work: Promise<T>): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    if (!(error instanceof RaftError)) throw error;
-    throw new CallError(error.code === 'not-leader' ? noClusterLeader : error.message, { cause: error });
+  /** A backup matters most when the disk has failed, so it must not depend on the disk. */
+  async #saveInMemory(): Promise<SavedState> {
+    const { point, chunks } = await this.#withCallErrors(this.#node.capture());
+    const buffered: Uint8Array[] = [];
+    for await (const chunk of sliceSnapshotStream(chunks, this.#clock)) buffered.push(chunk);
+    const size = buffered.reduce((sum, chunk) => sum + chunk.length, 0);
+    const meta = snapshotMeta(`${point.term}-${point.index}-${this.#clock.wallMs()}`, point, size);
+    return { meta, chunks: () => streamOf(buffered) };
+  }
+
+  /**
+   * Converts Raft errors to CallErrors. `not-leader` becomes `No cluster leader`, which callers can retry on another
+   * server.
+   */
+  async #withCallErrors<T>(work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      if (!(error instanceof RaftError)) throw error;
+      const message = error.code === 'not-leader' ? noClusterLeader : error.message;
+      throw new CallError(withDiskFailure(message, this.diskFailure), { cause: error });
+    }
   }
 }

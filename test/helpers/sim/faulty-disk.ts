@@ -1,7 +1,7 @@
 /**
  * A simulated disk that guarantees only synced data. After a crash, any subset of the sectors of unsynced writes may
  * survive, and unsynced directory changes may be lost. Writes and syncs take virtual time, so a crash can happen
- * between any two steps.
+ * between any two steps. The disk can also be full, hung, failing or missing for a while.
  */
 import type { Clock, Disk, DiskFile } from '../../../src/interfaces/index.ts';
 import { sleep } from '../../../src/interfaces/index.ts';
@@ -9,6 +9,18 @@ import type { SeededRandom } from './seeded-random.ts';
 
 /** The unit that a disk writes atomically. */
 const sectorBytes = 512;
+
+/** The fraction of syncs that fail on a failing disk. */
+const syncFailureRate = 0.7;
+
+/**
+ * - `full`: no file can grow, and a write stops at the end of the file.
+ * - `hung`: writes and syncs do not complete.
+ * - `failing`: syncs fail. As on Linux, the unsynced data stays readable, but no later sync writes it.
+ * - `missing`: the directory has been moved, so paths fail while open files keep working.
+ */
+export const diskFaults = ['full', 'hung', 'failing', 'missing'] as const;
+export type DiskFault = (typeof diskFaults)[number];
 
 interface Change {
   readonly position: number;
@@ -54,6 +66,8 @@ export class FaultyDisk {
   #durableNames = new Map<string, Entry>();
   #pendingNames: NameChange[] = [];
   #mounts = 0;
+  #fault: DiskFault | undefined;
+  #hungSteps: (() => void)[] = [];
 
   constructor(options: FaultyDiskOptions) {
     this.#clock = options.clock;
@@ -61,19 +75,33 @@ export class FaultyDisk {
     this.#latencyMs = options.latencyMs ?? 0;
   }
 
+  get fault(): DiskFault | undefined {
+    return this.#fault;
+  }
+
+  set fault(fault: DiskFault | undefined) {
+    this.#fault = fault;
+    if (fault !== 'hung') for (const resume of this.#hungSteps.splice(0)) resume();
+  }
+
   /** Returns the disk for one process. After a crash its operations never settle, because that process is dead. */
   mount(): Disk {
     const mount = ++this.#mounts;
     const step = async (slow: boolean): Promise<void> => {
       if (slow && this.#latencyMs > 0) await sleep(this.#clock, this.#random.next() * this.#latencyMs);
+      if (slow && this.#fault === 'hung') await new Promise<void>((resolve) => this.#hungSteps.push(resolve));
       if (mount !== this.#mounts) await new Promise<never>(() => {});
+    };
+    const pathStep = async (slow: boolean): Promise<void> => {
+      await step(slow);
+      if (this.#fault === 'missing') throw systemError('ENOENT', 'no such file or directory');
     };
     return {
       open: async (path, { create, durable = false }) => {
-        await step(false);
+        await pathStep(false);
         let content = this.#names.get(path);
         if (content === undefined) {
-          if (!create) throw Object.assign(new Error(`ENOENT: no such file, open '${path}'`), { code: 'ENOENT' });
+          if (!create) throw systemError('ENOENT', `no such file, open '${path}'`);
           content = new Content();
           this.#change({ kind: 'set', path, entry: content });
         }
@@ -81,25 +109,26 @@ export class FaultyDisk {
         return this.#file(content, durable, step);
       },
       list: async (directory) => {
-        await step(false);
+        await pathStep(false);
         const prefix = `${directory}/`;
         const inside = [...this.#names.keys()].filter((path) => path.startsWith(prefix));
         return [...new Set(inside.map((path) => path.slice(prefix.length).split('/')[0]!))].sort();
       },
       makeDirectory: async (path) => {
-        await step(false);
+        await pathStep(false);
         if (!this.#names.has(path)) this.#change({ kind: 'set', path, entry: 'directory' });
       },
       rename: async (from, to) => {
-        await step(false);
+        await pathStep(false);
         this.#change({ kind: 'rename', from, to });
       },
       remove: async (path) => {
-        await step(false);
+        await pathStep(false);
         this.#change({ kind: 'remove', path });
       },
       syncDirectory: async () => {
-        await step(true);
+        await pathStep(true);
+        if (this.#syncFails()) throw systemError('EIO', 'i/o error, fsync');
         // All directories share one journal, as in real file systems.
         for (const change of this.#pendingNames) applyName(this.#durableNames, change);
         this.#pendingNames = [];
@@ -115,9 +144,16 @@ export class FaultyDisk {
     this.#pendingNames = [];
     const contents = new Set([...this.#names.values(), ...this.#durableNames.values()]);
     for (const content of contents) {
-      if (content !== 'directory') this.#tear(content);
+      if (content === 'directory') continue;
+      this.#tear(content);
+      content.current = Buffer.from(content.durable);
     }
     this.#names = new Map(this.#durableNames);
+  }
+
+  /** Simulates the end of the process. Unsynced data stays in the kernel's cache until a later `crash`. */
+  unmount(): void {
+    this.#mounts++;
   }
 
   /** Flips one bit of a file, as failing hardware does. */
@@ -160,7 +196,18 @@ export class FaultyDisk {
       }
     }
     content.pending = [];
-    content.current = Buffer.from(content.durable);
+  }
+
+  #syncFails(): boolean {
+    return this.#fault === 'failing' && this.#random.next() < syncFailureRate;
+  }
+
+  #sync(content: Content): void {
+    if (this.#syncFails()) {
+      this.#tear(content);
+      throw systemError('EIO', 'i/o error, fsync');
+    }
+    content.sync();
   }
 
   #file(content: Content, durable: boolean, step: (slow: boolean) => Promise<void>): DiskFile {
@@ -172,9 +219,11 @@ export class FaultyDisk {
       },
       write: async (bytes, position) => {
         await step(false);
-        content.apply({ position, bytes: Buffer.from(bytes) });
+        const room = this.#fault === 'full' ? Math.max(0, content.current.length - position) : bytes.length;
+        if (room > 0) content.apply({ position, bytes: Buffer.from(bytes.subarray(0, room)) });
+        if (room < bytes.length) throw systemError('ENOSPC', 'no space left on device, write');
         await step(durable);
-        if (durable) content.sync();
+        if (durable) this.#sync(content);
       },
       truncate: async (length) => {
         await step(false);
@@ -182,11 +231,15 @@ export class FaultyDisk {
       },
       sync: async () => {
         await step(true);
-        content.sync();
+        this.#sync(content);
       },
       close: () => step(false),
     };
   }
+}
+
+function systemError(code: string, text: string): Error {
+  return Object.assign(new Error(`${code}: ${text}`), { code });
 }
 
 /** Applies a change, in place unless the file grows. */

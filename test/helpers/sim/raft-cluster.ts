@@ -1,31 +1,36 @@
 /**
  * Simulates a Raft cluster in one process on a virtual clock. A seed drives the faults: crashes that lose unsynced data
- * and tear writes, partitions, lost, duplicated and reordered messages, clock drift, membership changes, snapshots and
- * leadership transfers. Clients write and read throughout, and these invariants are checked:
+ * and tear writes, disks that are full, hung, failing or missing, restarts at other addresses, partitions, lost,
+ * duplicated and reordered messages, clock drift, membership changes, snapshots and leadership transfers. Clients write
+ * and read throughout, and these invariants are checked:
  *
  * - Each term has at most one leader.
  * - All servers apply the same entry at the same index, and logs that match at an entry match at all earlier ones.
  * - Every acknowledged command is applied exactly once and is never lost.
  * - A verified read sees every command that was acknowledged before it.
+ * - A healthy majority elects a leader and commits, whatever the state of the other servers.
  * - After the faults end, all states converge.
  */
 import { type Clock, type Logger, sleep, type Timer } from '../../../src/interfaces/index.ts';
 import {
   protocolViolationMessage,
   type Configuration,
-  DirectorySnapshotStore,
-  FileStableStore,
+  DiskMonitor,
   type LogEntry,
   type LogStore,
   logTypes,
+  openRaftDirectory,
+  quorumOf,
   RaftNode,
   type RaftOptions,
+  type RaftRequest,
+  type RaftTransport,
   type SafetyRules,
-  SegmentedLog,
   type StateMachine,
   suffrage,
+  votersOf,
 } from '../../../src/raft/index.ts';
-import { FaultyDisk } from './faulty-disk.ts';
+import { type DiskFault, diskFaults, FaultyDisk } from './faulty-disk.ts';
 import { RaftNetwork } from './raft-network.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { VirtualClock } from './virtual-clock.ts';
@@ -48,6 +53,10 @@ const appendEntriesChoices = [1, 2, 8];
 const delayMs = 12;
 const requestTimeoutMs = 120;
 const diskLatencyMs = 6;
+const diskTimeoutMs = 250;
+const diskRetryMs = 60;
+/** The maximum duration of a disk fault. */
+const diskFaultMs = 1000;
 /** Segments are small, so that each run creates many. */
 const segmentBytes = 2048;
 const cacheBytes = 2048;
@@ -78,6 +87,19 @@ const inheritedEntryCrashRate = 0.5;
 /** The fraction of requests that are delivered again much later, during the fault phase. */
 const duplicateRate = 0.08;
 
+/**
+ * Each run picks one fraction of restarts at another address, and one probability of a disk fault in each round of
+ * faults. Runs without these faults commit more entries.
+ */
+const moveRates = [0, 0.2, 0.6];
+const diskFaultRates = [0, 0.1, 0.3];
+/** There are few addresses, so servers often take each other's. */
+const spareAddresses = 1;
+/** The maximum time until gossip reports a new address. */
+const gossipDelayMs = 400;
+/** The fraction of crashes that end only the process, so that unsynced data stays readable for a while. */
+const processCrashRate = 0.3;
+
 /** A Raft invariant was violated. */
 export class RaftViolation extends Error {
   constructor(seed: number, what: string) {
@@ -96,6 +118,8 @@ export interface RaftClusterOptions {
   readonly preVote?: boolean;
   /** Makes servers acknowledge entries before they are synced to disk. */
   readonly skipSync?: boolean;
+  /** Makes servers respond to requests that are meant for another server. */
+  readonly skipRecipientCheck?: boolean;
   readonly rules?: SafetyRules;
 }
 
@@ -109,6 +133,10 @@ export interface RaftClusterReport {
   installs: number;
   changes: number;
   transfers: number;
+  moves: number;
+  diskFailures: number;
+  /** The runs in which a majority committed an entry while the other servers were down or had a failed disk. */
+  minorityOutages: number;
 }
 
 interface Committed {
@@ -118,7 +146,9 @@ interface Committed {
 
 interface Server {
   readonly id: string;
-  readonly address: string;
+  address: string;
+  /** The address that gossip reports to the other servers. */
+  gossipAddress: string;
   readonly disk: FaultyDisk;
   /** The speed of the server's clock. */
   readonly rate: number;
@@ -147,12 +177,18 @@ export class RaftCluster {
     installs: 0,
     changes: 0,
     transfers: 0,
+    moves: 0,
+    diskFailures: 0,
+    minorityOutages: 0,
   };
   readonly #options: RaftClusterOptions;
-  readonly #clock = new VirtualClock();
+  // A tick callback runs after all promises, and costs less than a fixed number of rounds.
+  readonly #clock = new VirtualClock({ drain: () => new Promise((resolve) => process.nextTick(resolve)) });
   readonly #random: SeededRandom;
   readonly #network: RaftNetwork;
   readonly #appendEntriesMax: number;
+  readonly #moveRate: number;
+  readonly #diskFaultRate: number;
   readonly #servers: Server[] = [];
   readonly #leaders = new Map<number, string>();
   /** The first entry that any server applied at each index. */
@@ -167,6 +203,8 @@ export class RaftCluster {
     this.#options = options;
     this.#random = new SeededRandom(options.seed);
     this.#appendEntriesMax = this.#pick(appendEntriesChoices)!;
+    this.#moveRate = this.#pick(moveRates)!;
+    this.#diskFaultRate = this.#pick(diskFaultRates)!;
     this.#network = new RaftNetwork({
       clock: this.#clock,
       random: this.#random.fork(),
@@ -177,7 +215,8 @@ export class RaftCluster {
       const random = this.#random.fork();
       this.#servers.push({
         id: `s${i}`,
-        address: `10.0.0.${i}:8300`,
+        address: addressAt(i),
+        gossipAddress: addressAt(i),
         disk: new FaultyDisk({
           clock: this.#clock,
           random,
@@ -203,6 +242,9 @@ export class RaftCluster {
     await this.#advance(this.#options.chaosMs ?? 6000);
     this.#chaos = false;
     await begun;
+    await this.#healAll();
+    await this.#checkMinorityOutage();
+    await this.#healAll();
     await this.#settle();
     return this.report;
   }
@@ -232,17 +274,23 @@ export class RaftCluster {
   async #start(server: Server): Promise<void> {
     const clock = new ServerClock(this.#clock, server.rate);
     server.clock = clock;
+    if (server.disk.fault === 'missing') server.disk.fault = undefined;
     const disk = server.disk.mount();
     try {
-      await disk.makeDirectory('raft');
-      const log = await SegmentedLog.open({ disk, directory: 'raft/log', logger: silent, segmentBytes, cacheBytes });
-      const stable = await FileStableStore.open(disk, 'raft', 'vote');
-      const snapshots = await DirectorySnapshotStore.open({ disk, directory: 'raft/snapshots', clock });
+      const monitor = new DiskMonitor({ clock, timeoutMs: diskTimeoutMs, retryMs: diskRetryMs });
+      monitor.onChange(() => {
+        if (monitor.failure !== undefined) this.report.diskFailures++;
+      });
+      const sizes = { segmentBytes, cacheBytes };
+      const stores = await openRaftDirectory({ disk, directory: 'raft', clock, logger: silent, monitor, ...sizes });
+      const { log } = stores;
+      const transport = this.#network.transport(server.address);
       const machine = new HistoryMachine((entry, text) => this.#applied(server, entry, text));
       machine.onRestore = () => {
         if (server.machine === machine) this.report.installs++;
       };
       const node = await RaftNode.start({
+        ...stores,
         id: server.id,
         address: server.address,
         timing: { ...timing, appendEntriesMax: this.#appendEntriesMax },
@@ -255,10 +303,9 @@ export class RaftCluster {
           },
         },
         log: this.#options.skipSync ? withoutSync(log) : log,
-        stable,
-        snapshots,
         stateMachine: machine,
-        transport: this.#network.transport(server.address),
+        transport: this.#options.skipRecipientCheck ? withoutRecipient(transport) : transport,
+        addressOf: (peer) => this.#servers.find(({ id }) => id === peer.id)!.gossipAddress,
         speaksPreVote: () => this.#options.preVote ?? false,
         onFailure: (error) => this.#violated(`${server.id} stopped: ${error.stack}`),
         ...(this.#options.rules && { rules: this.#options.rules }),
@@ -275,6 +322,7 @@ export class RaftCluster {
           this.#violated(`term ${term} has two leaders, ${other} and ${server.id}`);
         }
         this.#leaders.set(term, server.id);
+        this.#updateAddresses();
         if (this.#chaos) this.#disruptNewLeader(server, clock);
       });
     } catch (error) {
@@ -311,7 +359,37 @@ export class RaftCluster {
     server.log = undefined;
     server.machine = undefined;
     this.#network.drop(server.address);
-    server.disk.crash();
+    if (this.#random.next() < processCrashRate) server.disk.unmount();
+    else server.disk.crash();
+  }
+
+  /** Starts a server that is down, possibly at the address that another server had. */
+  #restart(server: Server): void {
+    if (server.clock !== undefined) return;
+    const isFree = (address: string): boolean =>
+      !this.#servers.some((other) => other.clock !== undefined && other.address === address);
+    if (!isFree(server.address) || this.#random.next() < this.#moveRate) {
+      const addresses = Array.from({ length: this.#servers.length + spareAddresses }, (_, i) => addressAt(i));
+      server.address = this.#pick(addresses.filter(isFree))!;
+      this.#clock.after(this.#random.next() * gossipDelayMs, () => {
+        server.gossipAddress = server.address;
+        this.#updateAddresses();
+      });
+    }
+    void this.#start(server);
+  }
+
+  /** Makes the leader write the addresses from gossip into the configuration. */
+  #updateAddresses(): void {
+    const node = this.#leader()?.node;
+    for (const { ID, Address } of node?.configuration.configuration.Servers ?? []) {
+      const { gossipAddress } = this.#servers.find(({ id }) => id === ID)!;
+      if (gossipAddress === Address) continue;
+      node!.moveServer(ID, gossipAddress).then(
+        () => this.report.moves++,
+        () => {},
+      );
+    }
   }
 
   #applied(server: Server, entry: LogEntry, text: string): void {
@@ -396,6 +474,7 @@ export class RaftCluster {
 
   #fault(): void {
     const random = this.#random;
+    if (random.next() < this.#diskFaultRate) this.#failDisks();
     const roll = random.next();
     if (roll < 0.3) {
       const victim = this.#random.next() < 0.5 ? this.#leader() : this.#pick(this.#alive());
@@ -430,8 +509,23 @@ export class RaftCluster {
   #crashFor(server: Server, ms: number): void {
     this.#crash(server);
     this.#clock.after(ms, () => {
-      if (server.clock === undefined) void this.#start(server);
+      if (this.#chaos) this.#restart(server);
     });
+  }
+
+  /** Fails the disk of the leader, of any one server or, like equal volumes that fill together, of all servers. */
+  #failDisks(): void {
+    const roll = this.#random.next();
+    const one = roll < 0.5 ? this.#leader() : this.#pick(this.#servers);
+    const fault = this.#pick(diskFaults)!;
+    for (const { disk, node } of roll > 0.85 || one === undefined ? this.#servers : [one]) {
+      // A directory that is missing at startup makes a new server, which is not a fault of this one.
+      if (fault === 'missing' && node === undefined) continue;
+      disk.fault = fault;
+      this.#clock.after(this.#random.next() * diskFaultMs, () => {
+        if (this.#chaos) disk.fault = undefined;
+      });
+    }
   }
 
   #changeMembers(): void {
@@ -459,20 +553,71 @@ export class RaftCluster {
 
   // --- final checks ------------------------------------------------------------
 
-  async #settle(): Promise<void> {
+  /** Ends all faults and waits until every server runs. */
+  async #healAll(): Promise<void> {
     this.#network.heal();
     this.#network.duplicateRate = 0;
-    for (const server of this.#servers) if (server.clock === undefined) void this.#start(server);
+    for (const server of this.#servers) {
+      server.disk.fault = undefined;
+      this.#restart(server);
+    }
+    while (this.#alive().length < this.#servers.length) await this.#advance(clientPauseMs);
+  }
+
+  /** Fails as many servers as the quorum allows, starting with the leader, and expects the others to commit. */
+  async #checkMinorityOutage(): Promise<void> {
+    const failed = new Map<Server, DiskFault | 'down'>();
+    const first = this.#leader() ?? this.#pick(this.#servers)!;
+    for (const server of new Set([first, ...this.#servers])) {
+      if (this.#hasQuorumWithout([...failed.keys(), server])) failed.set(server, this.#pick([...diskFaults, 'down'])!);
+    }
+    for (const [server, fault] of failed) {
+      if (fault === 'down') this.#crash(server);
+      else server.disk.fault = fault;
+    }
+    const deadlineMs = this.#clock.monotonicMs() + settleMs;
+    const outcome = { isCommitted: false };
+    while (!outcome.isCommitted && this.#clock.monotonicMs() < deadlineMs) {
+      const leader = this.#leader();
+      leader?.node!.barrier().then(
+        // A missing directory is noticed only after a while, and its open files are still durable.
+        () => (outcome.isCommitted ||= !failed.has(leader) || failed.get(leader) === 'missing'),
+        () => {},
+      );
+      await this.#advance(2 * clientPauseMs);
+    }
+    if (outcome.isCommitted) this.report.minorityOutages += Math.min(1, failed.size);
+    // A membership change that was already in progress may have made the failed servers necessary.
+    else if (this.#hasQuorumWithout([...failed.keys()])) {
+      this.#violated(`a healthy majority does not commit: ${this.#describeServers()}`);
+    }
+  }
+
+  /** Servers can have different configurations, so only those that vote in all of them count. */
+  #hasQuorumWithout(failed: readonly Server[]): boolean {
+    const voterSets = this.#alive()
+      .map(({ node }) => votersOf(node!.configuration.configuration).map(({ ID }) => ID))
+      .filter(({ length }) => length > 0);
+    const healthy = this.#servers.filter(
+      (server) => !failed.includes(server) && voterSets.every((voters) => voters.includes(server.id)),
+    );
+    return voterSets.every(({ length }) => healthy.length >= quorumOf(length));
+  }
+
+  #describeServers(): string {
+    const describe = ({ id, node, disk }: Server): string =>
+      `${id} ${node?.role ?? 'down'} term ${node?.term} last ${node?.lastIndex} applied ${node?.appliedIndex} ` +
+      `disk ${disk.fault ?? 'healthy'} ${node?.stats()['latest_configuration']}`;
+    return this.#servers.map(describe).join(', ');
+  }
+
+  async #settle(): Promise<void> {
     const deadlineMs = this.#clock.monotonicMs() + settleMs;
     while (!(await this.#agree())) {
       if (this.#clock.monotonicMs() > deadlineMs) {
-        const states = this.#servers.map(
-          ({ id, node }) =>
-            `${id} ${node?.role} term ${node?.term} last ${node?.lastIndex} applied ${node?.appliedIndex}`,
-        );
-        this.#violated(`the healed cluster does not converge: ${states.join(', ')}`);
+        this.#violated(`the healed cluster does not converge: ${this.#describeServers()}`);
       }
-      await this.#advance(200);
+      await this.#advance(clientPauseMs);
     }
     this.#compareStates();
     await this.#compareLogs();
@@ -488,10 +633,12 @@ export class RaftCluster {
       (at) => (index = at),
       () => {},
     );
-    await this.#advance(1000);
-    if (index === undefined || !leader.isLeader) return false;
-    const members = new Set(leader.configuration.configuration.Servers.map(({ ID }) => ID));
-    return this.#servers.every(({ id, node }) => !members.has(id) || (node?.appliedIndex ?? 0) >= index!);
+    const hasConverged = (): boolean =>
+      index !== undefined &&
+      this.#leader()?.node === leader &&
+      this.#members().every(({ node }) => node!.appliedIndex >= index!);
+    for (let ms = 0; ms < 1000 && !hasConverged(); ms += clientPauseMs) await this.#advance(clientPauseMs);
+    return hasConverged();
   }
 
   #members(): readonly Server[] {
@@ -528,7 +675,6 @@ export class RaftCluster {
           index += read.length;
         }
       })();
-      await this.#clock.advance(100);
       await reading;
       logs.push({ id, entries });
     }
@@ -549,6 +695,10 @@ export class RaftCluster {
   }
 }
 
+function addressAt(number: number): string {
+  return `10.0.0.${number}:8300`;
+}
+
 function textOf(entry: LogEntry): string {
   return entry.Type === logTypes.command ? Buffer.from(entry.Data ?? []).toString() : `type ${entry.Type}`;
 }
@@ -567,7 +717,17 @@ function withoutSync(log: LogStore): LogStore {
     compactThrough: (index) => log.compactThrough(index),
     reset: (index) => log.reset(index),
     read: (from, through, bytesMax) => log.read(from, through, bytesMax),
+    checkFiles: () => log.checkFiles(),
     close: () => log.close(),
+  };
+}
+
+/** Wraps a transport so that requests do not name their recipient, which identifies servers by address. */
+function withoutRecipient(transport: RaftTransport): RaftTransport {
+  return {
+    ...transport,
+    call: (to, { rpc, request }, body) =>
+      transport.call(to, { rpc, request: { ...request, RecipientID: undefined } } as RaftRequest, body),
   };
 }
 

@@ -11,6 +11,9 @@ type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise
 /** A duplicate is delayed by up to this factor, which is long enough to outlast the leader that sent it. */
 const duplicateDelayFactor = 100;
 
+/** Creating an error is expensive, and the simulations need thousands of these. */
+const timeoutError = new Error('i/o timeout');
+
 export interface RaftNetworkOptions {
   readonly clock: Clock;
   readonly random: SeededRandom;
@@ -75,7 +78,7 @@ export class RaftNetwork {
     const chunks: Uint8Array[] = [];
     if (body !== undefined) for await (const chunk of body.chunks) chunks.push(chunk);
     return await new Promise<RaftResponse>((resolve, reject) => {
-      const timer = this.#options.clock.after(this.#options.timeoutMs, () => reject(new Error('no answer in time')));
+      const timer = this.#options.clock.after(this.#options.timeoutMs, () => reject(timeoutError));
       const deliver = (delayFactor: number): void =>
         this.#travel(from, to, delayFactor, () => {
           const handler = this.#handlers.get(to);

@@ -85,6 +85,8 @@ class FakeConsensus implements Consensus {
     return this.#memory.configuration;
   }
   readonly configurationIndex = 1;
+  readonly hasCommittedState = true;
+  readonly diskFailure = undefined;
 
   async propose<T extends CommandName>(command: CommandOf<T>): Promise<CommandResult<T>> {
     const { clock, random, term } = this.#datacenter;
@@ -143,6 +145,9 @@ class FakeConsensus implements Consensus {
     return Promise.resolve();
   }
   addNonvoter(): Promise<void> {
+    return Promise.resolve();
+  }
+  moveServer(): Promise<void> {
     return Promise.resolve();
   }
   removeServer(): Promise<void> {

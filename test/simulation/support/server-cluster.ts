@@ -14,16 +14,10 @@ import {
   memberStatus,
   type MemberStatus,
 } from '../../../src/model/index.ts';
-import {
-  DirectorySnapshotStore,
-  FileStableStore,
-  RaftNode,
-  type RaftOptions,
-  SegmentedLog,
-} from '../../../src/raft/index.ts';
+import { openRaftDirectory, RaftNode, type RaftOptions } from '../../../src/raft/index.ts';
 import { RpcError, type RpcServerAddress, serveSnapshot } from '../../../src/rpc/index.ts';
 import { type CallServer, serverMethods } from '../../../src/rpc/server-methods.ts';
-import { createServer, RaftLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
+import { createServer, LanServers, RaftLog, type Server, type ServerOptions } from '../../../src/server/index.ts';
 import { ReplicatedState, StateStore, writeSnapshot } from '../../../src/state/index.ts';
 import { silentLogger } from '../../helpers/logger.ts';
 import { FaultyDisk } from '../../helpers/sim/faulty-disk.ts';
@@ -74,9 +68,10 @@ class ProcessClock implements Clock {
 }
 
 export interface Machine {
-  readonly name: string;
+  /** A test may change the name and the address while the process is down. */
+  name: string;
   readonly id: string;
-  readonly address: string;
+  address: string;
   readonly disk: FaultyDisk;
   process: Process | undefined;
 }
@@ -151,10 +146,8 @@ export class ServerCluster {
   async #boot(machine: Machine, clock: ProcessClock): Promise<Process> {
     const { id, name, address } = machine;
     const disk = machine.disk.mount();
-    await disk.makeDirectory('raft');
-    const log = await SegmentedLog.open({ disk, directory: 'raft/log', logger: silentLogger });
-    const stable = await FileStableStore.open(disk, 'raft', 'vote');
-    const snapshots = await DirectorySnapshotStore.open({ disk, directory: 'raft/snapshots', clock });
+    const stores = await openRaftDirectory({ disk, directory: 'raft', clock, logger: silentLogger });
+    const lan = new LanServers('dc1');
     const store = new StateStore();
     const random = this.random.fork();
     const raftAddress = `${address}:8300`;
@@ -165,9 +158,8 @@ export class ServerCluster {
       clock,
       random,
       logger: silentLogger,
-      log,
-      stable,
-      snapshots,
+      ...stores,
+      addressOf: (peer) => lan.currentAddress(peer),
       stateMachine: new ReplicatedState(store),
       transport: this.network.transport(raftAddress),
       speaksPreVote: () => true,
@@ -185,7 +177,8 @@ export class ServerCluster {
       logger: silentLogger,
       metrics,
       store,
-      log: new RaftLog({ node, snapshots, clock, random, metrics }),
+      lan,
+      log: new RaftLog({ node, snapshots: stores.snapshots, clock, random, metrics }),
       bootstrapExpect: this.#expect,
       autopilot: autopilotDefaults,
       broadcastEvent: (event, payload) => this.events.push(`${event} ${Buffer.from(payload).toString()}`),
@@ -195,8 +188,7 @@ export class ServerCluster {
         dialSnapshot: (to) => this.#dialSnapshot(to, clock),
         // oxlint-disable-next-line require-await -- the gossip pool interface is async
         forceLeave: async (nodeName) => {
-          const victim = this.machines.findLast((other) => other.name === nodeName);
-          if (victim !== undefined) this.#announce(victim, memberStatus.left);
+          this.#publish({ ...this.#members.get(nodeName)!, Status: memberStatus.left });
         },
       },
       ...this.#options,
@@ -212,9 +204,10 @@ export class ServerCluster {
     machine.process = undefined;
     this.network.drop(`${machine.address}:8300`);
     machine.disk.crash();
+    const member = this.#members.get(machine.name)!;
     this.clock.after(suspicionMs, () => {
-      const isBack = this.machines.some(({ name, process: other }) => name === machine.name && other !== undefined);
-      if (!isBack) this.#announce(machine, memberStatus.failed);
+      const isBack = this.machines.some(({ name, process: other }) => name === member.Name && other !== undefined);
+      if (!isBack) this.#publish({ ...member, Status: memberStatus.failed });
     });
   }
 
@@ -334,7 +327,11 @@ export class ServerCluster {
       Status,
       ...consulMemberProtocol,
     };
-    this.#members.set(machine.name, member);
+    this.#publish(member);
+  }
+
+  #publish(member: Member): void {
+    this.#members.set(member.Name, member);
     for (const { process } of this.machines) process?.server.memberChanged(member);
   }
 

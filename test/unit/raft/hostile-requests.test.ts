@@ -71,12 +71,12 @@ test.each<[string, RaftRequest, string]>([
   ['a commit index near overflow', append({ LeaderCommitIndex: huge }), 'too large'],
   ['a vote request with a term near overflow', vote({ Term: huge }), 'too large'],
   ['an oversized candidate address', vote({ Candidate: 'x'.repeat(10_000) }), 'an address of 10000 bytes'],
-  ['a snapshot larger than memory', install({ Size: 2 ** 50 }), 'a snapshot of 1125899906842624 bytes'],
-  ['a negative snapshot size', install({ Size: -1 }), 'a snapshot of -1 bytes'],
-  ['a gap between entries', append({ Entries: [command(1), command(3)] }), 'entry 3 stands where entry 2 should'],
-  ['entries that do not follow the previous index', append({ Entries: [command(2)] }), 'entry 2 stands where entry 1'],
-  ['decreasing terms', append({ Entries: [command(1, 2), command(2, 1)] }), 'entry 2 of term 1 does not follow 2'],
-  ['an entry of a future term', append({ Entries: [command(1, 4)] }), 'entry 1 of term 4'],
+  ['a snapshot larger than memory', install({ Size: 2 ** 50 }), 'size 1125899906842624 is not between'],
+  ['a negative snapshot size', install({ Size: -1 }), 'size -1 is not between'],
+  ['a gap between entries', append({ Entries: [command(1), command(3)] }), 'expected entry 2, got entry 3'],
+  ['entries that do not follow the previous index', append({ Entries: [command(2)] }), 'expected entry 1, got entry 2'],
+  ['decreasing terms', append({ Entries: [command(1, 2), command(2, 1)] }), 'entry 2 has term 1, expected 2 to'],
+  ['an entry of a future term', append({ Entries: [command(1, 4)] }), 'entry 1 has term 4'],
   ['an unknown entry type', append({ Entries: [{ ...command(1), Type: 77 }] }), 'unknown type 77'],
   [
     'a malformed configuration',
@@ -159,7 +159,7 @@ describe('a leader', () => {
     const response = await send(
       append({ Term, Entries: Array.from({ length: index }, (_, at) => command(at + 1, Term)) }),
     );
-    expect(response).toContain(`contradicts what is committed up to ${index}`);
+    expect(response).toContain(`conflicts with the log, which is committed up to entry ${index}`);
     expect(failures).toEqual([]);
   });
 });
@@ -189,6 +189,6 @@ test('a stalled snapshot transfer is aborted', async () => {
   }
   expect(String(failure)).toBe('Error: short read');
   expect(b.closed).toBe(true);
-  expect(lines).toEqual([expect.stringContaining('the rest of a snapshot does not come')]);
+  expect(lines).toEqual([expect.stringContaining('timed out waiting for the rest of a snapshot')]);
   expect(clock.pendingTimers).toBe(0);
 });

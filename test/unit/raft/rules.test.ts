@@ -48,7 +48,13 @@ describe('a vote', () => {
     ['is denied in an earlier term', {}, { Term: 4 }, false, false],
     ['is granted in the current term if the server has not voted yet', {}, { Term: 5 }, true, false],
     ['is denied to a second candidate in the same term', voted, {}, false, false],
-    ['is granted again to the same candidate', voted, { Candidate: 'c:8300' }, true, false],
+    [
+      'is not repeated for the same address, which another server may have now',
+      voted,
+      { Candidate: 'c:8300' },
+      false,
+      false,
+    ],
     ['is denied while there is a leader, and the term is not adopted', { leader: 'a:8300' }, {}, false, false],
     ['is granted to the current leader', { leader: 'b:8300' }, {}, true, true],
     ['is granted during a leadership transfer', { leader: 'a:8300' }, { LeadershipTransfer: true }, true, true],
@@ -127,6 +133,11 @@ describe('a membership change', () => {
   test.each<[string, ConfigurationChange, readonly Server[]]>([
     ['adds a voter at the end', { kind: 'addVoter', id: 'e', address: 'e:8300' }, [...members.Servers, server('e')]],
     ['promotes a non-voter', { kind: 'addVoter', id: 'd', address: 'd:8300' }, [...three.Servers, server('d')]],
+    [
+      'exchanges two addresses when a server moves to the address of another',
+      { kind: 'moveServer', id: 'a', address: 'd:8300' },
+      [{ ...server('a'), Address: 'd:8300' }, server('b'), server('c'), { ...nonvoter, Address: 'a:8300' }],
+    ],
     [
       "updates a voter's address",
       { kind: 'addVoter', id: 'b', address: 'n:8300' },

@@ -51,6 +51,9 @@ beforeEach(() => {
     get lastContactNs() {
       return state.lastContactNs;
     },
+    get hasCommittedState() {
+      return state.lastContactNs !== Number.MAX_SAFE_INTEGER;
+    },
     verifyLeader: () => verifyLeader(),
     onLeadership: (listener: () => void) => {
       listeners.push(listener);

@@ -36,7 +36,7 @@ test('a confirmed key overrides the configuration, and a warning explains how to
   expect(keys).toEqual([1]);
   expect(lines).toEqual([
     "WARN keyring doesn't include key provided with -encrypt, using keyring keyring=LAN " +
-      'advice=to begin anew with that key, delete serf/local.keyring in the data directory',
+      'advice=to use that key instead, delete serf/local.keyring in the data directory',
   ]);
 });
 

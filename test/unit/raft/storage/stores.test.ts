@@ -10,8 +10,7 @@ import {
   parsePeers,
   parseSnapshotMeta,
   readArchive,
-  readPeersFile,
-  recoverCluster,
+  recoverFromPeersFile,
   SegmentedLog,
   type SnapshotMeta,
   suffrage,
@@ -223,61 +222,71 @@ describe('archives', () => {
 describe('peers.json', () => {
   const good = '[{"id":"a","address":"10.0.0.1:8300"},{"id":"b","address":"10.0.0.2:8300","non_voter":true}]';
 
-  test('lists servers by ID, or only by address as in protocol 2', () => {
+  const id = '0a000000-0000-4000-8000-000000000001';
+  const otherId = '0a000000-0000-4000-8000-000000000002';
+  const address = '10.0.0.1:8300';
+
+  test('lists servers by ID, with keys in any case', () => {
     expect(parsePeers(good).Servers).toEqual([
       { Suffrage: 0, ID: 'a', Address: '10.0.0.1:8300' },
       { Suffrage: 1, ID: 'b', Address: '10.0.0.2:8300' },
     ]);
-    expect(parsePeers('["10.0.0.1:8300"]').Servers).toEqual([
-      { Suffrage: 0, ID: '10.0.0.1:8300', Address: '10.0.0.1:8300' },
+    expect(parsePeers(JSON.stringify([{ ID: id.toUpperCase(), Address: address }])).Servers).toEqual([
+      { Suffrage: 0, ID: id, Address: address },
     ]);
   });
 
-  test.each([
-    ['{', 'is no JSON'],
-    ['{}', 'must be a list'],
-    ['[{"id":"a"}]', 'a server is {"id"'],
-    ['[]', 'at least one voter'],
-    ['[{"id":"a","address":"x:1","non_voter":true}]', 'at least one voter'],
-    ['["x:1","x:1"]', 'duplicate'],
-  ])('with the content %s is rejected', (text, message) => {
-    expect(() => parsePeers(text)).toThrow(message);
+  /** Returns a disk with `entryCount` log entries and the given peers.json. */
+  async function diskWith(peers: unknown, entryCount = 3) {
+    const disk = faulty().mount();
+    const log = await SegmentedLog.open({ disk, directory: 'raft/log', logger: quietLogger });
+    await log.append([1, 2, 3].slice(0, entryCount).map((index) => command(index)));
+    await log.close();
+    const file = await disk.open('raft/peers.json', { create: true });
+    await file.write(Buffer.from(typeof peers === 'string' ? peers : JSON.stringify(peers)), 0);
+    const options = { disk, directory: 'raft', id, address, clock, logger: quietLogger };
+    return { disk, recover: () => recoverFromPeersFile({ ...options, createStateMachine: () => new ListMachine() }) };
+  }
+
+  test.each<[string, unknown, string]>([
+    ['invalid JSON', '{', 'is not valid JSON'],
+    ['an object', {}, 'must contain a list'],
+    ['a server without an address', [{ id }], 'each server must have the form'],
+    ['the format of Raft protocol 2', [address], 'each server must have the form'],
+    ['no servers', [], 'at least one voter'],
+    ['a duplicate', [id, id].map((one) => ({ id: one, address })), 'duplicate'],
+    ['a node name as the ID', [{ id: 's1', address }], 'the ID "s1" is not a node ID'],
+    ['an address without a port', [{ id, address: '10.0.0.1' }], 'must have the form <IP address>:<port>'],
+    ['only another server', [{ id: otherId, address }], `this server is not listed; its entry is {"id":"${id}"`],
+    [
+      'this server as a non-voter',
+      [
+        { id, address, non_voter: true },
+        { id: otherId, address: '10.0.0.2:8300' },
+      ],
+      'listed as a non-voter',
+    ],
+  ])('with %s is rejected and kept', async (_, peers, message) => {
+    const { disk, recover } = await diskWith(peers);
+    await expect(recover()).rejects.toThrow(message);
+    expect(await disk.list('raft')).toEqual(['log', 'peers.info', 'peers.json']);
   });
 
-  test('is ignored on the first start', async () => {
-    const disk = faulty().mount();
-    const write = async (name: string, text: string): Promise<void> => {
-      const file = await disk.open(`raft/${name}`, { create: true });
-      await file.write(Buffer.from(text), 0);
-    };
-    await write('peers.json', good);
-    expect(await readPeersFile(disk, 'raft')).toBeUndefined();
-    expect(await disk.list('raft')).toEqual(['peers.info']);
-    await write('peers.json', good);
-    expect(await readPeersFile(disk, 'raft')).toEqual(parsePeers(good));
+  test('is rejected and kept on a server without state', async () => {
+    const { disk, recover } = await diskWith([{ id, address }], 0);
+    await expect(recover()).rejects.toThrow('no state to recover');
+    expect(await disk.list('raft')).toContain('peers.json');
   });
 
   test('recovery applies all log entries and installs the new configuration', async () => {
-    const disk = faulty().mount();
-    await readPeersFile(disk, 'raft');
-    const stores = async () => ({
-      log: await SegmentedLog.open({ disk, directory: 'raft/log', logger: quietLogger }),
-      stable: await FileStableStore.open(disk, 'raft', 'vote'),
-      snapshots: await DirectorySnapshotStore.open({ disk, directory: 'raft/snapshots', clock }),
-      stateMachine: new ListMachine(),
-      logger: quietLogger,
-    });
-    const first = await stores();
-    await expect(recoverCluster(first, configuration, { disk, directory: 'raft' })).rejects.toThrow(
-      'no state to recover',
-    );
-    await first.log.append([1, 2, 3].map((index) => command(index)));
-    await first.log.close();
-    const second = await stores();
-    await recoverCluster(second, configuration, { disk, directory: 'raft' });
-    const [meta] = await second.snapshots.list();
-    expect(meta).toMatchObject({ Index: 3, Term: 1, Configuration: configuration, ConfigurationIndex: 1 });
-    expect((await collect(second.snapshots.read(meta!))).toString()).toBe('["command 1","command 2","command 3"]');
-    expect(second.log.lastIndex).toBe(0);
+    const { disk, recover } = await diskWith([{ id, address }]);
+    await recover();
+    const snapshots = await DirectorySnapshotStore.open({ disk, directory: 'raft/snapshots', clock });
+    const [meta] = await snapshots.list();
+    const Configuration = { Servers: [{ Suffrage: 0, ID: id, Address: address }] };
+    expect(meta).toMatchObject({ Index: 3, Term: 1, Configuration, ConfigurationIndex: 1 });
+    expect((await collect(snapshots.read(meta!))).toString()).toBe('["command 1","command 2","command 3"]');
+    expect((await SegmentedLog.open({ disk, directory: 'raft/log', logger: quietLogger })).lastIndex).toBe(0);
+    expect(await disk.list('raft')).not.toContain('peers.json');
   });
 });

@@ -198,6 +198,18 @@ describe('promotion', () => {
     expect(actions).toEqual([`promote ${idOf(4)}`]);
   });
 
+  test.each([-3_600_000, 3_600_000])('is not affected by a clock step of %i ms', async (stepMs) => {
+    settings({ ServerStabilizationTime: 15e9 });
+    add(4, suffrage.nonvoter);
+    autopilot.start();
+    await clock.advance(1_000);
+    clock.jumpWall(stepMs);
+    await clock.advance(18_000);
+    expect(actions).toEqual([]);
+    await clock.advance(1_000);
+    expect(actions).toEqual([`promote ${idOf(4)}`]);
+  });
+
   test('uses the configured stabilization time', async () => {
     settings({ ServerStabilizationTime: 60e9 });
     add(4, suffrage.nonvoter);

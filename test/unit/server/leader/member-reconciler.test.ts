@@ -31,6 +31,7 @@ beforeEach(() => {
   const log: Consensus = Object.assign(Object.create(memory) as MemoryLog, {
     addVoter: async (id: string, address: string) => void actions.push(`voter ${id} ${address}`),
     addNonvoter: async (id: string, address: string) => void actions.push(`nonvoter ${id} ${address}`),
+    moveServer: async (id: string, address: string) => void actions.push(`move ${id} ${address}`),
     removeServer: async (id: string) => void actions.push(`remove ${id}`),
     propose: memory.propose.bind(memory),
   });
@@ -39,6 +40,8 @@ beforeEach(() => {
   reconciler = new MemberReconciler({
     datacenter: 'dc1',
     nodeName: 's1',
+    nodeId: idOf(1),
+    isInOtherCluster: async ({ name }) => name === 's8',
     store,
     log,
     lan,
@@ -180,11 +183,7 @@ describe('the Raft configuration', () => {
   });
 
   test.each([
-    [
-      'at another address',
-      serverMember(2, { Addr: '10.0.9.2' }),
-      [`remove ${idOf(2)}`, `nonvoter ${idOf(2)} 10.0.9.2:8300`],
-    ],
+    ['at another address', serverMember(2, { Addr: '10.0.9.2' }), [`move ${idOf(2)} 10.0.9.2:8300`]],
     [
       'with another ID',
       serverMember(2, { nodeId: idOf(7) }),
@@ -193,6 +192,24 @@ describe('the Raft configuration', () => {
   ])('replaces the entry of a server that returns %s', async (_, member, expected) => {
     await reconcile(member);
     expect(actions).toEqual(expected);
+  });
+
+  test('updates the address of the leader itself', async () => {
+    await reconcile(serverMember(1, { Addr: '10.0.9.1' }));
+    expect(actions).toEqual([`move ${idOf(1)} 10.0.9.1:8300`]);
+  });
+
+  test('keeps the address of a server while a clone with its ID runs elsewhere', async () => {
+    await reconcile(serverMember(2));
+    await reconciler.reconcileOne({ member: serverMember(9, { nodeId: idOf(2) }), isReaped: true });
+    lan.update(serverMember(9, { nodeId: idOf(2) }));
+    await reconciler.reconcileAll(() => [serverMember(9, { nodeId: idOf(2) }), serverMember(2)], never);
+    expect(actions).toEqual([]);
+  });
+
+  test('does not add a server of another cluster', async () => {
+    await reconcile(serverMember(8));
+    expect(actions).toEqual([]);
   });
 
   test('does not add a second server in bootstrap mode', async () => {

@@ -1,0 +1,32 @@
+/** Opens the stores in a server's Raft directory, with one monitor for their disk. */
+import type { Clock, Disk, Logger } from '../../interfaces/index.ts';
+import { CommitRecord } from './commit-record.ts';
+import { DiskMonitor } from './disk-monitor.ts';
+import { SegmentedLog, type SegmentedLogOptions } from './segmented-log.ts';
+import { DirectorySnapshotStore } from './snapshot-store.ts';
+import { FileStableStore } from './stable-store.ts';
+import type { RaftStores } from './stores.ts';
+
+export interface RaftDirectoryOptions extends Pick<SegmentedLogOptions, 'segmentBytes' | 'cacheBytes'> {
+  readonly disk: Disk;
+  readonly directory: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Replaces the monitor with the default timeouts. */
+  readonly monitor?: DiskMonitor;
+}
+
+/**
+ * An existing directory also opens on a full disk. The monitor then reports the failure.
+ * @throws Error if the stored data is corrupt or cannot be read.
+ */
+export async function openRaftDirectory(options: RaftDirectoryOptions): Promise<RaftStores> {
+  const { disk, directory, clock, monitor = new DiskMonitor({ clock }) } = options;
+  await disk.makeDirectory(directory);
+  // Unfinished snapshots are removed first, because they may be what fills the disk.
+  const snapshots = await DirectorySnapshotStore.open({ disk, directory: `${directory}/snapshots`, clock });
+  const log = await SegmentedLog.open({ ...options, directory: `${directory}/log`, monitor });
+  const stable = await FileStableStore.open(disk, directory, 'term', monitor);
+  const commitRecord = await CommitRecord.open(disk, `${directory}/commit`, clock);
+  return { log, stable, snapshots, commitRecord, monitor };
+}

@@ -1,0 +1,100 @@
+/**
+ * Detects servers that belong to another cluster, which happens when two gossip pools are joined by mistake. Adding such
+ * a server to the Raft configuration would mix two unrelated logs.
+ */
+import type { ConsulServer } from '../../gossip/index.ts';
+import type { Clock, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
+import type { CommandLog } from '../log/command-log.ts';
+
+/** The interval between checks of the servers that are in the gossip pool but not in the configuration, in ms. */
+const checkIntervalMs = 5_000;
+
+export const separateClustersRemedy =
+  'Decide which cluster to keep. To merge, stop the servers of the other cluster, delete their data directories and ' +
+  'start them without -bootstrap. To separate the clusters, stop all agents of one of them, remove those agents with ' +
+  '"portolan force-leave -prune", delete the serf directory in their data directories and correct retry_join.';
+
+interface OtherClustersDeps {
+  readonly log: CommandLog;
+  readonly lan: LanServers;
+  readonly clock: Clock;
+  readonly problems: ProblemReporter | undefined;
+  /** Fetches the address of a server's leader, which is "" if it has none. */
+  readonly leaderOf: (server: ConsulServer) => Promise<string>;
+  /** Fetches the addresses in a server's Raft configuration. */
+  readonly peersOf: (server: ConsulServer) => Promise<readonly string[]>;
+}
+
+export class OtherClusters {
+  readonly #deps: OtherClustersDeps;
+  /** The names of the servers that are known to belong to another cluster. */
+  readonly #foreign = new Set<string>();
+  #timer: Timer | undefined;
+
+  constructor(deps: OtherClustersDeps) {
+    this.#deps = deps;
+  }
+
+  start(): void {
+    this.#timer = this.#deps.clock.after(checkIntervalMs, () => {
+      this.start();
+      this.#checkAll();
+    });
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  /** Returns whether the server belongs to another cluster. If it does not respond, the previous result applies. */
+  async includes(server: ConsulServer): Promise<boolean> {
+    const { log, leaderOf, peersOf, problems } = this.#deps;
+    try {
+      const leader = await leaderOf(server);
+      if (this.#isForeignLeader(leader)) {
+        this.#foreign.add(server.name);
+        problems?.raise({
+          code: 'clusters_joined',
+          subject: server.name,
+          cause:
+            `The server ${server.name} (${raftAddress(server)}) is in the gossip pool but belongs to another cluster, ` +
+            `whose leader is ${leader}. The clusters have separate data, and clients may use either of them.`,
+          remedy: separateClustersRemedy,
+          // A server that was just removed may still report a former leader.
+          graceMs: checkIntervalMs,
+        });
+      } else if (this.#foreign.has(server.name)) {
+        // The other cluster may only be holding an election.
+        const peers = await peersOf(server);
+        if (peers.length === 0 || peers.includes(log.leaderAddress)) this.#forget(server.name);
+      }
+    } catch {
+      // The next check tries again.
+    }
+    return this.#foreign.has(server.name);
+  }
+
+  #isForeignLeader(address: string): boolean {
+    const { log, lan } = this.#deps;
+    // Without a leader, the local configuration may be outdated.
+    if (address === '' || log.leaderAddress === '' || address === log.leaderAddress) return false;
+    const leader = lan.at(address);
+    return leader === undefined ? !log.peers.includes(address) : !this.#isConfigured(leader);
+  }
+
+  #isConfigured(server: ConsulServer): boolean {
+    return this.#deps.log.configuration.Servers.some(({ ID }) => ID === server.id || ID === raftAddress(server));
+  }
+
+  #checkAll(): void {
+    const outsiders = this.#deps.lan.all.filter((server) => isAlive(server) && !this.#isConfigured(server));
+    for (const name of this.#foreign) if (!outsiders.some((server) => server.name === name)) this.#forget(name);
+    if (this.#deps.log.leaderAddress !== '') for (const server of outsiders) void this.includes(server);
+  }
+
+  #forget(name: string): void {
+    this.#foreign.delete(name);
+    this.#deps.problems?.clear('clusters_joined', name);
+  }
+}

@@ -1,0 +1,213 @@
+/** Explains the health of the Raft node to the operator: a missing leader, unreachable peers and disk failures. */
+import type { Clock, ProblemReport, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import { type DiskFailure, quorumOf, type RaftHealth, type RaftNode, votersOf } from '../../raft/index.ts';
+import { isAlive, type LanServers } from '../lan-servers.ts';
+import { separateClustersRemedy } from '../leader/other-clusters.ts';
+
+/** The interval between updates, in ms. Changes of the leader and the disk are reported at once. */
+const updateIntervalMs = 2_000;
+/** An election normally ends within this many election timeouts. */
+const electionTimeoutsOfGrace = 3;
+/** The bounds of the time for which a missing leader is normal, in ms. */
+const electionGraceMsMin = 5_000;
+const electionGraceMsMax = 15_000;
+/** A server that restarts is normally reachable again within this time, in ms. */
+const peerGraceMs = 5_000;
+/** A conflicting leader repeats its request at least every 10 s, so the conflict has ended after this many ms. */
+const conflictExpiryMs = 30_000;
+
+const fullDiskCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
+const missingFileCodes: ReadonlySet<string> = new Set(['ENOENT', 'ESTALE']);
+
+export interface RaftProblemsOptions {
+  readonly node: Pick<RaftNode, 'health' | 'leaderAddress' | 'configuration' | 'onLeadership'>;
+  readonly nodeId: string;
+  readonly lan: LanServers;
+  readonly dataDir: string;
+  /** The number of servers that a new cluster waits for, or 0. */
+  readonly bootstrapExpect: number;
+  readonly electionTimeoutMs: number;
+  /** Formats the error of a request to another server. */
+  readonly describeError: (error: unknown) => string;
+  readonly clock: Clock;
+  readonly problems: ProblemReporter;
+}
+
+type Explanation = Pick<ProblemReport, 'cause' | 'remedy'>;
+
+export class RaftProblems {
+  readonly #options: RaftProblemsOptions;
+  #reported: readonly ProblemReport[] = [];
+  #timer: Timer | undefined;
+  #unsubscribe: (() => void) | undefined;
+
+  constructor(options: RaftProblemsOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#unsubscribe = this.#options.node.onLeadership(() => this.#update());
+    this.#update();
+  }
+
+  stop(): void {
+    this.#unsubscribe?.();
+    this.#timer?.cancel();
+  }
+
+  #update(): void {
+    const { node, clock, problems } = this.#options;
+    const { health } = node;
+    const current = [
+      ...this.#diskProblems(health),
+      ...this.#peerProblems(health),
+      ...this.#conflictProblems(health),
+      ...this.#leaderProblems(health),
+    ];
+    for (const { code, subject } of this.#reported) {
+      if (!current.some((other) => other.code === code && other.subject === subject)) problems.clear(code, subject);
+    }
+    for (const problem of current) problems.raise(problem);
+    this.#reported = current;
+    this.#timer?.cancel();
+    this.#timer = clock.after(updateIntervalMs, () => this.#update());
+  }
+
+  #diskProblems({ diskFailure, snapshotFailure }: RaftHealth): readonly ProblemReport[] {
+    const failure = diskFailure ?? snapshotFailure;
+    if (failure === undefined) return [];
+    const cause =
+      diskFailure === undefined
+        ? `This server cannot write a snapshot (${failure.message}), so it cannot compact its log or catch up from one.`
+        : `This server cannot write its Raft log (${failure.message}). It does not lead, vote or store writes, but it ` +
+          'still serves stale reads and DNS.';
+    return [{ code: 'disk_failure', subject: this.#options.dataDir, cause, remedy: diskRemedy(failure) }];
+  }
+
+  #peerProblems({ peerFailures }: RaftHealth): readonly ProblemReport[] {
+    return [...peerFailures].map(([id, { address, error }]) => {
+      const reason = this.#options.describeError(error);
+      const subject = this.#nameOf(id);
+      const cause = `Raft requests to the server ${subject} at ${address} fail: ${reason}.`;
+      return { code: 'peer_unreachable', subject, cause, remedy: peerRemedy(reason, address), graceMs: peerGraceMs };
+    });
+  }
+
+  #conflictProblems({ conflict }: RaftHealth): readonly ProblemReport[] {
+    if (conflict === undefined || this.#options.clock.monotonicMs() - conflict.atMs > conflictExpiryMs) return [];
+    const cause =
+      `The leader at ${conflict.leader} has a different history than this server (${conflict.error}). They belong to ` +
+      'different clusters, or the cluster was recovered with peers.json without this server.';
+    return [{ code: 'clusters_joined', subject: conflict.leader, cause, remedy: separateClustersRemedy }];
+  }
+
+  #leaderProblems(health: RaftHealth): readonly ProblemReport[] {
+    const { node, electionTimeoutMs } = this.#options;
+    if (node.leaderAddress !== '') return [];
+    const usualMs = electionTimeoutsOfGrace * electionTimeoutMs;
+    const graceMs = Math.min(electionGraceMsMax, Math.max(electionGraceMsMin, usualMs));
+    return [{ code: 'no_leader', ...this.#whyNoLeader(health), graceMs }];
+  }
+
+  #whyNoLeader({ diskFailure, peerFailures }: RaftHealth): Explanation {
+    const { node, nodeId, describeError } = this.#options;
+    if (diskFailure !== undefined) {
+      return {
+        cause: `No leader has contacted this server, and its disk failure prevents it from voting (${diskFailure.message}).`,
+        remedy: diskRemedy(diskFailure),
+      };
+    }
+    const voters = votersOf(node.configuration.configuration);
+    if (voters.length === 0) return this.#whyNotBootstrapped();
+    if (!voters.some(({ ID }) => ID === nodeId)) {
+      return {
+        cause:
+          `This server (node ID ${nodeId}) is not a voter, and no leader has contacted it. The voters are ` +
+          `${voters.map(({ ID, Address }) => `${ID} at ${Address}`).join(', ')}.`,
+        remedy:
+          'Start a majority of the voters and check that they can reach this server. If the node ID of this server has ' +
+          'changed, restore the file node-id in the data directory. If the voters are permanently lost, recover with ' +
+          'raft/peers.json.',
+      };
+    }
+    const unreachable = voters.flatMap(({ ID }) => {
+      const failure = peerFailures.get(ID);
+      return failure === undefined
+        ? []
+        : [`${this.#nameOf(ID)} at ${failure.address} (${describeError(failure.error)})`];
+    });
+    const reachable = voters.length - unreachable.length;
+    const quorum = quorumOf(voters.length);
+    if (reachable >= quorum) {
+      return {
+        cause: `No server has won an election yet. It needs the votes of ${quorum} of the ${voters.length} voters.`,
+        remedy:
+          'Check the problems that the other servers report. If the servers are overloaded or far apart, increase ' +
+          'performance.raft_multiplier.',
+      };
+    }
+    return {
+      cause:
+        `This server can reach ${reachable} of the ${voters.length} voters, including itself, and an election needs ` +
+        `${quorum}. Unavailable: ${unreachable.join('; ')}.`,
+      remedy:
+        'Start the unavailable servers or fix the reported errors. If a majority of the servers is permanently lost, ' +
+        'recover with raft/peers.json, as described in raft/peers.info in the data directory.',
+    };
+  }
+
+  #whyNotBootstrapped(): Explanation {
+    const { lan, bootstrapExpect } = this.#options;
+    const alive = lan.all.filter(isAlive);
+    if (alive.length < bootstrapExpect) {
+      return {
+        cause: `The cluster is not bootstrapped: ${alive.length} of the ${bootstrapExpect} expected servers have joined.`,
+        remedy: 'Start the other servers, and check that retry_join lists at least one of them.',
+      };
+    }
+    const mismatched = alive.find(({ expect }) => bootstrapExpect !== 0 && expect !== 0 && expect !== bootstrapExpect);
+    if (mismatched !== undefined) {
+      return {
+        cause:
+          `The cluster is not bootstrapped: bootstrap_expect is ${bootstrapExpect} on this server and ` +
+          `${mismatched.expect} on ${mismatched.name}.`,
+        remedy: 'Set bootstrap_expect to the same value on all servers.',
+      };
+    }
+    return {
+      cause: 'This server is not bootstrapped, and no leader has added it to a cluster.',
+      remedy:
+        'For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, check retry_join ' +
+        'and the problems that the other servers report.',
+    };
+  }
+
+  #nameOf(id: string): string {
+    return this.#options.lan.withId(id)?.name ?? id;
+  }
+}
+
+function diskRemedy({ code }: DiskFailure): string {
+  if (fullDiskCodes.has(code)) {
+    return 'Free space on the volume or enlarge it, but delete nothing in the raft directory. The server resumes by itself.';
+  }
+  if (missingFileCodes.has(code)) {
+    return (
+      'If the data directory was moved or unmounted, put it back, and the server resumes by itself. If it was deleted, ' +
+      'run "portolan snapshot save -stale FILE" on this server first, and then restart it. Restore the snapshot only ' +
+      'if no other server has the data.'
+    );
+  }
+  return 'Check the volume and the kernel log. The server resumes by itself when the disk works again.';
+}
+
+function peerRemedy(reason: string, address: string): string {
+  if (/cannot write to its disk/.test(reason)) return 'Fix the disk problem that the other server reports.';
+  if (/certificate|x509|tls/i.test(reason)) {
+    return 'Check the certificates, the CA and the clocks of both servers. Run "portolan reload" after replacing a certificate.';
+  }
+  return (
+    `Check that the server is running, that TCP connections to ${address} are allowed and that both servers have the ` +
+    'same TLS settings. If the server is permanently lost, remove it with "portolan force-leave".'
+  );
+}
