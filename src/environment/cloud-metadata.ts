@@ -8,11 +8,6 @@ import { absent, type CloudFacts, type CloudHint, type Finding, found } from './
 import { type HttpRequest, type ProbeDeps, withProbeTimeout } from './probe-deps.ts';
 
 const base = 'http://169.254.169.254';
-/**
- * The timeout of one request. The full EC2 sequence (token, address, address without token) is limited by the total
- * probe timeout.
- */
-const exchangeMs = 700;
 
 /** Detects the machine's vendor from `/sys/class/dmi/id/*` (Nitro, GCE, Azure) and `/sys/hypervisor/uuid` (Xen). */
 export async function cloudHints(
@@ -37,18 +32,22 @@ export interface CloudProbeResult {
   readonly tokenTimedOut: boolean;
 }
 
-/** Queries all `providers` in parallel and returns the first address in the order aws, gce, azure. */
+/**
+ * Queries all `providers` in parallel and returns the first address in the order aws, gce, azure.
+ * @param exchangeMs The timeout of one request.
+ */
 export async function probeClouds(
   deps: ProbeDeps,
   providers: readonly CloudHint[],
   signal: AbortSignal,
+  exchangeMs: number,
 ): Promise<CloudProbeResult> {
   let tokenTimedOut = false;
   const reasons: string[] = [];
   const probes: Readonly<Record<CloudHint, () => Promise<CloudFacts>>> = {
-    aws: () => probeEc2(deps, signal, () => (tokenTimedOut = true)),
-    gce: () => probeGce(deps, signal),
-    azure: () => probeAzure(deps, signal),
+    aws: () => probeEc2(deps, signal, exchangeMs, () => (tokenTimedOut = true)),
+    gce: () => probeGce(deps, signal, exchangeMs),
+    azure: () => probeAzure(deps, signal, exchangeMs),
   };
   const results = await Promise.all(
     providers.map((provider) =>
@@ -65,6 +64,7 @@ export async function probeClouds(
 function getMetadata(
   deps: ProbeDeps,
   outer: AbortSignal,
+  exchangeMs: number,
   path: string,
   headers: Readonly<Record<string, string>>,
 ): ReturnType<HttpRequest> {
@@ -84,14 +84,19 @@ function addressOf({ status, body }: { readonly status: number; readonly body: s
   return address;
 }
 
-async function probeEc2(deps: ProbeDeps, signal: AbortSignal, onTokenTimeout: () => void): Promise<CloudFacts> {
+async function probeEc2(
+  deps: ProbeDeps,
+  signal: AbortSignal,
+  exchangeMs: number,
+  onTokenTimeout: () => void,
+): Promise<CloudFacts> {
   const metadata = await openEc2Metadata(deps, signal, { exchangeMs, onTokenTimeout });
   const address = addressOf(await metadata.get('/latest/meta-data/local-ipv4'));
   return { provider: 'aws', address, via: `EC2 instance metadata v${metadata.version}` };
 }
 
-async function probeGce(deps: ProbeDeps, signal: AbortSignal): Promise<CloudFacts> {
-  const response = await getMetadata(deps, signal, '/computeMetadata/v1/instance/network-interfaces/0/ip', {
+async function probeGce(deps: ProbeDeps, signal: AbortSignal, exchangeMs: number): Promise<CloudFacts> {
+  const response = await getMetadata(deps, signal, exchangeMs, '/computeMetadata/v1/instance/network-interfaces/0/ip', {
     'Metadata-Flavor': 'Google',
   });
   if (response.headers['metadata-flavor'] !== 'Google')
@@ -99,10 +104,11 @@ async function probeGce(deps: ProbeDeps, signal: AbortSignal): Promise<CloudFact
   return { provider: 'gce', address: addressOf(response), via: 'GCE instance metadata' };
 }
 
-async function probeAzure(deps: ProbeDeps, signal: AbortSignal): Promise<CloudFacts> {
+async function probeAzure(deps: ProbeDeps, signal: AbortSignal, exchangeMs: number): Promise<CloudFacts> {
   const response = await getMetadata(
     deps,
     signal,
+    exchangeMs,
     '/metadata/instance/network/interface/0/ipv4/ipAddress/0/privateIpAddress?api-version=2021-02-01&format=text',
     { Metadata: 'true' },
   );

@@ -6,6 +6,8 @@ export {
   decideAdvertise,
   describeAdvertise,
   isDecidedBySettings,
+  isOwnAddress,
+  remappedPorts,
   sourceWarnings,
 } from './address/advertise.ts';
 export { type ContainerFiles, identifyContainer } from './container-identity.ts';
@@ -21,8 +23,9 @@ export {
 export { HostAddressWatch } from './address/host-address-watch.ts';
 export { detectNetworkMode } from './network-mode.ts';
 export { onOtherHosts, poolReachWarning } from './address/reachability.ts';
-export { checkPublishedPorts } from './address/published-ports.ts';
+export { type AgentPorts, checkPublishedPorts } from './address/published-ports.ts';
 export { collectFacts, type CollectOptions, defaultRouteInterface, probesTotalMs } from './probes.ts';
+export { collectStartupFacts } from './startup-facts.ts';
 export type { HttpRequest, ProbeDeps } from './probe-deps.ts';
 export { collectDoctorReport, type DoctorReport, type DoctorSettings, formatDoctor } from './doctor.ts';
 export { type JoinDeps, resolveJoinAddresses } from './cloud-join.ts';

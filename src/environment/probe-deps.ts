@@ -1,5 +1,5 @@
 /** Defines the dependencies of the probes and their shared timeout helper. */
-import { type Clock, type DockerEngine, withTimeout } from '../interfaces/index.ts';
+import { type Clock, type DockerEngine, type Timer, withTimeout } from '../interfaces/index.ts';
 import type { InterfaceAddress } from '../model/index.ts';
 
 /** Sends one HTTP request without a proxy. Rejects if there is no response or `signal` aborts. */
@@ -33,12 +33,42 @@ export interface ProbeDeps {
 /** A probe timed out. A retry may succeed. */
 export class ProbeTimeoutError extends Error {}
 
-/** Runs `work` with {@link withTimeout}, and rejects with a {@link ProbeTimeoutError} on timeout. */
+/** The step in which probe timeouts count down, in ms. */
+const timeoutStepMs = 50;
+
+/**
+ * Starts a timer that does not count the time during which this process is blocked or gets no CPU. At startup, loading
+ * modules on a busy machine can take longer than a probe's timeout, and Node.js runs expired timers before it reads
+ * responses that have already arrived. The timer therefore counts short steps, and each step counts only its nominal
+ * length, however late it fires.
+ */
+export function startProbeTimer(clock: Clock, limitMs: number, onTimeout: () => void): Timer {
+  let timer: Timer;
+  const countDown = (remainingMs: number): void => {
+    const stepMs = Math.min(remainingMs, timeoutStepMs);
+    timer = clock.after(stepMs, () => (stepMs < remainingMs ? countDown(remainingMs - stepMs) : onTimeout()));
+  };
+  countDown(limitMs);
+  return { cancel: () => timer.cancel() };
+}
+
+/** Runs `work` until a {@link startProbeTimer} expires, and then rejects with a {@link ProbeTimeoutError}. */
 export function withProbeTimeout<T>(
   clock: Clock,
   limitMs: number,
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  return withTimeout(clock, limitMs, () => new ProbeTimeoutError(`no response within ${limitMs} ms`), signal, work);
+  const probeClock: Clock = {
+    monotonicMs: () => clock.monotonicMs(),
+    wallMs: () => clock.wallMs(),
+    after: (delayMs, callback) => startProbeTimer(clock, delayMs, callback),
+  };
+  return withTimeout(
+    probeClock,
+    limitMs,
+    () => new ProbeTimeoutError(`no response within ${limitMs} ms`),
+    signal,
+    work,
+  );
 }

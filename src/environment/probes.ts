@@ -25,27 +25,28 @@ import {
   skipped,
 } from './environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from './network-mode.ts';
-import { ProbeTimeoutError, type ProbeDeps, withProbeTimeout } from './probe-deps.ts';
+import { ProbeTimeoutError, type ProbeDeps, startProbeTimer, withProbeTimeout } from './probe-deps.ts';
 
 export interface CollectOptions {
   /** The advertise address is already configured, so no external source is queried for it. */
   readonly decided: boolean;
+  /** The agent's published ports are needed even if its address is configured, because they may be remapped. */
+  readonly needsPorts?: boolean;
   /** Set if the host address of published ports is also needed. These settings may already determine it. */
   readonly hostAddress?: HostAddressSettings;
   /** When to query cloud metadata services: if the hardware identifies a provider, always, or never. */
   readonly metadata: 'auto' | 'always' | 'never';
   /** Queries every source, even if it cannot affect the decision. `portolan doctor` uses this. */
   readonly thorough?: boolean;
-  /** Uses a longer timeout for a busy engine. This is for callers that do not block startup. */
+  /** Uses longer timeouts, for a retry or for callers that do not block startup. */
   readonly waitLonger?: boolean;
   readonly gossipPort: number;
 }
 
-/** The total timeout of all probes, in ms. Startup never waits longer. */
+/** The total timeout of all probes, in ms. Startup waits longer only if a source has failed. */
 export const probesTotalMs = 1500;
 /**
- * The engine timeout, in ms. The engine responds from memory over a local socket, so a slower engine is busy or stuck
- * and startup continues without it.
+ * The engine timeout, in ms. The engine responds from memory over a local socket, so a slower engine is busy or stuck.
  */
 const dockerTimeoutMs = 800;
 /**
@@ -53,6 +54,10 @@ const dockerTimeoutMs = 800;
  * respond.
  */
 const longTimeoutMs = 10_000;
+/** The timeout of one cloud metadata request, in ms. The total timeout limits the sequence of requests on EC2. */
+const metadataTimeoutMs = 700;
+/** The same timeout with `waitLonger`, in ms. With a hop limit of 1 on EC2, every start waits this long. */
+const longMetadataTimeoutMs = 3_000;
 
 /**
  * Collects the facts within `probesTotalMs`, unless `waitLonger` is set. Never rejects: a failed source becomes an
@@ -61,7 +66,7 @@ const longTimeoutMs = 10_000;
 export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
   const limitMs = options.waitLonger === true ? longTimeoutMs + probesTotalMs : probesTotalMs;
-  const timer = deps.clock.after(limitMs, () => total.abort(new Error(`no response within ${limitMs} ms`)));
+  const timer = startProbeTimer(deps.clock, limitMs, () => total.abort(new Error(`no response within ${limitMs} ms`)));
   try {
     return await collect(deps, options, total);
   } finally {
@@ -99,25 +104,34 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
   const isUndecided =
     !options.decided ||
     (options.hostAddress !== undefined && !isHostAddressConfigured(decideHostAddress(facts, options.hostAddress)));
-  if (options.thorough !== true && (!isUndecided || !container.inContainer)) return facts;
+  const isNeeded = container.inContainer && (isUndecided || options.needsPorts === true);
+  if (options.thorough !== true && !isNeeded) return facts;
+  const isLong = options.waitLonger === true;
+  const needsCloud = options.thorough === true || isUndecided;
 
   // Cloud metadata is queried in parallel with the engine and ECS, and the query is aborted if their results are
   // sufficient.
   const cloudAbort = new AbortController();
   const cloudSignal = AbortSignal.any([total.signal, cloudAbort.signal]);
   const clouds =
-    options.metadata === 'never' || (options.metadata === 'auto' && hints.length === 0)
+    !needsCloud || options.metadata === 'never' || (options.metadata === 'auto' && hints.length === 0)
       ? undefined
-      : probeClouds(deps, options.metadata === 'always' ? ['aws', 'gce', 'azure'] : hints, cloudSignal);
+      : probeClouds(
+          deps,
+          options.metadata === 'always' ? ['aws', 'gce', 'azure'] : hints,
+          cloudSignal,
+          isLong ? longMetadataTimeoutMs : metadataTimeoutMs,
+        );
 
   const ecsFile = readEcsFile(deps, variables, total.signal);
   const [docker, file, ecsTask] = await Promise.all([
-    probeDocker(deps, container, ecsFile, options.waitLonger === true ? longTimeoutMs : dockerTimeoutMs, total.signal),
+    probeDocker(deps, container, ecsFile, isLong ? longTimeoutMs : dockerTimeoutMs, total.signal),
     ecsFile,
-    readEcsTask(deps, variables, total.signal),
+    readEcsTask(deps, variables, total.signal, isLong ? longTimeoutMs : undefined),
   ]);
   facts = { ...facts, docker, ecsFile: file, ecsTask };
 
+  if (!needsCloud) return facts;
   if (clouds === undefined) {
     const why = options.metadata === 'never' ? 'disabled' : 'no supported cloud provider was detected';
     return { ...facts, cloud: skipped(why) };

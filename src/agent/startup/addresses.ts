@@ -5,7 +5,9 @@
 import type { Config } from '../../config/index.ts';
 import {
   type AdvertiseDecision,
+  type AgentPorts,
   collectFacts,
+  collectStartupFacts,
   decideAdvertise,
   decideHostAddress,
   describeHostAddress,
@@ -15,7 +17,9 @@ import {
   HostAddressWatch,
   isDecidedBySettings,
   isHostAddressConfigured,
+  isOwnAddress,
   type ProbeDeps,
+  remappedPorts,
 } from '../../environment/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
 
@@ -23,6 +27,11 @@ export interface Addresses {
   readonly facts: EnvironmentFacts;
   readonly nodeAddress: string;
   readonly advertise: AdvertiseDecision;
+  /**
+   * The ports at which other agents reach this one at its LAN and WAN addresses. They differ from the bound ports if the
+   * agent's container publishes them on other host ports.
+   */
+  readonly advertisedPorts: Readonly<Record<'lan' | 'wan', AgentPorts>>;
   /** The address of published ports. It may be unknown until the watch has been started. */
   readonly hostAddress: HostAddressWatch;
 }
@@ -32,7 +41,7 @@ export interface Addresses {
  * @throws Error naming the setting to use if no address is found.
  */
 export async function findAddresses(config: Config, probes: ProbeDeps, logger: Logger): Promise<Addresses> {
-  const { bind, advertise: advertiseAddr } = config.addresses;
+  const { bind, advertise: advertiseAddr, advertiseWan } = config.addresses;
   const { serfLan, serfWan, server } = config.ports;
   const nodeSettings = { advertiseAddr, bindAddr: bind, ports: { serfLan, serfWan, server } };
   const hostSettings: HostAddressSettings = { advertiseAddr, bindAddr: bind, gossipPort: serfLan };
@@ -42,7 +51,10 @@ export async function findAddresses(config: Config, probes: ProbeDeps, logger: L
     gossipPort: serfLan,
     ...(usesHostAddress(config) ? { hostAddress: hostSettings } : {}),
   } as const;
-  const facts = await collectFacts(probes, options);
+  const needsPorts = [advertiseAddr ?? probes.variables['PORTOLAN_ADVERTISE_ADDR'], advertiseWan].some(
+    (address) => address && !isOwnAddress(probes.interfaces(), address),
+  );
+  const facts = await collectStartupFacts(probes, { ...options, needsPorts }, logger);
   const advertise = decideAdvertise(facts, nodeSettings);
   if (advertise.address === null) throw new Error(advertise.error ?? 'no address to advertise');
   const first = decideHostAddress(facts, hostSettings);
@@ -54,7 +66,12 @@ export async function findAddresses(config: Config, probes: ProbeDeps, logger: L
     clock: probes.clock,
     logger,
   });
-  return { facts, nodeAddress: advertise.address, advertise, hostAddress };
+  const { ports } = nodeSettings;
+  const advertisedPorts = {
+    lan: { ...ports, ...advertise.ports },
+    wan: { ...ports, ...remappedPorts(facts, advertiseWan ?? advertise.address, ports) },
+  };
+  return { facts, nodeAddress: advertise.address, advertise, advertisedPorts, hostAddress };
 }
 
 /** Whether any service needs the host address. With `internal`, containers in the host network still need it. */

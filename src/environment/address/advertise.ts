@@ -9,11 +9,11 @@
  */
 import { isIP } from 'node:net';
 import { hopLimitFix } from '../aws/ec2-metadata.ts';
-import type { EnvironmentFacts, Finding, NetworkMode } from '../environment-facts.ts';
+import type { EnvironmentFacts, Finding, NetworkMode, PublishedPort } from '../environment-facts.ts';
 import { detectNetworkMode, isBehindNat } from '../network-mode.ts';
 import { AddressSelector, pickFinding, type AddressCandidate, settingFinding, variableFinding } from './candidates.ts';
 import { interfaceAddress, overlayAddress } from './interface-address.ts';
-import { isUnspecifiedInAnyForm } from './ip.ts';
+import { isLoopbackLiteral, isUnspecifiedInAnyForm } from './ip.ts';
 import { type AgentPorts, checkPublishedPorts, type EnvironmentWarning, publishedPorts } from './published-ports.ts';
 
 export interface AdvertiseSettings {
@@ -197,7 +197,7 @@ function buildDecision(state: {
       .map((candidate) => ({ address: candidate.address!, source: candidate.source })),
     mode,
     rungs: candidates,
-    ports: nat ? mappedPorts(checks) : {},
+    ports: address === null ? {} : remappedPorts(facts, address, settings.ports),
   };
 }
 
@@ -259,9 +259,18 @@ export function sourceWarnings(
 const isExplicit = (source: string): boolean =>
   ['advertise_addr', 'variable PORTOLAN_ADVERTISE_ADDR', 'bind_addr'].includes(source);
 
-function mappedPorts(checks: ReturnType<typeof checkPublishedPorts>): AdvertiseDecision['ports'] {
+/**
+ * Returns the host ports at which other agents reach this agent at `address`, where they differ from the bound ports.
+ * The container's own address always uses the bound ports.
+ */
+export function remappedPorts(facts: EnvironmentFacts, address: string, ports: AgentPorts): AdvertiseDecision['ports'] {
+  if (isOwnAddress(facts.interfaces, address) || !isBehindNat(detectNetworkMode(facts).mode)) return {};
+  const published = publishedPorts(facts) ?? [];
+  const isOnAddress = ({ hostIp }: PublishedPort): boolean => hostIp === address || isUnspecifiedInAnyForm(hostIp);
+  // A port may be published on several host addresses. Behind a cloud's NAT, none of them is the advertised address.
+  const checks = [published.filter(isOnAddress), published].flatMap((each) => checkPublishedPorts(each, ports));
   const other = (name: (typeof checks)[number]['name']): number | undefined => {
-    const check = checks.find((each) => each.name === name);
+    const check = checks.find((each) => each.name === name && each.hostPort !== null);
     return check?.hostPort != null && check.hostPort !== check.port ? check.hostPort : undefined;
   };
   const [serfLan, serfWan, server] = [other('LAN gossip'), other('WAN gossip'), other('server RPC')];
@@ -270,4 +279,9 @@ function mappedPorts(checks: ReturnType<typeof checkPublishedPorts>): AdvertiseD
     ...(serfWan !== undefined && { serfWan }),
     ...(server !== undefined && { server }),
   };
+}
+
+/** Returns whether the address belongs to this network namespace, so that no NAT is involved in reaching it. */
+export function isOwnAddress(interfaces: EnvironmentFacts['interfaces'], address: string): boolean {
+  return isLoopbackLiteral(address) || interfaces.some((each) => each.address === address);
 }

@@ -16,6 +16,8 @@ const refreshIntervalMs = 30_000;
  * interval: no containers are waiting then, and refreshes are most of the work of an agent without an engine.
  */
 const missingIntervalMs = 3_000;
+/** The sources that report an instance's primary address, which does not change while the instance runs. */
+const metadataSources: readonly string[] = ['cloud metadata', 'ECS metadata file'];
 
 export class HostAddressWatch {
   readonly #decide: (() => Promise<HostAddressDecision>) | undefined;
@@ -129,5 +131,6 @@ function shouldReplace(current: HostAddressDecision, next: HostAddressDecision):
   if (formatAddresses(next) === formatAddresses(current)) return false;
   // One failed metadata request does not invalidate the address that the service returned earlier.
   const isSourceAbsent = next.rungs.some(({ source, verdict }) => source === current.source && verdict === 'absent');
-  return !(isSourceAbsent && current.reach === 'everyone' && next.reach === 'this-host');
+  if (!isSourceAbsent) return true;
+  return !metadataSources.includes(current.source) && !(current.reach === 'everyone' && next.reach === 'this-host');
 }

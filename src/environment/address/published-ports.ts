@@ -61,7 +61,8 @@ function checkPort(
 ): PortCheck {
   const bindingFor = (protocol: 'tcp' | 'udp'): PublishedPort | undefined => {
     const bindings = published.filter((each) => each.containerPort === port && each.protocol === protocol);
-    return bindings.find(({ hostIp }) => !isLoopbackLiteral(hostIp)) ?? bindings[0];
+    const external = bindings.filter(({ hostIp }) => !isLoopbackLiteral(hostIp));
+    return external.find(({ hostPort }) => hostPort === port) ?? external[0] ?? bindings[0];
   };
   const tcp = bindingFor('tcp');
   const udp = needsUdp ? bindingFor('udp') : undefined;

@@ -69,11 +69,12 @@ export async function readEcsTask(
   deps: Pick<ProbeDeps, 'clock' | 'http'>,
   variables: Readonly<Record<string, string>>,
   outer: AbortSignal,
+  timeoutMs = endpointTimeoutMs,
 ): Promise<Finding<EcsTaskFacts>> {
   const base = variables['ECS_CONTAINER_METADATA_URI_V4'] ?? variables['ECS_CONTAINER_METADATA_URI'];
   if (base === undefined) return skipped('ECS_CONTAINER_METADATA_URI_V4 is not set');
   try {
-    const { status, body } = await withProbeTimeout(deps.clock, endpointTimeoutMs, outer, (signal) =>
+    const { status, body } = await withProbeTimeout(deps.clock, timeoutMs, outer, (signal) =>
       deps.http({ method: 'GET', url: `${base}/task`, headers: {}, signal }),
     );
     const document = status === 200 ? parseObject(body) : undefined;

@@ -8,6 +8,8 @@ import { type HttpRequest, withProbeTimeout } from '../probe-deps.ts';
 const introspectionPort = 51_678;
 /** The request timeout, in ms. The ECS agent is local and responds from memory. */
 const requestTimeoutMs = 1_000;
+/** The maximum number of remembered task addresses. The least recently used one is dropped first. */
+const rememberedMax = 1_000;
 
 interface TaskAddress {
   readonly ipv4?: string;
@@ -18,6 +20,7 @@ interface TaskAddress {
 export type FindTaskAddress = (containerId: string, signal: AbortSignal) => Promise<TaskAddress | undefined>;
 
 /**
+ * A task's address never changes, so the last known address is returned while the ECS agent does not respond.
  * @param hosts The addresses of this host to try after loopback. An agent in a container does not share loopback with
  * the ECS agent.
  */
@@ -25,7 +28,7 @@ export function ecsTaskAddresses(
   deps: { readonly clock: Clock; readonly http: HttpRequest },
   hosts: () => readonly (string | undefined)[],
 ): FindTaskAddress {
-  return async (containerId, outer) => {
+  const request: FindTaskAddress = async (containerId, outer) => {
     for (const host of ['127.0.0.1', ...hosts()]) {
       if (host === undefined) continue;
       const url = `http://${host}:${introspectionPort}/v1/tasks?dockerid=${containerId}`;
@@ -40,6 +43,15 @@ export function ecsTaskAddresses(
       }
     }
     return undefined;
+  };
+  const remembered = new Map<string, TaskAddress>();
+  return async (containerId, signal) => {
+    const address = (await request(containerId, signal)) ?? remembered.get(containerId);
+    if (address === undefined) return undefined;
+    remembered.delete(containerId);
+    remembered.set(containerId, address);
+    if (remembered.size > rememberedMax) remembered.delete(remembered.keys().next().value!);
+    return address;
   };
 }
 

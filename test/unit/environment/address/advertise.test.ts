@@ -404,6 +404,15 @@ describe('advertised ports', () => {
     expect(decideAdvertise(facts, { ...settings, ports, advertiseAddr: '10.9.9.9' }).ports).toEqual({ serfLan: 18301 });
   });
 
+  test.each([
+    ["the container's own address is advertised", '172.17.0.2', []],
+    ['the bound port is published too', '10.9.9.9', ['8301:8301/tcp', '8301:8301/udp']],
+  ])('are the bound ports if %s', (_title, advertiseAddr, more) => {
+    const publishedPorts = published('18301:8301/tcp', '18301:8301/udp', ...more);
+    const facts = { ...bridge, docker: docker({ publishedPorts }) };
+    expect(decideAdvertise(facts, { ...settings, advertiseAddr }).ports).toEqual({});
+  });
+
   test('are the bound ports without NAT', () => {
     const facts = { ...hostNetwork, docker: docker({ networkMode: 'host', publishedPorts: published('1:8301/tcp') }) };
     expect(decideAdvertise(facts, settings).ports).toEqual({});

@@ -97,10 +97,13 @@ describe('HostAddressWatch', () => {
     expect(lines).toEqual([expect.stringMatching(/WARN.*published ports are not registered: rootless.*set it/i)]);
   });
 
-  test('does not fall back to the bridge gateway after one failed metadata request', async () => {
+  test('does not fall back to the bridge gateway or the swarm address after one failed metadata request', async () => {
     const { clock, answers: results, watch } = await setUp(found('10.6.6.6', { source: 'cloud metadata' }));
     const silent = { source: 'cloud metadata', verdict: 'absent', address: null, detail: 'no answer' } as const;
     results.next = found('172.17.0.1', { source: 'gateway of network bridge', reach: 'this-host', rungs: [silent] });
+    await clock.advance(30_000);
+    expect(watch.current.ipv4).toBe('10.6.6.6');
+    results.next = { ...results.next, ipv4: '10.99.0.10', source: 'swarm node address', reach: 'everyone' };
     await clock.advance(30_000);
     expect(watch.current.ipv4).toBe('10.6.6.6');
   });

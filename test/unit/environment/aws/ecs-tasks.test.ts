@@ -42,3 +42,16 @@ test.each(['{}', 'not json', task(undefined), task([{ NetworkMode: 'awsvpc' }])]
     expect((await lookUp({ '127.0.0.1': body })).address).toBeUndefined();
   },
 );
+
+test('returns the last known address while the ECS agent does not respond', async () => {
+  const bodies = [task([{ IPv4Addresses: ['10.0.4.6'] }])];
+  const http: HttpRequest = () => {
+    const body = bodies.shift();
+    return body === undefined
+      ? Promise.reject(new Error('timeout'))
+      : Promise.resolve({ status: 200, headers: {}, body });
+  };
+  const find = ecsTaskAddresses({ clock: new VirtualClock(), http }, () => []);
+  await find(id, signal);
+  expect([await find(id, signal), await find('other', signal)]).toEqual([{ ipv4: '10.0.4.6' }, undefined]);
+});

@@ -1,0 +1,45 @@
+/**
+ * Collects the facts for the decisions that are made at startup. The advertised address and ports never change while
+ * the agent runs, so one failed request must not decide them.
+ */
+import { type Logger, sleep } from '../interfaces/index.ts';
+import type { EnvironmentFacts, Finding } from './environment-facts.ts';
+import type { ProbeDeps } from './probe-deps.ts';
+import { collectFacts, type CollectOptions } from './probes.ts';
+
+/** The delay before the second attempt, in ms. It gives a throttled or starting service time to recover. */
+const retryDelayMs = 250;
+
+/** Probes with short timeouts, and once more with long timeouts if a source that affects the addresses has failed. */
+export async function collectStartupFacts(
+  deps: ProbeDeps,
+  options: CollectOptions,
+  logger: Logger,
+): Promise<EnvironmentFacts> {
+  const first = await collectFacts(deps, options);
+  const failures = failuresOf(first, options);
+  if (failures.length === 0) return first;
+  logger.info('address detection failed; retrying with a longer timeout', { error: failures.join('; ') });
+  await sleep(deps.clock, retryDelayMs);
+  const second = await collectFacts(deps, { ...options, waitLonger: true });
+  return {
+    ...second,
+    docker: better(first.docker, second.docker),
+    ecsFile: better(first.ecsFile, second.ecsFile),
+    ecsTask: better(first.ecsTask, second.ecsTask),
+    cloud: better(first.cloud, second.cloud),
+  };
+}
+
+function failuresOf({ docker, ecsFile, ecsTask, cloud }: EnvironmentFacts, options: CollectOptions): string[] {
+  // A missing socket is normal. The host address of published ports is refreshed when the engine responds, so only the
+  // agent's own address and ports have to wait for a slow engine.
+  const waitsForEngine = docker.state === 'absent' && docker.silent && (!options.decided || options.needsPorts);
+  return [...(waitsForEngine ? [docker] : []), ecsFile, ecsTask, cloud].flatMap((finding) =>
+    finding.state === 'absent' ? [finding.why] : [],
+  );
+}
+
+function better<T>(first: Finding<T>, second: Finding<T>): Finding<T> {
+  return first.state === 'found' && second.state !== 'found' ? first : second;
+}
