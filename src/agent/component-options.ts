@@ -124,6 +124,7 @@ export function registratorOptionsOf(
     explicit: registrator.explicit,
     useIpFromLabel: registrator.useIpFromLabel,
     tags: registrator.tags,
+    tagsFromLabels: registrator.tagsFromLabels,
     meta: registrator.meta,
     deregister:
       registrator.keepCriticalMs > 0
@@ -139,6 +140,7 @@ export function registratorOptionsOf(
     labelSelector: splitSelector(registrator.labelSelector),
     loopback: registrator.loopback,
     checkTarget: registrator.checkTarget,
+    defaultCheck: registrator.defaultCheck,
     healthStarting: registrator.healthStarting,
     delayUntilHealthy: registrator.delayUntilHealthy,
     onStop: registrator.deregisterOnStop ? 'deregister' : 'none',

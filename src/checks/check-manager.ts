@@ -275,6 +275,7 @@ class CheckManager implements Checks {
       case 'tcp':
         return tcpRunner({
           target: definition.tcp ?? '',
+          failOnClose: definition.tcpFailOnClose === true,
           timeoutMs,
           clock,
           ...(definition.tcpUseTls === true && { secure: tls }),

@@ -10,8 +10,9 @@ const flapWindowDefault = '5m';
 
 const deregisterModes = ['always', 'on-success', 'never'] as const;
 const namings = ['compatible', 'never', 'always'] as const;
-const nameSources = ['image', 'orchestrator', 'compose', 'swarm', 'ecs'] as const;
+const nameSources = ['image', 'container', 'orchestrator', 'compose', 'compose-project', 'swarm', 'ecs'] as const;
 const checkTargets = ['service', 'container', 'loopback'] as const;
+const defaultChecks = ['none', 'tcp'] as const;
 const statuses = ['passing', 'warning', 'critical'] as const;
 
 export interface RegistratorConfig {
@@ -29,6 +30,8 @@ export interface RegistratorConfig {
   readonly useIpFromLabel: string;
   /** A template of tags to add to every service. */
   readonly tags: string;
+  /** Labels whose names start with one of these prefixes become tags. */
+  readonly tagsFromLabels: readonly string[];
   /** Metadata to add to every service. The values are templates. */
   readonly meta: Readonly<Record<string, string>>;
   readonly deregister: (typeof deregisterModes)[number];
@@ -52,6 +55,8 @@ export interface RegistratorConfig {
   /** Registers ports bound to loopback, too. */
   readonly loopback: boolean;
   readonly checkTarget: (typeof checkTargets)[number];
+  /** The check of TCP services that have no other check. */
+  readonly defaultCheck: (typeof defaultChecks)[number];
   /** The check status while a container's HEALTHCHECK is still starting. */
   readonly healthStarting: (typeof statuses)[number];
   readonly delayUntilHealthy: boolean;
@@ -80,6 +85,7 @@ export function registratorConfig(
     explicit: raw.explicit ?? false,
     useIpFromLabel: raw.use_ip_from_label ?? '',
     tags: raw.tags ?? '',
+    tagsFromLabels: raw.tags_from_labels ?? [],
     meta: raw.meta ?? {},
     deregister: oneOf('deregister', raw.deregister, deregisterModes, 'always'),
     keepCriticalMs: durationMs('registrator.keep_critical', raw.keep_critical ?? '0s'),
@@ -94,6 +100,7 @@ export function registratorConfig(
     labelSelector: raw.label_selector ?? '',
     loopback: raw.loopback ?? false,
     checkTarget: oneOf('check_target', raw.check_target, checkTargets, 'service'),
+    defaultCheck: oneOf('default_check', raw.default_check, defaultChecks, 'none'),
     healthStarting: oneOf('health_starting', raw.health_starting, statuses, 'critical'),
     delayUntilHealthy: raw.delay_until_healthy ?? false,
     deregisterOnStop: raw.deregister_on_stop ?? false,

@@ -81,6 +81,8 @@ export interface EndpointSettings {
   readonly GlobalIPv6Address?: string;
   readonly Gateway?: string;
   readonly IPv6Gateway?: string;
+  /** The network with the highest priority provides the default route. It requires Docker Engine 28 or later. */
+  readonly GwPriority?: number;
   readonly MacAddress?: string;
   readonly Aliases?: readonly string[] | null;
 }
@@ -169,9 +171,12 @@ export interface NetworkInspect {
   readonly Driver?: string;
   /** An internal network has no external connectivity, so published ports have no effect. */
   readonly Internal?: boolean;
+  /** The driver's options, such as `com.docker.network.bridge.gateway_mode_ipv4`. */
+  readonly Options?: Readonly<Record<string, string>> | null;
 }
 
 export interface ServiceInspect {
+  readonly Spec?: { readonly Labels?: Readonly<Record<string, string>> | null };
   readonly Endpoint?: {
     readonly Ports?:
       | readonly {

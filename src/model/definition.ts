@@ -29,6 +29,8 @@ export interface CheckDefinition {
   readonly tlsServerName?: string;
   readonly tcp?: string;
   readonly tcpUseTls?: boolean;
+  /** Fails the TCP check if the peer closes the connection at once, as a proxy without a backend does. */
+  readonly tcpFailOnClose?: boolean;
   /** The `host:port` to send a UDP datagram to. */
   readonly udp?: string;
   /** The `host:port` that must respond to an HTTP/2 ping. */

@@ -10,7 +10,7 @@ export const namingPolicies = ['compatible', 'when-needed', 'never', 'always'] a
  */
 export type NamingPolicy = (typeof namingPolicies)[number];
 
-export const nameSources = ['image', 'compose', 'swarm', 'ecs'] as const;
+export const nameSources = ['image', 'container', 'compose', 'compose-project', 'swarm', 'ecs'] as const;
 export type NameSource = (typeof nameSources)[number];
 
 export const checkTargets = ['service', 'container', 'loopback'] as const;
@@ -60,6 +60,8 @@ export interface RegistratorOptions {
   readonly useIpFromLabel: string;
   /** `-tags`: A template for tags that are added to every service, or "" for none. */
   readonly tags: string;
+  /** Labels whose names start with one of these prefixes become tags of the form `name=value`. */
+  readonly tagsFromLabels: readonly string[];
   /** Metadata templates for every service, by key. */
   readonly meta: Readonly<Record<string, string>>;
   readonly deregister: DeregisterMode;
@@ -99,6 +101,8 @@ export interface RegistratorOptions {
   /** Registers ports that are bound to loopback, for use on the same host only. */
   readonly loopback: boolean;
   readonly checkTarget: CheckTarget;
+  /** The check of TCP services that have no other check. Only the in-process agent can run it. */
+  readonly defaultCheck: 'none' | 'tcp';
   /** Mirrors the container's HEALTHCHECK as a check. */
   readonly healthcheck: boolean;
   /** The status of the mirrored check until the HEALTHCHECK has a result. */
@@ -156,6 +160,7 @@ export function registratorOptions(
     explicit: false,
     useIpFromLabel: '',
     tags: '',
+    tagsFromLabels: [],
     meta: {},
     deregister: { kind: 'always' },
     importLeftovers: false,
@@ -174,6 +179,7 @@ export function registratorOptions(
     usesRemoteAddress: true,
     loopback: false,
     checkTarget: 'service',
+    defaultCheck: 'none',
     healthcheck: true,
     healthStarting: 'critical',
     delayUntilHealthy: false,

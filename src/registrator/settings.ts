@@ -34,6 +34,11 @@ export function validateRegistratorOptions(options: RegistratorOptions): readonl
   };
   compile('-tags', options.tags);
   for (const [key, text] of Object.entries(options.meta)) compile(`meta template "${key}"`, text);
+  if (options.tagsFromLabels.includes('')) {
+    problems.push(
+      'tags_from_labels contains an empty prefix, which would publish every label; use a prefix such as "traefik.".',
+    );
+  }
   for (const term of options.labelSelector) {
     if (parseSelectorTerm(term) === undefined) {
       problems.push(

@@ -7,9 +7,9 @@ import { hostname } from 'node:os';
 import { parseGoDurationMs } from '../../codec/index.ts';
 import {
   collectFacts,
+  collectStartupFacts,
   decideHostAddress,
   ecsTaskAddresses,
-  type EnvironmentFacts,
   HostAddressWatch,
   isHostAddressConfigured,
 } from '../../environment/index.ts';
@@ -54,6 +54,11 @@ export const mappingFlags = {
     kind: 'string',
     value: 'LIST',
     help: 'Tags to add to all services, as a comma-separated list or a template.',
+  },
+  'tags-from-labels': {
+    kind: 'list',
+    value: 'PREFIX',
+    help: 'Copy labels with this prefix, such as "traefik.", to tags.',
   },
   cleanup: { kind: 'bool', help: 'Also remove stale services that gliderlabs/registrator registered on this host.' },
   deregister: {
@@ -155,12 +160,11 @@ export async function createRegistratorContext(
   });
   const settings = { advertiseAddr: values.advertise ?? null, bindAddr: '0.0.0.0', gossipPort };
   const probes = createProbeDeps(clock, engine);
-  const probeEnvironment = (waitLonger: boolean): Promise<EnvironmentFacts> =>
-    collectFacts(probes, { decided: true, metadata: 'auto', gossipPort, hostAddress: settings, waitLonger });
-  const facts = await probeEnvironment(false);
+  const probeOptions = { decided: true, metadata: 'auto', gossipPort, hostAddress: settings } as const;
+  const facts = await collectStartupFacts(probes, probeOptions, logger);
   const hostAddress = new HostAddressWatch({
     first: decideHostAddress(facts, settings),
-    decide: async () => decideHostAddress(await probeEnvironment(true), settings),
+    decide: async () => decideHostAddress(await collectFacts(probes, { ...probeOptions, waitLonger: true }), settings),
     clock,
     logger,
   });
@@ -177,6 +181,7 @@ export async function createRegistratorContext(
       ...optional('explicit', values.explicit),
       ...optional('useIpFromLabel', values.useIpFromLabel),
       ...optional('tags', values.tags),
+      ...optional('tagsFromLabels', values['tags-from-labels']),
       ...optional('meta', values.meta),
       ...optional('importLeftovers', values.cleanup),
       ...(values.resync && { resyncMs: values.resync * 1000 }),

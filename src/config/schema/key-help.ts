@@ -302,6 +302,8 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
   explicit: 'Registers only ports that a label such as `SERVICE_NAME` or `SERVICE_80_NAME` applies to.',
   use_ip_from_label: 'The name of a container label that contains the address to register.',
   tags: 'Tags for every service, as a comma-separated list or a template.',
+  tags_from_labels:
+    'Copies the labels whose names start with one of these prefixes, such as `traefik.`, to tags of the form `name=value`.',
   meta: 'Metadata for every service. The values are templates.',
   deregister:
     'When the services of an exited container are deregistered: `always`, `on-success` (exit code 0) or `never`.',
@@ -313,7 +315,7 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
   naming:
     'When a service name gets the suffix `-PORT`: `compatible` (if the container has several ports), `never` or `always`.',
   name_from:
-    'The source of default service names: `image`, `compose`, `swarm`, `ecs`, or `orchestrator` for whichever orchestrator manages the container.',
+    'The source of default service names: `image`, `container` (its name), `compose` (the service), `compose-project` (`PROJECT-SERVICE`), `swarm`, `ecs`, or `orchestrator` for whichever orchestrator manages the container.',
   label_namespace: 'The prefix of dotted labels, such as `portolan.80.name`.',
   include: 'Registers only containers whose name matches one of these patterns. `*` matches any text.',
   exclude: 'Ignores containers whose name matches one of these patterns.',
@@ -321,6 +323,7 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
     'Registers only containers whose labels match all of these terms: `key`, `key=value`, `key!=value`, `!key`, `key in (a,b)`.',
   loopback: 'Also registers ports that are published on 127.0.0.1.',
   check_target: 'The address that checks connect to: `service` (the registered address), `container` or `loopback`.',
+  default_check: '`tcp` adds a TCP check to every TCP service that has no other check. `none` adds no check.',
   health_starting: 'The check status until a `HEALTHCHECK` has a result: `critical`, `warning` or `passing`.',
   delay_until_healthy: 'Delays the registration of a container with a `HEALTHCHECK` until it is healthy.',
   deregister_on_stop: 'Deregisters services when their container receives its stop signal instead of when it exits.',

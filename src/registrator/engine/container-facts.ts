@@ -10,8 +10,8 @@ export interface ContainerFacts {
   /** The container whose network this one uses (`container:` mode); undefined when it could not be found. */
   readonly owner?: ContainerInspect;
   /**
-   * The inspected networks of the container or its network owner, by name. They are fetched only if they affect the
-   * mapping, and a network that the engine refuses to inspect is omitted.
+   * The inspected networks of the container or its network owner, by name. The predefined networks and those that the
+   * engine refuses to inspect are omitted.
    */
   readonly networks?: ReadonlyMap<string, NetworkInspect>;
   /**
@@ -19,6 +19,10 @@ export interface ContainerFacts {
    * mesh or the engine is not a manager.
    */
   readonly mesh?: readonly MeshPort[];
+  /** The labels of the container's swarm service. Undefined if it has no service or the engine is not a manager. */
+  readonly serviceLabels?: Readonly<Record<string, string>>;
+  /** The container uses the host network of a rootless engine, which is not the network of the real host. */
+  readonly hasIsolatedHostNetwork?: true;
   /** The address of the container's ECS task, whose network interface the engine does not manage. */
   readonly task?: { readonly ipv4?: string; readonly ipv6?: string };
   /** The repository tags of the image. They are fetched if the container was started by image ID. */

@@ -8,17 +8,19 @@ import {
   type ContainerSummary,
   type DockerEngine,
   EngineError,
+  type EngineInfo,
+  type EngineVersion,
   type NetworkInspect,
 } from '../../interfaces/index.ts';
-import { containerPort } from '../mapping/ports/container-port.ts';
 import { isImageId } from '../mapping/naming.ts';
 import { ingressNetwork } from '../mapping/addresses/networks.ts';
 import { isEcsPause } from '../mapping/ports/unpublished.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { withRequestTimeout } from '../reconcile/request-timeout.ts';
-import { type ContainerFacts, labelsOf, networkModeOf, networkOwnerOf, swarmLabels } from './container-facts.ts';
+import { type ContainerFacts, networkModeOf, networkOwnerOf } from './container-facts.ts';
 import { type EngineIdentity, findOwnContainer, isContainerAddress, stableEngineId } from './identity.ts';
 import { withRestoredHealth } from './inferred-state.ts';
+import { SwarmServices } from './swarm-services.ts';
 
 /** The timeout of one engine request, in ms. Listing many hundreds of containers takes about one second. */
 const engineTimeoutMs = 20_000;
@@ -44,6 +46,10 @@ export class EngineInspector {
   #ownContainerId: string | undefined;
   readonly #networks = new Map<string, NetworkInspect>();
   readonly #images = new Map<string, readonly string[]>();
+  readonly #swarmServices = new SwarmServices((id) =>
+    this.#unlessRejected(this.#request('service', (signal) => this.#engine.inspectService(id, signal))),
+  );
+  #isolatesHostNetwork = false;
 
   constructor(
     deps: {
@@ -71,6 +77,7 @@ export class EngineInspector {
       unlessDenied(this.#request('info', (requestSignal) => this.#engine.info(requestSignal), signal)),
       unlessDenied(this.#request('version', (requestSignal) => this.#engine.version(requestSignal), signal)),
     ]);
+    this.#isolatesHostNetwork = isolatesHostNetwork(info, version);
     const name = info?.Name ?? '';
     const podman = (version?.Components ?? []).some((each) => /podman/i.test(each.Name ?? ''));
     const known = stableEngineId(info, podman) ?? `${name || this.#options.hostname}:${this.endpoint}`;
@@ -108,14 +115,10 @@ export class EngineInspector {
     }
   }
 
-  /**
-   * Inspects the container's networks if the engine lists no ports for it. That happens for LAN networks, internal
-   * networks and containers without ports, and the mapping must distinguish these cases. A network's type never
-   * changes, so the results are cached.
-   */
+  /** Inspects the container's networks. A network's driver and options never change, so the results are cached. */
   async #networksOf({ NetworkSettings: settings }: ContainerInspect): Promise<ContainerFacts['networks']> {
     const attached = Object.entries(settings?.Networks ?? {}).filter(([name]) => !builtInNetworks.has(name));
-    if (attached.length === 0 || Object.keys(settings?.Ports ?? {}).length > 0) return undefined;
+    if (attached.length === 0) return undefined;
     const known = new Map<string, NetworkInspect>();
     for (const [name, endpoint] of attached) {
       const id = endpoint?.NetworkID || name;
@@ -130,23 +133,6 @@ export class EngineInspector {
       known.set(name, kind);
     }
     return known;
-  }
-
-  /**
-   * Returns the ports that swarm's routing mesh publishes for the container's service. Only a manager can provide them.
-   */
-  async #meshOf(inspect: ContainerInspect): Promise<ContainerFacts['mesh']> {
-    const service = labelsOf(inspect)[swarmLabels.service];
-    if (service === undefined || !Object.hasOwn(inspect.NetworkSettings?.Networks ?? {}, ingressNetwork))
-      return undefined;
-    const found = await this.#unlessRejected(
-      this.#request('service', (requestSignal) => this.#engine.inspectService(service, requestSignal)),
-    );
-    return found?.Endpoint?.Ports?.flatMap(({ Protocol, TargetPort = 0, PublishedPort = 0, PublishMode }) =>
-      PublishMode === 'ingress' && TargetPort > 0 && PublishedPort > 0
-        ? [{ ...containerPort(TargetPort, Protocol), publishedPort: PublishedPort }]
-        : [],
-    );
   }
 
   /** Returns the response, or undefined if the engine or a socket proxy rejects the request. */
@@ -167,7 +153,8 @@ export class EngineInspector {
     const imageTags = isImageId(image) ? await this.#imageTags(inspect.Image ?? image) : undefined;
     const run = inspect.State?.StartedAt ?? '';
     const networks = await this.#networksOf(owner ?? inspect);
-    const mesh = await this.#meshOf(inspect);
+    const swarm = await this.#swarmServices.factsOf(inspect);
+    const isIsolated = this.#isolatesHostNetwork && networkModeOf(owner ?? inspect) === 'host';
     const hasOwnInterface = owner !== undefined && networkModeOf(owner) === 'none' && isEcsPause(owner);
     const task = hasOwnInterface ? await this.#taskAddress?.(inspect.Id, this.#stopping) : undefined;
     return {
@@ -175,7 +162,8 @@ export class EngineInspector {
       everHealthy: inspect.State?.Health?.Status === 'healthy' || healthyRun === run,
       ...(owner === undefined ? {} : { owner }),
       ...(networks === undefined ? {} : { networks }),
-      ...(mesh === undefined ? {} : { mesh }),
+      ...swarm,
+      ...(isIsolated ? { hasIsolatedHostNetwork: true } : {}),
       ...(task === undefined ? {} : { task }),
       ...(imageTags === undefined ? {} : { imageTags }),
       ...(note === undefined ? {} : { note }),
@@ -208,6 +196,14 @@ async function unlessDenied<T>(response: Promise<T>): Promise<T | undefined> {
     if (error instanceof EngineError && !error.isOutage) return undefined;
     throw error;
   }
+}
+
+/** Rootless Docker before 29.5 gives `--network host` the daemon's own network namespace. Podman uses the host's. */
+function isolatesHostNetwork(info: EngineInfo | undefined, version: EngineVersion | undefined): boolean {
+  if (info?.SecurityOptions?.includes('name=rootless') !== true) return false;
+  if (version?.Components?.some(({ Name = '' }) => /podman/i.test(Name)) === true) return false;
+  const [major = 0, minor = 0] = (info.ServerVersion ?? '').split('.').map(Number);
+  return major < 29 || (major === 29 && minor < 5);
 }
 
 /** Podman returns 500 for an unknown container, while Docker returns 404. */

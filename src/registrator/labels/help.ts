@@ -18,7 +18,7 @@ export const labelHelp: Readonly<Record<string, string>> = {
   'SERVICE_NETWORK=back':
     'Selects the network whose container address is used. Compose network names work without the project prefix.',
   'SERVICE_REGISTER=true':
-    'Registers the container even if it has no port or is a one-off container of `docker compose run`.',
+    'Registers the container even if it has no port, is a one-off container of `docker compose run`, or is managed by Nomad.',
   'SERVICE_WEIGHTS_PASSING=5, SERVICE_WEIGHTS_WARNING=1':
     'Set the weight in DNS responses while the service is passing or has a warning.',
   'SERVICE_ENABLE_TAG_OVERRIDE=true':
@@ -34,7 +34,8 @@ export const labelHelp: Readonly<Record<string, string>> = {
 export const checkLabelHelp: Readonly<Record<string, string>> = {
   'SERVICE_CHECK_HTTP=/health, SERVICE_CHECK_HTTPS=/health':
     'Request this path. A 2xx response is passing, and 429 is a warning.',
-  'SERVICE_CHECK_TCP=true': 'Passes if the port accepts TCP connections.',
+  'SERVICE_CHECK_TCP=true':
+    'Passes if the port accepts TCP connections. `false` opts out of `registrator.default_check`.',
   'SERVICE_CHECK_GRPC=true': 'Queries the port with the gRPC health checking protocol.',
   'SERVICE_CHECK_UDP=true': 'Passes unless the UDP port is reported as closed.',
   'SERVICE_CHECK_DOCKER=cmd, SERVICE_CHECK_EXEC=cmd':

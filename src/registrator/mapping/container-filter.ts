@@ -4,7 +4,7 @@
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { composeLabels, containerName, labelsOf, matchesGlob, shortIdLength } from '../engine/container-facts.ts';
-import type { EffectiveVariables } from '../labels/parse.ts';
+import type { EffectiveVariables, Variables } from '../labels/parse.ts';
 import { matchesTerm } from '../labels/selector.ts';
 import type { Settings } from '../settings.ts';
 import { flagSetting, labelSetting, type Setting, type Skipped } from './decisions.ts';
@@ -76,6 +76,25 @@ export function podInfraSkipReason(inspect: ContainerInspect, settings: Settings
     reason: 'this is the infra container of a Podman pod',
     hint: "no action is needed; the pod's other containers are registered with its ports",
     set: [],
+    meant: true,
+  };
+}
+
+const nomadAllocationLabel = 'com.hashicorp.nomad.alloc_id';
+
+/**
+ * Skips the containers of Nomad, which registers the services of its jobs itself. A container opts in with
+ * `SERVICE_REGISTER=true` or with a service name.
+ */
+export function nomadSkipReason(inspect: ContainerInspect, variables: Variables): Skipped | undefined {
+  if (labelsOf(inspect)[nomadAllocationLabel] === undefined) return undefined;
+  const isNamed = variables.all().some(({ key, value }) => key === 'name' && value !== '');
+  if (variables.for(undefined).flag('register')?.value ?? isNamed) return undefined;
+  return {
+    port: '',
+    reason: 'Nomad manages this container and registers its services',
+    hint: 'add a service block to the job, or set the label SERVICE_REGISTER=true',
+    set: [labelSetting('SERVICE_REGISTER', 'true', "registers its ports in addition to the job's services")],
     meant: true,
   };
 }

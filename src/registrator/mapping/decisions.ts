@@ -59,6 +59,7 @@ const flags = {
   explicit: { name: '-explicit', key: 'registrator.explicit' },
   useIpFromLabel: { name: '-useIpFromLabel', key: 'registrator.use_ip_from_label' },
   tags: { name: '-tags', key: 'registrator.tags' },
+  tagsFromLabels: { name: '-tags-from-labels', key: 'registrator.tags_from_labels' },
   include: { name: '-include', key: 'registrator.include' },
   exclude: { name: '-exclude', key: 'registrator.exclude' },
   labelSelector: { name: '-label-selector', key: 'registrator.label_selector' },

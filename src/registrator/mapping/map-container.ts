@@ -9,9 +9,10 @@ import { type EffectiveVariables, isTrue, readVariablesSliced } from '../labels/
 import { skippedMax } from '../limits.ts';
 import type { Settings } from '../settings.ts';
 import { addressFromLabels, internalOf } from './addresses/address.ts';
-import { containerSkipReason, oneOffSkipReason, podInfraSkipReason } from './container-filter.ts';
+import { containerSkipReason, nomadSkipReason, oneOffSkipReason, podInfraSkipReason } from './container-filter.ts';
 import { parsePortList, parsePorts, formatPorts } from './ports/container-port.ts';
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
+import { LabelTags } from './label-tags.ts';
 import { needsPortSuffix } from './naming.ts';
 import { Notes, printable } from './notes.ts';
 import { findCandidatesSliced } from './ports/port-candidates.ts';
@@ -36,12 +37,20 @@ export function mapContainer(facts: ContainerFacts, settings: Settings): Mapping
  */
 export function* mapContainerSliced(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
   try {
-    return yield* mapPortsSliced(facts, settings);
+    return yield* mapPortsSliced(withServiceLabels(facts), settings);
   } catch (error) {
     const reason = printable(`the container could not be mapped to services: ${String(error)}`);
     const skipped = { port: '', reason, hint: 'check its labels, and report this as a bug', set: [], meant: false };
     return { services: [], skipped: [skipped], notes: [reason] };
   }
+}
+
+/** Adds the labels of a task's swarm service. The container's own labels take precedence. */
+function withServiceLabels(facts: ContainerFacts): ContainerFacts {
+  const { inspect, serviceLabels } = facts;
+  if (serviceLabels === undefined) return facts;
+  const Labels = { ...serviceLabels, ...inspect.Config?.Labels };
+  return { ...facts, inspect: { ...inspect, Config: { ...inspect.Config, Labels } } };
 }
 
 function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<void, Mapping> {
@@ -53,7 +62,8 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
   const refused =
     containerSkipReason(inspect, settings) ??
     podInfraSkipReason(inspect, settings) ??
-    oneOffSkipReason(inspect, general);
+    oneOffSkipReason(inspect, general) ??
+    nomadSkipReason(inspect, variables);
   if (refused !== undefined) return none(refused);
   if (settings.delayUntilHealthy && hasHealthcheck(inspect) && facts.everHealthy !== true) {
     return none({
@@ -68,11 +78,11 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     declared: general.nonEmpty('port'),
     internal: internalOf(general, settings).value,
     hasAddress: facts.task !== undefined || addressFromLabels(facts, general, settings)?.address !== undefined,
+    allowsPortless: isPortlessRequested(general),
     isNamed: (port) => variables.mentionsPort(port),
   });
   if ('refused' in found) return none(found.refused);
 
-  const builder = new ServiceBuilder(facts, settings, notes);
   notes.addAll(found.notes);
   yield* lintTyposSliced(inspect, variables, found.candidates, notes);
   const several = found.candidates.length > 1;
@@ -94,6 +104,13 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     }
     yield;
   }
+  const ports = { candidates: found.candidates, registered: wanted };
+  const builder = new ServiceBuilder(
+    facts,
+    settings,
+    notes,
+    new LabelTags(inspect, settings.tagsFromLabels, ports, notes),
+  );
   const reachable = wanted.length + unwanted.length;
   const hasSuffix = needsPortSuffix(settings.naming, reachable + found.counted, wanted.length);
   for (const candidate of wanted) {

@@ -23,17 +23,23 @@ export interface ChosenName {
 }
 
 /** The label that provides the default name for each orchestrator. */
-const nameLabels: Readonly<Record<Exclude<NameSource, 'image'>, string>> = {
+const nameLabels = {
   compose: composeLabels.service,
   swarm: swarmLabels.serviceName,
   ecs: ecsLabels.container,
-};
+} as const;
 
 /** Returns the name that is used if no variable sets one. */
 function defaultName(facts: ContainerFacts, settings: Settings): { readonly name: string; readonly because: string } {
   const labels = labelsOf(facts.inspect);
   for (const source of settings.nameFrom) {
     if (source === 'image') return imageName(facts);
+    if (source === 'container') return { name: containerName(facts.inspect), because: 'container name' };
+    if (source === 'compose-project') {
+      const { [composeLabels.project]: project, [composeLabels.service]: service } = labels;
+      if (!project || !service) continue;
+      return { name: `${project}-${service}`, because: `label ${composeLabels.project} and ${composeLabels.service}` };
+    }
     const name = labels[nameLabels[source]];
     if (name !== undefined && name !== '') return { name, because: `label ${nameLabels[source]}` };
   }
@@ -90,7 +96,7 @@ export function namesFor(
     .filter((name) => name !== '');
   const fallback = defaultName(facts, settings);
   const names = given === undefined || given.length === 0 ? [fallback.name] : [...new Set(given)];
-  const because = variable === undefined ? fallback.because : variable.source;
+  const because = variable?.source ?? `${fallback.because}${lacksServiceLabels(facts) ? workerHint : ''}`;
   if (candidate === undefined || !hasSuffix || (variable !== undefined && isPortSpecific(variable.scope))) {
     return { names, because };
   }
@@ -98,6 +104,12 @@ export function namesFor(
     names: names.map((name) => `${name}-${candidate.port}`),
     because: `${because}; "-${candidate.port}" because ${suffixReasons[settings.naming]}`,
   };
+}
+
+const workerHint = '; only a swarm manager reports service labels, so use container labels on this node';
+
+function lacksServiceLabels({ inspect, serviceLabels }: ContainerFacts): boolean {
+  return serviceLabels === undefined && labelsOf(inspect)[swarmLabels.service] !== undefined;
 }
 
 const suffixReasons: Readonly<Record<NamingPolicy, string>> = {

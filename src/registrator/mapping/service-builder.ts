@@ -9,7 +9,7 @@ import {
   serviceNameDnsProblem,
   serviceTagDnsProblem,
 } from '../../model/index.ts';
-import { type ContainerFacts, containerName, shortId } from '../engine/container-facts.ts';
+import { type ContainerFacts, containerName, labelsOf, shortId } from '../engine/container-facts.ts';
 import { ContainerTemplates } from '../labels/container-templates.ts';
 import type { Template } from '../labels/go-template.ts';
 import { lintVariables } from '../labels/lint.ts';
@@ -25,11 +25,12 @@ import {
 } from '../limits.ts';
 import { ownershipMeta, withDigest } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
-import { locate, type ServiceLocation } from './addresses/address.ts';
+import { internalOf, locate, type ServiceLocation } from './addresses/address.ts';
 import type { HostBinding } from './ports/bindings.ts';
 import { checkTargetOf, type Endpoint } from './checks/check-target.ts';
 import { buildChecks, type BuiltChecks, type ManagedCheck } from './checks/checks.ts';
 import { flagSetting, labelSetting, type Decision, type Setting, type Skipped } from './decisions.ts';
+import type { LabelTags } from './label-tags.ts';
 import { buildMeta } from './meta.ts';
 import { defaultId, namesFor, orchestratorName } from './naming.ts';
 import { chooseNetwork } from './addresses/networks.ts';
@@ -48,6 +49,8 @@ export interface DesiredService {
   readonly decisions: readonly Decision[];
   /** Whether the ID is `<host name>:<container name>:<port>`, which no other container has. */
   readonly hasDefaultId: boolean;
+  /** Whether the name is derived from the image or the orchestrator because no label sets it. */
+  readonly hasDefaultName: boolean;
   /** Whether the port comes from the engine and not only from a label. */
   readonly hasOwnPort: boolean;
   /** Whether the address is the detected one and not only from a label. */
@@ -74,11 +77,14 @@ interface ServiceDraft extends Origin {
   readonly aliasOf: string | undefined;
 }
 
+const traefikHint = '; to copy its Traefik labels, set registrator.tags_from_labels = ["traefik."]';
+
 export class ServiceBuilder {
   readonly services: DesiredService[] = [];
   readonly skipped: Skipped[] = [];
   readonly #notes: Notes;
   readonly #templates: ContainerTemplates;
+  readonly #labelTags: LabelTags;
   readonly #facts: ContainerFacts;
   readonly #settings: Settings;
   readonly #ids = new Set<string>();
@@ -89,7 +95,8 @@ export class ServiceBuilder {
   #size = 0;
   #isFull = false;
 
-  constructor(facts: ContainerFacts, settings: Settings, notes: Notes) {
+  constructor(facts: ContainerFacts, settings: Settings, notes: Notes, labelTags: LabelTags) {
+    this.#labelTags = labelTags;
     this.#facts = facts;
     this.#settings = settings;
     this.#notes = notes;
@@ -272,7 +279,7 @@ export class ServiceBuilder {
 
   #buildService(draft: ServiceDraft): DesiredService {
     const { name, id, portKey, located, applied, candidate, binding } = draft;
-    const network = chooseNetwork(this.#facts.owner ?? this.#facts.inspect, applied, this.#settings);
+    const network = chooseNetwork(this.#facts, applied, this.#settings);
     const { tags, decision: tagsDecision } = this.#buildTags(draft, network?.name ?? '');
     const meta = this.#buildMeta(draft, network?.name ?? '');
     const { checks, managed, decisions: checkDecisions } = this.#buildChecks(draft, network?.address);
@@ -293,6 +300,7 @@ export class ServiceBuilder {
     return {
       id,
       hasDefaultId: id === defaultId(this.#facts, candidate?.port ?? 0, protocolOf(draft), this.#settings.idPrefix),
+      hasDefaultName: draft.aliasOf === undefined && applied.nonEmpty('name') === undefined,
       hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.declaredBy === undefined),
       hasOwnAddress: located.isAddressFromLabel !== true,
       definition,
@@ -302,7 +310,7 @@ export class ServiceBuilder {
     };
   }
 
-  /** Combines the tags from labels, from `-tags` and from the protocol, in that order. */
+  /** Combines the tags from `SERVICE_TAGS`, `-tags`, the protocol and copied labels, in that order. */
   #buildTags(draft: ServiceDraft, network: string): { tags: string[]; decision: Decision } {
     const { applied } = draft;
     const settings = this.#settings;
@@ -320,7 +328,13 @@ export class ServiceBuilder {
     if (Math.max(fromLabels.length, fromSettings.length) > tagsPerServiceMax) {
       this.#notes.addImportant(`a service may have at most ${tagsPerServiceMax} tags; the others are dropped`);
     }
-    const tags = unique([...fromLabels.slice(0, tagsPerServiceMax), ...fromSettings.slice(0, tagsPerServiceMax)]);
+    const usesHostPorts = draft.binding !== undefined && !internalOf(applied, settings).value;
+    const copied = this.#labelTags.take(draft.candidate, usesHostPorts);
+    const tags = unique([
+      ...fromLabels.slice(0, tagsPerServiceMax),
+      ...fromSettings.slice(0, tagsPerServiceMax),
+      ...copied,
+    ]);
     for (const tag of tags) {
       const problem = serviceTagDnsProblem(tag);
       if (problem !== undefined) {
@@ -329,15 +343,27 @@ export class ServiceBuilder {
         );
       }
     }
-    const tagSources = [tagVariable?.source, tagTemplate?.source, settings.tags === '' ? undefined : '-tags'];
+    const tagSources = [
+      tagVariable?.source,
+      tagTemplate?.source,
+      settings.tags === '' ? undefined : '-tags',
+      copied.length === 0 ? undefined : 'labels that match registrator.tags_from_labels',
+    ];
     const tagsBecause = tagSources.filter((each) => each !== undefined).join(', ');
+    const hasUnusedTraefikLabels =
+      settings.tagsFromLabels.length === 0 && labelsOf(this.#facts.inspect)['traefik.enable'] !== undefined;
     const decision: Decision = {
       what: 'tags',
       value: withoutUrlPasswords(tags.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',')),
-      because: tagsBecause || (tags.length === 0 ? 'no label sets tags' : `${protocol} port`),
+      because:
+        tagsBecause ||
+        (tags.length > 0 ? `${protocol} port` : `no label sets tags${hasUnusedTraefikLabels ? traefikHint : ''}`),
       set: [
         labelSetting(tagVariable?.name ?? 'SERVICE_TAGS', tagVariable && withoutUrlPasswords(tagVariable.value)),
         ...(settings.tags === '' ? [] : [flagSetting('tags', settings.tags)]),
+        ...(hasUnusedTraefikLabels
+          ? [flagSetting('tagsFromLabels', 'traefik.', 'copies the Traefik labels to tags')]
+          : []),
       ],
     };
     return { tags, decision };

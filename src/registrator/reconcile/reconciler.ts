@@ -42,6 +42,7 @@ import { managedCheckId } from '../mapping/checks/checks.ts';
 import { type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
 import { Notes } from '../mapping/notes.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
+import { SharedNames } from '../mapping/shared-names.ts';
 import { notPublished } from '../mapping/ports/unpublished.ts';
 import type { HostAddress, RegistratorOptions } from '../options.ts';
 import { deepEqualSliced } from '../deep-equal.ts';
@@ -193,6 +194,7 @@ class Reconciler implements Registrator {
   readonly #backendConnection: ConnectionTracker;
   readonly #changes = new ChangeIndex();
   readonly #claims = new Claims();
+  readonly #sharedNames = new SharedNames((id) => this.#enqueue(id, false));
   readonly #limiter = new Limiter(workersMax);
   readonly #records = new Map<string, ContainerRecord>();
   /** Maps a network owner to the containers that share its network. */
@@ -809,6 +811,7 @@ class Reconciler implements Registrator {
     this.#writer.pruneCheckUpdates(record.id, mapping.services);
     const notes = new Notes();
     notes.addAll(found);
+    notes.addAll(this.#sharedNames.update(record.id, record.inspect, mapping.services));
     const problems = [...mapping.notes, ...notes.list()];
     record.problems = problems;
     this.#report(record, mapping, problems);
@@ -858,6 +861,7 @@ class Reconciler implements Registrator {
       for (const waiting of this.#claims.release(id, record.id)) this.#enqueue(waiting, true);
     }
     this.#writer.pruneCheckUpdates(record.id, []);
+    this.#sharedNames.remove(record.id);
     this.#records.delete(record.id);
   }
 }

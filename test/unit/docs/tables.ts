@@ -120,6 +120,7 @@ const registratorDefaults = {
   resync: '60s',
   naming: 'compatible',
   name_from: 'image',
+  default_check: 'none',
   label_namespace: 'portolan',
   check_target: 'service',
   health_starting: 'critical',

@@ -145,6 +145,10 @@ function findLocation(
     return locateInNetwork(facts, port, portBecause, applied, settings, because, internal.value ? undefined : lan);
   }
   if (internal.value) return locateInNetwork(facts, port, portBecause, applied, settings, internal.source);
+  if (reach.kind === 'routed') {
+    const because = "the port is published in routed mode, at the container's own address";
+    return locateInNetwork(facts, port, portBecause, applied, settings, because, reach.networks, reach.family);
+  }
   if (reach.kind === 'unpublished') {
     const { kind: _, ...refusal } = reach;
     return refusal;
@@ -229,7 +233,10 @@ function locateOnHost(
   };
 }
 
-/** Uses the container's address on the chosen network and the container's port. */
+/**
+ * Uses the container's address on the chosen network and the container's port.
+ * @param family Set if the port is known to be reachable in only this IP family.
+ */
 function locateInNetwork(
   facts: ContainerFacts,
   port: number,
@@ -238,8 +245,9 @@ function locateInNetwork(
   settings: Settings,
   because: string,
   only?: readonly string[],
+  family?: 4 | 6,
 ): ServiceLocation | MissingAddress {
-  const choice = chooseNetwork(facts.owner ?? facts.inspect, applied, settings, only);
+  const choice = chooseNetwork(facts, applied, settings, only);
   if (choice === undefined) {
     return {
       reason: 'the container has no address on any usable network',
@@ -250,11 +258,14 @@ function locateInNetwork(
       portBecause,
     };
   }
-  const { name, address, ipv6, notes } = choice;
+  const { name, ipv6, notes } = choice;
+  const address = family === 6 && ipv6 !== '' ? ipv6 : choice.address;
   const owner = networkOwnerOf(facts.inspect) === undefined ? '' : ' of the container whose network it uses';
   const addressReason = `${because}; network ${name}${owner}: ${choice.because}`;
   const tagged =
-    ipv6 === '' || ipv6 === address ? undefined : taggedAddresses({ address, port }, { address: ipv6, port });
+    ipv6 === '' || ipv6 === address || family !== undefined
+      ? undefined
+      : taggedAddresses({ address, port }, { address: ipv6, port });
   return location(
     address,
     port,

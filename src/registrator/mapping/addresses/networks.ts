@@ -1,7 +1,6 @@
 /**
- * Classifies a container's networks and chooses the one whose address is registered. The engine lists no ports for
- * macvlan and ipvlan, where the container has its own LAN address. It also lists none for an internal bridge or
- * overlay, which is unreachable from outside. Only inspecting the network distinguishes the two cases.
+ * Classifies a container's networks and chooses the one whose address is registered. A network's driver and options
+ * determine whether other hosts can reach the container's own address, as on macvlan, ipvlan and routed bridges.
  */
 import type { ContainerInspect } from '../../../interfaces/index.ts';
 import { composeLabels, type ContainerFacts, labelsOf, networkModeOf } from '../../engine/container-facts.ts';
@@ -19,12 +18,26 @@ export const ingressNetwork = 'ingress';
 /** Returns the names of the networks that give the container a LAN address. */
 export function lanNetworksOf(facts: ContainerFacts, network: ContainerInspect, podman: boolean): readonly string[] {
   const mode = networkModeOf(network);
+  const listsNoPorts = Object.keys(network.NetworkSettings?.Ports ?? {}).length === 0;
   return [...addressesOn(network).keys()].filter((name) => {
     const kind = facts.networks?.get(name);
     if (kind !== undefined) return kind.Internal !== true && !hostLocalDrivers.has(kind.Driver ?? '');
-    // A socket proxy may block network inspection. On Podman, an empty port list is no evidence, because it always
-    // omits unpublished ports.
-    return !podman && mode !== 'bridge' && mode !== 'host' && name !== ingressNetwork;
+    // A socket proxy may block network inspection. An empty port list then indicates a LAN network, except on Podman,
+    // which always omits unpublished ports.
+    return listsNoPorts && !podman && mode !== 'bridge' && mode !== 'host' && name !== ingressNetwork;
+  });
+}
+
+/**
+ * Returns the networks on which Docker opens a published port at the container's own address instead of translating a
+ * host port (`gateway_mode_ipv4=routed`). A network that could not be inspected is assumed to be routed, because the
+ * caller has already seen a binding without a host port.
+ */
+export function routedNetworksOf(facts: ContainerFacts, network: ContainerInspect, family: 4 | 6): readonly string[] {
+  return [...addressesOn(network).keys()].filter((name) => {
+    const kind = facts.networks?.get(name);
+    if (kind === undefined) return name !== 'bridge';
+    return kind.Options?.[`com.docker.network.bridge.gateway_mode_ipv${family}`] === 'routed';
   });
 }
 
@@ -46,6 +59,7 @@ interface Attached {
   readonly address: string;
   readonly ipv6: string;
   readonly id: string;
+  readonly gatewayPriority: number;
 }
 
 function addressesOn(network: ContainerInspect): ReadonlyMap<string, Attached> {
@@ -54,11 +68,16 @@ function addressesOn(network: ContainerInspect): ReadonlyMap<string, Attached> {
     const ipv4 = endpoint?.IPAddress ?? '';
     const ipv6 = endpoint?.GlobalIPv6Address ?? '';
     if (name === ingressNetwork || (ipv4 === '' && ipv6 === '')) continue;
-    attached.set(name, { address: ipv4 === '' ? ipv6 : ipv4, ipv6, id: endpoint?.NetworkID ?? '' });
+    attached.set(name, {
+      address: ipv4 === '' ? ipv6 : ipv4,
+      ipv6,
+      id: endpoint?.NetworkID ?? '',
+      gatewayPriority: endpoint?.GwPriority ?? 0,
+    });
   }
   const top = network.NetworkSettings?.IPAddress ?? '';
   // Engines that predate named networks, and some proxies, report only the top-level address.
-  if (attached.size === 0 && top !== '') attached.set('bridge', { address: top, ipv6: '', id: '' });
+  if (attached.size === 0 && top !== '') attached.set('bridge', { address: top, ipv6: '', id: '', gatewayPriority: 0 });
   return attached;
 }
 
@@ -67,11 +86,12 @@ function addressesOn(network: ContainerInspect): ReadonlyMap<string, Attached> {
  * @param only The networks to choose from. The default is all networks.
  */
 export function chooseNetwork(
-  network: ContainerInspect,
+  facts: ContainerFacts,
   applied: EffectiveVariables | undefined,
   settings: Settings,
   only?: readonly string[],
 ): NetworkChoice | undefined {
+  const network = facts.owner ?? facts.inspect;
   const attached = addressesOn(network);
   const names = [...attached.keys()].filter((name) => only === undefined || only.includes(name)).sort();
   const notes: string[] = [];
@@ -94,7 +114,13 @@ export function chooseNetwork(
     if (found) return found;
   }
   if (names.length <= 1) return pick(names[0], 'its only network');
+  const external = names.filter((name) => facts.networks?.get(name)?.Internal !== true);
+  if (external.length === 1) return pick(external[0], 'its only network that is not internal');
+  const usable = external.length > 0 ? external : names;
+  const highest = Math.max(...usable.map((name) => attached.get(name)!.gatewayPriority));
+  const preferred = usable.filter((name) => attached.get(name)!.gatewayPriority === highest);
+  if (preferred.length === 1) return pick(preferred[0], 'the highest gateway priority');
   const mode = networkModeOf(network);
-  const named = names.find((name) => name === mode || attached.get(name)!.id === mode);
-  return pick(named, 'its network mode') ?? pick(names[0], 'the first of its networks by name');
+  const named = preferred.find((name) => name === mode || attached.get(name)!.id === mode);
+  return pick(named, 'its network mode') ?? pick(preferred[0], 'the first of its networks by name');
 }

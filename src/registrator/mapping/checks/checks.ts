@@ -16,6 +16,7 @@ import { needsShell, splitWords } from '../../labels/shell-words.ts';
 import { checksPerServiceMax, commandLengthMax } from '../../limits.ts';
 import type { Settings } from '../../settings.ts';
 import { labelSetting, type Decision } from '../decisions.ts';
+import { httpPathOf, noteOnCheckValue } from './check-values.ts';
 import { mirrorHealth } from './health-mirror.ts';
 import { truncateToBytes } from '../meta.ts';
 import { printable } from '../notes.ts';
@@ -132,14 +133,22 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
     });
     managed.push({ ...check, output: truncateToBytes(check.output, outputBytesMax) });
   };
-  for (const number of numbersOf(applied)) {
+  const mirrorsHealth =
+    settings.healthcheck && hasHealthcheck(subject.inspect) && applied.flag('check_health')?.value !== false;
+  const requested = numbersOf(applied).flatMap((number) => {
     const found = kindOf(number, subject, applied);
-    if (found === undefined) continue;
+    return found === undefined ? [] : [{ number, ...found }];
+  });
+  if (requested.length === 0 && !mirrorsHealth && needsDefaultCheck(subject, applied, settings)) {
+    requested.push({ number: '', kind: 'tcp', variable: defaultCheckVariable });
+  }
+  for (const { number, kind, variable } of requested) {
     if (checks.length === checksPerServiceMax) {
       notes.push(`a service may have at most ${checksPerServiceMax} checks; the others are dropped`);
       break;
     }
-    const { kind, variable } = found;
+    const valueNote = noteOnCheckValue(kind, variable);
+    if (valueNote !== undefined) notes.push(valueNote);
     try {
       const check = buildCheck(kind, variable, number, subject, applied, settings);
       if ('withheld' in check) {
@@ -172,7 +181,6 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
       );
     }
   }
-  const hasHealth = settings.healthcheck && hasHealthcheck(subject.inspect);
   if (subject.lintMessages.length > 0) {
     const checkId = managedCheckId.labels(subject.serviceId);
     // This is a warning and never critical, because a label that had no effect so far must not remove a working service
@@ -183,15 +191,12 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
     notes.push(...subject.lintMessages);
     decisions.push({ what: `check ${checkId}`, value: status, because: subject.lintMessages[0]!, set: [] });
   }
-  if (hasHealth) {
-    const off = applied.flag('check_health');
-    if (off?.value !== false) {
-      const checkId = managedCheckId.health(subject.serviceId);
-      const { status, output, decision, notes: invalid } = mirrorHealth(subject.inspect, applied, settings);
-      addManaged({ checkId, status, output }, 'Docker HEALTHCHECK');
-      decisions.push({ what: `check ${checkId}`, value: status ?? 'unchanged', ...decision });
-      notes.push(...invalid);
-    }
+  if (mirrorsHealth) {
+    const checkId = managedCheckId.health(subject.serviceId);
+    const { status, output, decision, notes: invalid } = mirrorHealth(subject.inspect, applied, settings);
+    addManaged({ checkId, status, output }, 'Docker HEALTHCHECK');
+    decisions.push({ what: `check ${checkId}`, value: status ?? 'unchanged', ...decision });
+    notes.push(...invalid);
   }
   if (subject.note !== undefined) {
     const checkId = managedCheckId.state(subject.serviceId);
@@ -213,6 +218,22 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
 }
 
 class CheckError extends Error {}
+
+/** Stands in for a label when `default_check` adds the check, so that the `SERVICE_CHECK_` options apply to it. */
+const defaultCheckVariable: Variable = {
+  key: 'check_tcp',
+  value: 'true',
+  name: 'SERVICE_CHECK_TCP',
+  source: 'registrator.default_check',
+  dotted: false,
+  scope: { kind: 'all' },
+};
+
+/** `SERVICE_CHECK_TCP=false` opts out. A target that the agent may not connect to gets no check. */
+function needsDefaultCheck(subject: CheckSubject, applied: EffectiveVariables, settings: Settings): boolean {
+  if (settings.defaultCheck !== 'tcp' || subject.protocol !== 'tcp') return false;
+  return applied.nonEmpty('check_tcp') === undefined && typeof subject.target('tcp') === 'string';
+}
 
 /** Returns "" for the unnumbered variables, followed by the check numbers in use. */
 function numbersOf(applied: EffectiveVariables): string[] {
@@ -274,7 +295,7 @@ function buildCheck(
   switch (kind) {
     case 'http':
     case 'https': {
-      const path = variable.value.startsWith('/') ? variable.value : `/${variable.value}`;
+      const path = httpPathOf(variable);
       return {
         ...timed,
         http: `${kind}://${target(variable, subject, 'tcp')}${path}`,
@@ -286,7 +307,11 @@ function buildCheck(
       };
     }
     case 'tcp':
-      return { ...timed, tcp: target(variable, subject, 'tcp') };
+      return {
+        ...timed,
+        tcp: target(variable, subject, 'tcp'),
+        ...(variable === defaultCheckVariable ? { tcpFailOnClose: true } : {}),
+      };
     case 'udp':
       return { ...timed, udp: target(variable, subject, 'udp') };
     case 'grpc': {

@@ -40,6 +40,17 @@ export function pairBindings(bindings: readonly PortBinding[]): HostBinding[] {
   return pairs.sort((a, b) => (a.ipv4 ?? a.ipv6!).port - (b.ipv4 ?? b.ipv6!).port);
 }
 
+/**
+ * Returns the IP family in which a port is published without a host port, as Docker reports it in routed mode. Returns
+ * undefined if the port also has a host port that takes precedence.
+ */
+export function routedFamilyOf(bindings: readonly PortBinding[]): 4 | 6 | undefined {
+  const ipv4 = bindings.filter(({ HostIp = '' }) => isIP(HostIp) !== 6);
+  const deciding = ipv4.length > 0 ? ipv4 : bindings;
+  if (deciding.length === 0 || deciding.some(({ HostPort }) => Number(HostPort) > 0)) return undefined;
+  return ipv4.length > 0 ? 4 : 6;
+}
+
 /** A wildcard never pairs with a specific address, and loopback never pairs with a non-loopback address. */
 function sameKind(a: string, b: string): boolean {
   return isUnspecified(a) === isUnspecified(b) && isLoopbackHost(a) === isLoopbackHost(b);

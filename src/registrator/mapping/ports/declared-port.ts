@@ -21,6 +21,8 @@ export interface PortSettings {
   readonly internal: boolean;
   /** Whether a label or the ECS agent provides an address that the engine does not have. */
   readonly hasAddress: boolean;
+  /** Whether a label requests a service without a port in case no port is reachable. */
+  readonly allowsPortless: boolean;
   /** Returns whether a variable is scoped to exactly this port. */
   readonly isNamed: (port: ContainerPort) => boolean;
 }

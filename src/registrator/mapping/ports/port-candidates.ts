@@ -5,13 +5,20 @@
 import { mapSliced, type PortBinding, filterSliced } from '../../../interfaces/index.ts';
 import { type ContainerFacts, containerName, networkModeOf, networkOwnerOf } from '../../engine/container-facts.ts';
 import { portsMax } from '../../limits.ts';
-import { pairBindings } from './bindings.ts';
+import { pairBindings, routedFamilyOf } from './bindings.ts';
 import { type ContainerPort, portMatcher, parsePortList, sortPorts } from './container-port.ts';
 import { publishSetting, type Skipped } from '../decisions.ts';
 import { chooseDeclared, type PortSelection, type PortSettings } from './declared-port.ts';
-import { lanNetworksOf } from '../addresses/networks.ts';
+import { lanNetworksOf, routedNetworksOf } from '../addresses/networks.ts';
 import type { Candidate, Reach } from './service-candidate.ts';
-import { isPauseOf, notPublished, whyUnpublished, withoutNetwork } from './unpublished.ts';
+import {
+  hasLostNetwork,
+  isPauseOf,
+  notPublished,
+  onRootlessHostNetwork,
+  whyUnpublished,
+  withoutNetwork,
+} from './unpublished.ts';
 
 /** @property refused The reason why none of the container's ports can be registered. */
 export type Candidates = PortSelection | { readonly refused: Skipped };
@@ -32,13 +39,27 @@ export function* findCandidatesSliced(
   const ownerRef = networkOwnerOf(inspect);
   const network = ownerRef === undefined ? inspect : facts.owner;
   if (network === undefined) {
-    return refuse(`it uses the network of container ${ownerRef}, which was not found`, 'start that container');
+    return refuse(`it uses the network of container ${ownerRef}, which was not found`, 'recreate both containers');
   }
   if (ownerRef !== undefined && network.State?.Running !== true) {
-    return refuse(`it uses the network of container ${ownerRef}, which is not running`, 'start that container');
+    return refuse(
+      `it uses the network of container ${ownerRef}, which is not running`,
+      'start that container, and then restart this one',
+    );
+  }
+  if (ownerRef !== undefined && hasLostNetwork(inspect, network)) {
+    return refuse(
+      `it lost its network when container ${containerName(network)}, whose network it uses, was restarted`,
+      `restart it: docker restart ${containerName(inspect)}`,
+    );
   }
   const mode = networkModeOf(network);
-  const noNetworkReason = mode === 'none' ? withoutNetwork(network) : undefined;
+  const noNetworkReason =
+    mode === 'none'
+      ? withoutNetwork(network)
+      : facts.hasIsolatedHostNetwork === true
+        ? onRootlessHostNetwork
+        : undefined;
   if (noNetworkReason !== undefined && !portSettings.hasAddress) return { refused: { port: '', ...noNetworkReason } };
   if (mode.startsWith('container:')) {
     return refuse(
@@ -59,7 +80,11 @@ export function* findCandidatesSliced(
     }
     yield;
   }
-  const direct = listed.length === 0 && lanNetworksOf(facts, network, podman).length > 0;
+  // If the container is also on a bridge, published ports and labels take precedence over its LAN address.
+  const hasLabelEndpoint =
+    portSettings.allowsPortless || (portSettings.hasAddress && portSettings.declared !== undefined);
+  const isSelected = published.length > 0 || (listed.length > 0 && hasLabelEndpoint);
+  const direct = !isSelected && lanNetworksOf(facts, network, podman).length > 0;
   const reachOf = (port: ContainerPort): Reach => {
     if (noNetworkReason !== undefined) return { kind: 'elsewhere', ...noNetworkReason };
     if (mode === 'host') return { kind: 'host' };
@@ -69,7 +94,11 @@ export function* findCandidatesSliced(
       const bindings = [{ ipv4: { address: '0.0.0.0', port: mesh.publishedPort } }];
       return { kind: 'published', bindings, because: 'published by the swarm routing mesh' };
     }
-    const bindings = pairBindings(runtime.get(port.text) ?? []);
+    const reported = runtime.get(port.text) ?? [];
+    const family = routedFamilyOf(reported);
+    const networks = family === undefined ? [] : routedNetworksOf(facts, network, family);
+    if (family !== undefined && networks.length > 0) return { kind: 'routed', networks, family };
+    const bindings = pairBindings(reported);
     if (bindings.length === 0) return { kind: 'unpublished', ...whyUnpublished(facts, network, port) };
     const because = ownerRef === undefined ? 'published by Docker' : `published by ${containerName(network)}`;
     return { kind: 'published', bindings, because };
@@ -101,7 +130,7 @@ export function* findCandidatesSliced(
     unboundPort,
   );
   const chosen = chooseDeclared(found, portSettings, reachOf, (port) => {
-    return isBound(port) || (ownerRef === undefined && reachOf(port).kind === 'published');
+    return isBound(port) || (ownerRef === undefined && ['published', 'routed'].includes(reachOf(port).kind));
   });
   return {
     ...chosen,

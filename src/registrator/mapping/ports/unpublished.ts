@@ -3,7 +3,14 @@
  * and orchestrator.
  */
 import type { ContainerInspect } from '../../../interfaces/index.ts';
-import { type ContainerFacts, containerName, ecsLabels, labelsOf, swarmLabels } from '../../engine/container-facts.ts';
+import {
+  type ContainerFacts,
+  containerName,
+  ecsLabels,
+  labelsOf,
+  networkModeOf,
+  swarmLabels,
+} from '../../engine/container-facts.ts';
 import type { ContainerPort } from './container-port.ts';
 import { labelSetting, publishSetting, type Skipped } from '../decisions.ts';
 import { ingressNetwork, onlyInternalNetworks } from '../addresses/networks.ts';
@@ -62,6 +69,24 @@ export function whyUnpublished(
 
 function isOnIngress(inspect: ContainerInspect): boolean {
   return Object.hasOwn(inspect.NetworkSettings?.Networks ?? {}, ingressNetwork);
+}
+
+/** Explains why a container on the host network of rootless Docker is unreachable. */
+export const onRootlessHostNetwork: Omit<Skipped, 'port'> = {
+  reason:
+    'with rootless Docker before 29.5, the host network is a separate network namespace that clients cannot reach',
+  hint: 'use a bridge network and publish the port with -p',
+  set: [],
+  meant: false,
+};
+
+/**
+ * Returns whether the owner of a shared network has started after the container that uses it. The owner then has a new
+ * network namespace, and the container remains in the old one, which has only a loopback interface.
+ */
+export function hasLostNetwork(inspect: ContainerInspect, owner: ContainerInspect): boolean {
+  if (networkModeOf(owner) === 'host') return false;
+  return Date.parse(owner.State?.StartedAt ?? '') > Date.parse(inspect.State?.StartedAt ?? '');
 }
 
 /** Explains why a container in network mode `none` has no address. */

@@ -235,13 +235,19 @@ describe('events', () => {
     await h.settle();
     expect(h.backend.services.get(web)?.address).toBe(before);
   });
-  test("a container that shares another container's network waits for that container", async () => {
+  test("a container that shares another container's network is registered only while it has that network", async () => {
     const h = await host();
-    const owner = h.engine.create({ name: 'owner', published: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } });
-    h.engine.run({ name: 'app', networkMode: `container:${owner}`, exposed: ['80/tcp'] });
+    const owner = h.engine.run({ name: 'owner', published: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } });
+    const app = h.engine.run({ name: 'app', networkMode: `container:${owner}`, exposed: ['80/tcp'] });
+    await h.settle();
+    expect(h.ids).toEqual(['reghost:app:80', 'reghost:owner:80']);
+    h.engine.stop(owner);
     await h.settle();
     expect(h.ids).toEqual([]);
     h.engine.start(owner);
+    await h.settle();
+    expect(h.ids).toEqual(['reghost:owner:80']);
+    h.engine.restart(app);
     await h.settle();
     expect(h.ids).toEqual(['reghost:app:80', 'reghost:owner:80']);
   });

@@ -1,0 +1,67 @@
+# Runs Traefik with Portolan as its source of backends. The application keeps the labels that it would have for
+# Traefik's Docker provider. Run these commands in this directory:
+#
+#   echo "DOCKER_GID=$(stat -c %g /var/run/docker.sock)" > .env
+#   docker compose up -d --build --wait
+#   curl -H 'Host: shop.test' localhost:8080
+#
+# Traefik reads the catalog and needs no Docker socket. To serve containers on other hosts too, run an agent with the
+# same `registrator` block on each host and join the agents into a cluster (docs/guides/cluster.md).
+services:
+  portolan:
+    build: ../..
+    image: portolan
+    hostname: traefik-box # This is the node name and the first part of every service ID.
+    read_only: true
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
+    environment:
+      # `tags_from_labels` copies the Traefik labels to tags and replaces container ports with published ports.
+      # `name_from` keeps applications apart that use the same image. This one is registered as `traefik-shop`.
+      # `default_check` removes an instance from Traefik when nothing listens on its port.
+      PORTOLAN_LOCAL_CONFIG: |
+        registrator {
+          tags_from_labels = ["traefik."]
+          name_from        = "compose-project"
+          default_check    = "tcp"
+        }
+    command: [agent, -dev, -client, 0.0.0.0, -log-level, info]
+    healthcheck: { interval: 2s }
+    volumes:
+      - ${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock
+      - data:/portolan/data
+    ports:
+      - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.
+
+  proxy:
+    image: traefik:v3
+    command:
+      - --entrypoints.web.address=:80
+      - --entrypoints.intranet.address=:81
+      - --providers.consulcatalog.endpoint.address=portolan:8500
+      - --providers.consulcatalog.exposedbydefault=false
+      - --providers.consulcatalog.watch=true
+      - --global.checknewversion=false
+    labels:
+      SERVICE_IGNORE: "true"
+    ports: ["8080:80", "127.0.0.1:8081:81"]
+    depends_on: &registered { portolan: { condition: service_healthy } }
+
+  shop:
+    image: busybox:1.36
+    # The page shows the container's ID. httpd runs in the background, so that you can end it and keep the container:
+    #   docker compose exec --index 1 shop killall httpd
+    command: sh -c "hostname > /tmp/index.html; httpd -p 80 -h /tmp; exec sleep infinity"
+    init: true
+    deploy: { replicas: 2 }
+    ports: ["80"] # Docker chooses a free host port for each replica.
+    labels:
+      traefik.enable: "true"
+      traefik.http.routers.shop.rule: Host(`shop.test`)
+      traefik.http.routers.shop.entrypoints: web,intranet
+      traefik.http.services.shop.loadbalancer.server.port: "80"
+    depends_on: *registered
+
+volumes:
+  data:

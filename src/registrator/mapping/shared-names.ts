@@ -1,0 +1,69 @@
+/**
+ * Detects different Compose services that are registered under one name, such as two services with the same image. DNS
+ * would send their clients to either of them. A name that a label sets is assumed to be shared on purpose.
+ */
+import type { ContainerInspect } from '../../interfaces/index.ts';
+import { composeLabels, labelsOf } from '../engine/container-facts.ts';
+import type { DesiredService } from './service-builder.ts';
+
+export class SharedNames {
+  /** Maps a service name in lower case to its Compose services (`project/service`) and their container IDs. */
+  readonly #users = new Map<string, Map<string, Set<string>>>();
+  readonly #containers = new Map<string, { readonly composeService: string; readonly names: ReadonlySet<string> }>();
+  readonly #onChange: (containerId: string) => void;
+
+  /** @param onChange Called for another container whose warnings may have changed. */
+  constructor(onChange: (containerId: string) => void) {
+    this.#onChange = onChange;
+  }
+
+  /** Records the services of a container and returns its warnings. */
+  update(id: string, inspect: ContainerInspect | undefined, services: readonly DesiredService[]): string[] {
+    const before = this.#containers.get(id);
+    const composeService = before?.composeService ?? (inspect && composeServiceOf(inspect));
+    if (composeService === undefined) return [];
+    const names = new Set(services.map(({ definition }) => definition.name.toLowerCase()));
+    if (names.size === 0) this.#containers.delete(id);
+    else this.#containers.set(id, { composeService, names });
+
+    const affected = new Set<string>();
+    for (const name of new Set([...(before?.names ?? []), ...names])) {
+      if (!this.#setUse(name, composeService, id, names.has(name))) continue;
+      for (const [other, ids] of this.#users.get(name) ?? []) {
+        if (other !== composeService) for (const each of ids) affected.add(each);
+      }
+    }
+    for (const each of affected) this.#onChange(each);
+
+    const defaultNames = new Set(services.filter((each) => each.hasDefaultName).map((each) => each.definition.name));
+    return [...defaultNames].flatMap((name) => {
+      const others = [...this.#users.get(name.toLowerCase())!.keys()].filter((each) => each !== composeService).sort();
+      if (others.length === 0) return [];
+      const more = others.length > 1 ? ` and ${others.length - 1} more` : '';
+      return `the service name "${name}" is shared with the Compose service ${others[0]}${more}, so clients reach either of them; set SERVICE_NAME, or set registrator.name_from = "compose-project"`;
+    });
+  }
+
+  remove(id: string): void {
+    this.update(id, undefined, []);
+  }
+
+  /** Returns whether the set of Compose services with this name has changed. */
+  #setUse(name: string, composeService: string, id: string, isUsed: boolean): boolean {
+    const users = this.#users.get(name) ?? new Map<string, Set<string>>();
+    const countBefore = users.size;
+    const ids = users.get(composeService) ?? new Set();
+    if (isUsed) ids.add(id);
+    else ids.delete(id);
+    if (ids.size > 0) users.set(composeService, ids);
+    else users.delete(composeService);
+    if (users.size > 0) this.#users.set(name, users);
+    else this.#users.delete(name);
+    return users.size !== countBefore;
+  }
+}
+
+function composeServiceOf(inspect: ContainerInspect): string | undefined {
+  const { [composeLabels.project]: project, [composeLabels.service]: service } = labelsOf(inspect);
+  return project === undefined || service === undefined ? undefined : `${project}/${service}`;
+}

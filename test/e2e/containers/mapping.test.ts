@@ -1,0 +1,84 @@
+// Tests the settings and labels that affect names, tags and checks, with the built agent and a mock engine.
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
+import type { MockContainer } from '../../helpers/mock-engine.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+
+let host: ContainerHost;
+const servers: Server[] = [];
+
+beforeAll(async () => {
+  const registrator = { ...registratorConfig, tags_from_labels: ['traefik.'], default_check: 'tcp', loopback: true };
+  host = await ContainerHost.start({ config: { registrator } });
+});
+afterAll(async () => {
+  await host?.close();
+  for (const server of servers) server.close();
+});
+
+/** Nothing listens on these containers' ports, so they opt out of the default check. */
+const unchecked = (name: string, labels: Readonly<Record<string, string>>): MockContainer => ({
+  name,
+  image: 'nginx:1',
+  ports: { 80: 8080 },
+  labels: { SERVICE_CHECK_TCP: 'false', ...labels },
+});
+
+test('Traefik labels become tags with their commas and the published port', async () => {
+  const labels = {
+    'traefik.http.routers.shop.entrypoints': 'web,websecure',
+    'traefik.http.services.shop.loadbalancer.server.port': '80',
+    SERVICE_NAME: 'shop',
+  };
+  expect((await host.register('host:shop:80', unchecked('shop', labels))).Tags).toEqual([
+    'traefik.http.routers.shop.entrypoints=web,websecure',
+    'traefik.http.services.shop.loadbalancer.server.port=8080',
+  ]);
+});
+
+test('a container of Nomad is not registered', async () => {
+  host.engine.run(unchecked('task', { 'com.hashicorp.nomad.alloc_id': 'a1' }));
+  expect(await host.explain('task')).toMatchObject({
+    services: [],
+    skipped: [{ reason: expect.stringContaining('Nomad') }],
+  });
+});
+
+test('different Compose services with one name cause a warning until one of them is gone', async () => {
+  const start = (name: string, project: string): Promise<unknown> => {
+    const labels = { 'com.docker.compose.project': project, 'com.docker.compose.service': 'web' };
+    return host.register(`host:${name}:80`, unchecked(name, labels));
+  };
+  const notesOf = async (name: string): Promise<string> => (await host.explain(name)).notes.join();
+  await start('blog-1', 'blog');
+  await start('blog-2', 'blog');
+  expect(await notesOf('blog-2')).toBe('');
+
+  await start('wiki-1', 'wiki');
+  await waitUntil('the first warning', async () => (await notesOf('blog-1')).includes('Compose service wiki/web'));
+  await waitUntil('the log line', () =>
+    /WARN.*"nginx" is shared with the Compose service blog\/web/.test(host.agent.log),
+  );
+  host.engine.remove('wiki-1');
+  await waitUntil('the warning to end', async () => (await notesOf('blog-1')) === '');
+});
+
+test.each<[string, (socket: Socket) => void, string, string]>([
+  ['waits for a request', () => undefined, 'passing', 'Success'],
+  ['sends a greeting and closes', (socket) => socket.end('220\r\n'), 'passing', 'Success'],
+  ["closes at once, like Docker's proxy without a backend", (socket) => socket.end(), 'critical', 'closed immediately'],
+])('the default check of a server that %s', async (_title, onConnection, status, output) => {
+  const server = createServer((socket) => onConnection(socket.on('error', () => undefined)));
+  servers.push(server);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  const labels = { SERVICE_ID: `tcp-${port}`, SERVICE_CHECK_INTERVAL: '1s' };
+  await host.register(labels.SERVICE_ID, { name: labels.SERVICE_ID, ports: { 80: `127.0.0.1:${port}` }, labels });
+  const check = await waitUntil(`the output "${output}"`, async () => {
+    const found = (await host.checks())[`service:tcp-${port}`];
+    return found?.Output.includes(output) === true && found;
+  });
+  expect(check.Status).toBe(status);
+});

@@ -1,0 +1,61 @@
+import { describe, expect, test } from 'vitest';
+import { validateRegistratorOptions } from '../../../../src/registrator/index.ts';
+import { type ContainerSpec, map, optionsOf } from '../support.ts';
+
+const options = { tagsFromLabels: ['traefik.', 'team'] };
+const portLabel = (service: string): string => `traefik.http.services.${service}.loadbalancer.server.port`;
+const tagsOf = (spec: ContainerSpec): unknown[] => map(spec, options).services.map(({ definition }) => definition.tags);
+
+test('labels with a configured prefix become tags, and their commas stay', () => {
+  const labels = { SERVICE_TAGS: 'v1', 'traefik.http.routers.a.entrypoints': 'web,websecure', team: 'a, b', x: 'y' };
+  expect(tagsOf({ publish: { 80: ['8080'] }, labels })).toEqual([
+    ['v1', 'team=a, b', 'traefik.http.routers.a.entrypoints=web,websecure'],
+  ]);
+});
+
+test('without the setting, the explanation names it', () => {
+  const [service] = map({ publish: { 80: ['8080'] }, labels: { 'traefik.enable': 'true' } }).services;
+  expect(service!.definition.tags).toEqual([]);
+  expect(service!.decisions.find(({ what }) => what === 'tags')!.because).toContain('tags_from_labels');
+});
+
+test('an empty prefix is rejected', () => {
+  expect(validateRegistratorOptions(optionsOf({ tagsFromLabels: [''] }))).toEqual([expect.stringContaining('empty')]);
+});
+
+test('no label is copied if there are too many', () => {
+  const labels = Object.fromEntries(Array.from({ length: 513 }, (_, index) => [`traefik.${index}`, 'x']));
+  expect(map({ publish: { 80: ['8080'] }, labels }, options)).toMatchObject({
+    services: [{ definition: { tags: [] } }],
+    notes: [expect.stringContaining('no labels are copied')],
+  });
+});
+
+describe('Traefik labels', () => {
+  const publish = { 80: ['8080'], 3000: ['32768'] };
+
+  test('go to the lowest port only, while other labels go to every service', () => {
+    const labels = { 'traefik.enable': 'true', team: 'a', SERVICE_80_ALIAS: 'www' };
+    expect(tagsOf({ publish, labels })).toEqual([['team=a', 'traefik.enable=true'], ['team=a'], ['team=a']]);
+  });
+
+  test('go to the port that they name, with every container port replaced by its host port', () => {
+    expect(tagsOf({ publish, labels: { [portLabel('a')]: '3000', [portLabel('b')]: '80' } })).toEqual([
+      [],
+      [`${portLabel('a')}=32768`, `${portLabel('b')}=8080`],
+    ]);
+  });
+
+  test.each([
+    ['that is already a host port', { [portLabel('a')]: '8080' }, '8080'],
+    ['of a container address', { [portLabel('a')]: '80', SERVICE_INTERNAL: 'true' }, '80'],
+  ])('keep a port %s', (_title, labels, port) => {
+    expect(tagsOf({ publish, labels })).toEqual([[`${portLabel('a')}=${port}`], []]);
+  });
+
+  test('are not copied if they name a port that is not published', () => {
+    const mapping = map({ publish, labels: { 'traefik.enable': 'true', [portLabel('a')]: '9000' } }, options);
+    expect(mapping.services.flatMap(({ definition }) => definition.tags)).toEqual([]);
+    expect(mapping.notes).toEqual([expect.stringContaining('port 9000 is not published')]);
+  });
+});

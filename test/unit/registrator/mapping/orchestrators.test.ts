@@ -1,0 +1,60 @@
+import { describe, expect, test } from 'vitest';
+import type { ContainerInspect, ServiceInspect } from '../../../../src/interfaces/index.ts';
+import { SwarmServices } from '../../../../src/registrator/engine/swarm-services.ts';
+import { mapContainer, type RegistratorOptions, settingsOf } from '../../../../src/registrator/index.ts';
+import { inspectOf, map, optionsOf } from '../support.ts';
+
+const publish = { 80: ['8080'] };
+
+describe('the default name', () => {
+  const labels = { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'web' };
+
+  test.each<[RegistratorOptions['nameFrom'], Record<string, string>, string]>([
+    [['container'], labels, 'w1'],
+    [['compose-project'], labels, 'shop-web'],
+    [['compose-project'], {}, 'one'],
+    [['compose-project', 'container'], {}, 'w1'],
+    [['container'], { SERVICE_NAME: 'mine' }, 'mine'],
+  ])('from %j with the labels %j is %s', (nameFrom, given, name) => {
+    expect(map({ publish, labels: given }, { nameFrom }).services[0]!.definition.name).toBe(name);
+  });
+});
+
+test.each<[Record<string, string>, number]>([
+  [{}, 0],
+  [{ SERVICE_TAGS: 'a' }, 0],
+  [{ SERVICE_REGISTER: 'true' }, 1],
+  [{ SERVICE_80_NAME: 'cache' }, 1],
+  [{ SERVICE_NAME: 'cache', SERVICE_REGISTER: 'false' }, 0],
+])('a container of Nomad with the labels %j has %d services', (labels, services) => {
+  const mapping = map({ publish, labels: { 'com.hashicorp.nomad.alloc_id': 'a1', ...labels } });
+  expect(mapping.services).toHaveLength(services);
+  expect(mapping.skipped).toHaveLength(1 - services);
+});
+
+describe('the labels of a swarm service', () => {
+  const task = (labels: Record<string, string> = {}): ContainerInspect =>
+    inspectOf({ publish, labels: { 'com.docker.swarm.service.id': 's1', ...labels } });
+  const service = { Spec: { Labels: { SERVICE_NAME: 'shop', SERVICE_TAGS: 'a' } } };
+  const settings = settingsOf(optionsOf(), { id: 'E', name: 'reghost', podman: false });
+  const serviceOf = async (swarm: SwarmServices, inspect: ContainerInspect) =>
+    mapContainer({ inspect, ...(await swarm.factsOf(inspect)) }, settings).services[0]!;
+
+  test('apply to its tasks, and container labels override them', async () => {
+    const swarm = new SwarmServices(() => Promise.resolve(service));
+    const { definition } = await serviceOf(swarm, task({ SERVICE_TAGS: 'b' }));
+    expect(definition).toMatchObject({ name: 'shop', tags: ['b'] });
+  });
+
+  test('still apply while the manager rejects requests', async () => {
+    const responses: ServiceInspect[] = [service];
+    const swarm = new SwarmServices(() => Promise.resolve(responses.shift()));
+    await serviceOf(swarm, task());
+    expect((await serviceOf(swarm, task())).definition.name).toBe('shop');
+  });
+
+  test('are unavailable on a worker, which the explanation states', async () => {
+    const { decisions } = await serviceOf(new SwarmServices(() => Promise.resolve(undefined)), task());
+    expect(decisions[0]).toMatchObject({ value: 'one', because: expect.stringContaining('only a swarm manager') });
+  });
+});
