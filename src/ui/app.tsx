@@ -4,6 +4,7 @@ import { useEffect } from 'preact/hooks';
 import type { AgentSelf } from '../http/index.ts';
 import { Dialogs, openDialog } from './components/dialogs.tsx';
 import { Announcer } from './components/live-region.tsx';
+import { ProblemBanner } from './components/problem-banner.tsx';
 import { token } from './data/api.ts';
 import { useLive } from './data/live-query.ts';
 import { HostPage } from './pages/host.tsx';
@@ -109,6 +110,7 @@ export function App(): JSX.Element {
         </button>
         <Datacenters />
       </header>
+      <ProblemBanner />
       <main id="page" tabIndex={-1}>
         {body}
       </main>

@@ -258,6 +258,24 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await expect.poll(() => page.url()).toBe(`${base}/ui/main/operate`);
   });
 
+  // This agent has no token for its own node, so the following tests also cover the banner.
+  test("a banner on every page shows the agent's problems", async () => {
+    for (const path of ['', 'dc1/services', 'dc1/kv', 'setting']) {
+      await page.goto(`${base}/ui/${path}`);
+      const banner = page.getByRole('region', { name: 'Agent problems' });
+      await banner.getByText('Registration is blocked by ACLs: node.').waitFor();
+      await banner.getByText('portolan acl set-agent-token agent TOKEN').waitFor();
+    }
+  });
+
+  test('without agent:read, the banner still reports a missing leader', async () => {
+    const anonymous = await browser.newPage();
+    await anonymous.route('**/v1/status/leader', (route) => route.fulfill({ body: '""' }));
+    await anonymous.goto(`${base}/ui/dc1/services`);
+    await anonymous.getByRole('alert').getByText('No cluster leader.').waitFor();
+    await anonymous.close();
+  });
+
   test.each(['light', 'dark'] as const)('axe finds no serious violations in %s mode', async (colorScheme) => {
     await page.emulateMedia({ colorScheme });
     const paths = [

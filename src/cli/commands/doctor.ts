@@ -7,8 +7,11 @@ import { createProbeDeps } from '../../platform/environment-probes.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
+import { problemHeading } from '../../views/index.ts';
 import { command, expectNoArgs, orCliError } from '../command.ts';
 import { clientFlags, formatFlag, oneOf, wantsJson } from '../flags.ts';
+import { printable } from '../host-view/index.ts';
+import { fetchAgentProblems } from '../shared/agent-problems.ts';
 import { noMetrics } from '../shared/registrator-flags.ts';
 
 /** The agent's default ports. */
@@ -21,9 +24,10 @@ const metadataModes = ['auto', 'always', 'never'] as const;
 
 export const doctor = command({
   name: 'doctor',
-  summary: 'Diagnose the network and container environment of this host',
+  summary: 'Diagnose the local agent and the environment of this host',
   description: [
     'Inspects the network interfaces, the container, the Docker daemon, and ECS and cloud metadata, as the agent does at startup. It prints the address that the agent would advertise, the address of published ports, the agent ports that are not published, and how to fix any problems. If an agent is running, the command also reads its member list, because some problems only affect clusters with several hosts.',
+    'It also lists the current problems of the local agent, such as a missing leader or an expired certificate. The exit code is 1 if the agent has a problem. Findings about the environment do not change the exit code.',
   ],
   flags: {
     ...clientFlags,
@@ -54,7 +58,7 @@ export const doctor = command({
     const { logger } = createLogger({ level: 'error', json: false, stdout: io.stderr, clock });
     const endpoint = orCliError(() => engineEndpoint(io.env));
     const engine = new DockerodeEngine({ endpoint, clock, random: new SystemRandom(), logger, metrics: noMetrics });
-    const pool = await fetchPool(client);
+    const [pool, { problems, error }] = await Promise.all([fetchPool(client), fetchAgentProblems(client)]);
     const report = await collectDoctorReport(createProbeDeps(clock, engine), {
       advertise: {
         advertiseAddr: values.advertise ?? null,
@@ -72,8 +76,24 @@ export const doctor = command({
         ['Node', process.versions.node],
       ],
     });
-    io.stdout.write(formatDoctor(report, { color, format }));
-    return 0;
+    const warnings = [
+      ...problems.map((problem) => ({
+        text: printable(`${problemHeading(problem)}. ${problem.cause}`),
+        fix: printable(problem.remedy),
+      })),
+      ...(error === undefined
+        ? []
+        : [
+            {
+              text: printable(`the agent's problems cannot be read: ${error}`),
+              fix: 'pass a token with agent:read, using -token or CONSUL_HTTP_TOKEN',
+            },
+          ]),
+      ...report.warnings,
+    ];
+    const fullReport = { ...report, problems, warnings };
+    io.stdout.write(formatDoctor(fullReport, { color, format }));
+    return problems.length === 0 ? 0 : 1;
   },
 });
 

@@ -8,6 +8,7 @@ import {
   matchingRows,
   glyphsFor,
   fetchHost,
+  problemParagraphs,
   toJsonRow,
   formatQueryError,
   toAnsi,
@@ -16,6 +17,9 @@ import { writeJson } from '../json-output.ts';
 
 /** The exit codes for all services passing, for at least one not passing, and for a failed query. */
 const exitCodes = { passing: 0, failing: 1, error: 2 } as const;
+
+/** The maximum width of the text of a problem, in cells. */
+const problemWidthMax = 100;
 
 export const ps = command({
   name: 'ps',
@@ -27,7 +31,7 @@ export const ps = command({
   ],
   flags: { ...clientFlags, ...formatFlag },
   usageExitCode: exitCodes.error,
-  async run({ io, values, args, client, color, out }) {
+  async run({ io, values, args, client, color, out, warn }) {
     const failed = (message: string, cause?: unknown): CliError =>
       new CliError(message, { exitCode: exitCodes.error, cause });
     const [target, ...extraArgs] = args;
@@ -46,8 +50,11 @@ export const ps = command({
         : containerPage(host, target, renderOptions);
     if (page === undefined) throw failed(`No such container or service: ${target}. Run "portolan ps" to list them.`);
     const lines = target === undefined ? host.view.rows : matchingRows(host, target);
-    if (json) writeJson(io, lines.map(toJsonRow));
-    else for (const line of page) out(toAnsi(line, color));
+    const problems = problemParagraphs(host.problems, Math.min(width, problemWidthMax));
+    if (json) {
+      for (const line of problems) warn(toAnsi(line, false));
+      writeJson(io, lines.map(toJsonRow));
+    } else for (const line of [...problems, ...page]) out(toAnsi(line, color));
     return allPassing(host, target) ? exitCodes.passing : exitCodes.failing;
   },
 });

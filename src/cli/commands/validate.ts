@@ -25,9 +25,10 @@ export const validate = command({
       const loaded = readFiles(args, format === undefined ? {} : { 'config-format': format });
       ({ warnings } = loaded);
       // The agent is loaded lazily, because it is large and no other command needs it.
-      const { requireStartable } = await import('../../agent/index.ts');
+      const { certificateWarnings, requireStartable } = await import('../../agent/index.ts');
       try {
         requireStartable(loaded.config);
+        warnings = [...warnings, ...certificateWarnings(loaded.config, Date.now())];
       } catch (error) {
         // In the bundle, the agent's chunk has its own copy of ConfigError, so `instanceof` would fail.
         const isConfigError = error instanceof Error && error.name === 'ConfigError';

@@ -1,7 +1,7 @@
 /** Fetches the state of an agent's host and combines it for display in the terminal. */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
-import type { AgentSelf, RegistratorView, TimelineView } from '../../http/index.ts';
-import type { HealthCheck, NodeService, TimelineEvent } from '../../model/index.ts';
+import type { AgentSelf, ProblemsView, RegistratorView, TimelineView } from '../../http/index.ts';
+import type { AgentProblem, HealthCheck, NodeService, TimelineEvent } from '../../model/index.ts';
 import { capitalize, type QueryTarget, type HostView, hostView } from '../../views/index.ts';
 
 /** The unprocessed API responses. */
@@ -12,6 +12,7 @@ export interface HostResponses {
   /** Undefined if the agent has no registrator endpoint, as with Consul. */
   readonly registrator: RegistratorView | undefined;
   readonly timeline: TimelineView | undefined;
+  readonly problems?: ProblemsView | undefined;
 }
 
 export interface Host {
@@ -22,24 +23,26 @@ export interface Host {
   readonly ended: readonly { readonly name: string; readonly reason: string }[];
   readonly events: readonly TimelineEvent[];
   readonly isRegistering: boolean;
+  readonly problems: readonly AgentProblem[];
   /** One error message for each engine whose containers cannot be listed. */
   readonly engineErrors: readonly string[];
   readonly queryTarget: QueryTarget;
 }
 
 export async function fetchHost(agent: AgentClient): Promise<Host> {
-  const [self, services, checks, registrator, timeline] = await Promise.all([
+  const [self, services, checks, registrator, timeline, problems] = await Promise.all([
     agent.json<HostResponses['self']>('GET', '/v1/agent/self'),
     agent.json<HostResponses['services']>('GET', '/v1/agent/services'),
     agent.json<HostResponses['checks']>('GET', '/v1/agent/checks'),
     orMissing(agent.json<RegistratorView>('GET', '/v1/agent/registrator')),
     orMissing(agent.json<TimelineView>('GET', '/v1/agent/timeline')),
+    orMissing(agent.json<ProblemsView>('GET', '/v1/agent/problems')),
   ]);
-  return hostOf({ self, services, checks, registrator, timeline }, agent.endpoint);
+  return hostOf({ self, services, checks, registrator, timeline, problems }, agent.endpoint);
 }
 
 /** Resolves to undefined if the agent responds with 404. */
-async function orMissing<T>(request: Promise<T>): Promise<T | undefined> {
+export async function orMissing<T>(request: Promise<T>): Promise<T | undefined> {
   try {
     return await request;
   } catch (error) {
@@ -68,6 +71,7 @@ export function hostOf(responses: HostResponses, endpoint: string): Host {
       .map(({ name, skipped }) => ({ name, reason: skipped[0]?.reason ?? 'the container is not running' })),
     events,
     isRegistering: engines.length > 0,
+    problems: responses.problems?.problems ?? [],
     engineErrors: engines.flatMap(({ status, error }) =>
       status.engine.state === 'up' && error === undefined
         ? []

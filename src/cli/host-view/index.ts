@@ -2,10 +2,11 @@
 export { truncateLine, type Line, padLine, printable, styled, widthOfLine, toAnsi } from './styled-text.ts';
 export { drawHostTable, isWide } from './host-table.ts';
 export { rowDetails, type RowDetailsOptions, joinSections, type Section } from './row-details.ts';
-export { type Host, type HostResponses, hostOf, fetchHost, formatQueryError } from './fetch-host.ts';
+export { type Host, type HostResponses, hostOf, fetchHost, formatQueryError, orMissing } from './fetch-host.ts';
 export { healthSummary, nameOf, styleOf } from './host-row.ts';
 export { type Glyphs, glyphsFor } from './glyphs.ts';
 export { containerPage, hostPage, allPassing, matchingRows } from './ps-output.ts';
+export { problemParagraphs, problemSummaries } from './problem-lines.ts';
 export { toJsonRow } from './json-row.ts';
 export { timeline } from './timeline.ts';
 export { type SplitTable, drawSplitTable, type RenderOptions } from './split-table.ts';

@@ -3,10 +3,10 @@
  * polled periodically and whenever a blocking query returns. Requests to an unreachable agent are retried indefinitely.
  */
 import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
-import type { SummaryView } from '../../http/index.ts';
+import type { ProblemsView, SummaryView } from '../../http/index.ts';
 import { type Clock, sleep } from '../../interfaces/index.ts';
 import type { HealthCheck } from '../../model/index.ts';
-import { type Host, type HostResponses, hostOf } from '../host-view/index.ts';
+import { type Host, type HostResponses, hostOf, orMissing } from '../host-view/index.ts';
 import type { Cluster } from './table-rows.ts';
 
 /** The wait of a blocking query in seconds, and its timeout in ms. The agent adds up to 1/16 of the wait as jitter. */
@@ -94,8 +94,8 @@ export async function watchHost(
     failing.delete(name);
     const { self, services, checks } = responses;
     if (!self || !services || !checks || !('registrator' in responses && 'timeline' in responses)) return;
-    const { registrator, timeline } = responses;
-    if (failing.size === 0) onHost(hostOf({ self, services, checks, registrator, timeline }, agent.endpoint));
+    const { registrator, timeline, problems } = responses;
+    if (failing.size === 0) onHost(hostOf({ self, services, checks, registrator, timeline, problems }, agent.endpoint));
   };
   const failed =
     (name: string) =>
@@ -117,12 +117,13 @@ export async function watchHost(
   const poll = async (): Promise<number> => {
     isStale = false;
     const options = { signal, timeoutMs: requestTimeoutMs };
-    const [self, services, checks] = await Promise.all([
+    const [self, services, checks, problems] = await Promise.all([
       agent.json<HostResponses['self']>('GET', '/v1/agent/self', options),
       agent.json<HostResponses['services']>('GET', '/v1/agent/services', options),
       agent.json<HostResponses['checks']>('GET', '/v1/agent/checks', options),
+      orMissing(agent.json<ProblemsView>('GET', '/v1/agent/problems', options)),
     ]);
-    put('services', { self, services, checks });
+    put('services', { self, services, checks, problems });
     return pollMs;
   };
   const waitForChange = async (ms: number): Promise<void> => {

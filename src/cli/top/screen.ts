@@ -11,6 +11,7 @@ import {
   type Line,
   type Glyphs,
   padLine,
+  problemSummaries,
   styled,
   timeline,
   widthOfLine,
@@ -60,17 +61,20 @@ export function drawScreen(state: TopState, options: ScreenOptions): readonly Li
   const { columns, rows, glyphs } = options;
   const head = header(state, options);
   const foot = footer(state, columns);
-  const engineErrors = state.host.engineErrors.map((text): Line => [styled(text, 'warning')]);
-  const room = Math.max(0, rows - 2 - engineErrors.length);
+  const notices = noticeLines(state);
+  const room = Math.max(0, rows - 2 - notices.length);
   const body = state.isOpen
     ? drawFullDetails(state, options, room)
     : columns >= sideBySideWidthMin
       ? drawSideBySide(state, options, room)
       : drawStacked(state, options, room);
   const filled = [...body.slice(0, room), ...Array.from({ length: Math.max(0, room - body.length) }, (): Line => [])];
-  return [head, ...engineErrors, ...filled, foot]
-    .slice(0, rows)
-    .map((line) => truncateLine(line, columns, glyphs.ellipsis));
+  return [head, ...notices, ...filled, foot].slice(0, rows).map((line) => truncateLine(line, columns, glyphs.ellipsis));
+}
+
+/** Returns the lines between the header and the list. */
+function noticeLines({ host }: TopState): readonly Line[] {
+  return [...problemSummaries(host.problems), ...host.engineErrors.map((text): Line => [styled(text, 'warning')])];
 }
 
 function header(state: TopState, { columns, nowMs, glyphs }: ScreenOptions): Line {
@@ -191,7 +195,7 @@ export function clampScroll(state: TopState, options: ScreenOptions): TopState {
   // Three rows are used by the header, a blank line and the key help.
   return {
     ...state,
-    above: Math.max(0, Math.min(state.above, length - options.rows + 3 + state.host.engineErrors.length)),
+    above: Math.max(0, Math.min(state.above, length - options.rows + 3 + noticeLines(state).length)),
   };
 }
 

@@ -14,10 +14,14 @@ const minDelayMs = 300;
 /** The polling interval for endpoints without blocking queries, in ms. */
 const pollMs = 10_000;
 /**
- * The polling interval for data that rarely changes, in ms. It keeps the load of 50 open pages on an agent negligible.
+ * The endpoints with another polling interval, in ms. Data that rarely changes is polled slowly, which keeps the load of
+ * 50 open pages on an agent negligible. Problems are cheap to read and must appear promptly.
  */
-const slowPollMs = 60_000;
-const slowPollPaths: readonly string[] = ['/v1/agent/self', '/v1/catalog/datacenters'];
+const pollMsByPath: ReadonlyMap<string, number> = new Map([
+  ['/v1/agent/self', 60_000],
+  ['/v1/catalog/datacenters', 60_000],
+  ['/v1/agent/problems', 5_000],
+]);
 /** The initial and the maximum backoff after a failure, in ms. */
 const retryFirstMs = 500;
 const retryMaxMs = 8_000;
@@ -107,7 +111,7 @@ class LiveQuery {
         retryMs = retryFirstMs;
         // An index that went backwards means that the agent restarted, so the next query does not block.
         index = response.index < index ? 0 : response.index;
-        if (response.index === 0) pauseMs = slowPollPaths.includes(this.#path) ? slowPollMs : pollMs;
+        if (response.index === 0) pauseMs = pollMsByPath.get(this.#path) ?? pollMs;
       } catch (error) {
         if (abort.aborted) return;
         index = 0;

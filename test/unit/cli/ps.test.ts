@@ -24,6 +24,24 @@ async function ps(
 const sample = sampleRoutes(sampleContainers, { events: sampleEvents });
 const of = (...containers: readonly SampleContainer[]) => sampleRoutes(containers);
 
+describe("the agent's problems", () => {
+  const problem = { code: 'x', severity: 'critical', title: 'Title', cause: 'Cause\u001b[2J.', remedy: 'Remedy.' };
+  const problems = ['', 'b', 'c', 'd'].map((subject) => ({ ...problem, subject }));
+  const routes = { ...sample, 'GET /v1/agent/problems': { json: { problems } } };
+
+  test('precede the containers, and only the first three are shown', async () => {
+    const { stdout } = await ps(routes);
+    expect(stdout).toMatch(/^! Title\n {2}Cause\?\[2J\.\n {2}Fix: Remedy\.\n! Title: b\n/);
+    expect(stdout).toContain('Run "portolan doctor" to see 1 more problem.\n\nhost-1: ');
+  });
+
+  test('go to standard error if the output is JSON', async () => {
+    const { stdout, stderr } = await ps(routes, ['-format=json']);
+    expect(JSON.parse(stdout)).toBeInstanceOf(Array);
+    expect(stderr).toContain('! Title\n');
+  });
+});
+
 describe('the host view', () => {
   test('shows a summary and a table with problems first and then the newest rows', async () => {
     const { exit, stdout } = await ps(sample);

@@ -31,6 +31,17 @@ function pressKeys(state: TopState, ...keys: readonly string[]): ReturnType<type
 const after = (...keys: readonly string[]): TopState => pressKeys(initialState(host), ...keys).state;
 
 describe('the screen', () => {
+  test("shows the agent's problems below the header", () => {
+    const problem = { code: 'no_leader', severity: 'critical', title: 'No cluster leader', subject: '' } as const;
+    const problems = [{ ...problem, cause: 'No quorum.', remedy: '', since: '' }];
+    const lines = render(initialState({ ...host, problems })).split('\n');
+    expect(lines.slice(1, 3)).toEqual([
+      '! No cluster leader. No quorum.',
+      'Run "portolan doctor" for details and fixes.',
+    ]);
+    expect(lines).toHaveLength(narrow.rows + 1);
+  });
+
   test('shows the list with the details of the selected row below it', () => {
     expect(`\n${render(initialState(host))}`).toBe(`
 host-1   1 critical, 1 not registered, 3 passing                  live  14:45:40

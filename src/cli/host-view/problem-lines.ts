@@ -1,0 +1,35 @@
+/** Renders the agent's problems above the containers in `ps` and `top`. */
+import type { AgentProblem } from '../../model/index.ts';
+import { count, problemHeading } from '../../views/index.ts';
+import { type Line, printable, styled, wrapText } from './styled-text.ts';
+
+/** Further problems are only counted, so that the containers stay visible. */
+const shownProblemsMax = 3;
+
+/** Renders each problem with its cause and remedy, followed by a blank line. */
+export function problemParagraphs(problems: readonly AgentProblem[], width: number): readonly Line[] {
+  const indented = (text: string): Line[] => wrapText(printable(text), width - 2).map((part) => [styled(`  ${part}`)]);
+  const lines = problems
+    .slice(0, shownProblemsMax)
+    .flatMap((problem): Line[] => [
+      [styled(`! ${problemHeading(problem)}`, problem.severity)],
+      ...indented(problem.cause),
+      ...indented(`Fix: ${problem.remedy}`),
+    ]);
+  const more = omittedText(problems);
+  return lines.length === 0 ? [] : [...lines, ...(more === '' ? [] : [[styled(more)]]), []];
+}
+
+/** Renders one line for each problem. The caller truncates the lines to the screen. */
+export function problemSummaries(problems: readonly AgentProblem[]): readonly Line[] {
+  const lines = problems
+    .slice(0, shownProblemsMax)
+    .map((problem): Line => [styled(`! ${problemHeading(problem)}.`, problem.severity), styled(` ${problem.cause}`)]);
+  const hint = omittedText(problems) || 'Run "portolan doctor" for details and fixes.';
+  return lines.length === 0 ? [] : [...lines, [styled(hint, 'dim')]];
+}
+
+function omittedText({ length }: readonly AgentProblem[]): string {
+  const omitted = length - shownProblemsMax;
+  return omitted > 0 ? `Run "portolan doctor" to see ${count(omitted, 'more problem')}.` : '';
+}

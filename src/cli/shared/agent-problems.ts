@@ -1,0 +1,34 @@
+/** Reads the problems of the local agent for `doctor`. */
+import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
+import type { ProblemsView } from '../../http/index.ts';
+import { type DisplayedProblem, leaderlessProblem } from '../../views/index.ts';
+
+/** The timeout of each request, in ms. A client that cannot reach its servers takes several seconds to check a token. */
+const timeoutMs = 10_000;
+
+export interface AgentProblems {
+  readonly problems: readonly DisplayedProblem[];
+  /** The reason why an agent that responds did not return its list. */
+  readonly error?: string;
+}
+
+/** Returns no problems if no agent responds, because `doctor` is also used before the first start. */
+export async function fetchAgentProblems(connect: () => AgentClient): Promise<AgentProblems> {
+  try {
+    return await connect().json<ProblemsView>('GET', '/v1/agent/problems', { timeoutMs });
+  } catch (error) {
+    if (!(error instanceof UnexpectedResponseError)) return { problems: [] };
+    const problems = (await lacksLeader(connect())) ? [leaderlessProblem] : [];
+    // Consul and earlier versions have no problem list.
+    return error.status === 404 ? { problems } : { problems, error: error.message };
+  }
+}
+
+async function lacksLeader(agent: AgentClient): Promise<boolean> {
+  try {
+    return (await agent.json<string>('GET', '/v1/status/leader', { timeoutMs })) === '';
+  } catch (error) {
+    // A client responds with status 500 if it cannot reach a server.
+    return error instanceof UnexpectedResponseError && error.status === 500;
+  }
+}

@@ -1,0 +1,44 @@
+/** The banner above every page that lists the agent's current problems. */
+import type { JSX } from 'preact';
+import type { ProblemsView } from '../../http/index.ts';
+import { type DisplayedProblem, leaderlessProblem, problemHeading } from '../../views/index.ts';
+import { useLive } from '../data/live-query.ts';
+
+/** Further problems are collapsed, so that the page stays visible. */
+const shownProblemsMax = 3;
+
+export function ProblemBanner(): JSX.Element | null {
+  const { data, error } = useLive<ProblemsView>('/v1/agent/problems');
+  // A user without agent:read must still learn that the data may be outdated.
+  const leader = useLive<string>(error === undefined ? undefined : '/v1/status/leader');
+  const problems = data?.problems ?? (leader.data === '' ? [leaderlessProblem] : []);
+  if (problems.length === 0) return null;
+  const more = problems.slice(shownProblemsMax);
+  return (
+    <section class="problems" aria-label="Agent problems">
+      {problems.slice(0, shownProblemsMax).map((problem) => (
+        <Problem key={problemHeading(problem)} problem={problem} />
+      ))}
+      {more.length > 0 && (
+        <details>
+          <summary>Show {more.length} more</summary>
+          {more.map((problem) => (
+            <Problem key={problemHeading(problem)} problem={problem} />
+          ))}
+        </details>
+      )}
+    </section>
+  );
+}
+
+/** Only the heading is announced to screen readers, because the cause can change while the problem lasts. */
+function Problem({ problem }: { readonly problem: DisplayedProblem }): JSX.Element {
+  return (
+    <div class={`problem problem-${problem.severity}`}>
+      <p>
+        <b role="alert">{problemHeading(problem)}.</b> {problem.cause}
+      </p>
+      <p class="muted">{problem.remedy}</p>
+    </div>
+  );
+}
