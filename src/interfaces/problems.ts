@@ -24,7 +24,7 @@ export type ProblemCode =
   | 'registration_blocked'
   /** Two agents have the same node ID. No subject. */
   | 'duplicate_node_id'
-  /** This agent has lost its name to another agent. No subject. */
+  /** Another live agent has this agent's name. No subject. */
   | 'duplicate_node_name';
 
 export interface ProblemReport {

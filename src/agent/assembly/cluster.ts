@@ -13,9 +13,10 @@ import { UdpNetwork } from '../../platform/net/udp-network.ts';
 import { AgentCache } from '../agent-cache.ts';
 import { createClientRole } from '../cluster/client-role.ts';
 import { CoordinateReports } from '../cluster/coordinate-reports.ts';
-import { IdentityGuard } from '../cluster/identity-guard.ts';
 import { KnownServers } from '../cluster/known-servers.ts';
 import { Membership, type MembershipHooks } from '../cluster/membership.ts';
+import { NameConflictGuard } from '../cluster/name-conflict-guard.ts';
+import { NodeIdGuard } from '../cluster/node-id-guard.ts';
 import { rpcTlsLimits } from '../cluster/outgoing-rpc.ts';
 import { RetryJoin } from '../cluster/retry-join.ts';
 import type { ClusterRole } from '../cluster/role.ts';
@@ -101,12 +102,21 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     onServerUp: hooks.onServersChange,
   });
   const knownServers = new KnownServers(config.datacenter);
-  const identityGuard = new IdentityGuard({
+  const nodeIdGuard = new NodeIdGuard({
     nodeName: config.nodeName,
     nodeId,
     clock,
     problems,
     hasLeader: () => role.hasLeader(),
+  });
+  const nameGuard = new NameConflictGuard({
+    caller: role.caller,
+    datacenter: config.datacenter,
+    nodeName: config.nodeName,
+    nodeAddress,
+    token: () => tokens.agent,
+    clock,
+    problems,
     sync: hooks.sync,
   });
   const journalDirectory = config.devMode ? null : config.dataDir;
@@ -127,7 +137,8 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
         reachabilityWarning.membersChanged(event);
       },
       onUserEvent: hooks.onUserEvent,
-      identityGuard,
+      nodeIdGuard,
+      onNameConflict: (address) => nameGuard.conflict(address),
       onNewLeader: (leader) => {
         logger.info('New leader elected', { leader });
         hooks.onServersChange();

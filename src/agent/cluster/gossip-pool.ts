@@ -54,10 +54,7 @@ export interface PoolIdentity {
   readonly advertise: string;
 }
 
-export type PoolHooks = Pick<
-  SerfOptions,
-  'validateMerge' | 'validateMember' | 'onEvent' | 'onNameDisputed' | 'onNameKept' | 'onNameLost'
->;
+export type PoolHooks = Pick<SerfOptions, 'validateMerge' | 'validateMember' | 'onEvent' | 'onNameConflict'>;
 
 /**
  * Creates this agent's member of a pool. No port is bound before its `start` is called.

@@ -34,7 +34,7 @@ import {
 } from '../../model/index.ts';
 import type { KeyringOperation } from '../../server/index.ts';
 import { createGossipPool, type GossipDeps, type PoolHooks, type PoolKind } from './gossip-pool.ts';
-import type { IdentityGuard } from './identity-guard.ts';
+import type { NodeIdGuard } from './node-id-guard.ts';
 
 /** The interval at which this datacenter's servers are joined to the WAN pool if they are missing from it, in ms. */
 const floodIntervalMs = 60_000;
@@ -49,8 +49,9 @@ export interface MembershipHooks {
   readonly onUserEvent: (event: UserEventMessage) => void;
   /** Called when the datacenter has elected a new leader. */
   readonly onNewLeader: (nodeName: string) => void;
-  /** Protects node IDs and names in the LAN pool. */
-  readonly identityGuard: IdentityGuard;
+  /** Called with the address of a member of the LAN pool that claims this agent's name. */
+  readonly onNameConflict: (address: string) => void;
+  readonly nodeIdGuard: NodeIdGuard;
 }
 
 export interface MembershipIdentity {
@@ -73,17 +74,17 @@ export class Membership {
   readonly #isServer: boolean;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #identityGuard: IdentityGuard;
+  readonly #nodeIdGuard: NodeIdGuard;
   #flood: Timer | undefined;
   #flooding = false;
 
   private constructor(
     pools: { lan: Serf; wan: Serf | undefined },
     config: Config,
-    identityGuard: IdentityGuard,
+    nodeIdGuard: NodeIdGuard,
     deps: GossipDeps,
   ) {
-    this.#identityGuard = identityGuard;
+    this.#nodeIdGuard = nodeIdGuard;
     this.lan = pools.lan;
     this.wan = pools.wan;
     this.#datacenter = config.datacenter;
@@ -125,18 +126,16 @@ export class Membership {
         : consulClientTags(commonTags);
     const localNode = { nodeName, nodeId, datacenter, segment: '' };
     const logger = deps.logger;
-    const { identityGuard } = hooks;
+    const { nodeIdGuard } = hooks;
     const lanHooks: PoolHooks = {
       validateMerge: (members) => {
-        identityGuard.inspect(members);
+        nodeIdGuard.inspect(members);
         return validateLanMerge(localNode, members);
       },
-      validateMember: (member) => validateLanMember(member, (id) => identityGuard.ownerOf(id)),
-      onNameDisputed: () => identityGuard.nameDisputed(),
-      onNameKept: () => identityGuard.nameKept(),
-      onNameLost: (address) => identityGuard.nameLost(address),
+      validateMember: (member) => validateLanMember(member, (id) => nodeIdGuard.ownerOf(id)),
+      onNameConflict: hooks.onNameConflict,
       onEvent: (event) => {
-        if (event.type !== 'query' && event.type !== 'user') identityGuard.membersChanged(event);
+        if (event.type !== 'query' && event.type !== 'user') nodeIdGuard.membersChanged(event);
         dispatchEvent(event, 'lan', hooks, logger);
         if (event.type === 'member-join' && event.members.some((member) => parseConsulServer(member) !== null)) {
           membership.#floodSoon();
@@ -164,7 +163,7 @@ export class Membership {
           deps,
         )
       : undefined;
-    const membership: Membership = new Membership({ lan, wan }, config, identityGuard, deps);
+    const membership: Membership = new Membership({ lan, wan }, config, nodeIdGuard, deps);
     return membership;
   }
 
@@ -212,7 +211,7 @@ export class Membership {
     // Events from before the join are ignored, because they would otherwise fire twice.
     const result = await pool.join(addresses, true);
     if (result.joined > 0) {
-      if (!wan) this.#identityGuard.joined();
+      if (!wan) this.#nodeIdGuard.joined();
       this.#logger.info(`(${name}) joined`, { number_of_nodes: result.joined });
     } else {
       this.#logger.warn(`(${name}) couldn't join`, { number_of_nodes: 0, error: result.errors.join('; ') });

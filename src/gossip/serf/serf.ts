@@ -89,12 +89,10 @@ export interface SerfOptions {
   readonly coalesces?: boolean;
   /** Called synchronously and must not block. */
   readonly onEvent: (event: SerfEvent) => void;
-  /** Called when another node claims this node's name, before the pool is asked which of them keeps it. */
-  readonly onNameDisputed?: () => void;
-  /** Called when the dispute has ended and this node remains a member. */
-  readonly onNameKept?: () => void;
-  /** Called with the other node's address after this node has lost a name conflict and shut itself down. */
-  readonly onNameLost?: (address: string) => void;
+  /** Called with the IP address of another node that claims this node's name. */
+  readonly onNameConflict?: (address: string) => void;
+  /** Called after this node has lost a name conflict and shut itself down. */
+  readonly onNameLost?: () => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly datagrams: DatagramNetwork;
@@ -537,9 +535,9 @@ class SerfNode implements Serf {
       `serf: Node name conflicts with another node at ${theirs}. Names must be unique! ` +
         `(Resolution enabled: ${resolvesNameConflicts})`,
     );
+    this.#options.onNameConflict?.(other.address);
     if (!resolvesNameConflicts || this.#isResolvingName) return;
     this.#isResolvingName = true;
-    this.#options.onNameDisputed?.();
     try {
       const { addressBytes, port } = this.#memberlist.localMember;
       const wins = await winsNameConflict({
@@ -551,13 +549,12 @@ class SerfNode implements Serf {
       });
       if (wins || this.#state === 'shutdown') return;
       await this.shutdown();
-      this.#options.onNameLost?.(theirs);
+      this.#options.onNameLost?.();
     } catch (error) {
       if (!(error instanceof SerfError)) throw error;
       this.#logger.error('serf: Failed to start name resolution', { error });
     } finally {
       this.#isResolvingName = false;
-      if (this.#state !== 'shutdown') this.#options.onNameKept?.();
     }
   }
 

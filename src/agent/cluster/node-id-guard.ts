@@ -11,25 +11,23 @@ import { type Member, memberStatus } from '../../model/index.ts';
 /** A duplicate ID stays reported for this long after it was last seen, in ms. A clone retries its join every 30 s. */
 const sightingLifetimeMs = 90_000;
 
-export interface IdentityGuardOptions {
+export interface NodeIdGuardOptions {
   readonly nodeName: string;
   readonly nodeId: string;
   readonly clock: Clock;
   readonly problems: ProblemReporter;
   /** Whether this agent is part of a working cluster. */
   readonly hasLeader: () => boolean;
-  /** Suspends and resumes this agent's writes to the catalog. */
-  readonly sync: { pause(): void; resume(): void };
 }
 
-export class IdentityGuard {
-  readonly #options: IdentityGuardOptions;
+export class NodeIdGuard {
+  readonly #options: NodeIdGuardOptions;
   /** The names of the live members, including this agent, by node ID, and the reverse. */
   readonly #owners = new Map<string, string>();
   readonly #ids = new Map<string, string>();
   #expiry: Timer | undefined;
 
-  constructor(options: IdentityGuardOptions) {
+  constructor(options: NodeIdGuardOptions) {
     this.#options = options;
   }
 
@@ -74,28 +72,6 @@ export class IdentityGuard {
   /** Called after a join succeeded. The peer's member list then contained no live member with this agent's ID. */
   joined(): void {
     if (this.#ids.size > 1) this.#options.problems.clear('duplicate_node_id');
-  }
-
-  /** Another agent claims this agent's name. A full clone would overwrite the original's services in the meantime. */
-  nameDisputed(): void {
-    this.#options.sync.pause();
-  }
-
-  nameKept(): void {
-    this.#options.sync.resume();
-  }
-
-  /** The agent has left the pool for good, so its writes to the catalog stay suspended. */
-  nameLost(otherAddress: string): void {
-    this.#options.problems.raise({
-      code: 'duplicate_node_name',
-      cause:
-        `The cluster knows the node name ${this.#options.nodeName} at ${otherAddress}. This agent has stopped ` +
-        'gossiping and no longer updates the catalog.',
-      remedy:
-        'Set a unique node_name and restart this agent. If its data directory was copied, also delete that directory ' +
-        'or at least its node-id file. If the agent only changed its address, restart it.',
-    });
   }
 
   /** A rejected agent that does not retry its join sees no further conflict, but its problem remains. */

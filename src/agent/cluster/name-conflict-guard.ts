@@ -1,0 +1,85 @@
+/**
+ * Keeps an agent from overwriting the catalog entry of a live node with the same name, as a clone of a whole machine
+ * would. Gossip reports the conflict to both agents, and the catalog shows which of them the cluster has admitted. An
+ * agent that has only changed its address waits until its former address is marked as failed.
+ */
+import type { Clock, ProblemReporter } from '../../interfaces/index.ts';
+import { type NamedCaller, serfHealthCheckId } from '../../model/index.ts';
+import { isAclDenial } from '../security/acl.ts';
+
+/** The interval between catalog lookups during a conflict, in ms. */
+const lookupIntervalMs = 3_000;
+/** The former address of an agent is normally marked as failed within this time, in ms. */
+const moveGraceMs = 15_000;
+
+export interface NameConflictGuardOptions {
+  readonly caller: NamedCaller;
+  readonly datacenter: string;
+  readonly nodeName: string;
+  readonly nodeAddress: string;
+  readonly token: () => string;
+  readonly clock: Clock;
+  readonly problems: ProblemReporter;
+  /** Suspends and resumes this agent's writes to the catalog. */
+  readonly sync: { pause(): void; resume(): void };
+}
+
+export class NameConflictGuard {
+  readonly #options: NameConflictGuardOptions;
+  /** The address of the other agent, while the conflict lasts. */
+  #otherAddress: string | undefined;
+
+  constructor(options: NameConflictGuardOptions) {
+    this.#options = options;
+  }
+
+  /** Called when gossip finds this agent's name at another address. */
+  conflict(address: string): void {
+    // The catalog cannot tell two agents on one host apart.
+    if (address === this.#options.nodeAddress) return;
+    const isNew = this.#otherAddress === undefined;
+    this.#otherAddress = address;
+    if (!isNew) return;
+    this.#options.sync.pause();
+    void this.#check();
+  }
+
+  async #check(): Promise<void> {
+    const { nodeName, clock, problems, sync } = this.#options;
+    const owner = await this.#lookUpOwner();
+    if (owner === 'nobody-else') {
+      this.#otherAddress = undefined;
+      problems.clear('duplicate_node_name');
+      sync.resume();
+      return;
+    }
+    if (owner === 'other') {
+      problems.raise({
+        code: 'duplicate_node_name',
+        cause:
+          `The node name ${nodeName} belongs to the live agent at ${this.#otherAddress}, so this agent does not ` +
+          'register its services.',
+        remedy:
+          'Set a unique node_name and restart this agent. If its data directory was copied, also delete that ' +
+          'directory or at least its node-id file.',
+        graceMs: moveGraceMs,
+      });
+    }
+    clock.after(lookupIntervalMs, () => void this.#check());
+  }
+
+  async #lookUpOwner(): Promise<'other' | 'nobody-else' | 'unknown'> {
+    const { caller, datacenter, nodeName, token } = this.#options;
+    const request = { Datacenter: datacenter, Node: nodeName, Token: token() };
+    try {
+      const { NodeServices } = await caller.call('Catalog.NodeServiceList', request);
+      if (NodeServices.Node?.Address !== this.#otherAddress) return 'nobody-else';
+      const { HealthChecks } = await caller.call('Health.NodeChecks', request);
+      const isAlive = HealthChecks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
+      return isAlive ? 'other' : 'nobody-else';
+    } catch (error) {
+      // An invalid agent token cannot overwrite the node either, and anti-entropy must run to report it.
+      return error instanceof Error && isAclDenial(error) ? 'nobody-else' : 'unknown';
+    }
+  }
+}
