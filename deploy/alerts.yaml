@@ -1,46 +1,132 @@
-# Defines alerting rules for Prometheus. docs/operations/monitoring.md describes how to scrape the metrics.
+# Prometheus alerting rules for Portolan. docs/operations/monitoring.md describes the scrape configuration, and
+# docs/operations/runbook.md has a section for each incident. The rules assume the job name `portolan` and the default
+# metrics prefix `consul`.
 groups:
-  - name: portolan
+  - name: portolan-cluster
+    rules:
+      - alert: PortolanNoLeader
+        expr: consul_agent_problems{code="no_leader"} > 0
+        for: 30s
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} reports that the cluster has no leader"
+          description: Writes and consistent reads fail. Run `portolan doctor` on a server to see the cause.
+      - alert: PortolanServersUnreachable
+        expr: consul_agent_problems{code=~"no_known_server|servers_unreachable"} > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach any server"
+          description: DNS lookups and registrations on this host fail. Run `portolan doctor` on it to see the cause.
+      - alert: PortolanPeerUnreachable
+        expr: consul_agent_problems{code="peer_unreachable"} > 0
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot reach another server"
+          description: "`portolan doctor` on this server names the other server and the error."
+      - alert: PortolanDiskFailure
+        expr: consul_agent_problems{code="disk_failure"} > 0
+        for: 30s
+        labels: { severity: page }
+        annotations:
+          summary: "Server {{ $labels.instance }} cannot write to its data directory"
+          description: The disk is full, hung or missing. The server does not count towards the quorum for writes.
+      - alert: PortolanClustersJoined
+        expr: consul_agent_problems{code="clusters_joined"} > 0
+        for: 30s
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} sees servers of two different clusters"
+          description: Clients can receive data from either cluster. Follow the runbook to separate the clusters.
+      - alert: PortolanReplicationStalled
+        expr: consul_agent_problems{code="replication_stalled"} > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} cannot replicate from the primary datacenter"
+          description: ACLs and configuration entries in this datacenter may be outdated.
+      # A former leader exports its last autopilot values until they expire, so these rules select the current leader.
+      - alert: PortolanServersUnhealthy
+        expr: consul_autopilot_healthy == 0 and on (job, instance) consul_server_isLeader == 1
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "The leader {{ $labels.instance }} reports an unhealthy server"
+          description: Run `portolan operator autopilot state` to see which server is unhealthy.
+      - alert: PortolanNoSpareServer
+        expr: >-
+          consul_autopilot_failure_tolerance == 0
+          and on (job, instance) consul_server_isLeader == 1
+          and on (job, instance) consul_cluster_known_servers > 1
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: The cluster loses its quorum if one more server fails
+          description: Restore the failed servers or add new ones, so that three or five servers are healthy.
+
+  - name: portolan-agent
     rules:
       - alert: PortolanAgentDown
         expr: up{job="portolan"} == 0
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "No agent answers on {{ $labels.instance }}: names and checks of that host are lost"
-      - alert: PortolanEngineLost
-        expr: consul_registrator_engine_up == 0
-        for: 5m
+          summary: "Prometheus cannot scrape the agent on {{ $labels.instance }}"
+          description: The agent is down or unreachable, or it rejects the token of the scrape request.
+      - alert: PortolanCertificateInvalid
+        expr: consul_agent_problems{code=~"certificate_expired|certificate_not_yet_valid"} > 0
+        for: 30s
         labels: { severity: page }
         annotations:
-          summary: "The Docker engine of {{ $labels.instance }} does not answer: new containers are not registered"
-      - alert: PortolanServersUnhealthy
-        expr: consul_autopilot_healthy == 0
-        for: 2m
-        labels: { severity: page }
-        annotations:
-          summary: "A server is ill; portolan operator raft list-peers and portolan members tell which"
-      - alert: PortolanNoSpareServer
-        expr: consul_autopilot_failure_tolerance == 0
+          summary: "A TLS certificate of {{ $labels.instance }} has expired or is not yet valid"
+          description: New TLS connections fail. Install a valid certificate and run `portolan reload`.
+      - alert: PortolanCertificateExpiring
+        expr: consul_agent_problems{code="certificate_expiring"} > 0
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "The next server that fails stops the cluster"
-      - alert: PortolanServersUnreachable
-        expr: rate(consul_client_rpc_failed[5m]) > 0
-        for: 5m
+          summary: "A TLS certificate of {{ $labels.instance }} expires soon"
+          description: "`portolan doctor` on this host names the certificate and its expiry date."
+      - alert: PortolanDuplicateNode
+        expr: consul_agent_problems{code=~"duplicate_node_id|duplicate_node_name"} > 0
+        for: 2m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} gets no answers from its servers"
+          summary: "{{ $labels.instance }} has the same node ID or name as another agent"
+          description: The services of the agent that started later are missing from the catalog.
+      - alert: PortolanDockerUnreachable
+        expr: consul_agent_problems{code="docker_unreachable"} > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach the Docker daemon"
+          description: Existing services stay registered, but the agent does not see containers start or stop.
+      - alert: PortolanRegistrationBlocked
+        expr: consul_agent_problems{code="registration_blocked"} > 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "ACLs block catalog updates from {{ $labels.instance }}"
+          description: DNS can omit new instances and return failed ones. `portolan doctor` names the missing permission.
       - alert: PortolanRegistrationFails
         expr: rate(consul_registrator_error[5m]) > 0
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "Containers of {{ $labels.instance }} cannot be registered; its log says why"
-      - alert: PortolanLate
+          summary: "{{ $labels.instance }} fails to register containers"
+          description: Run `portolan ps` on this host, and read the agent's log.
+      - alert: PortolanCheckCritical
+        expr: consul_agent_checks{status="critical"} > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Critical health checks on {{ $labels.instance }}: {{ $value }}"
+          description: Run `portolan ps` on this host to see the affected services. Maintenance mode also counts.
+      - alert: PortolanEventLoopDelayHigh
         expr: consul_runtime_event_loop_late_p99_ms > 100
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} is so busy that its agent answers late"
+          summary: "The event loop delay of {{ $labels.instance }} is above 100 ms"
+          description: All requests to this agent are delayed. Check the CPU load of the host and the agent's CPU limit.

@@ -22,6 +22,7 @@ import { isSecondaryServer, httpOptions, logLevelOf } from './component-options.
 import { logCrashes } from './crash-log.ts';
 import { requireLogLevel, CurrentConfig } from './current-config.ts';
 import { AgentLifecycle, type Components } from './lifecycle.ts';
+import { setHealthGauges } from './problems/health-metrics.ts';
 import { SignalHandler, installSignalHandlers } from './signals.ts';
 import { type Addresses, describeServiceAddress } from './startup/addresses.ts';
 import { bannerLines } from './startup/banner.ts';
@@ -184,6 +185,7 @@ class RunningAgent {
       onUserEvent: (message) => local.events.receive(message),
     });
     const local: LocalComponents = assembleLocal(context, cluster);
+    telemetry.system.addCollector(() => setHealthGauges(context, cluster, local));
     const apis = assembleApis(context, cluster, local, {
       reload: () => this.#lifecycle.reload(components),
       leave: async () => {

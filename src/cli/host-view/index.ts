@@ -6,7 +6,7 @@ export { type Host, type HostResponses, hostOf, fetchHost, formatQueryError, orM
 export { healthSummary, nameOf, styleOf } from './host-row.ts';
 export { type Glyphs, glyphsFor } from './glyphs.ts';
 export { containerPage, hostPage, allPassing, matchingRows } from './ps-output.ts';
-export { problemParagraphs, problemSummaries } from './problem-lines.ts';
+export { problemParagraphs, problemSummaries, unreportedEngineErrors } from './problem-lines.ts';
 export { toJsonRow } from './json-row.ts';
 export { timeline } from './timeline.ts';
 export { type SplitTable, drawSplitTable, type RenderOptions } from './split-table.ts';

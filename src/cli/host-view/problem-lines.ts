@@ -1,6 +1,7 @@
 /** Renders the agent's problems above the containers in `ps` and `top`. */
 import type { AgentProblem } from '../../model/index.ts';
 import { count, problemHeading } from '../../views/index.ts';
+import type { Host } from './fetch-host.ts';
 import { type Line, printable, styled, wrapText } from './styled-text.ts';
 
 /** Further problems are only counted, so that the containers stay visible. */
@@ -27,6 +28,11 @@ export function problemSummaries(problems: readonly AgentProblem[]): readonly Li
     .map((problem): Line => [styled(`! ${problemHeading(problem)}.`, problem.severity), styled(` ${problem.cause}`)]);
   const hint = omittedText(problems) || 'Run "portolan doctor" for details and fixes.';
   return lines.length === 0 ? [] : [...lines, [styled(hint, 'dim')]];
+}
+
+/** Returns the errors of the container engines, unless a problem already describes them. */
+export function unreportedEngineErrors({ problems, engineErrors }: Host): readonly string[] {
+  return problems.some(({ code }) => code === 'docker_unreachable') ? [] : engineErrors;
 }
 
 function omittedText({ length }: readonly AgentProblem[]): string {

@@ -14,6 +14,7 @@ import {
   problemSummaries,
   styled,
   timeline,
+  unreportedEngineErrors,
   widthOfLine,
 } from '../host-view/index.ts';
 import { listingOf, visibleEntries, type TopState } from './state.ts';
@@ -74,7 +75,10 @@ export function drawScreen(state: TopState, options: ScreenOptions): readonly Li
 
 /** Returns the lines between the header and the list. */
 function noticeLines({ host }: TopState): readonly Line[] {
-  return [...problemSummaries(host.problems), ...host.engineErrors.map((text): Line => [styled(text, 'warning')])];
+  return [
+    ...problemSummaries(host.problems),
+    ...unreportedEngineErrors(host).map((text): Line => [styled(text, 'warning')]),
+  ];
 }
 
 function header(state: TopState, { columns, nowMs, glyphs }: ScreenOptions): Line {

@@ -23,6 +23,18 @@ const applyTimer = (what: string, ...labels: readonly string[]): MetricHelp =>
 
 /** The metrics by section of the manual and by name without the prefix. `<…>` stands for a variable part. */
 export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricHelp>>>> = {
+  'Agent health': {
+    'agent.problems': gauge('problems', 'Number of current problems of this agent.', 'code', 'severity'),
+    'agent.services': gauge('services', 'Number of services that are registered with this agent.'),
+    'agent.checks': gauge('checks', 'Number of health checks of this agent.', 'status'),
+    'agent.tls.cert.expiry': gauge('s', "Time until the agent's certificate or its CA expires.", 'setting'),
+    'cluster.has_leader': gauge('', '1 if this agent knows a leader of its datacenter, otherwise 0.'),
+    'cluster.known_servers': gauge(
+      'servers',
+      "Number of live servers in this agent's datacenter, according to gossip.",
+    ),
+    'server.isLeader': gauge('', '1 if this server is the leader, otherwise 0.'),
+  },
   'Containers and health checks': {
     'registrator.engine_up': gauge('', '1 if the Docker daemon is reachable, otherwise 0.'),
     'registrator.backend_up': gauge('', '1 if the agent that receives the registrations is reachable, otherwise 0.'),
@@ -47,7 +59,11 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
   'Client agents': {
     'client.rpc': counter('requests', 'RPC requests from this client agent to the servers.'),
     'client.rpc.exceeded': counter('requests', "RPC requests rejected by this agent's rate limit."),
-    'client.rpc.failed': counter('requests', 'RPC requests to a server that failed.', 'server'),
+    'client.rpc.failed': counter(
+      'requests',
+      'Failed RPC requests. The label is empty if no server was known.',
+      'server',
+    ),
   },
   'Server requests': {
     'rpc.query': counter('queries', 'Read queries handled by this server.'),

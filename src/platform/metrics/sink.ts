@@ -85,6 +85,8 @@ export interface MetricsSystem {
   readonly snapshot: () => IntervalSnapshot;
   /** Calls back with every interval that ends, until the returned function is called. */
   readonly onInterval: (callback: (interval: IntervalSnapshot) => void) => () => void;
+  /** Adds a function that sets gauges. It runs before each interval ends and before each Prometheus scrape. */
+  readonly addCollector: (collect: () => void) => void;
   /** Prometheus text 0.0.4; null when the retention time is not positive. */
   readonly prometheus: () => string | null;
   /** Stops the timer. */
@@ -130,6 +132,7 @@ export function createMetrics(options: MetricsOptions): MetricsSystem {
     metrics: sink,
     snapshot: () => sink.snapshot(),
     onInterval: (callback) => sink.onInterval(callback),
+    addCollector: (collect) => sink.addCollector(collect),
     prometheus: () => sink.prometheus(),
     stop: () => sink.stop(),
   };
@@ -149,6 +152,7 @@ class MetricsSink implements Metrics {
     counters: new WeakMap<readonly string[], NameCacheEntry>(),
     samples: new WeakMap<readonly string[], NameCacheEntry>(),
   };
+  readonly #collectors: (() => void)[] = [];
   #current: Interval;
   #complete: Interval | undefined;
   #timer: Timer | undefined;
@@ -169,7 +173,8 @@ class MetricsSink implements Metrics {
             retentionMs,
             seriesMax: metricsSeriesMax,
             helpOf: (name, kind) =>
-              options.prometheusHelp?.(name.slice(this.#fullName([], kind === 'gauge').length).join('.')),
+              options.prometheusHelp?.(name.slice(this.#fullName([], kind === 'gauge').length).join('.')) ??
+              options.prometheusHelp?.(name.slice(1).join('.')),
           })
         : undefined;
     this.#prometheusProcess = options.prometheusProcess ?? (() => '');
@@ -194,6 +199,8 @@ class MetricsSink implements Metrics {
     else if (this.#hasRoom()) this.#current.gauges.set(key, { name: dotted, labels, value });
     else this.#drop();
     for (const outlet of this.#outlets) outlet.gauge(full, value, labels);
+    // Alert rules and dashboards need a name that is the same on all hosts. Prometheus adds the host as a label.
+    if (this.#hostName !== null) this.#prometheus?.gauge(this.#fullName(name, false), value, labels);
   }
 
   sample(name: readonly string[], value: number, labels = noLabels): void {
@@ -236,8 +243,14 @@ class MetricsSink implements Metrics {
     return () => void this.#listeners.delete(callback);
   }
 
+  addCollector(collect: () => void): void {
+    this.#collectors.push(collect);
+  }
+
   prometheus(): string | null {
-    return this.#prometheus ? this.#prometheus.text() + this.#prometheusProcess() : null;
+    if (this.#prometheus === undefined) return null;
+    for (const collect of this.#collectors) collect();
+    return this.#prometheus.text() + this.#prometheusProcess();
   }
 
   #fullName(name: readonly string[], isGauge: boolean): readonly string[] {
@@ -299,6 +312,7 @@ class MetricsSink implements Metrics {
 
   #runCollector(): void {
     try {
+      for (const collect of this.#collectors) collect();
       this.#collect?.(this);
     } catch (error) {
       this.#logger?.warn('Failed to collect runtime metrics', { error });

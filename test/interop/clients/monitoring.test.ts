@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { problemKinds } from '../../../src/agent/problems/kinds.ts';
 import { AgentProcess } from '../../helpers/agents/agent-process.ts';
 import { freePort } from '../../helpers/free-ports.mjs';
 import { waitUntil } from '../../helpers/wait.ts';
@@ -48,8 +49,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     const ports = { http: await freePort(), dns: await freePort() };
     agent = new AgentProcess({
       ports,
-      env: { DOCKER_HOST: 'unix:///nonexistent/docker.sock' },
-      args: ['-hcl', blockWith('prometheus_retention_time')],
+      args: ['-registrator=false', '-hcl', blockWith('prometheus_retention_time')],
     });
     await agent.start();
     await agent.request('PUT', '/v1/kv/a', 'b');
@@ -58,7 +58,6 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     const own = {
       ...configuration,
       global: { scrape_interval: '1s', evaluation_interval: '1s' },
-      rule_files: ['alerts.yaml'],
     };
     const text = JSON.stringify(own).replace('localhost:8500', `127.0.0.1:${ports.http}`);
     writeFileSync(join(directory, 'prometheus.yml'), text);
@@ -85,25 +84,31 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     rmSync(directory, { recursive: true, force: true });
   });
 
-  test('evaluates every alert rule, and the alert for an unreachable engine becomes pending', async () => {
+  test('evaluates every alert rule, and only a critical check raises an alert on a single server', async () => {
     let rules: Rules['groups'][number]['rules'] = [];
     await waitUntil('all rules to be evaluated', async () => {
       rules = (await getData<Rules>('/api/v1/rules')).groups.flatMap((group) => group.rules);
       return rules.length > 0 && rules.every(({ health }) => health !== 'unknown');
     });
     expect(rules.filter(({ health }) => health !== 'ok')).toEqual([]);
-    await waitUntil('the alert', async () =>
-      (await getData<Rules>('/api/v1/rules')).groups
-        .flatMap((group) => group.rules)
-        .some(({ name, state }) => name === 'PortolanEngineLost' && state === 'pending'),
-    );
+    await agent.request('PUT', '/v1/agent/check/register', { Name: 'failing', TTL: '1h' });
+    await waitUntil('the alert', async () => (await query('ALERTS{alertname="PortolanCheckCritical"}')).length > 0);
+    // The event loop delay depends on the load of the test machine.
+    expect(await query('ALERTS{alertname!~"PortolanCheckCritical|PortolanEventLoopDelayHigh"}')).toEqual([]);
+  });
+
+  test('every problem code has an alert rule and a row in the runbook', () => {
+    const [rules, runbook] = [read('deploy/alerts.yaml'), read('docs/operations/runbook.md')];
+    expect(Object.keys(problemKinds).filter((code) => !rules.includes(code) || !runbook.includes(code))).toEqual([]);
+    expect(runbook.match(/Portolan[A-Z]\w+/g)!.filter((alert) => !rules.includes(`alert: ${alert}\n`))).toEqual([]);
   });
 
   test('evaluates every query of the dashboard', async () => {
     const { panels } = JSON.parse(read('deploy/grafana.json')) as Dashboard;
     expect(panels.length).toBeGreaterThan(5);
-    // These metrics cover errors, containers and the on-disk log, none of which exist in this test.
-    const isQuiet = (expr: string): boolean => /registrator_(?:error|containers)|rpc_failed|commitTime/.test(expr);
+    // These metrics cover errors, containers, TLS and the on-disk log, none of which exist in this test.
+    const isQuiet = (expr: string): boolean =>
+      /registrator_(?:error|containers)|rpc_failed|commitTime|cert_expiry/.test(expr);
     for (const { expr } of panels.flatMap(({ targets }) => targets)) {
       const wanted = expr.includes('rate(') || isQuiet(expr) ? 0 : 1;
       await waitUntil(`a response to ${expr}`, async () => (await query(expr)).length >= wanted);

@@ -3,6 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { problemKinds } from '../../../src/agent/problems/kinds.ts';
 import { completionNodes, findCommand } from '../../../src/cli/command-table.ts';
 import { agentFlags, loadConfig } from '../../../src/config/index.ts';
 import { commandBlocks } from '../../manual/blocks.mjs';
@@ -88,6 +89,7 @@ const flagNames = new Set([
 
 /** Names that look like configuration keys but are values or fields of `info`. */
 const values = new Set([
+  ...Object.keys(problemKinds),
   'internal_rpc',
   'leaf_cert_ttl',
   'private_key_type',

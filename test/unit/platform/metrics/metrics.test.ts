@@ -216,6 +216,7 @@ describe('Prometheus text', () => {
       '# HELP a_b_box_lan_runtime_alloc_bytes JavaScript heap in use. Unit: bytes.',
       '# HELP a_b_cache_Health_ServiceNodes_miss Reads that the agent cache had to fetch from a server. Unit: requests.',
       '# HELP a_b_http_GET_v1_kv__ Time to handle an HTTP request, including the wait of a blocking query. Unit: ms.',
+      '# HELP a_b_runtime_alloc_bytes JavaScript heap in use. Unit: bytes.',
     ]);
   });
 
