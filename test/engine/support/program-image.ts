@@ -37,6 +37,9 @@ export async function importPrograms(
       const { stdout } = await run('ldd', [from]).catch(() => ({ stdout: '' }));
       for (const [library] of stdout.matchAll(/\/[^ )]+/g)) await put(library, join(root, library));
     }
+    // A Go program such as Traefik can need the dynamic loader although ldd reports it as statically linked.
+    const loader = /^\s*(\/\S+)/m.exec((await run('ldd', ['/bin/sh'])).stdout)![1]!;
+    await put(loader, join(root, loader));
     for (const applet of (await run('busybox', ['--list'])).stdout.trim().split('\n')) {
       if (!existsSync(join(root, 'bin', applet))) await symlink('busybox', join(root, 'bin', applet));
     }
