@@ -1,0 +1,232 @@
+/**
+ * The common steps of an incident test. A test adds members to `incident.cluster` and calls `start`. It then causes the
+ * fault, checks what applications see, calls `expectProblem` and `expectAlert`, repairs the fault and calls
+ * `expectRecovery`. Telemetry has its default metric names.
+ */
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import type { AgentProblem } from '../../../../src/model/index.ts';
+import {
+  Cluster,
+  type ClusterOptions,
+  type CommandResult,
+  type Member,
+  ports,
+} from '../../../helpers/agents/cluster.ts';
+import { Network } from '../../../helpers/agents/namespaces.ts';
+import { waitUntil } from '../../../helpers/wait.ts';
+import { type Client, debianClient, describeWith } from '../../../interop/support/clients.ts';
+import { clusterPrerequisites } from '../../support/cluster-kind.ts';
+import { Prometheus } from './prometheus.ts';
+
+/** The time within which an agent must report a problem, in ms. Time spent waiting for a CPU is not counted. */
+const reportLimitMs = 30_000;
+/** The timeout of each step on a busy machine, in ms. */
+const stepTimeoutMs = 120_000;
+/** The pause between two polls, in ms. The steps take seconds, so faster polling would only use CPU time. */
+const pollMs = 250;
+/** The event loop delay depends on the load of the test machine. */
+const ignoredAlerts = /^PortolanEventLoopDelayHigh /;
+
+export interface IncidentOptions extends Pick<ClusterOptions, 'config' | 'serverConfig'> {
+  /** The token of the operator and of Prometheus, if ACLs are enabled. */
+  readonly token?: string;
+}
+
+/** Defines a test that runs on its own network, cluster and Prometheus. */
+export function incidentTest(
+  title: string,
+  options: IncidentOptions,
+  body: (incident: Incident) => Promise<void>,
+): void {
+  const needs = { cluster: clusterPrerequisites('chaos: incidents'), prometheus: debianClient('prometheus') };
+  describeWith('incident', needs, ({ cluster, prometheus }) => {
+    test(title, { timeout: 4 * stepTimeoutMs }, async () => {
+      const incident = new Incident(options, cluster.consul, prometheus);
+      try {
+        await body(incident);
+      } catch (error) {
+        incident.cluster.keepLogs();
+        throw error;
+      } finally {
+        await incident.close();
+      }
+    });
+  });
+}
+
+class Incident {
+  readonly cluster: Cluster;
+  readonly #token: string | undefined;
+  readonly #program: Client;
+  #prometheus: Prometheus | undefined;
+  /** The start of the fault, and how long each running member had waited for a CPU by then. */
+  #fault = { atMs: 0, cpuWaitMs: new Map<number, number>() };
+  readonly #reported: { readonly member: Member; readonly problem: AgentProblem }[] = [];
+
+  constructor({ config, serverConfig = {}, token }: IncidentOptions, consul: string, prometheus: Client) {
+    this.#token = token;
+    this.#program = prometheus;
+    this.cluster = new Cluster({
+      network: new Network(),
+      consul,
+      config: {
+        log_level: 'INFO',
+        telemetry: { prometheus_retention_time: '10m' },
+        registrator: { enabled: false },
+        ...config,
+      },
+      serverConfig: { autopilot: { server_stabilization_time: '500ms' }, ...serverConfig },
+    });
+  }
+
+  /** Starts the given members and Prometheus, and waits until nothing is reported. All added members are scraped. */
+  async start(members: readonly Member[] = this.cluster.members): Promise<void> {
+    await this.startPrometheus();
+    for (const member of members) if (!member.running) member.start();
+    await this.expectRecovery(members);
+  }
+
+  /** Starts only Prometheus, for a cluster that is not healthy at first. */
+  async startPrometheus(): Promise<void> {
+    this.#prometheus = await Prometheus.start({
+      program: this.#program,
+      directory: join(this.cluster.network.directory, 'prometheus'),
+      targets: this.cluster.members.map(({ name, address }) => ({ name, address: `${address}:${ports.http}` })),
+      token: this.#token,
+    });
+  }
+
+  /** Starts the time within which problems must be reported. Call it directly after causing the fault. */
+  faultBegins(): void {
+    const running = this.cluster.members.filter((member) => member.running);
+    this.#fault = {
+      atMs: performance.now(),
+      cpuWaitMs: new Map(running.map(({ pid, cpuWaitMs }) => [pid, cpuWaitMs])),
+    };
+  }
+
+  /** Waits for a problem in the API, and checks that it came in time and that the log, `doctor` and `ps` show it. */
+  async expectProblem(member: Member, code: string, cause: RegExp = /./): Promise<AgentProblem> {
+    let problems: readonly AgentProblem[] | undefined;
+    const problem = await this.until(
+      () => `${code} matching ${cause} on ${member.name}, which reports ${JSON.stringify(problems)}\n${member.logTail}`,
+      async () => {
+        problems = await this.problemsOf(member);
+        return problems?.find((each) => each.code === code && cause.test(each.cause));
+      },
+    );
+    // The log has the time of the report, which is earlier than now if the test has checked other things first.
+    const line = await this.until(`${code} in the log of ${member.name}`, () =>
+      logLines(member, 'detected', problem).at(-1),
+    );
+    const reportedAtMs = Date.parse(line.trim().split(' ')[0]!) - performance.timeOrigin;
+    const cpuWaitMs = member.cpuWaitMs - (this.#fault.cpuWaitMs.get(member.pid) ?? 0);
+    expect(reportedAtMs - this.#fault.atMs - cpuWaitMs, `the time until ${code}, in ms`).toBeLessThan(reportLimitMs);
+
+    const [doctor, ps] = await Promise.all([this.cli(member, 'doctor', '-metadata=never'), this.cli(member, 'ps')]);
+    expect(doctor.stdout).toContain(problem.title);
+    expect(doctor.code).toBe(1);
+    expect(ps.stdout).toContain(problem.title);
+    this.#reported.push({ member, problem });
+    return problem;
+  }
+
+  /** Waits until Prometheus fires the alert for this member. */
+  async expectAlert(member: Member, name: string): Promise<void> {
+    let firing: readonly string[] = [];
+    await this.until(
+      () => `the alert ${name} on ${member.name}; firing: ${firing.join(', ')}`,
+      async () => (firing = await this.#prometheus!.firingAlerts()).includes(`${name} on ${member.name}`),
+    );
+  }
+
+  /** Waits until these members have a leader, no problem and no alert, and have logged the end of their problems. */
+  async expectRecovery(
+    members: readonly Member[] = this.cluster.members.filter(({ running }) => running),
+  ): Promise<void> {
+    const prometheus = this.#prometheus!;
+    let remaining: readonly string[] = [];
+    const findings = async (member: Member): Promise<readonly string[]> => {
+      const { name } = member;
+      const problems = await this.problemsOf(member);
+      if (problems === undefined) return [`${name} does not respond`];
+      if (problems.length > 0) return problems.map(({ code, cause }) => `${name}: ${code}: ${cause}`);
+      const withLeader = await prometheus.query(`consul_cluster_has_leader{instance="${name}"} == 1`);
+      if (withLeader.length === 0) return [`Prometheus has no leader for ${name}`];
+      const alerts = await prometheus.firingAlerts();
+      return alerts.filter((alert) => alert.endsWith(` on ${name}`) && !ignoredAlerts.test(alert));
+    };
+    await this.until(
+      () => `a healthy cluster: ${remaining.join('; ')}\n${members.map(({ logTail }) => logTail).join('\n')}`,
+      async () => (remaining = (await Promise.all(members.map(findings))).flat()).length === 0,
+    );
+    for (const { member, problem } of this.#reported.splice(0)) {
+      if (!members.includes(member)) continue;
+      // A member that was restarted in the meantime has no problem whose end it could log.
+      const sinceLastStart = member.log.slice(member.log.lastIndexOf('==> Starting'));
+      const started = logLines({ log: sinceLastStart }, 'detected', problem).length;
+      expect(logLines({ log: sinceLastStart }, 'resolved', problem)).toHaveLength(started);
+    }
+  }
+
+  /** Returns undefined if the member does not respond. */
+  async problemsOf(member: Member): Promise<readonly AgentProblem[] | undefined> {
+    const headers = this.#token === undefined ? {} : { 'X-Consul-Token': this.#token };
+    const view = await member
+      .get<{ problems: AgentProblem[] }>('/v1/agent/problems', { headers })
+      .catch(() => undefined);
+    return view?.problems;
+  }
+
+  /** Runs a command with the operator's token on the member's host. */
+  cli(member: Member, command: string, ...args: readonly string[]): Promise<CommandResult> {
+    const token = this.#token === undefined ? [] : [`-token=${this.#token}`];
+    return this.cluster.cli(member, 'portolan', [...command.split(' '), ...token, ...args]);
+  }
+
+  /** Waits until a DNS lookup of the service on this member returns exactly these addresses. */
+  async expectAddresses(member: Member, service: string, addresses: readonly string[]): Promise<void> {
+    let found: string | undefined;
+    await this.until(
+      () => `${service} to resolve to [${addresses.join()}] on ${member.name}, not [${found}]`,
+      async () => {
+        const answers = await member.dns(`${service}.service.consul`, 'A').catch(() => undefined);
+        found = answers
+          ?.flatMap((answer) => (answer.type === 'A' ? [answer.data] : []))
+          .sort()
+          .join();
+        return found === addresses.toSorted().join();
+      },
+    );
+  }
+
+  /** Polls slowly until the condition returns a value other than undefined or false. */
+  until<T>(
+    what: string | (() => string),
+    condition: () => T | undefined | false | Promise<T | undefined | false>,
+  ): Promise<T> {
+    const poll = async (): Promise<T | undefined | false> => {
+      const value = await condition();
+      if (value === undefined || value === false) await sleep(pollMs);
+      return value;
+    };
+    return waitUntil(what, poll, stepTimeoutMs);
+  }
+
+  async close(): Promise<void> {
+    await this.#prometheus?.close();
+    await this.cluster.close();
+  }
+}
+
+function logLines(
+  { log }: { readonly log: string },
+  event: 'detected' | 'resolved',
+  problem: AgentProblem,
+): readonly string[] {
+  return log
+    .split('\n')
+    .filter((line) => line.includes(`Problem ${event}: ${problem.title}`) && line.includes(problem.subject));
+}
