@@ -44,6 +44,9 @@ export function createTlsClient(settings: TlsSettings): TlsClient {
       return handshake(duplex, stream, { timeoutMs, sendCloseNotify }, (resolve, reject) => {
         socket.on('error', reject);
         socket.once('secureConnect', () => resolve(socket));
+      }).catch((error: unknown) => {
+        // A failed verification closes the Duplex before the socket emits the reason, which would be reported as EOF.
+        throw socket.errored ?? error;
       });
     },
   };
