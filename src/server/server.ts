@@ -332,7 +332,7 @@ function createReplication(options: ServerOptions, endpoint: AclEndpoint): Repli
   const { primary, store, log, clock, random, logger, resolver } = endpoint;
   const hasMesh = options.connectEnabled ?? false;
   return new Replication(
-    { primary, store, log, clock, random, logger },
+    { primary, store, log, clock, random, logger, problems: options.problems },
     {
       hasAcls: resolver.enabled,
       hasMesh,

@@ -7,7 +7,8 @@ export { filteredBy, isPublic, type Permission, provenBy, requires } from './enf
 export { missingPermission, type RegistrationChange, type RegistrationView } from './enforcement/registration.ts';
 export { AclResolver, type AclSettings, aclSettingsOff } from './resolver.ts';
 export { policyFromTemplate, policyTemplates } from './policy/templated-policies.ts';
-export { translateRules } from './policy/rules.ts';
+export { policyIdsOf } from './policy/grants.ts';
+export { type NameRule, parseStoredRules, translateRules } from './policy/rules.ts';
 export {
   createRemoteResolver,
   type DownPolicy,

@@ -9,6 +9,8 @@ import {
   type ACLReplicationStatus,
   type ACLRole,
   type ACLToken,
+  anonymousTokenAccessor,
+  anonymousTokenSecret,
   CallError,
   zeroTime,
 } from '../../model/index.ts';
@@ -18,6 +20,7 @@ import type { CommandLog } from '../log/command-log.ts';
 import type { Primary } from '../primary/routing.ts';
 import { batches } from './diff.ts';
 import type { PrimaryHealth } from './primary-health.ts';
+import { rebuiltPrimaryError } from './rebuilt-primary.ts';
 import type { Replicator, ReplicatorRunner } from './replicators.ts';
 import { type Command, createReplicator } from './round.ts';
 import { planTokenWrite } from './token-conflicts.ts';
@@ -33,6 +36,8 @@ const deletedPerCommand = 1024;
 /** The estimated size of a record without its strings, and of a link or identity, in bytes. */
 const recordBytes = 300;
 const linkBytes = 60;
+/** A new cluster has the anonymous token and the initial management token. */
+const initialTokens = 2;
 
 interface AclReplicationDeps {
   readonly primary: Primary;
@@ -217,6 +222,7 @@ function tokens(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicato
         const all = { IncludeLocal: false, IncludeGlobal: true, Policy: '', Role: '', AuthMethod: '' };
         const callOptions = { reply: tokenFingerprints, signal };
         const { Index, Tokens } = await primary.callPartial('ACL.TokenList', { ...baseRequest, ...all }, callOptions);
+        if (isFromNewCluster(store, Tokens)) throw rebuiltPrimaryError(primary, 'ACL tokens');
         return { Index, records: requireNonEmpty('tokens', Tokens) };
       },
       localRecords: () => globalTokens(store.acl.tokens().result),
@@ -262,6 +268,15 @@ function tokens(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicato
     },
     deps,
   );
+}
+
+/** Returns whether the list has only initial tokens, of a cluster other than the one that was replicated so far. */
+function isFromNewCluster(store: StateStore, remote: readonly TokenFingerprint[]): boolean {
+  if (remote.length > initialTokens) return false;
+  const copy = store.acl.tokenRecord(anonymousTokenSecret);
+  const anonymous = remote.find(({ AccessorID }) => AccessorID === anonymousTokenAccessor);
+  if (!copy || !anonymous || isSameTime(copy.CreateTime, anonymous.CreateTime)) return false;
+  return [...globalTokens(store.acl.tokens().result)].length > initialTokens;
 }
 
 function* globalTokens(tokens: Iterable<ACLToken>): Generator<ACLToken, void> {

@@ -1,19 +1,14 @@
 /** Replicates the primary's config entries, intentions and federation states. */
 import { type Clock, runSliced } from '../../interfaces/index.ts';
-import {
-  CallError,
-  type ConfigEntry,
-  type ConfigEntryKind,
-  type FederationState,
-  type Intention,
-  type TxnOp,
-} from '../../model/index.ts';
+import { CallError, type ConfigEntry, type FederationState, type Intention, type TxnOp } from '../../model/index.ts';
 import { sameRecord, type StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
 import type { Primary } from '../primary/routing.ts';
+import { configEntryId, configEntryWrites } from './config-entry-writes.ts';
 import { batches } from './diff.ts';
 import type { Replicator } from './replicators.ts';
-import { type Command, createReplicator, requireRights } from './round.ts';
+import { intentionRight, serviceRight } from './rights.ts';
+import { type Command, createReplicator } from './round.ts';
 
 /**
  * The maximum number of intentions per transaction. An intention and its replacement should be in the same transaction.
@@ -31,82 +26,28 @@ interface ReplicatorDeps {
 const indexes: ReadonlySet<string> = new Set(['CreateIndex', 'ModifyIndex']);
 const isSame = (a: object, b: object): boolean => sameRecord(a, b, indexes);
 
-const serviceRight = { Resource: 'service', Access: 'read', rule: 'service_prefix "" { policy = "read" }' } as const;
-const intentionRight = {
-  Resource: 'intention',
-  Access: 'read',
-  rule: 'service_prefix "" { policy = "read" intentions = "read" }',
-} as const;
-
-/** The config entry kinds in dependency order. */
-const kindsInOrder: readonly ConfigEntryKind[] = [
-  'proxy-defaults',
-  'service-defaults',
-  'service-resolver',
-  'service-splitter',
-  'service-router',
-  'terminating-gateway',
-  'ingress-gateway',
-];
-
 export function configEntryReplicator(deps: ReplicatorDeps): Replicator {
   const { primary, store, log } = deps;
-  const rank = ({ Kind }: ConfigEntry): number => kindsInOrder.indexOf(Kind);
   return createReplicator<ConfigEntry, ConfigEntry>(
     {
       name: 'config entries',
+      right: serviceRight,
       list: async (baseRequest, signal) => {
         const { Index, Entries } = await primary.call('ConfigEntry.ListAll', baseRequest, signal);
         return { Index, records: Entries };
       },
       localRecords: () => store.configEntries.all,
-      idOf: ({ Kind, Name }) => `${Kind}/${Name.toLowerCase()}`,
+      idOf: configEntryId,
       isSame,
-      async *commands({ changed, removed }, baseRequest, signal) {
-        if (removed.length > 0) await requireRights(primary, baseRequest, [serviceRight], signal);
-        const Datacenter = primary.datacenter;
-        yield* writeWithRetries(
-          [
-            ...removed
-              .toSorted((a, b) => rank(b) - rank(a))
-              .map((Entry) => ({ Datacenter, Op: 'delete', Entry }) as const),
-            ...changed
-              .toSorted((a, b) => rank(a) - rank(b))
-              .map((Entry) => ({ Datacenter, Op: 'upsert', Entry }) as const),
-          ],
-          (request) => log.propose({ type: 'ConfigEntry', request }),
-        );
-      },
+      commands: (difference) =>
+        configEntryWrites(
+          difference,
+          () => store.configEntries.all,
+          (write) => log.propose({ type: 'ConfigEntry', request: { Datacenter: primary.datacenter, ...write } }),
+        ),
     },
     deps,
   );
-}
-
-/**
- * Yields the writes in order. An entry can be rejected because of another entry that has yet to be written or deleted,
- * so rejected writes are retried after the rest.
- * @throws the first CallError if all remaining writes are rejected.
- */
-async function* writeWithRetries<T>(
-  requests: readonly T[],
-  write: (request: T) => Promise<unknown>,
-): AsyncGenerator<Command> {
-  let pending = requests;
-  while (pending.length > 0) {
-    const rejected: { readonly request: T; readonly error: CallError }[] = [];
-    for (const request of pending) {
-      yield async () => {
-        try {
-          await write(request);
-        } catch (error) {
-          if (!(error instanceof CallError)) throw error;
-          rejected.push({ request, error });
-        }
-      };
-    }
-    if (rejected.length === pending.length) throw rejected[0]!.error;
-    pending = rejected.map(({ request }) => request);
-  }
 }
 
 export function intentionReplicator(deps: ReplicatorDeps): Replicator {
@@ -114,6 +55,7 @@ export function intentionReplicator(deps: ReplicatorDeps): Replicator {
   return createReplicator<Intention, Intention>(
     {
       name: 'intentions',
+      right: intentionRight,
       list: async (baseRequest, signal) => {
         const { Index, Intentions } = await primary.call('Intention.List', baseRequest, signal);
         return { Index, records: Intentions };
@@ -121,8 +63,7 @@ export function intentionReplicator(deps: ReplicatorDeps): Replicator {
       localRecords: () => store.intentions.list().result,
       idOf: ({ ID }) => ID.toLowerCase(),
       isSame,
-      async *commands({ changed, removed }, baseRequest, signal) {
-        if (removed.length > 0) await requireRights(primary, baseRequest, [intentionRight], signal);
+      async *commands({ changed, removed }) {
         const Datacenter = primary.datacenter;
         const conflicting = await runSliced(clock, conflictingIntentions(store, changed));
         const ops: readonly TxnOp[] = [

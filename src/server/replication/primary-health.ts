@@ -31,13 +31,15 @@ export class PrimaryHealth {
 
   /**
    * Probes until the signal is aborted, then rejects.
-   * @param isNeeded returns whether a probe is currently needed.
+   * @param onResult is called after each probe.
    */
-  async run(isNeeded: () => boolean, signal: AbortSignal): Promise<never> {
+  async run(onResult: () => void, signal: AbortSignal): Promise<never> {
     this.#lastSuccessMs = undefined;
     this.#failedAtMs = undefined;
     for (;;) {
-      if (isNeeded()) await this.#probe(signal);
+      await this.#probe(signal);
+      signal.throwIfAborted();
+      onResult();
       await sleep(this.#clock, probeIntervalMs, signal);
     }
   }

@@ -1,5 +1,5 @@
 /** Sets up all replication from the primary datacenter. It runs on the leader of a secondary. */
-import type { Clock, Logger, Random } from '../../interfaces/index.ts';
+import type { Clock, Logger, ProblemReporter, Random } from '../../interfaces/index.ts';
 import type { ACLReplicationStatus, ReplicationState } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
 import type { CommandLog } from '../log/command-log.ts';
@@ -27,6 +27,7 @@ export class Replication {
       readonly clock: Clock;
       readonly random: Random;
       readonly logger: Logger;
+      readonly problems?: ProblemReporter | undefined;
     },
     features: {
       readonly hasAcls: boolean;

@@ -1,9 +1,16 @@
 /**
  * Runs the replicators on the leader of a secondary datacenter. Each replicator has its own loop, in which a round
  * waits for a change in the primary and copies it. Failed rounds are retried with exponential backoff. An outage of
- * several hours costs one request per minute for each replicator, and two log lines in total.
+ * several hours costs one request per minute for each replicator, and is logged only when it starts and ends.
  */
-import { type Clock, type Logger, type Random, sleep, type Timer } from '../../interfaces/index.ts';
+import {
+  type Clock,
+  type Logger,
+  type ProblemReporter,
+  type Random,
+  sleep,
+  type Timer,
+} from '../../interfaces/index.ts';
 import type { ReplicationState } from '../../model/index.ts';
 import { RateLimit } from '../../rpc/index.ts';
 import { isNoRouteError } from '../forwarding.ts';
@@ -23,6 +30,8 @@ const pauseJitter = 0.25;
 const failuresBeforeLogging = 2;
 /** How long logging is delayed, in ms, so that failures with the same cause share one line. */
 const logDelayMs = 5_000;
+/** How long replication must fail before it is a problem, in ms. An election in the primary takes less. */
+const problemGraceMs = 15_000;
 
 export interface Replicator {
   /** The name of the data in log messages, such as `ACL policies`. */
@@ -48,6 +57,7 @@ export class ReplicatorRunner {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #logger: Logger;
+  readonly #problems: ProblemReporter | undefined;
   /** The failing replicators and their error messages. */
   readonly #failing = new Map<Replicator, string>();
   /** The replicators whose failure has been logged. */
@@ -71,6 +81,7 @@ export class ReplicatorRunner {
     readonly clock: Clock;
     readonly random: Random;
     readonly logger: Logger;
+    readonly problems?: ProblemReporter | undefined;
   }) {
     this.#primaryDatacenter = deps.from;
     this.#token = deps.token;
@@ -80,6 +91,7 @@ export class ReplicatorRunner {
     this.#clock = deps.clock;
     this.#random = deps.random;
     this.#logger = deps.logger;
+    this.#problems = deps.problems;
   }
 
   get isRunning(): boolean {
@@ -118,7 +130,7 @@ export class ReplicatorRunner {
       what: listOf(this.#replicators),
     });
     for (const replicator of this.#replicators) void this.#runLoop(replicator, running.signal).catch(() => undefined);
-    void this.#primaryHealth.run(() => this.#inSync.size > 0, running.signal).catch(() => undefined);
+    void this.#primaryHealth.run(() => this.#reportProblem(), running.signal).catch(() => undefined);
   }
 
   stop(): void {
@@ -130,6 +142,22 @@ export class ReplicatorRunner {
     this.#failing.clear();
     this.#caughtUpMs.clear();
     this.#inSync.clear();
+    this.#problems?.clear('replication_stalled', this.#primaryDatacenter);
+  }
+
+  #reportProblem(): void {
+    const subject = this.#primaryDatacenter;
+    const isSilent = this.#primaryHealth.silentMs !== undefined;
+    const failing = this.#replicators.filter((replicator) => isSilent || this.#failing.has(replicator));
+    if (failing[0] === undefined) return this.#problems?.clear('replication_stalled', subject);
+    const reason = this.#failing.get(failing[0]) ?? `${subject} is not responding`;
+    this.#problems?.raise({
+      code: 'replication_stalled',
+      subject,
+      cause: `Replication of ${listOf(failing)} has stopped: ${reason}.`,
+      remedy: 'Fix the cause, and then check the status with "portolan catalog datacenters -detailed".',
+      graceMs: problemGraceMs,
+    });
   }
 
   /** Runs rounds until the signal is aborted, then rejects. */
@@ -164,11 +192,13 @@ export class ReplicatorRunner {
     }
   }
 
-  /** Sleeps, but returns early if the token changes, so that the operator quickly sees whether the new token works. */
+  /** Sleeps, but returns early if the token changes or an outage of the primary ends. */
   async #pause(ms: number, signal: AbortSignal): Promise<void> {
     const token = this.#token();
     for (let left = ms; left > 0 && this.#token() === token; left -= pollIntervalMs) {
+      const wasSilent = this.#primaryHealth.silentMs !== undefined;
       await sleep(this.#clock, Math.min(left, pollIntervalMs), signal);
+      if (wasSilent && this.#primaryHealth.silentMs === undefined) return;
     }
   }
 

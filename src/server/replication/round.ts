@@ -4,10 +4,13 @@
  * be repeated.
  */
 import { type Clock, runSliced, sleep } from '../../interfaces/index.ts';
-import { CallError, type DCRequest } from '../../model/index.ts';
+import type { DCRequest } from '../../model/index.ts';
+import type { StateStore } from '../../state/index.ts';
 import type { Primary } from '../primary/routing.ts';
 import { type Difference, difference } from './diff.ts';
+import { requireEstablishedPrimary } from './rebuilt-primary.ts';
 import type { Replicator } from './replicators.ts';
+import { findMissingRight, type ReadRight } from './rights.ts';
 
 /**
  * The delay before each command, in ms, which gives priority to user writes. It also separates the write from the event
@@ -18,6 +21,8 @@ const commandPauseMs = 5;
 export interface ReplicationSpec<Here, There> {
   /** The name of the data in log messages, such as `ACL policies`. */
   readonly name: string;
+  /** The permission by which the primary filters the list, if it does. */
+  readonly right?: ReadRight;
   /** Fetches all records from the primary. */
   list(
     baseRequest: DCRequest,
@@ -43,8 +48,9 @@ export type Command = () => Promise<unknown>;
 
 export function createReplicator<Here, There>(
   spec: ReplicationSpec<Here, There>,
-  { primary, clock }: { readonly primary: Primary; readonly clock: Clock },
+  deps: { readonly primary: Primary; readonly store: StateStore; readonly clock: Clock },
 ): Replicator {
+  const { primary, clock } = deps;
   const baseRequest = (): DCRequest => ({ Datacenter: primary.datacenter, Token: primary.replicationToken });
   const all = (after: number, signal: AbortSignal): ReturnType<typeof spec.list> =>
     // The first request and each retry use a consistent read. A stale server could lack records, which would then be
@@ -64,40 +70,20 @@ export function createReplicator<Here, There>(
       if (response.Index < after) response = await all(0, signal);
       signal.throwIfAborted();
       const found = await runSliced(clock, difference(spec.localRecords(), response.records, spec));
-      for await (const command of spec.commands(found, baseRequest(), signal)) {
+      const missingRight = spec.right && (await findMissingRight(primary, baseRequest(), spec.right, signal));
+      // A record that is missing from a filtered list may still exist.
+      const removed = missingRight === undefined ? found.removed : [];
+      if (removed.length > 0) {
+        await requireEstablishedPrimary(deps, { name: spec.name, index: response.Index }, baseRequest(), signal);
+      }
+      for await (const command of spec.commands({ ...found, removed }, baseRequest(), signal)) {
         await sleep(clock, commandPauseMs, signal);
         signal.throwIfAborted();
         await command();
       }
+      if (missingRight !== undefined) throw missingRight;
       spec.done?.(response.Index);
       return response.Index;
     },
   };
-}
-
-/**
- * Verifies the replication token's permissions. Lists omit unreadable records, which would be mistaken for deleted
- * records.
- * @throws CallError that names the missing permissions.
- */
-export async function requireRights(
-  primary: Primary,
-  baseRequest: DCRequest,
-  rights: readonly { readonly Resource: string; readonly Access: string; readonly rule: string }[],
-  signal: AbortSignal,
-): Promise<void> {
-  let allowed: readonly { readonly Allow: boolean }[];
-  try {
-    const Requests = rights.map(({ Resource, Access }) => ({ Resource, Access, Segment: '' }));
-    allowed = await primary.call('ACL.Authorize', { ...baseRequest, Requests }, signal);
-  } catch (error) {
-    // If ACLs are disabled, lists are not filtered.
-    if (error instanceof CallError && error.message.includes('ACL support disabled')) return;
-    throw error;
-  }
-  const missing = rights.filter((_, at) => allowed[at]?.Allow !== true).map(({ rule }) => rule);
-  if (missing.length === 0) return;
-  throw new CallError(
-    `the token acl.tokens.replication lacks permissions in ${primary.datacenter}: ${missing.join(', ')}`,
-  );
 }

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { type ACLPolicy, type ACLToken, emptyPolicy, emptyToken, zeroTime } from '../../../../src/model/index.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
+import { RecordingProblems } from '../../../helpers/problems.ts';
 import { type Datacenter, Datacenters } from '../datacenters.ts';
 
 const second = 1000;
@@ -20,11 +21,13 @@ let main: Datacenter;
 let branch: Datacenter;
 let lines: string[];
 let replicationToken: string;
+let problems: RecordingProblems;
 beforeEach(async () => {
   all = new Datacenters();
   const recording = recordingLogger();
   lines = recording.lines;
   replicationToken = master;
+  problems = new RecordingProblems();
   main = all.add('main', { acl: { ...acl, masterToken: master }, connectEnabled: true });
   branch = all.add('branch', {
     acl,
@@ -32,6 +35,7 @@ beforeEach(async () => {
     replication: { tokens: true, token: () => replicationToken },
     connectEnabled: true,
     logger: recording.logger,
+    problems,
   });
   await main.server.start();
   await branch.server.start();
@@ -43,12 +47,16 @@ const setPolicy = (Name: string, Rules: string, more: Partial<ACLPolicy> = {}): 
   main.call('ACL.PolicySet', { ...asMaster, Policy: { ...emptyPolicy, Name, Rules, ...more } });
 const setToken = (more: Partial<ACLToken>, at = main): Promise<ACLToken> =>
   at.call('ACL.TokenSet', { ...asMaster, Create: true, ACLToken: { ...emptyToken, ...more } });
+const setEntry = (Entry: object): Promise<boolean> =>
+  main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry: Entry as never });
 const createIntention = (SourceName: string, DestinationName: string): Promise<string> =>
   main.call('Intention.Apply', {
     ...asMaster,
     Op: 'create',
     Intention: { SourceName, DestinationName, Action: 'deny' },
   });
+
+const problemText = (): string => problems.current.map(({ cause }) => cause).join();
 
 /** Returns the replicated data without the indexes, which are specific to each datacenter. */
 function shared({ store }: Datacenter): object {
@@ -200,6 +208,22 @@ test('config entries are replicated in dependency order', async () => {
   expect(shared(branch)).toEqual(shared(main));
 });
 
+test('a protocol change of services that share a splitter is replicated after an outage', async () => {
+  const splitter = { Kind: 'service-splitter', Name: 'web', Splits: [{ Weight: 50 }, { Weight: 50, Service: 'api' }] };
+  const setProtocol = async (Protocol: string): Promise<void> => {
+    for (const Name of ['web', 'api']) await setEntry({ Kind: 'service-defaults', Name, Protocol });
+    await setEntry(splitter);
+  };
+  await setProtocol('http');
+  await all.clock.advance(10 * second);
+  all.unreachable.add('main');
+  await main.call('ConfigEntry.Delete', { ...asMaster, Op: 'delete', Entry: splitter as never });
+  await setProtocol('grpc');
+  all.unreachable.delete('main');
+  await all.clock.advance(200 * second);
+  expect(shared(branch)).toEqual(shared(main));
+});
+
 describe('tokens that are created again while the link is down', () => {
   async function recreate(old: readonly ACLToken[], wanted: readonly Partial<ACLToken>[]): Promise<void> {
     await all.clock.advance(5 * second);
@@ -239,6 +263,52 @@ describe('tokens that are created again while the link is down', () => {
 });
 
 describe('records are not deleted', () => {
+  test('when a rule of the replication token denies single services', async () => {
+    await setEntry({ Kind: 'service-defaults', Name: 'db', Protocol: 'tcp' });
+    await createIntention('web', 'db');
+    await all.clock.advance(5 * second);
+    const rules = 'acl = "write" operator = "write" service_prefix "" { policy = "read" }';
+    const denials = ['web', 'db'].map((name) => `service "${name}" { policy = "deny" }`).join(' ');
+    const policy = await setPolicy('narrow', `${rules} ${denials}`);
+    replicationToken = (await setToken({ Policies: [{ ID: policy.ID, Name: '' }] })).SecretID;
+    for (const Name of ['a', 'b']) {
+      await setEntry({ Kind: 'service-defaults', Name, Protocol: 'tcp' });
+      await createIntention('c', Name);
+      await all.clock.advance(5 * second);
+    }
+    await all.clock.advance(100 * second);
+    expect(shared(branch)).toEqual(shared(main));
+    expect(problemText()).toContain('remove the rule that denies service "web"');
+    await setPolicy('narrow', rules, { ID: policy.ID });
+    await all.clock.advance(100 * second);
+    expect(problemText()).toBe('');
+  });
+
+  test('when the primary restarts with an empty data directory', async () => {
+    const policy = await setPolicy('p', 'key_prefix "" { policy = "read" }');
+    await setToken({ Policies: [{ ID: policy.ID, Name: '' }] });
+    await setEntry({ Kind: 'service-defaults', Name: 'db', Protocol: 'tcp' });
+    await createIntention('web', 'db');
+    await all.clock.advance(10 * second);
+    const counts = () => Object.values(shared(branch)).map((records: unknown[]) => records.length);
+    const before = counts();
+    await main.server.stop();
+    main = all.add('main', { acl: { ...acl, masterToken: master }, connectEnabled: true });
+    await main.server.start();
+    await setEntry({ Kind: 'proxy-defaults', Name: 'global' });
+    await all.clock.advance(100 * second);
+    expect(counts()).toEqual(before);
+    expect(problemText()).toContain('main has never stored the ACL policies that this datacenter has');
+
+    // The operator sets up the primary again instead of restoring it.
+    await setPolicy('q', 'node_prefix "" { policy = "read" }');
+    await setToken({});
+    await createIntention('a', 'b');
+    await all.clock.advance(100 * second);
+    expect(shared(branch)).toEqual(shared(main));
+    expect(problemText()).toBe('');
+  });
+
   test('when the replication token can no longer read them', async () => {
     const change = async (Name: string): Promise<void> => {
       const Entry = { Kind: 'service-defaults', Name, Protocol: 'http' } as const;
@@ -253,6 +323,7 @@ describe('records are not deleted', () => {
     await change('api');
     await change('cli');
     await all.clock.advance(200 * second);
+    expect(problemText()).toContain('config entries, intentions');
     expect(branch.store.configEntries.all).toHaveLength(2);
     expect(branch.store.intentions.list().result).toHaveLength(2);
     expect(lines.join('\n')).toContain('lacks permissions in main: service_prefix "" { policy = "read" }');

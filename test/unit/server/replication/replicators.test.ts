@@ -71,6 +71,19 @@ test('failed rounds restart from index 0 with backoff, and only the failure and 
   ]);
 });
 
+test('the backoff ends when the primary responds again', async () => {
+  const fail = () => Promise.reject(new Error('timeout'));
+  replicate = probe = fail;
+  runner.start();
+  await clock.advance(300 * second);
+  const failed = rounds.length;
+  while (rounds.length === failed) await clock.advance(second);
+  await clock.advance(5 * second);
+  probe = () => Promise.resolve();
+  await clock.advance(6 * second);
+  expect(rounds.length).toBe(failed + 2);
+});
+
 test('a waiting replicator counts as up to date while probes of the primary succeed', async () => {
   const statusAges = () =>
     runner.states.map(({ LastSuccess, Error }) => [(clock.wallMs() - Date.parse(LastSuccess)) / second, Error]);
@@ -86,14 +99,9 @@ test('a waiting replicator counts as up to date while probes of the primary succ
   probe = () => Promise.resolve();
   await clock.advance(4 * second);
   expect(statusAges()[0]![1]).toBe('');
-  // Probing stops while all replicators are failing.
-  let probes = 0;
-  probe = () => Promise.resolve(void probes++);
+  // A successful probe does not confirm a replicator that is failing.
   replicate = () => Promise.reject(new Error('no route'));
-  await clock.advance(300 * second);
-  probes = 0;
-  await clock.advance(3600 * second);
-  expect(probes).toBe(0);
+  await clock.advance(3900 * second);
   expect(statusAges()[0]![0]).toBeGreaterThan(3600);
 });
 

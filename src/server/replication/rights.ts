@@ -1,0 +1,66 @@
+/**
+ * Checks that the replication token can read all records of a kind. The primary omits unreadable records from its lists,
+ * and they would otherwise be mistaken for deleted records.
+ */
+import { aclSyntax, anonymousTokenSecret, CallError, type DCRequest } from '../../model/index.ts';
+import { type NameRule, parseStoredRules, policyIdsOf } from '../acl/index.ts';
+import type { Primary } from '../primary/routing.ts';
+
+export interface ReadRight {
+  readonly Resource: 'service' | 'intention';
+  /** The rule that grants the right, for the error message. */
+  readonly rule: string;
+}
+
+export const serviceRight: ReadRight = { Resource: 'service', rule: 'service_prefix "" { policy = "read" }' };
+export const intentionRight: ReadRight = {
+  Resource: 'intention',
+  rule: 'service_prefix "" { policy = "read" intentions = "read" }',
+};
+
+/** Returns an error that names the cause if the primary's lists are filtered for the token, and otherwise undefined. */
+export async function findMissingRight(
+  primary: Primary,
+  baseRequest: DCRequest,
+  { Resource, rule }: ReadRight,
+  signal: AbortSignal,
+): Promise<CallError | undefined> {
+  const lacks = (what: string): CallError =>
+    new CallError(`the token acl.tokens.replication lacks permissions in ${primary.datacenter}: ${what}`);
+  try {
+    const Requests = [{ Resource, Access: 'read', Segment: '' }];
+    const [right] = await primary.call('ACL.Authorize', { ...baseRequest, Requests }, signal);
+    if (right?.Allow !== true) return lacks(rule);
+  } catch (error) {
+    // If ACLs are disabled, lists are not filtered.
+    if (error instanceof CallError && error.message.includes('ACL support disabled')) return undefined;
+    throw error;
+  }
+  const denial = (await rulesOfToken(primary, baseRequest, signal)).find(
+    ({ resource, access, intentions = access }) =>
+      resource === 'service' && (Resource === 'service' ? access : intentions) === 'deny',
+  );
+  if (denial === undefined) return undefined;
+  return lacks(
+    `remove the rule that denies ${denial.match === 'exact' ? 'service' : 'service_prefix'} "${denial.name}"`,
+  );
+}
+
+/** Returns the token's rules in the primary. The methods are those that agents use, so they need no permission. */
+async function rulesOfToken(primary: Primary, baseRequest: DCRequest, signal: AbortSignal): Promise<NameRule[]> {
+  const secret = baseRequest.Token || anonymousTokenSecret;
+  const request = { ...baseRequest, Token: secret };
+  const { Token } = await primary.call('ACL.TokenRead', { ...request, TokenID: secret, TokenIDType: 'secret' }, signal);
+  if (Token === null) throw new CallError('ACL not found');
+  const RoleIDs = (Token.Roles ?? []).map(({ ID }) => ID);
+  const { Roles = [] } =
+    RoleIDs.length > 0 ? await primary.call('ACL.RoleResolve', { ...request, RoleIDs }, signal) : {};
+  const ofRoles = Roles.flatMap(({ Policies }) => Policies ?? []).map(({ ID }) => ID);
+  const PolicyIDs = [...new Set([...policyIdsOf(Token), ...ofRoles])];
+  const { Policies = [] } =
+    PolicyIDs.length > 0 ? await primary.call('ACL.PolicyResolve', { ...request, PolicyIDs }, signal) : {};
+  return [
+    ...Policies.filter(({ Datacenters }) => !Datacenters?.length || Datacenters.includes(primary.datacenter)),
+    { Rules: Token.Rules, Syntax: aclSyntax.legacy },
+  ].flatMap(({ Rules, Syntax }) => parseStoredRules(Rules, Syntax).names);
+}
