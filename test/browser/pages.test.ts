@@ -253,7 +253,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.route('**/v1/internal/ui/datacenters', (route) => route.fulfill({ json: all }));
     await page.goto(`${base}/ui/dc1/operate`);
     await page.getByText('main is unreachable, so queries for services there fail.').waitFor();
-    await page.getByRole('row').filter({ hasText: 'ACL roles as of' }).waitFor();
+    await page.getByRole('row').filter({ hasText: 'ACL roles last synced' }).waitFor();
     await page.getByRole('link', { name: 'main' }).click();
     await expect.poll(() => page.url()).toBe(`${base}/ui/main/operate`);
   });

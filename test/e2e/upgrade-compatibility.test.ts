@@ -68,8 +68,7 @@ describe('configuration files with harmless mistakes', () => {
 
   test('pass validation with the same warnings', () => {
     const { status, stderr } = spawnSync(process.execPath, [bundle, 'validate', agent.configFile, directory]);
-    for (const warning of warnings.filter(({ source }) => !source.includes('ca_config')))
-      expect(stderr.toString()).toMatch(warning);
+    for (const warning of warnings) expect(stderr.toString()).toMatch(warning);
     expect(status).toBe(0);
   });
 

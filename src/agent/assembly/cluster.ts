@@ -25,6 +25,7 @@ import { NodeMeta } from '../node-meta.ts';
 import { tokensOf } from '../security/acl.ts';
 import { AutoEncrypt, serverHosts, createRemoteSigner } from '../security/auto-encrypt.ts';
 import { CertificateMonitor } from '../security/certificate-monitor.ts';
+import { serverNameWarnings } from '../security/server-name.ts';
 import { AgentTokens } from '../security/tokens.ts';
 import { registersPorts } from '../startup/addresses.ts';
 import { ReachabilityWarning } from '../startup/reachability-warning.ts';
@@ -293,6 +294,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         memberCount: deps.memberCount,
         onServerUp: deps.onServerUp,
       });
+  for (const warning of serverNameWarnings(config, settings.tlsFiles.cert)) logger.warn(warning);
   const signed = () => autoEncrypt?.identity;
   return { role, certificates: new CertificateMonitor({ clock, problems: context.problems, settings, signed }) };
 }

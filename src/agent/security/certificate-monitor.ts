@@ -8,6 +8,7 @@ import {
   readValidity,
   validityProblem,
 } from './certificate-validity.ts';
+import { serverNameWarnings } from './server-name.ts';
 import { readTlsFiles, type TlsFiles } from './tls-files.ts';
 
 /** The interval between checks, in ms. A timer for the expiry itself would miss a step of the wall clock. */
@@ -64,10 +65,12 @@ export class CertificateMonitor {
   }
 }
 
-/** Returns a warning for each configured certificate that is invalid or expires soon. @throws ConfigError */
+/** Returns a warning for each configured certificate that is invalid, expires soon or has the wrong name. @throws ConfigError */
 export function certificateWarnings(config: Config, nowMs: number): readonly string[] {
-  const certificates = readValidity(configuredSource(config, readTlsFiles(config)), nowMs);
-  return certificates.flatMap((certificate) => validityProblem(certificate, nowMs)?.cause ?? []);
+  const files = readTlsFiles(config);
+  const certificates = readValidity(configuredSource(config, files), nowMs);
+  const validity = certificates.flatMap((certificate) => validityProblem(certificate, nowMs)?.cause ?? []);
+  return [...validity, ...serverNameWarnings(config, files.cert)];
 }
 
 function configuredSource({ tls }: Config, { cert, ca }: TlsFiles): CertificateSource {

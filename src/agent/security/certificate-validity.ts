@@ -31,8 +31,8 @@ export interface CertificateValidity {
  * ones, so only the issuer counts, or any CA if there is no issuer. Among several candidates the best one counts.
  */
 export function readValidity(source: CertificateSource, nowMs: number): readonly CertificateValidity[] {
-  const chain = parseAll(source.cert);
-  const authorities = source.ca.flatMap(parseAll);
+  const chain = parseCertificates(source.cert);
+  const authorities = source.ca.flatMap(parseCertificates);
   const issuers = authorities.filter((authority) => chain.some((cert) => cert.checkIssued(authority)));
   const [authority] = (issuers.length > 0 ? issuers : authorities)
     .map((cert) => validityOf(cert, 'ca', source.caSetting))
@@ -75,7 +75,7 @@ export function validityProblem(validity: CertificateValidity, nowMs: number): P
 }
 
 /** Skips malformed blocks, which the TLS library ignores or has already rejected. */
-function parseAll(pem: string): readonly X509Certificate[] {
+export function parseCertificates(pem: string): readonly X509Certificate[] {
   return (pem.match(pemBlock) ?? []).flatMap((block) => {
     try {
       return [new X509Certificate(block)];

@@ -27,8 +27,7 @@ export const validate = command({
       // The agent is loaded lazily, because it is large and no other command needs it.
       const { certificateWarnings, requireStartable } = await import('../../agent/index.ts');
       try {
-        requireStartable(loaded.config);
-        warnings = [...warnings, ...certificateWarnings(loaded.config, Date.now())];
+        warnings = [...warnings, ...requireStartable(loaded.config), ...certificateWarnings(loaded.config, Date.now())];
       } catch (error) {
         // In the bundle, the agent's chunk has its own copy of ConfigError, so `instanceof` would fail.
         const isConfigError = error instanceof Error && error.name === 'ConfigError';
