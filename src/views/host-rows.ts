@@ -45,6 +45,10 @@ export function checksByService(checks: readonly HealthCheck[]): (serviceId: str
   return (serviceId) => known.get(serviceId) ?? [];
 }
 
+function stateOfChecks(checks: readonly HealthCheck[]): State {
+  return checks.length === 0 ? 'unchecked' : worstOf(checks.map(({ Status }) => stateOf(Status)));
+}
+
 export function hostView(input: {
   readonly containers: readonly ContainerExplanation[];
   readonly services: readonly NodeService[];
@@ -76,7 +80,7 @@ export function hostView(input: {
         port,
         service,
         checks: found,
-        state: worstOf(found.map(({ Status }) => stateOf(Status))),
+        state: stateOfChecks(found),
         since: changedAt.get(service.id) ?? startedMs,
       });
     }
@@ -105,7 +109,7 @@ export function hostView(input: {
     .map((service): { own: HostRow[]; startedMs: number } => {
       const own = { ...service, Address: service.Address || nodeAddress };
       const found = checksOf(own.ID);
-      const state = worstOf(found.map(({ Status }) => stateOf(Status)));
+      const state = stateOfChecks(found);
       const since = changedAt.get(own.ID);
       const port = portText(String(own.Port));
       return {
@@ -131,15 +135,21 @@ export function summarizeOutput({ Output: output, Type: type }: Pick<HealthCheck
   return first ?? (type === '' ? '' : `${type} check`);
 }
 
-export function countStates({ rows }: HostView): Readonly<Record<'critical' | 'warning' | 'none' | 'passing', number>> {
+export function countStates({ rows }: HostView): Readonly<Record<Exclude<State, 'stopping'>, number>> {
   const of = (state: State): number => rows.filter((line) => line.state === state).length;
-  return { critical: of('critical'), warning: of('warning'), none: of('none'), passing: of('passing') };
+  return {
+    critical: of('critical'),
+    warning: of('warning'),
+    none: of('none'),
+    passing: of('passing'),
+    unchecked: of('unchecked'),
+  };
 }
 
 /** Summarizes the host's health in a sentence. */
 export function summarizeHost(view: HostView, isRegistering: boolean): string {
-  const { critical, warning, none, passing } = countStates(view);
-  if (critical + warning + none + passing === 0) {
+  const { critical, warning, none, passing, unchecked } = countStates(view);
+  if (critical + warning + none + passing + unchecked === 0) {
     return isRegistering ? 'No container publishes a port yet.' : 'No services are registered on this host yet.';
   }
   const problems = [
@@ -153,7 +163,12 @@ export function summarizeHost(view: HostView, isRegistering: boolean): string {
       : []),
     ...(none > 0 ? [`${count(none, 'port')} ${none === 1 ? 'is' : 'are'} not registered`] : []),
   ];
-  if (problems.length === 0) return passing === 1 ? '1 service is passing.' : `All ${passing} services are passing.`;
-  const rest = passing === 0 ? '' : ` ${count(passing, 'service')} ${passing === 1 ? 'is' : 'are'} passing.`;
-  return `${formatList(problems)}.${rest}`;
+  if (problems.length === 0 && unchecked === 0 && passing > 1) return `All ${passing} services are passing.`;
+  const others = [
+    ...(passing > 0 ? [`${count(passing, 'service')} ${passing === 1 ? 'is' : 'are'} passing`] : []),
+    ...(unchecked > 0
+      ? [`${passing > 0 ? unchecked : count(unchecked, 'service')} ${unchecked === 1 ? 'has' : 'have'} no check`]
+      : []),
+  ];
+  return [problems, others].flatMap((clauses) => (clauses.length === 0 ? [] : `${formatList(clauses)}.`)).join(' ');
 }

@@ -8,5 +8,5 @@ export { type DisplayedProblem, leaderlessProblem, problemHeading } from './prob
 export { composeUpCommand, shellQuote, snippetOf } from './label-snippets.ts';
 export type { State } from './health-states.ts';
 export { checksByService } from './host-rows.ts';
-export { bySeverity, stateOf, worstOf } from './health-states.ts';
+export { bySeverity, isHealthy, stateName, stateOf, worstOf } from './health-states.ts';
 export { bytes, portText } from './format.ts';

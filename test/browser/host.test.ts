@@ -53,8 +53,8 @@ describe.skipIf(skip)('host page with containers', () => {
     await engine.run('--name', 'shop', '-p', '8080:80', '-e', 'SERVICE_NAME=shop', '-e', 'SERVICE_TAGS=v2', 'acme/one');
     const row = page.getByRole('row').filter({ hasText: 'shop' });
     await row.getByText(`${engine.hostAddress}:8080`).waitFor();
-    await row.getByText('passing').waitFor();
-    await page.locator('main').getByText('1 service is passing.').waitFor();
+    await row.getByText('no check', { exact: true }).waitFor();
+    await page.locator('main').getByText('1 service has no check.').waitFor();
   });
 
   test('a failing service shows its check output and the source of each value', async () => {
@@ -126,7 +126,7 @@ describe.skipIf(skip)('host page with containers', () => {
       expect(apply).toEqual(['compose', 'up', '-d', 'printer']);
       await compose(...apply.slice(1));
       await row.getByText(`${engine.hostAddress}:80`).waitFor();
-      await row.getByText('passing').waitFor();
+      await row.getByText('no check', { exact: true }).waitFor();
     } finally {
       await compose('down', '-t', '0');
       await rm(folder, { recursive: true });

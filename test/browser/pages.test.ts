@@ -121,7 +121,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     for (const ID of ids) await api('PUT', '/v1/agent/service/register', { ID, Name: ID, Port: 1 });
     await logIn(master);
     await page.goto(`${base}/ui/`);
-    await page.getByText('All 300 services are passing.').waitFor();
+    await page.getByText('300 services have no check.').waitFor();
     expect(await page.locator('.host .row').count()).toBeLessThan(100);
     await page.mouse.wheel(0, 1e6);
     await page.getByRole('link', { name: 'own-0', exact: true }).waitFor();

@@ -14,7 +14,7 @@ export interface Glyphs {
 }
 
 const unicodeGlyphs: Glyphs = {
-  status: { passing: '(●', warning: '(▲', critical: '(◆', stopping: '(◐', none: '│ ' },
+  status: { passing: '(●', unchecked: '(○', warning: '(▲', critical: '(◆', stopping: '(◐', none: '│ ' },
   divider: '│',
   rule: '─',
   topJunction: '┬',
@@ -22,7 +22,7 @@ const unicodeGlyphs: Glyphs = {
   ellipsis: '…',
 };
 const asciiGlyphs: Glyphs = {
-  status: { passing: '(o', warning: '(!', critical: '(X', stopping: '(~', none: '| ' },
+  status: { passing: '(o', unchecked: '(?', warning: '(!', critical: '(X', stopping: '(~', none: '| ' },
   divider: '|',
   rule: '-',
   topJunction: '+',

@@ -24,12 +24,13 @@ export function reasonOf({ skipped }: HostRow): string {
 
 /** Summarizes the host's health as counts, or as a sentence if the terminal is wide. */
 export function healthSummary(view: HostView, isRegistering: boolean, isWide: boolean): Line {
-  const { critical, warning, none, passing } = countStates(view);
+  const { critical, warning, none, passing, unchecked } = countStates(view);
   const counts = [
     ...(critical > 0 ? [`${critical} critical`] : []),
     ...(warning > 0 ? [`${warning} warning`] : []),
     ...(none > 0 ? [`${none} not registered`] : []),
     ...(passing > 0 ? [`${passing} passing`] : []),
+    ...(unchecked > 0 ? [`${unchecked} no check`] : []),
   ];
   const text = isWide || counts.length === 0 ? summarizeHost(view, isRegistering) : counts.join(', ');
   const words = `${text.slice(0, 1).toLowerCase()}${text.slice(1)}`.split(/\b(critical|warning)\b/);

@@ -1,7 +1,16 @@
 /**
  * Renders a host as a split table, with containers on the left and their services on the right. The functions are pure.
  */
-import { count, summarizeOutput, type HostRow, type HostView, formatList, formatDuration } from '../../views/index.ts';
+import {
+  count,
+  summarizeOutput,
+  type HostRow,
+  type HostView,
+  formatList,
+  formatDuration,
+  isHealthy,
+  stateName,
+} from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, tagsOf } from './host-row.ts';
 import { type SplitTable, type Column, drawSplitTable, type RenderOptions } from './split-table.ts';
 
@@ -19,7 +28,7 @@ const check: Column<HostRow> = { head: 'CHECK', text: checkSummary };
 
 function checkSummary({ checks, state }: HostRow): string {
   const worst = checks.find(({ Status }) => Status === state) ?? checks[0];
-  return worst === undefined ? 'no check' : summarizeOutput(worst).trimEnd();
+  return worst === undefined ? '' : summarizeOutput(worst).trimEnd();
 }
 
 export function drawHostTable({ rows: lines, excluded, ended }: HostView, renderOptions: RenderOptions): SplitTable {
@@ -35,7 +44,8 @@ export function drawHostTable({ rows: lines, excluded, ended }: HostView, render
   const health: Column<HostRow> = {
     head: 'HEALTH',
     isHealth: true,
-    text: ({ state, since }) => (since === undefined ? state : `${state} ${age(since)}`),
+    text: ({ state, since }) =>
+      since === undefined || state === 'unchecked' ? stateName(state) : `${state} ${age(since)}`,
   };
   const footer = [
     ...(excluded.length > 0 ? [`ignored: ${formatList(excluded.map(({ name }) => name))}`] : []),
@@ -54,7 +64,7 @@ export function drawHostTable({ rows: lines, excluded, ended }: HostView, render
       renderOptions,
     );
   }
-  const below = (line: HostRow): string => (line.state === 'passing' ? '' : checkSummary(line));
+  const below = (line: HostRow): string => (isHealthy(line.state) ? '' : checkSummary(line));
   return drawSplitTable(
     lines,
     { ...rowOptions, left: [container, port], right: [service, address, health], below },

@@ -1,5 +1,5 @@
 /** Converts a host row to the data that `-format=json` prints. */
-import type { HostRow } from '../../views/index.ts';
+import { type HostRow, stateName } from '../../views/index.ts';
 import { addressOf, nameOf, tagsOf } from './host-row.ts';
 
 export function toJsonRow(line: HostRow): object {
@@ -12,7 +12,8 @@ export function toJsonRow(line: HostRow): object {
     service: nameOf(line) || null,
     address: skipped === undefined ? addressOf(line) : null,
     tags: tagsOf(line),
-    state: state === 'none' ? 'not registered' : state,
+    // Scripts rely on `passing` for every discoverable service. An empty `checks` list shows that it has no check.
+    state: state === 'unchecked' ? 'passing' : stateName(state),
     since: since === undefined ? null : new Date(since).toISOString(),
     reason: skipped?.reason ?? null,
     checks: checks.map(({ CheckID, Name, Status, Output }) => ({

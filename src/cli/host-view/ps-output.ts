@@ -1,7 +1,7 @@
 /**
  * Renders the output of `ps`, which is either all containers of the host or the details of one. The functions are pure.
  */
-import { curlCommand, digCommand, type HostRow, shellQuote } from '../../views/index.ts';
+import { curlCommand, digCommand, type HostRow, isHealthy, shellQuote } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { healthSummary, nameOf } from './host-row.ts';
 import { drawHostTable, isWide } from './host-table.ts';
@@ -76,7 +76,7 @@ export function matchingRows({ view }: Host, target: string): readonly HostRow[]
 export function allPassing(host: Host, target: string | undefined): boolean {
   const lines = target === undefined ? host.view.rows : matchingRows(host, target);
   const hasEnded = lines.length === 0 && host.ended.some(({ name }) => name === target);
-  return !hasEnded && lines.every(({ state }) => state === 'passing');
+  return !hasEnded && lines.every(({ state }) => isHealthy(state));
 }
 
 /** Renders the details of a container or service, or returns undefined if none has this name. */

@@ -18,6 +18,7 @@ import {
   shellQuote,
   snippetOf,
   formatDuration,
+  isHealthy,
 } from '../../views/index.ts';
 import { addressOf, nameOf, reasonOf, styleOf } from './host-row.ts';
 import { type Line, printable, styled, widthOf, wrapText } from './styled-text.ts';
@@ -56,8 +57,11 @@ function registered(line: HostRow, { events, queryTarget, nowMs }: RowDetailsOpt
   const { state, since, checks, service, own: agentService } = line;
   const name = nameOf(line);
   const at = since === undefined ? '' : ` since ${formatTime(since, nowMs)}, ${formatDuration(nowMs - since)}`;
-  const head: Line = [styled(`${name} is `), styled(state, styleOf(state)), styled(at)];
-  const before = state === 'passing' ? [] : precedingEvents(service?.id ?? agentService?.ID ?? '', events);
+  const head: Line =
+    state === 'unchecked'
+      ? [styled(`${name} has no check`)]
+      : [styled(`${name} is `), styled(state, styleOf(state)), styled(at)];
+  const before = isHealthy(state) ? [] : precedingEvents(service?.id ?? agentService?.ID ?? '', events);
   const earlier = before.flatMap(({ event, seconds }) =>
     paragraph(`${seconds} s earlier: ${event.container || event.service} ${describeEvent(event)}`, width, 2),
   );

@@ -1,9 +1,10 @@
 /** Status indicators. Each state has a shape, a colour and a word, because some users cannot distinguish colours. */
 import type { ComponentChildren, JSX } from 'preact';
-import type { State } from '../../views/index.ts';
+import { isHealthy, type State, stateName } from '../../views/index.ts';
 
 const shapes: Readonly<Record<State, JSX.Element>> = {
   passing: <circle cx="8" cy="8" r="4.5" />,
+  unchecked: <circle class="line" cx="8" cy="8" r="4" />,
   warning: <path d="M8 1.5 15.5 14.5H.5Z" />,
   critical: <path d="M8 0 16 8 8 16 0 8Z" />,
   stopping: (
@@ -17,6 +18,7 @@ const shapes: Readonly<Record<State, JSX.Element>> = {
 
 export const stateClasses: Readonly<Record<State, string>> = {
   passing: 'ok',
+  unchecked: 'off',
   warning: 'warn',
   critical: 'crit',
   stopping: 'off',
@@ -46,17 +48,9 @@ export function DividerIcon({ state }: { readonly state: State }): JSX.Element {
   );
 }
 
-const words: Readonly<Record<State, string>> = {
-  passing: 'passing',
-  warning: 'warning',
-  critical: 'critical',
-  stopping: 'stopping',
-  none: 'not registered',
-};
-
-/** The name of a state. Every state except passing is highlighted. */
+/** The name of a state. Problems are highlighted. */
 export function StatusText({ state }: { readonly state: State }): JSX.Element {
-  return state === 'passing' ? <>passing</> : <b class={stateClasses[state]}>{words[state]}</b>;
+  return isHealthy(state) ? <>{stateName(state)}</> : <b class={stateClasses[state]}>{stateName(state)}</b>;
 }
 
 export function Health(props: {
@@ -71,7 +65,7 @@ export function Health(props: {
         <StatusText state={state} />
         {since !== '' && <span class="muted"> {since}</span>}
       </span>
-      {line !== undefined && line !== '' && <small class={state === 'passing' ? 'calm' : ''}>{line}</small>}
+      {line !== undefined && line !== '' && <small class={isHealthy(state) ? 'calm' : ''}>{line}</small>}
     </>
   );
 }

@@ -14,6 +14,7 @@ import {
   hostPort,
   precedingEvents,
   snippetOf,
+  isHealthy,
 } from '../../views/index.ts';
 import { CopyButton } from '../components/copy-button.tsx';
 import { age, clock } from '../components/live-time.ts';
@@ -38,7 +39,7 @@ export function ContainerDetails(props: {
         <h2 class="sea-name">{name}</h2>
         <p>
           <StatusIcon state={line.state} /> <StatusText state={line.state} />{' '}
-          {line.since !== undefined && (
+          {line.since !== undefined && line.state !== 'unchecked' && (
             <span class="muted">
               since {clock(line.since)} ({age(line.since)})
             </span>
@@ -219,7 +220,7 @@ function PrecedingEvents(props: {
   readonly node: string;
 }): JSX.Element | null {
   const { line, events, node } = props;
-  const before = line.state === 'passing' ? [] : precedingEvents(line.service?.id ?? line.own?.ID ?? '', events);
+  const before = isHealthy(line.state) ? [] : precedingEvents(line.service?.id ?? line.own?.ID ?? '', events);
   if (before.length === 0) return null;
   return (
     <section>

@@ -276,8 +276,8 @@ function HostTableRow({
           children: (
             <Health
               state={state}
-              since={since === undefined ? '' : age(since)}
-              line={worst === undefined ? 'no health check' : summarizeOutput(worst)}
+              since={since === undefined || state === 'unchecked' ? '' : age(since)}
+              line={worst === undefined ? 'always discoverable' : summarizeOutput(worst)}
             />
           ),
         },

@@ -174,8 +174,10 @@ function Instances(props: {
 
 function InstanceRow({ instance, selected }: { readonly instance: Instance; readonly selected: string }): JSX.Element {
   const { Node, Service, Checks } = instance;
-  const state = stateOfInstance(instance);
-  const since = stateChanges.record(`${datacenter.value}/${Node.Node}/${Service.ID}`, state, Date.now());
+  const status = stateOfInstance(instance);
+  const since = stateChanges.record(`${datacenter.value}/${Node.Node}/${Service.ID}`, status, Date.now());
+  // A node's checks do not show whether this instance works.
+  const state = status === 'passing' && Checks.every(({ ServiceID }) => !ServiceID) ? 'unchecked' : status;
   const worst = [...Checks].sort((a, b) => bySeverity(stateOf(a.Status), stateOf(b.Status)))[0];
   const containerPort = Service.Meta?.['portolan-port'];
   const isFromContainer = containerPort !== undefined;
@@ -216,7 +218,7 @@ function InstanceRow({ instance, selected }: { readonly instance: Instance; read
             <Health
               state={state}
               since={since === undefined ? '' : age(since)}
-              line={worst === undefined || state === 'passing' ? '' : summarizeOutput(worst)}
+              line={worst === undefined || status === 'passing' ? '' : summarizeOutput(worst)}
             />
           ),
         },

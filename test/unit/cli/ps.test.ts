@@ -46,15 +46,15 @@ describe('the host view', () => {
   test('shows a summary and a table with problems first and then the newest rows', async () => {
     const { exit, stdout } = await ps(sample);
     expect(`\n${stdout}`).toBe(`
-host-1: 1 critical, 1 not registered, 3 passing
+host-1: 1 critical, 1 not registered, 1 passing, 2 no check
 
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH
        shop    80 (◆ web       192.0.2.10:8080  critical 4 min
                   │            503 Service Unavailable
      worker  9000 │  not registered: port 9000/tcp is not published on the host
      mailer    25 (● mailer    192.0.2.10:2525  passing 38 s
-       edge    80 (● edge-80   192.0.2.10:80    passing 6 days
-              443 (● edge-443  192.0.2.10:443   passing 6 days
+       edge    80 (○ edge-80   192.0.2.10:80    no check
+              443 (○ edge-443  192.0.2.10:443   no check
                   │  ignored: debug
 
 Details: portolan ps shop
@@ -66,14 +66,14 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
   test('has more columns, including check output, at a width of 140 cells or more', async () => {
     const { stdout } = await ps(sample, [], { env: { COLUMNS: '140' } });
     expect(`\n${stdout}`).toBe(`
-host-1: 1 service is critical and 1 port is not registered. 3 services are passing.
+host-1: 1 service is critical and 1 port is not registered. 1 service is passing and 2 have no check.
 
        IMAGE      UP  CONTAINER  PORT │  SERVICE   ADDRESS          TAGS       HEALTH          CHECK
      web:2.3  6 days       shop    80 (◆ web       192.0.2.10:8080  v2,public  critical 4 min  503 Service Unavailable
   worker:5.1   2 min     worker  9000 │  not registered: port 9000/tcp is not published on the host
   mailer:0.8    38 s     mailer    25 (● mailer    192.0.2.10:2525             passing 38 s    TCP connection succeeded
-  proxy:1.27  6 days       edge    80 (● edge-80   192.0.2.10:80    public     passing 6 days  no check
-                                  443 (● edge-443  192.0.2.10:443   public     passing 6 days  no check
+  proxy:1.27  6 days       edge    80 (○ edge-80   192.0.2.10:80    public     no check
+                                  443 (○ edge-443  192.0.2.10:443   public     no check
                                       │  ignored: debug
 
 Details: portolan ps shop
@@ -117,7 +117,7 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '', Tags: [] };
     const { exit, stdout } = await ps(sampleRoutes([], { own: [own] }));
     expect(exit).toBe(0);
-    expect(stdout).toContain('               22 (● git      192.0.2.10:22  passing\n');
+    expect(stdout).toContain('               22 (○ git      192.0.2.10:22  no check\n');
   });
 
   test('lists the services of an agent without a registrator, such as Consul', async () => {
@@ -125,7 +125,7 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '192.0.2.10' };
     const { exit, stdout } = await ps({ ...consul, 'GET /v1/agent/services': { json: { git: own } } });
     expect(exit).toBe(0);
-    expect(stdout).toContain('(● git      192.0.2.10:22  passing\n');
+    expect(stdout).toContain('(○ git      192.0.2.10:22  no check\n');
   });
 
   test('reports an unreachable Docker engine', async () => {
@@ -159,7 +159,7 @@ describe('untrusted text', () => {
     const long = { name: `${'long'.repeat(20)}end`, services: [{ name: `${'far'.repeat(30)}end` }] };
     const lines = (await ps(of(long), [], { env: { COLUMNS: '80' } })).stdout.split('\n').slice(0, 5);
     expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(80);
-    expect(lines.join('\n')).toContain('192.0.2.10:8080  passing 1 day');
+    expect(lines.join('\n')).toContain('192.0.2.10:8080  no check');
     const whole = (await ps(of(long))).stdout;
     expect(whole).toContain(long.name);
     expect(whole).toContain(long.services[0]!.name);
@@ -169,8 +169,8 @@ describe('untrusted text', () => {
     const { stdout } = await ps(
       of({ name: 'shop', services: [{ name: '店舗' }] }, { name: 'b', services: [{ name: 'shop-b' }] }),
     );
-    expect(stdout).toContain('(● 店舗     192.0.2.10');
-    expect(stdout).toContain('(● shop-b   192.0.2.10');
+    expect(stdout).toContain('(○ 店舗     192.0.2.10');
+    expect(stdout).toContain('(○ shop-b   192.0.2.10');
   });
 
   test('in a name that is unsafe for DNS or a shell gives an escaped curl command', async () => {

@@ -44,15 +44,15 @@ describe('the screen', () => {
 
   test('shows the list with the details of the selected row below it', () => {
     expect(`\n${render(initialState(host))}`).toBe(`
-host-1   1 critical, 1 not registered, 3 passing                  live  14:45:40
+host-1   1 critical, 1 not registered, 1 passing, 2 no check      live  14:45:40
 
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH
 >      shop    80 (◆ web       192.0.2.10:8080  critical 4 min
                   │            503 Service Unavailable
      worker  9000 │  not registered: port 9000/tcp is not published on the host
      mailer    25 (● mailer    192.0.2.10:2525  passing 38 s
-       edge    80 (● edge-80   192.0.2.10:80    passing 6 days
-              443 (● edge-443  192.0.2.10:443   passing 6 days
+       edge    80 (○ edge-80   192.0.2.10:80    no check
+              443 (○ edge-443  192.0.2.10:443   no check
                   │  ignored: debug
 ──────────────────┴─────────────────────────────────────────────────────────────
 web is critical since 14:41:34, 4 min
@@ -73,15 +73,15 @@ j/k move  enter details  l events  d dig  c curl  / filter  ? help  q quit
 
   test('shows the details beside the list at a width of 140 cells or more', () => {
     expect(`\n${render(after('j'), { ...narrow, columns: 140, rows: 14 })}`).toBe(`
-host-1   1 service is critical and 1 port is not registered. 3 services are passing.                                          live  14:45:40
+host-1   1 service is critical and 1 port is not registered. 1 service is passing and 2 have no check.                        live  14:45:40
 ──────────────────┬──────────────────────────────────────────────────────────────┬──────────────────────────────────────────────────────────
   CONTAINER  PORT │  SERVICE   ADDRESS          HEALTH                           │ worker is not registered: port 9000/tcp is not published
        shop    80 (◆ web       192.0.2.10:8080  critical 4 min                   │ on the host.
                   │            503 Service Unavailable                           │
 >    worker  9000 │  not registered: port 9000/tcp is not published on the host  │ In the Compose file, this setting publishes the port on
      mailer    25 (● mailer    192.0.2.10:2525  passing 38 s                     │ this host:
-       edge    80 (● edge-80   192.0.2.10:80    passing 6 days                   │
-              443 (● edge-443  192.0.2.10:443   passing 6 days                   │   services:
+       edge    80 (○ edge-80   192.0.2.10:80    no check                         │
+              443 (○ edge-443  192.0.2.10:443   no check                         │   services:
                   │  ignored: debug                                              │     worker:
                   │                                                              │       ports: ["9000:9000"]
                   │                                                              │
@@ -174,7 +174,7 @@ describe('keys', () => {
 
   test('/ filters the rows and Esc clears the filter', () => {
     const found = after('/', ...Array.from('public 443'));
-    expect(render(found)).toContain('>      edge   443 (● edge-443');
+    expect(render(found)).toContain('>      edge   443 (○ edge-443');
     expect(render(found)).not.toMatch(/edge-80|left out/);
     expect(render(found)).toContain('\n/public 443_   enter apply   esc clear\n');
     expect(render(pressKeys(found, 'enter').state)).toContain('/public 443  1 of 5, esc to clear');

@@ -95,7 +95,7 @@ describe('top', () => {
     const { screen, events, outcome } = session;
     expect(screen.text).toContain('>      shop    80 (◆ web');
     agent!.change([{ name: 'fresh', services: [{ name: 'fresh' }] }]);
-    await waitUntil('the new container', () => screen.text.includes('>     fresh    80 (● fresh'));
+    await waitUntil('the new container', () => screen.text.includes('>     fresh    80 (○ fresh'));
     events.onInput('d');
     expect(screen.clipboard).toMatch(/^dig @127\.0\.0\.1 .* fresh\.service\.consul SRV$/);
     events.onInput('q');

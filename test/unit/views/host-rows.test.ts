@@ -51,12 +51,14 @@ test("problems are sorted first, then the newest, and a container's ports stay t
     ['edge', 'passing'],
     ['edge/443', 'critical'],
     ['worker', 'none'],
-    ['new', 'passing'],
-    ['old', 'passing'],
+    ['new', 'unchecked'],
+    ['old', 'unchecked'],
   ]);
   expect(view.excluded.map(({ name }) => name)).toEqual(['agent']);
   expect(view.ended).toBe(1);
-  expect(summarizeHost(view, true)).toBe('1 service is critical and 1 port is not registered. 3 services are passing.');
+  expect(summarizeHost(view, true)).toBe(
+    '1 service is critical and 1 port is not registered. 1 service is passing and 2 have no check.',
+  );
 });
 
 test.each([
