@@ -225,10 +225,11 @@ class RunningAgent {
     return components;
   }
 
-  #printBanner(nodeId: string, { nodeAddress, hostAddress }: Addresses): void {
+  #printBanner(nodeId: string, { nodeAddress, advertisedPorts, hostAddress }: Addresses): void {
     const config = this.#settings.config;
     if (config.log.json) return;
-    const { http, https, dns, serfLan, serfWan } = config.ports;
+    const { http, https, dns } = config.ports;
+    const { serfLan, serfWan } = advertisedPorts.lan;
     const lines = bannerLines({
       version: `${portolanVersion} (Consul ${compatibleVersion} compatible)`,
       nodeId,

@@ -129,6 +129,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
       version: compatibleVersion,
       advertise: nodeAddress,
       advertiseWan: config.addresses.advertiseWan ?? nodeAddress,
+      ports: addresses.advertisedPorts,
     },
     {
       onMembers: (event, pool) => {
@@ -263,6 +264,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
         config,
         nodeId,
         address: addresses.nodeAddress,
+        advertisePort: addresses.advertisedPorts.lan.server,
         version: compatibleVersion,
         replicationToken: () => tokens.replication,
         membership: deps.membership,

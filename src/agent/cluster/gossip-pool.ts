@@ -52,6 +52,8 @@ export interface PoolIdentity {
   readonly tags: Tags;
   /** The address that is advertised to other members. */
   readonly advertise: string;
+  /** The port that is advertised to other members. Behind NAT, it may differ from the bound port. */
+  readonly advertisePort: number;
 }
 
 export type PoolHooks = Pick<SerfOptions, 'validateMerge' | 'validateMember' | 'onEvent' | 'onNameConflict'>;
@@ -90,7 +92,7 @@ export async function createGossipPool(
     nodeName: identity.name,
     tags: identity.tags,
     bind: { address: isLan ? addresses.serfLan : addresses.serfWan, port },
-    advertise: { address: identity.advertise, port },
+    advertise: { address: identity.advertise, port: identity.advertisePort },
     profile: profileOf(kind, config),
     settings: {
       ...consulSettings,

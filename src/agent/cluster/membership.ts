@@ -3,6 +3,7 @@
  * changes are passed to the hooks, which update the catalog or the RPC routing.
  */
 import type { Config } from '../../config/index.ts';
+import type { AgentPorts } from '../../environment/index.ts';
 import {
   aclModes,
   consulClientTags,
@@ -64,6 +65,8 @@ export interface MembershipIdentity {
   readonly advertise: string;
   /** The address that is advertised in the WAN pool. */
   readonly advertiseWan: string;
+  /** The ports at which the members of each pool reach this agent. */
+  readonly ports: Readonly<Record<PoolKind, AgentPorts>>;
 }
 
 export class Membership {
@@ -100,7 +103,7 @@ export class Membership {
     hooks: MembershipHooks,
     deps: GossipDeps,
   ): Promise<Membership> {
-    const { nodeName, nodeId, version } = identity;
+    const { nodeName, nodeId, version, ports } = identity;
     const { datacenter, server } = config;
     const commonTags = {
       datacenter,
@@ -114,8 +117,8 @@ export class Membership {
         ? consulServerTags(
             {
               ...commonTags,
-              port: config.ports.server,
-              wanPort: config.ports.serfWan > 0 ? config.ports.serfWan : undefined,
+              port: ports[pool].server,
+              wanPort: config.ports.serfWan > 0 ? ports[pool].serfWan : undefined,
               bootstrap: server.bootstrap,
               bootstrapExpect: server.bootstrapExpect,
               nonVoter: false,
@@ -150,7 +153,7 @@ export class Membership {
     const lan = await createGossipPool(
       'lan',
       config,
-      { name: nodeName, tags: tags('lan'), advertise: identity.advertise },
+      { name: nodeName, tags: tags('lan'), advertise: identity.advertise, advertisePort: ports.lan.serfLan },
       lanHooks,
       deps,
     );
@@ -158,7 +161,12 @@ export class Membership {
       ? await createGossipPool(
           'wan',
           config,
-          { name: wanName(nodeName, datacenter), tags: tags('wan'), advertise: identity.advertiseWan },
+          {
+            name: wanName(nodeName, datacenter),
+            tags: tags('wan'),
+            advertise: identity.advertiseWan,
+            advertisePort: ports.wan.serfWan,
+          },
           wanHooks,
           deps,
         )

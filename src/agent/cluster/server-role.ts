@@ -56,6 +56,8 @@ interface ServerRoleOptions {
   readonly nodeId: string;
   /** Address that this server advertises. */
   readonly address: string;
+  /** The RPC port that this server advertises. Behind NAT, it may differ from the bound port. */
+  readonly advertisePort: number;
   /** The Consul version that this server is compatible with. */
   readonly version: string;
   /** Returns the token for replication from the primary datacenter, or "" for none. */
@@ -91,7 +93,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
   const store = new StateStore(options.onClusterChange);
   const rpc = createOutgoingRpc(config, { clock, streams, tls: tls.client });
   const wan = new WanMap({ pool: () => options.membership()?.wan, datacenter, random });
-  const localAddress = hostPort(address, ports.server);
+  const localAddress = hostPort(address, options.advertisePort);
   const members = (): readonly Member[] => options.membership()?.members({ wan: false }) ?? [];
 
   const lan = new LanServers(datacenter);
@@ -120,7 +122,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     nodeName: config.nodeName,
     nodeId,
     address,
-    serverPort: ports.server,
+    serverPort: options.advertisePort,
     version: options.version,
     clock,
     random,
