@@ -6,7 +6,7 @@
  */
 import { execFile, spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { mkdtemp, open, readFile, rm } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -86,6 +86,8 @@ export interface TestEngine {
   readonly pid: number;
   /** Runs the Docker CLI and returns its trimmed stdout. */
   docker(...args: string[]): Promise<string>;
+  /** Runs the Podman CLI against a Podman engine, for commands that Docker lacks. */
+  podman(...args: string[]): Promise<string>;
   /** Runs `docker run -d …` and returns the container ID. {@link close} removes the container. */
   run(...args: string[]): Promise<string>;
   /** Returns the command lines of the container's processes, from `docker top`. */
@@ -156,6 +158,10 @@ class ExternalEngine implements TestEngine {
     return stdout.trim();
   }
 
+  async podman(...args: string[]): Promise<string> {
+    return (await run('podman', ['--url', this.host, ...args], { env: engineEnv(this.kind) })).stdout.trim();
+  }
+
   async run(...args: string[]): Promise<string> {
     const id = await this.docker('run', '-d', ...args);
     this.#containers.push(id);
@@ -201,6 +207,9 @@ class DedicatedEngine extends ExternalEngine {
   static async create(options: EngineOptions): Promise<DedicatedEngine> {
     const slot = await takeSlot();
     const dir = await mkdtemp(join(tmpdir(), 'portolan-engine-'));
+    // The socket has its own directory, which agents in containers mount.
+    await mkdir(join(dir, 'socket'));
+    await chmod(dir, 0o711);
     const engine = new DedicatedEngine(options.kind ?? defaultEngineKind, dir, slot, [
       ...(options.liveRestore ? ['--live-restore'] : []),
       ...(options.args ?? []),
@@ -215,7 +224,7 @@ class DedicatedEngine extends ExternalEngine {
   }
 
   private constructor(kind: EngineKind, dir: string, slot: number, args: readonly string[]) {
-    super(`unix://${dir}/docker.sock`, kind);
+    super(`unix://${dir}/socket/docker.sock`, kind);
     this.#dir = dir;
     this.#slot = slot;
     this.#args = args;
