@@ -18,6 +18,19 @@ http_get() {
 }
 read_response='read -r _ status _; while read -r line || [ -n "$line" ]; do last=$line; done; echo "$status $last"'
 
+# A mounted socket file stays disconnected once the daemon has recreated it. Only a restart of this container helps.
+if [ "${1:-}" = health ] && [ -r /proc/self/mountinfo ]; then
+  while read -r _ _ _ source target _; do
+    case $source in
+      */docker.sock//deleted | */podman.sock//deleted)
+        echo "The mounted Docker socket $target is stale. Restart this container, and mount the socket's directory" \
+          'instead: -v /var/run:/host/run:ro -e DOCKER_HOST=unix:///host/run/docker.sock' >&2
+        exit 1
+        ;;
+    esac
+  done </proc/self/mountinfo
+fi
+
 if [ -z "${PORTOLAN_HTTP_ADDR:-}${PORTOLAN_HTTP_SSL:-}${CONSUL_HTTP_ADDR:-}${CONSUL_HTTP_SSL:-}" ]; then
   case $* in
     health) case $(http_get /) in [1-4][0-9][0-9]' '*) success='The agent is running' ;; esac ;;

@@ -11,7 +11,8 @@ import { BuildEngine, buildSkipReason, repository } from './support/base-images.
 import { engineSkipReason, type TestEngine } from './support/dockerd.ts';
 
 const run = promisify(execFile);
-const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
+const kind = 'docker-28';
+const skip = (engineSkipReason({ kind }) ?? (await buildSkipReason())) !== undefined;
 const hardened = ['--read-only', '--cap-drop', 'ALL', '--security-opt', 'no-new-privileges'];
 /** Shortens the health check interval. The command is still the image's. */
 const quickHealth = ['--health-interval', '500ms'];
@@ -31,7 +32,7 @@ describe.skipIf(skip)('the image', () => {
   let socketFlags: readonly string[];
 
   beforeAll(async () => {
-    build = await BuildEngine.start();
+    build = await BuildEngine.start({ kind, liveRestore: true });
     engine = build.engine;
     const group = await build.socketGroup();
     socketFlags = ['-v', `${build.socket}:/var/run/docker.sock`, '--group-add', group];
@@ -170,7 +171,7 @@ describe.skipIf(skip)('the image', () => {
     const readme = await readFile(join(repository, 'README.md'), 'utf8');
     const line = /^docker run -d --name portolan [^`]*/m.exec(readme)![0];
     const here = line
-      .replaceAll('/var/run/docker.sock:/', `${build.socket}:/`)
+      .replaceAll(' /var/run:/', ` ${build.socketDir}:/`)
       .replaceAll(' /var/run/docker.sock', ` ${build.socket}`);
     await run('sh', ['-c', here], { env: { ...process.env, DOCKER_HOST: engine.host } });
     await engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
@@ -188,7 +189,31 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('restart', '-t', '10', 'portolan');
     expect(await services()).toMatchObject({ one: [], tide: [] });
     expect(await inside('portolan', 'portolan', 'kv', 'get', 'quay')).toBe('7');
-    await engine.docker('rm', '-fv', 'portolan', 'web');
+  });
+
+  test("after a daemon restart, the README's container reconnects, and one with a mounted socket file is unhealthy", async () => {
+    await engine.run('--name', 'stale', ...hardened, ...socketFlags, 'portolan');
+    await waitForLog('stale', 'connected to the Docker daemon');
+    await engine.stopDaemon();
+    await engine.startDaemon();
+    await engine.docker('rm', '-f', 'web');
+    await waitForLog('portolan', /deregistered: service=\S+:web:80/);
+    expect(await inside('portolan', 'portolan', 'health')).toBe('The agent is running');
+
+    await waitForLog('stale', /Docker daemon is unreachable.*the mounted socket file is stale/);
+    await expect(inside('stale', 'portolan', 'health')).rejects.toThrow('/var/run/docker.sock is stale');
+    await engine.docker('rm', '-fv', 'portolan', 'stale');
+  }, 180_000);
+
+  test('as a sidecar, the agent registers the container whose network it uses', async () => {
+    await engine.run('--name', 'app', '-p', '8081:80', 'acme/one');
+    const sidecar = ['--name', 'sidecar', '--network', 'container:app', '--cgroupns', 'private', ...socketFlags];
+    await engine.run(...sidecar, 'portolan', 'agent', '-dev', '-hcl', `registrator { ip = "${engine.hostAddress}" }`);
+    await waitForLog('sidecar', /registered: service=\S+:app:80/);
+    expect(await inside('sidecar', 'portolan', 'registrator', 'explain', 'sidecar')).toContain(
+      'the agent runs in this container',
+    );
+    await engine.docker('rm', '-fv', 'sidecar', 'app');
   });
 
   test("detects the host's address on the host network", async () => {

@@ -30,7 +30,9 @@ describe.skipIf(skip)('the manual', () => {
   let tutorial: string;
 
   const withTestSocket = (text: string): string =>
-    text.replaceAll(/(?<!:)\/var\/run\/docker\.sock/g, () => build.socket);
+    text
+      .replaceAll(/(?<!:)\/var\/run\/docker\.sock/g, () => build.socket)
+      .replaceAll(' /var/run:', ` ${build.socketDir}:`);
 
   /** Runs a command in the engine's network namespace, which represents the user's host. */
   async function onHost(command: string, cwd = folder): Promise<string> {

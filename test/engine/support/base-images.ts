@@ -4,11 +4,11 @@
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { chown, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { startEngine, type TestEngine } from './dockerd.ts';
-import { defaultEngineKind, dockerConfigDir, engineEnv } from './engine-programs.ts';
+import { defaultEngineKind, dockerConfigDir, engineEnv, type EngineKind } from './engine-programs.ts';
 
 const run = promisify(execFile);
 
@@ -47,16 +47,19 @@ export class BuildEngine {
   readonly engine: TestEngine;
   /** Path of the engine's socket. */
   readonly socket: string;
+  readonly socketDir: string;
 
   private constructor(engine: TestEngine) {
     this.engine = engine;
     this.socket = engine.host.replace('unix://', '');
+    this.socketDir = dirname(this.socket);
   }
 
-  static async start(): Promise<BuildEngine> {
-    const build = new BuildEngine(await startEngine({ own: true }));
+  static async start(
+    options: { readonly kind?: EngineKind; readonly liveRestore?: boolean } = {},
+  ): Promise<BuildEngine> {
+    const build = new BuildEngine(await startEngine({ ...options, own: true, args: [`--group=${socketGroup}`] }));
     try {
-      await chown(build.socket, 0, socketGroup);
       for (const image of ['node:24-bookworm-slim', 'busybox:1.36']) {
         await build.engine.docker('import', join(baseImagesDir, `${image.replace(':', '-')}.tar`), image);
       }
