@@ -115,10 +115,15 @@ describe.skipIf(skip)('the manual', () => {
 
   describe('DNS on port 53', () => {
     let guide: string;
+    /** The address of docker0, which is not the default one in a test engine. */
+    let gateway: string;
 
     beforeAll(async () => {
+      gateway = await build.engine.docker('network', 'inspect', 'bridge', '-f', '{{(index .IPAM.Config 0).Gateway}}');
       // The upstream server is replaced, so that no query can leave the test's namespace.
-      guide = (await readPage('docs/guides/dns-port-53.md')).replaceAll('192.0.2.53', '127.0.0.1:1');
+      guide = (await readPage('docs/guides/dns-port-53.md'))
+        .replaceAll('192.0.2.53', '127.0.0.1:1')
+        .replaceAll('172.17.0.1', gateway);
       await build.engine.run('--name=shop', '--publish=8081:80', '--label=SERVICE_NAME=shop', 'acme/one');
       await build.engine.docker('network', 'create', 'other');
     });
@@ -128,10 +133,10 @@ describe.skipIf(skip)('the manual', () => {
       const lookup = commandsOf(guide)[2]!;
       await waitForOutput(lookup, (output) => /Name:\s+consul\.service\.consul/.test(output));
       for (const network of ['bridge', 'other']) {
-        const request = `docker run --rm --network ${network} --dns 172.17.0.1 busybox:1.36 wget -qO- shop.service.consul:8081/health`;
+        const request = `docker run --rm --network ${network} --dns ${gateway} busybox:1.36 wget -qO- shop.service.consul:8081/health`;
         await waitForOutput(request, (output) => output === 'well\n');
       }
-      expect(await onHost('dig @172.17.0.1 +tcp shop.service.consul SRV +short')).toContain(' 8081 ');
+      expect(await onHost(`dig @${gateway} +tcp shop.service.consul SRV +short`)).toContain(' 8081 ');
       const status = await onHost('docker exec portolan cat /proc/1/status');
       expect(status).toMatch(/^Uid:\t8500\t/m);
       expect(status).toMatch(/^CapBnd:\t0+$/m);
