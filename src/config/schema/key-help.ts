@@ -45,11 +45,11 @@ export const agentKeyHelp: KeyHelp = {
   },
   'Join and leave': {
     retry_join:
-      'The cluster members to join. The agent retries until one responds. Accepts IP addresses, DNS names and cloud auto-join queries: `"provider=aws tag_key=K tag_value=V"`.',
+      'The cluster members to join. The agent retries until one responds, and again whenever a client knows no server or a server has no leader. Accepts IP addresses, DNS names and cloud auto-join queries: `"provider=aws tag_key=K tag_value=V"`.',
     retry_join_wan: 'Like `retry_join`, for the servers of other datacenters.',
     retry_interval: 'The time between attempts of `retry_join`.',
     retry_interval_wan: 'The time between attempts of `retry_join_wan`.',
-    retry_max: 'The maximum number of join attempts before the agent exits. 0 means unlimited.',
+    retry_max: 'The maximum number of attempts of the initial join before the agent exits. 0 means unlimited.',
     retry_max_wan: 'Like `retry_max`, for `retry_join_wan`.',
     start_join: 'The cluster members to join once at startup. Startup fails if none responds.',
     start_join_wan: 'Like `start_join`, for the servers of other datacenters.',
@@ -251,7 +251,8 @@ export const agentKeyHelp: KeyHelp = {
     'telemetry.prometheus_retention_time':
       'How long idle metrics are retained. A value above 0 enables `/v1/agent/metrics?format=prometheus`.',
     'telemetry.metrics_prefix': 'The prefix of every metric name.',
-    'telemetry.disable_hostname': 'Omits the host name from the names of gauges.',
+    'telemetry.disable_hostname':
+      'Omits the host name from the names of gauges. Otherwise Prometheus receives each gauge under both names.',
     'telemetry.filter_default': 'Keeps metrics that match no filter.',
     'telemetry.prefix_filter': 'The metric name prefixes to keep (`"+consul.dns"`) or drop (`"-consul.http"`).',
     'telemetry.statsd_address': 'The address of a statsd server to send metrics to.',
