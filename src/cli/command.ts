@@ -30,8 +30,11 @@ export interface CliIo {
   readonly isTTY: boolean;
   /** The terminal, if stdout is a TTY. */
   readonly terminal?: Terminal | undefined;
-  /** Calls `callback` on SIGINT and SIGTERM instead of exiting, until the returned function is called. */
-  onSignal(callback: (signal: NodeJS.Signals) => void): () => void;
+  /**
+   * Calls `callback` on the signals instead of exiting, until the returned function is called.
+   * @param signals The default is SIGINT and SIGTERM. SIGPIPE stands for any failed write to stdout or stderr.
+   */
+  onSignal(callback: (signal: NodeJS.Signals) => void, signals?: readonly NodeJS.Signals[]): () => void;
 }
 
 /** What the commands need from the rest of the program. */

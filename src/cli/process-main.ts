@@ -1,6 +1,9 @@
 // Connects the CLI to the process: its arguments, streams, signals and exit code.
+import { writeSync } from 'node:fs';
+import { goFileError } from '../api-client/index.ts';
 import { compatibleVersion, portolanRevision, portolanVersion } from '../lib/index.ts';
 import { type LogOutput, openLogOutput } from '../platform/log/output.ts';
+import { findInvalidArgument } from '../platform/runtime/arguments.ts';
 import { startGcTuning, type HeapGoal, isGcTuningEnabled } from '../platform/runtime/gc-tuning.ts';
 import { withSourcePositions } from '../platform/runtime/stack-trace.ts';
 import { StandardOutput } from '../platform/runtime/standard-output.ts';
@@ -19,12 +22,16 @@ const startLimitMs = 30_000;
 /** The maximum delay of a Node.js timer, in ms. */
 const timerDelayMsMax = 2 ** 31 - 1;
 
-// Exits silently, like other Unix tools, when the reader closes the pipe (`portolan members | head -1`).
-function exitOnBrokenPipe(stream: NodeJS.WriteStream): NodeJS.WriteStream {
-  return stream.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code === 'EPIPE') process.exit(sigpipeExitCode);
-    throw error;
-  });
+/** Reports a failed write and returns the exit code for it. */
+function reportWriteError(path: string, error: NodeJS.ErrnoException): number {
+  // Like other Unix tools, a command exits silently when the reader closes the pipe (`portolan members | head -1`).
+  if (error.code === 'EPIPE') return sigpipeExitCode;
+  try {
+    writeSync(2, `Error: the output is incomplete: ${goFileError('write', path, error)}\n`);
+  } catch {
+    // Standard error has failed too, so only the exit code reports the error.
+  }
+  return 1;
 }
 
 /**
@@ -48,8 +55,29 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
   let logOutput: LogOutput | undefined;
   let errorOutput: LogOutput | undefined;
   const openLog = (): LogOutput => (logOutput ??= openLogOutput(process.stdout));
-  const stdout = new StandardOutput(1, () => exitOnBrokenPipe(process.stdout));
-  const stderr = new StandardOutput(2, () => exitOnBrokenPipe(process.stderr));
+  let writeErrorExitCode: number | undefined;
+  /** Set while a command must clean up before it exits. */
+  let onWriteError: (() => void) | undefined;
+  const openOutput = (descriptor: number, name: 'stdout' | 'stderr'): StandardOutput => {
+    const onError = (error: NodeJS.ErrnoException): void => {
+      writeErrorExitCode ??= reportWriteError(`/dev/${name}`, error);
+      if (onWriteError === undefined) process.exit(writeErrorExitCode);
+      onWriteError();
+    };
+    return new StandardOutput(descriptor, () => process[name].on('error', onError), onError);
+  };
+  const stdout = openOutput(1, 'stdout');
+  const stderr = openOutput(2, 'stderr');
+  const argv = process.argv.slice(2);
+  const invalidIndex = findInvalidArgument(argv);
+  if (invalidIndex >= 0) {
+    // The value is not shown, because it can be a secret.
+    stderr.write(
+      `Error: argument ${invalidIndex + 1} is not valid UTF-8. Pass a binary value as @FILE or on standard input, and use the HTTP API for a binary key.\n`,
+    );
+    await stderr.flushed();
+    process.exit(1);
+  }
   let gcGoal: HeapGoal = 'little memory';
   // Ends the startup phase. The code cache is saved before the V8 flags for a long-running process are set.
   const finishStartup = (): void => {
@@ -62,7 +90,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
     startupTimer = setTimeout(finishStartup, delayMs).unref();
   };
   const code = await runCli(
-    process.argv.slice(2),
+    argv,
     {
       // Standard input is opened lazily, because opening it is slow.
       get stdin() {
@@ -74,16 +102,19 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
       env: process.env,
       isTTY: stdout.isTTY,
       terminal: stdout.isTTY ? processTerminal() : undefined,
-      onSignal(callback) {
-        const signals = ['SIGINT', 'SIGTERM'] as const;
-        for (const signal of signals) process.on(signal, callback);
+      onSignal(callback, signals = ['SIGINT', 'SIGTERM']) {
+        // A write to a closed socket also raises SIGPIPE, so the signal itself remains ignored.
+        const handled = signals.filter((signal) => signal !== 'SIGPIPE');
+        for (const signal of handled) process.on(signal, callback);
+        if (signals.includes('SIGPIPE')) onWriteError = () => callback('SIGPIPE');
         return () => {
-          for (const signal of signals) process.off(signal, callback);
+          for (const signal of handled) process.off(signal, callback);
+          onWriteError = undefined;
         };
       },
     },
     {
-      async runAgent(argv, io) {
+      async runAgent(agentArgv, io) {
         finishStartupAfter(startLimitMs);
         const { runAgent } = await import('../agent/index.ts');
         // The agent's timers are unreferenced, and it may wait for servers long before one of its sockets keeps the
@@ -91,7 +122,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
         setInterval(() => undefined, timerDelayMsMax);
         errorOutput = openLogOutput(process.stderr);
         const agentIo = { stdout: openLog(), stderr: errorOutput, env: io.env, isTTY: io.isTTY };
-        return runAgent(argv, agentIo, ({ copiesPrimary }) => {
+        return runAgent(agentArgv, agentIo, ({ copiesPrimary }) => {
           if (copiesPrimary) gcGoal = 'short pauses';
           finishStartupAfter(warmUpMs);
         });
@@ -102,5 +133,5 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
   );
   // Output to a pipe may still be buffered, so it is flushed before the exit.
   await Promise.all([stdout.flushed(), stderr.flushed(), logOutput?.flushed(), errorOutput?.flushed()]);
-  process.exit(code);
+  process.exit(writeErrorExitCode ?? code);
 }

@@ -1,7 +1,17 @@
-import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { CliError, type CliIo, type Command, command } from '../command.ts';
 import { type CompletionNode, completionScript, shells } from '../completion.ts';
+import { writeFileDurably } from '../shared/durable-file.ts';
 
 /** Marks the line that this command adds to a shell startup file. */
 const marker = '# portolan completion';
@@ -39,7 +49,8 @@ export function setUpCompletion(io: CliIo, install: boolean, nodes: readonly Com
   ] as const) {
     const path = join(home, file);
     if (!existsSync(path)) continue;
-    const lines = readFileSync(path, 'utf8').split('\n');
+    // Latin-1 preserves every byte, whatever the encoding of the file is.
+    const lines = readFileSync(path, 'latin1').split('\n');
     const others = lines.filter((line) => !line.endsWith(marker));
     if (install && others.length === lines.length) {
       const separator = lines.at(-1) === '' ? '' : '\n';
@@ -50,7 +61,7 @@ export function setUpCompletion(io: CliIo, install: boolean, nodes: readonly Com
       changedFiles.push(path);
     }
     if (!install && others.length < lines.length) {
-      writeFileSync(path, others.join('\n'));
+      writeFileDurably(realpathSync(path), Buffer.from(others.join('\n'), 'latin1'), statSync(path).mode);
       changedFiles.push(path);
     }
   }

@@ -14,10 +14,12 @@ import { gzipSync } from 'node:zlib';
 import { type AgentClient, goFileError } from '../../api-client/index.ts';
 import { formatGoDurationMs, writeTar } from '../../codec/index.ts';
 import { type Clock, sleep } from '../../interfaces/index.ts';
+import { trimTrailing } from '../../lib/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags } from '../flags.ts';
 import { indentedJson } from '../json-output.ts';
+import { createFileDurably } from '../shared/durable-file.ts';
 
 const durationMsDefault = 120_000;
 const intervalMsDefault = 30_000;
@@ -71,7 +73,9 @@ export const debug = command({
       interval: intervalMs = intervalMsDefault,
       archive = true,
     } = values;
-    const folder = values.output ?? `consul-debug-${unixSeconds(clock)}`;
+    const output = values.output ?? `consul-debug-${unixSeconds(clock)}`;
+    // With a trailing slash, the archive would be inside the directory and be deleted with it.
+    const folder = trimTrailing(output, '/') || output;
     const agent = client();
     const { self, selectedTargets } = await attempt(
       '==> Capture validation failed',
@@ -122,7 +126,7 @@ export const debug = command({
         await Promise.all(running);
       }
       if (archive) {
-        writeFileSync(`${folder}.tar.gz`, gzipSync(archiveOf(folder)), fileOptions);
+        createFileDurably(`${folder}.tar.gz`, gzipSync(archiveOf(folder)), fileMode);
         rmSync(folder, { recursive: true });
       }
     } catch (error) {

@@ -1,5 +1,5 @@
 import { encodeGoJsonString } from '../../codec/index.ts';
-import { attempt, command } from '../command.ts';
+import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
 import { type KvEntry, optionalKey, readKv } from '../shared/kv.ts';
 
@@ -13,15 +13,24 @@ export const kvExport = command({
   flags: { ...serverFlags, ...namespaceFlag },
   async run({ values, args, out, client }) {
     const prefix = optionalKey(args);
+    const { stale = false } = values;
     const entries = await attempt(
       'Error querying Consul agent',
-      readKv<KvEntry[]>(client(), prefix, { recurse: true, stale: values.stale ?? false }),
+      readKv<KvEntry[]>(client(), prefix, { recurse: true, stale }),
     );
     const items = (entries ?? []).map(
       ({ Key, Flags, Value }) =>
         `\t{\n\t\t"key": ${encodeGoJsonString(Key)},\n\t\t"flags": ${Flags},\n\t\t"value": "${Value ?? ''}"\n\t}`,
     );
     out(items.length === 0 ? '[]' : `[\n${items.join(',\n')}\n]`);
+    // JSON replaces the invalid bytes of a key with U+FFFD, so the entry is not stored under the exported name.
+    for (const { Key, CreateIndex } of (entries ?? []).filter((entry) => entry.Key.includes('\uFFFD'))) {
+      const stored = await attempt('Error querying Consul agent', readKv<KvEntry[]>(client(), Key, { stale }));
+      if (stored?.[0]?.CreateIndex === CreateIndex) continue;
+      throw new CliError(
+        `Error! The key ${encodeGoJsonString(Key)} is not valid UTF-8, so the export contains a different name. Use "portolan snapshot save" for an exact backup.`,
+      );
+    }
     return 0;
   },
 });

@@ -1,8 +1,8 @@
-import { renameSync, writeFileSync } from 'node:fs';
 import { goFileError } from '../../api-client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { namespaceFlag, serverFlags } from '../flags.ts';
 import { readTextFile } from '../input.ts';
+import { writeFileDurably } from '../shared/durable-file.ts';
 
 /** Only the owner may read the token file. */
 const sinkMode = 0o600;
@@ -40,10 +40,7 @@ export const login = command({
       }),
     );
     try {
-      // The rename is atomic, so a concurrent reader never sees a partial token.
-      const temporaryPath = `${sink}.${process.pid}`;
-      writeFileSync(temporaryPath, token.SecretID, { mode: sinkMode });
-      renameSync(temporaryPath, sink);
+      writeFileDurably(sink, token.SecretID, sinkMode);
     } catch (error) {
       throw new CliError(`Error writing token to file sink: ${goFileError('open', sink, error)}`, { cause: error });
     }

@@ -1,10 +1,11 @@
 /** The `snapshot` commands save the servers' state to a file, restore it and inspect it. */
-import { createWriteStream, readFileSync, renameSync, rmSync } from 'node:fs';
+import { createWriteStream, readFileSync, rmSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { goFileError } from '../../api-client/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { formatFlag, serverFlags, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
+import { renameDurably } from '../shared/durable-file.ts';
 import { checkReadable, verifySnapshot } from '../shared/snapshot-archive.ts';
 import { formatTable } from '../terminal-text.ts';
 
@@ -49,7 +50,7 @@ const save = command({
       });
       const { Index } = await attempt('Error verifying snapshot', verifySnapshot(temporaryPath));
       try {
-        renameSync(temporaryPath, file);
+        renameDurably(temporaryPath, file);
       } catch (error) {
         throw new CliError(`Error writing snapshot file: ${goFileError('rename', file, error)}`, { cause: error });
       }

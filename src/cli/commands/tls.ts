@@ -1,12 +1,13 @@
 /** The `tls` commands create a private certificate authority and agent certificates. They do not need an agent. */
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { goFileError } from '../../api-client/index.ts';
 import { makeCertificate } from '../../codec/index.ts';
 import { parseIp } from '../../config/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
 import { CliError, command } from '../command.ts';
+import { createFileDurably } from '../shared/durable-file.ts';
 
 const dayMs = 24 * 3600 * 1000;
 /** Certificates are backdated by this time, for machines whose clocks are behind. */
@@ -104,6 +105,7 @@ const createCert = command({
     const issuer = read('CA', ca);
     if (!isCertificate(issuer)) throw new CliError(`Error reading CA: ${ca} does not contain a certificate`);
     const signingKey = readKey(caKey);
+    checkIssuer(new X509Certificate(issuer), signingKey, ca, caKey);
     const addresses = [...(values['additional-ipaddress'] ?? []), ...(kind === 'cli' ? [] : ['127.0.0.1'])];
     const host = `${kind}.${dc}.${domain}`;
     const key = newKey();
@@ -171,6 +173,18 @@ function readKey(path: string): KeyObject {
   }
 }
 
+/** @throws CliError if a certificate that is signed with this CA and key would fail verification. */
+function checkIssuer(issuer: X509Certificate, key: KeyObject, caFile: string, keyFile: string): void {
+  if (!issuer.checkPrivateKey(key)) {
+    throw new CliError(`The key in ${keyFile} does not belong to the CA in ${caFile}. Check -ca and -key.`);
+  }
+  // A self-signed X.509 version 1 certificate is a CA without having the extension.
+  if (!issuer.ca && !issuer.checkIssued(issuer)) throw new CliError(`${caFile} is not a CA certificate. Check -ca.`);
+  if (Date.parse(issuer.validTo) < new SystemClock().wallMs()) {
+    throw new CliError(`The CA in ${caFile} expired on ${issuer.validTo}. Create a new CA.`);
+  }
+}
+
 function save(
   [certificateFile, keyFile]: FilePair,
   certificate: string,
@@ -179,7 +193,7 @@ function save(
 ): void {
   const write = (path: string, text: string, mode: number): void => {
     try {
-      writeFileSync(path, text, { mode, flag: 'wx' });
+      createFileDurably(path, text, mode);
     } catch (error) {
       throw new CliError(`Error writing: ${goFileError('open', path, error)}`, { cause: error });
     }

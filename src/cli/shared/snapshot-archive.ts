@@ -50,6 +50,8 @@ export async function verifySnapshot(path: string): Promise<SnapshotMeta> {
   });
   const file = createReadStream(path);
   const archive = file.pipe(createGunzip());
+  // `pipe` does not forward errors.
+  file.on('error', (error) => archive.destroy(new Error(goFileError('read', path, error))));
   let hasReceivedData = false;
   try {
     for await (const chunk of archive as AsyncIterable<Uint8Array>) {

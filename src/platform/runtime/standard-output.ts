@@ -2,6 +2,7 @@
  * Writes to stdout and stderr. The Node.js streams for them load the network modules, which takes a tenth of a short
  * command's time. The first bytes, which any new pipe accepts without blocking, are therefore written directly to the
  * descriptor. The stream is used for further output, for terminals, and after an error, so that it reports the error.
+ * A regular file is always written directly, because the Node.js stream for it ignores short writes.
  */
 import { fstatSync, statSync, writeSync } from 'node:fs';
 
@@ -11,14 +12,25 @@ const pipeBytesMin = 4_096;
 export class StandardOutput {
   readonly descriptor: number;
   readonly #openStream: () => NodeJS.WriteStream;
+  readonly #onFileError: (error: NodeJS.ErrnoException) => void;
+  readonly #isFile: boolean;
   #directBytes = pipeBytesMin;
   #stream: NodeJS.WriteStream | undefined;
 
-  /** @param openStream returns the Node.js stream for the descriptor. It is called at most once. */
-  constructor(descriptor: number, openStream: () => NodeJS.WriteStream) {
+  /**
+   * @param openStream returns the Node.js stream for the descriptor. It is called at most once.
+   * @param onFileError is called if a write to a regular file fails.
+   */
+  constructor(
+    descriptor: number,
+    openStream: () => NodeJS.WriteStream,
+    onFileError: (error: NodeJS.ErrnoException) => void,
+  ) {
     this.descriptor = descriptor;
     this.#openStream = openStream;
+    this.#onFileError = onFileError;
     const device = fstatSync(descriptor);
+    this.#isFile = device.isFile();
     // Only the stream can detect a terminal. /dev/null is exempt, because health probes usually redirect to it.
     if (device.isCharacterDevice() && device.rdev !== statSync('/dev/null', { throwIfNoEntry: false })?.rdev) {
       this.#stream = openStream();
@@ -31,6 +43,7 @@ export class StandardOutput {
 
   write(data: string | Uint8Array): boolean {
     const bytes = typeof data === 'string' ? Buffer.from(data) : data;
+    if (this.#isFile) return this.#writeToFile(bytes);
     const written = this.#stream === undefined ? this.#writeDirectly(bytes) : 0;
     if (written === bytes.length) return true;
     this.#stream ??= this.#openStream();
@@ -41,6 +54,17 @@ export class StandardOutput {
   async flushed(): Promise<void> {
     const stream = this.#stream;
     if (stream !== undefined) await new Promise((resolve) => stream.write('', resolve));
+  }
+
+  #writeToFile(bytes: Uint8Array): boolean {
+    try {
+      // After a short write, the next one fails with the reason.
+      for (let offset = 0; offset < bytes.length;) offset += writeSync(this.descriptor, bytes, offset);
+      return true;
+    } catch (error) {
+      this.#onFileError(error as NodeJS.ErrnoException);
+      return false;
+    }
   }
 
   /** @returns the number of bytes written. */

@@ -20,16 +20,22 @@ const openStream = (): NodeJS.WriteStream => {
   return stream as unknown as NodeJS.WriteStream;
 };
 
+const onFileError = (error: Error): never => {
+  throw error;
+};
+
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'portolan-output-'));
   streamed = [];
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-test('short output bypasses the stream, and further output uses it in order', async () => {
-  const path = join(folder, 'out');
-  const descriptor = openSync(path, 'w');
-  const output = new StandardOutput(descriptor, openStream);
+test('short output to a pipe bypasses the stream, and further output uses it in order', async () => {
+  const path = join(folder, 'pipe');
+  execFileSync('mkfifo', [path]);
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const descriptor = openSync(path, constants.O_WRONLY);
+  const output = new StandardOutput(descriptor, openStream, onFileError);
   output.write('first ä\n');
   output.write(Buffer.from('second\n'));
   expect(streamed).toEqual([]);
@@ -38,8 +44,20 @@ test('short output bypasses the stream, and further output uses it in order', as
   output.write('last');
   await output.flushed();
   closeSync(descriptor);
-  expect(readFileSync(path, 'utf8')).toBe('first ä\nsecond\n');
+  expect(readFileSync(reader, 'utf8')).toBe('first ä\nsecond\n');
+  closeSync(reader);
   expect(streamed).toEqual([long, 'last']);
+});
+
+test('output to a file never uses the stream, and its errors are reported', () => {
+  const path = join(folder, 'out');
+  const descriptor = openSync(path, 'w');
+  const output = new StandardOutput(descriptor, openStream, onFileError);
+  output.write('x'.repeat(5_000));
+  closeSync(descriptor);
+  expect(readFileSync(path, 'utf8')).toBe('x'.repeat(5_000));
+  expect(() => output.write('more')).toThrow('EBADF');
+  expect(streamed).toEqual([]);
 });
 
 test('a full pipe does not block, because the stream takes the rest', async () => {
@@ -48,8 +66,8 @@ test('a full pipe does not block, because the stream takes the rest', async () =
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const full = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
   // Fills the pipe.
-  const filler = new StandardOutput(full, openStream);
-  while (streamed.length === 0) new StandardOutput(full, openStream).write('x'.repeat(4_096));
+  const filler = new StandardOutput(full, openStream, onFileError);
+  while (streamed.length === 0) new StandardOutput(full, openStream, onFileError).write('x'.repeat(4_096));
   streamed = [];
   filler.write('late');
   await filler.flushed();
@@ -65,7 +83,7 @@ test('a closed pipe is left for the stream to report', () => {
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const descriptor = openSync(path, constants.O_WRONLY);
   closeSync(reader);
-  new StandardOutput(descriptor, openStream).write('unread');
+  new StandardOutput(descriptor, openStream, onFileError).write('unread');
   closeSync(descriptor);
   expect(streamed).toEqual(['unread']);
 });
@@ -75,7 +93,7 @@ test.each([
   { device: '/dev/zero', expected: ['short'] },
 ])('/dev/null is the only device that bypasses the stream: $device', ({ device, expected }) => {
   const descriptor = openSync(device, 'w');
-  new StandardOutput(descriptor, openStream).write('short');
+  new StandardOutput(descriptor, openStream, onFileError).write('short');
   closeSync(descriptor);
   expect(streamed).toEqual(expected);
 });
