@@ -5,13 +5,15 @@
  */
 import { parseGoJson } from '../codec/index.ts';
 import { type Clock, sleep } from '../interfaces/index.ts';
-import { trimTrailing } from '../lib/index.ts';
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
+import { normalizeKey } from './kv-path.ts';
 
 const eventName = '_rexec';
 /** The session TTL and the renewal interval, in ms. */
 const sessionTtlMs = 15_000;
 const renewMs = 5000;
+/** The time that a blocking query may take beyond its wait, in ms. */
+const responseGraceMs = 60_000;
 
 export interface RemoteJob {
   /** The shell command, or "" if `args` or `script` is set. */
@@ -34,7 +36,8 @@ export type RemoteExecEvent =
   | { readonly kind: 'output'; readonly node: string; readonly output: Buffer }
   | { readonly kind: 'exit'; readonly node: string; readonly code: number };
 
-const eventOrder: Readonly<Record<RemoteExecEvent['kind'], number>> = { acknowledged: 0, alive: 1, output: 1, exit: 2 };
+/** Acknowledgements are read first and exit codes last. */
+const readOrder = (key: string): number => Number(key.endsWith('/exit')) - Number(key.endsWith('/ack'));
 
 /** One remote execution, consisting of a session and its KV folder. */
 export class RemoteExecution {
@@ -47,7 +50,7 @@ export class RemoteExecution {
   private constructor(agent: AgentClient, prefix: string, session: string) {
     this.#agent = agent;
     this.session = session;
-    this.#folder = [trimTrailing(prefix, '/'), session].filter((part) => part !== '').join('/');
+    this.#folder = normalizeKey(`${prefix}/${session}`);
   }
 
   /**
@@ -119,38 +122,39 @@ export class RemoteExecution {
 
   /**
    * Reads what the agents have written since the previous call, waiting up to `waitMs` for a change.
-   * @returns the new events and the index for the next call.
+   * @param onEvent Called as soon as each event is read, because reading a large output takes long.
+   * @returns the index for the next call.
    */
   async results(
     index: string,
     waitMs: number,
     signal: AbortSignal,
-  ): Promise<{ readonly events: readonly RemoteExecEvent[]; readonly index: string }> {
+    onEvent: (event: RemoteExecEvent) => void,
+  ): Promise<string> {
     const folder = `${this.#folder}/`;
     const { status, headers, body } = await this.#agent.request('GET', `/v1/kv/${folder}`, {
       query: { keys: true, wait: `${waitMs}ms`, ...(index !== '' && { index }) },
+      timeoutMs: waitMs + responseGraceMs,
       signal,
     });
     if (status !== 200 && status !== 404) throw new UnexpectedResponseError(status, body.toString('utf8'));
-    const events: RemoteExecEvent[] = [];
-    const keys = status === 404 ? [] : (parseGoJson(body) as readonly string[]);
+    const keys = (status === 404 ? [] : (parseGoJson(body) as readonly string[])).filter((key) => !this.#seen.has(key));
+    // Keys are listed alphabetically, but a command's output must precede its exit code.
+    keys.sort((a, b) => readOrder(a) - readOrder(b));
     for (const key of keys) {
-      if (this.#seen.has(key)) continue;
+      signal.throwIfAborted();
       this.#seen.add(key);
       const event = await this.#read(key, key.slice(folder.length));
-      if (event !== undefined) events.push(event);
+      if (event !== undefined) onEvent(event);
     }
-    // Keys are listed alphabetically, but a command's output must precede its exit code.
-    events.sort((a, b) => eventOrder[a.kind] - eventOrder[b.kind]);
-    return { events, index: String(headers['x-consul-index'] ?? '') };
+    return String(headers['x-consul-index'] ?? '');
   }
 
   async #read(key: string, name: string): Promise<RemoteExecEvent | undefined> {
     const [, node, kind] = /^(.+)\/(ack|exit|out\/[\da-f]+)$/.exec(name) ?? [];
     if (node === undefined || kind === undefined) return undefined;
     if (kind === 'ack') return { kind: 'acknowledged', node };
-    const { status, body } = await this.#agent.request('GET', `/v1/kv/${key}`, { query: { raw: true } });
-    if (status !== 200) return undefined;
+    const { body } = await this.#agent.ok('GET', `/v1/kv/${key}`, { query: { raw: true } });
     if (kind === 'exit') return { kind: 'exit', node, code: Number(body.toString('utf8')) };
     return body.length === 0 ? { kind: 'alive', node } : { kind: 'output', node, output: body };
   }

@@ -28,6 +28,8 @@ export interface ProcessRunner {
       readonly input?: Uint8Array;
       /** Receives stdout and stderr as they are written. */
       readonly onOutput?: (chunk: Uint8Array) => void;
+      /** Called after each chunk of output. If it returns a promise, no more output is read until that resolves. */
+      readonly backpressure?: () => Promise<void> | undefined;
       readonly onTimeout?: (outputSoFar: Uint8Array) => void;
       readonly signal?: AbortSignal;
     },

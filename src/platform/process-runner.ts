@@ -84,6 +84,10 @@ export class SystemProcessRunner implements ProcessRunner {
         stream?.on('data', (chunk: Buffer) => {
           output.push(chunk);
           options.onOutput?.(chunk);
+          const drained = options.backpressure?.();
+          if (drained === undefined) return;
+          stream.pause();
+          void drained.then(() => stream.resume());
         });
       }
       // The program may exit without reading its input.

@@ -14,8 +14,11 @@ export const remoteExecEvent = '_rexec';
 /** As in Consul, output is written in chunks of this many bytes, or after this idle time in ms. */
 const outputBytes = 4096;
 const outputIdleMs = 500;
-/** The limit of buffered output, in bytes. A command that exceeds it is killed. */
-const outputWaitingBytesMax = 4 * 1024 * 1024;
+/** Above this amount of buffered output, in bytes, the command's output is not read, so its writes block. */
+const outputWaitingBytesMax = 256 * 1024;
+/** The limit of a command's output, in bytes. The servers keep all of it in memory until the job ends. */
+const outputTotalBytesMax = 128 * 1024 * 1024;
+const outputLimitNotice = `The command was killed because its output exceeds ${outputTotalBytesMax / 2 ** 20} MiB.`;
 /** A command that still runs after a day is considered hung, in ms. */
 const runTimeoutMs = 24 * 3600 * 1000;
 /** The limit of concurrent commands. Further requests are rejected and get no acknowledgement. */
@@ -113,6 +116,7 @@ export class RemoteExec {
     const ended = new AbortController();
     const signal = AbortSignal.any([this.#stop.signal, ended.signal]);
     const output = new OutputChunker(clock, job.Wait ? job.Wait / 1e6 : waitMsDefault);
+    let totalBytes = 0;
     try {
       const argv = job.Args && job.Args.length > 0 ? job.Args : [shell, '-c', script?.path ?? job.Command ?? ''];
       logger.info('remote exec script', { script: argv.join(' ') });
@@ -122,8 +126,13 @@ export class RemoteExec {
           outputBytesMax: 0,
           signal,
           onOutput: (chunk) => {
-            if (!output.push(chunk)) ended.abort(new Error('the command produces output faster than it can be stored'));
+            if (signal.aborted) return;
+            totalBytes += chunk.length;
+            if (totalBytes <= outputTotalBytesMax) return output.push(chunk);
+            output.push(Buffer.from(`\n${outputLimitNotice}`));
+            ended.abort(new Error(outputLimitNotice));
           },
+          backpressure: () => output.drained(),
         })
         .finally(() => output.end());
       // The rejection is handled below, after the output has been written.
@@ -212,14 +221,14 @@ class OutputChunker {
   #due = false;
   #idle: Timer | undefined;
   #wake: (() => void) | undefined;
+  readonly #drainListeners: (() => void)[] = [];
 
   constructor(clock: Clock, waitMs: number) {
     this.#clock = clock;
     this.#waitMs = waitMs;
   }
 
-  /** @returns false if the buffered output exceeds the limit. */
-  push(chunk: Uint8Array): boolean {
+  push(chunk: Uint8Array): void {
     this.#waiting.push(chunk);
     this.#bytes += chunk.length;
     this.#idle?.cancel();
@@ -228,7 +237,12 @@ class OutputChunker {
       this.#wake?.();
     });
     this.#wake?.();
-    return this.#bytes <= outputWaitingBytesMax;
+  }
+
+  /** If the buffer is full, returns a promise that resolves when it has room again. */
+  drained(): Promise<void> | undefined {
+    if (this.#bytes <= outputWaitingBytesMax) return undefined;
+    return new Promise((resolve) => void this.#drainListeners.push(resolve));
   }
 
   end(): void {
@@ -264,6 +278,7 @@ class OutputChunker {
     if (rest.length > 0) this.#waiting.push(rest);
     this.#bytes = rest.length;
     this.#due &&= rest.length > 0;
+    if (this.#bytes <= outputWaitingBytesMax) for (const resume of this.#drainListeners.splice(0)) resume();
     return chunk;
   }
 }

@@ -2,7 +2,7 @@ import { RemoteExecution, type RemoteExecEvent } from '../../api-client/index.ts
 import { compileGoRegexp } from '../../codec/index.ts';
 import { sleep } from '../../interfaces/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
-import { attempt, CliError, command } from '../command.ts';
+import { attempt, CliError, type CliIo, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { readData } from '../input.ts';
 
@@ -85,7 +85,7 @@ export const exec = command({
       const id = await attempt('Failed to fire event', execution.fire({ node, service, tag }));
       logVerbose(`Fired remote execution event: ${id}`);
       const startMs = clock.monotonicMs();
-      const tally = await followResults(execution, clock, waitMs, stop.signal, (event) => print(event, verbose, out));
+      const tally = await followResults(execution, clock, waitMs, stop.signal, (event) => print(event, verbose, io));
       out(`${tally.completed} / ${tally.acknowledged} node(s) completed / acknowledged`);
       logVerbose(`Completed in ${((clock.monotonicMs() - startMs) / 1000).toFixed(2)} seconds`);
       return tally.failed || tally.completed < tally.acknowledged ? failedExitCode : 0;
@@ -124,38 +124,26 @@ async function followResults(
   onEvent: (event: RemoteExecEvent) => void,
 ): Promise<Tally> {
   const tally: Tally = { acknowledged: 0, completed: 0, failed: false };
-  const idle = new AbortController();
-  const combinedSignal = AbortSignal.any([signal, idle.signal]);
-  const restart = (): (() => void) => {
-    const timer = clock.after(tally.acknowledged > tally.completed ? 2 * waitMs : waitMs, () => idle.abort());
-    return () => timer.cancel();
-  };
-  let cancel = restart();
-  let index = '';
-  try {
-    for (;;) {
-      const results = await execution.results(index, waitMs, combinedSignal);
-      ({ index } = results);
-      for (const event of results.events) {
-        if (event.kind === 'acknowledged') tally.acknowledged++;
-        if (event.kind === 'exit') {
-          tally.completed++;
-          if (event.code !== 0) tally.failed = true;
-        }
-        onEvent(event);
-        cancel();
-        cancel = restart();
-      }
+  const idleMs = (): number => (tally.acknowledged > tally.completed ? 2 * waitMs : waitMs);
+  let lastEventMs = clock.monotonicMs();
+  const count = (event: RemoteExecEvent): void => {
+    if (event.kind === 'acknowledged') tally.acknowledged++;
+    if (event.kind === 'exit') {
+      tally.completed++;
+      if (event.code !== 0) tally.failed = true;
     }
-  } catch (error) {
-    if (idle.signal.aborted && !signal.aborted) return tally;
-    throw new CliError(`Failed to read results: ${(error as Error).message}`, { cause: error });
-  } finally {
-    cancel();
+    onEvent(event);
+    lastEventMs = clock.monotonicMs();
+  };
+  // The wait is left to the server, because a local timer could expire while results are still being read.
+  for (let index = '', leftMs = waitMs; leftMs > 0; leftMs = lastEventMs + idleMs() - clock.monotonicMs()) {
+    index = await attempt('Failed to read results', execution.results(index, Math.ceil(leftMs), signal, count));
   }
+  return tally;
 }
 
-function print(event: RemoteExecEvent, verbose: boolean, out: (line: string) => void): void {
+function print(event: RemoteExecEvent, verbose: boolean, { stdout }: CliIo): void {
+  const out = (line: string): void => void stdout.write(`${line}\n`);
   switch (event.kind) {
     case 'acknowledged':
       if (verbose) out(`==> ${event.node}: acknowledged`);
@@ -163,9 +151,14 @@ function print(event: RemoteExecEvent, verbose: boolean, out: (line: string) => 
     case 'alive':
       if (verbose) out(`==> ${event.node}: heartbeat received`);
       return;
-    case 'output':
-      for (const line of event.output.toString('utf8').split('\n')) out(`    ${event.node}: ${line}`.trimEnd());
+    case 'output': {
+      // Latin-1 preserves the bytes. The output need not be UTF-8, and a chunk can end inside a character.
+      const prefix = Buffer.from(`    ${event.node}:`).toString('latin1');
+      const lines = event.output.toString('latin1').split('\n');
+      const text = lines.map((line) => `${`${prefix} ${line}`.replace(/[ \t\r]+$/, '')}\n`).join('');
+      stdout.write(Buffer.from(text, 'latin1'));
       return;
+    }
     case 'exit':
       out(`==> ${event.node}: finished with exit code ${event.code}`);
   }

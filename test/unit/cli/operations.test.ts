@@ -227,7 +227,9 @@ describe('exec', () => {
       'PUT /v1/event/fire/_rexec': { json: { ID: 'e' } },
       [`GET ${folder}/`]: (_, response) => {
         response.setHeader('X-Consul-Index', '5');
-        if (polls++ === 0) response.end(JSON.stringify(keys.map((key) => `_rexec/${session}/${key}`)));
+        const body = JSON.stringify(keys.map((key) => `_rexec/${session}/${key}`));
+        // Later queries return when their wait has elapsed.
+        setTimeout(() => response.end(body), polls++ === 0 ? 0 : 100);
       },
       [`GET ${folder}/a/exit`]: { status: 200, text: '0' },
       [`GET ${folder}/b/exit`]: { status: 200, text: '3' },

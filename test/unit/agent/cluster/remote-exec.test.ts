@@ -185,12 +185,24 @@ test('the command is killed when the session is destroyed', async () => {
   expect(await written()).toEqual({});
 });
 
-test('a command that overflows the output buffer is killed', async () => {
+test('a command that fills the output buffer is paused until its output is stored', async () => {
   await begin({ Command: 'yes', Wait: 60e9 });
-  for (let i = 0; i < 5; i++) program.print('y'.repeat(1024 * 1024));
+  program.print('y'.repeat(75 * 4096));
+  const drained = program.options!.backpressure!();
+  expect(drained).toBeInstanceOf(Promise);
+  program.end();
+  await clock.advance(1);
+  await drained;
+  await running;
+  expect(await written()).toMatchObject({ 'out/0004a': 'y'.repeat(4096), exit: '0' });
+});
+
+test('a command that exceeds the output limit is killed, and its output says so', async () => {
+  await begin({ Command: 'yes', Wait: 60e9 });
+  program.options!.onOutput!(new Uint8Array(128 * 1024 * 1024 + 1));
   expect(program.options!.signal!.aborted).toBe(true);
   await running;
-  expect((await written()).exit).toBe('255');
+  expect(await written()).toMatchObject({ 'out/00000': expect.stringContaining('exceeds 128 MiB'), exit: '255' });
 });
 
 test('at most 32 commands run concurrently', async () => {

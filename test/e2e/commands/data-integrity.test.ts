@@ -1,0 +1,121 @@
+// Tests that commands do not report success for data that was lost or changed.
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestAgent } from '../../helpers/agents/test-agent.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+import { portolan, shell } from './command-process.ts';
+
+let agent: TestAgent;
+
+beforeAll(async () => {
+  agent = await TestAgent.start({ mode: 'dev', config: { disable_remote_exec: false, log_level: 'info' } });
+  await waitUntil('the node', async () => (await agent.put('/v1/session/create')).status === 200);
+});
+afterAll(() => agent.close());
+
+const path = (name: string): string => join(agent.directory, name);
+
+/** A preloaded module that prints the syncs and renames of the process. */
+const traceModule = `
+const fs = require('node:fs');
+const { fsyncSync, renameSync } = fs;
+fs.fsyncSync = (descriptor) => {
+  fs.writeSync(2, fs.fstatSync(descriptor).isDirectory() ? 'sync directory\\n' : 'sync file\\n');
+  fsyncSync(descriptor);
+};
+fs.renameSync = (from, to) => {
+  if (to.endsWith('.snap')) fs.writeSync(2, 'rename\\n');
+  renameSync(from, to);
+};
+`;
+
+test('snapshot save syncs the new backup before and after it replaces the old one', async () => {
+  writeFileSync(path('trace.cjs'), traceModule);
+  const { code, stderr } = await shell(agent, 'NODE_OPTIONS="-r ./trace.cjs" $PORTOLAN snapshot save b.snap').result();
+  expect({ code, stderr }).toEqual({ code: 0, stderr: 'sync file\nrename\nsync directory\n' });
+});
+
+test('snapshot inspect reports a directory as an error', async () => {
+  expect(await portolan(agent, 'snapshot', 'inspect', '.').result()).toEqual({
+    code: 1,
+    stdout: '',
+    stderr: 'Error verifying snapshot: failed to read snapshot file: read .: is a directory\n',
+  });
+});
+
+test.each([
+  ['ulimit -f 8; $PORTOLAN kv export large >export.json', 'file too large'],
+  ['$PORTOLAN kv export large >/dev/full', 'no space left on device'],
+])('incomplete output is an error: %s', async (script, reason) => {
+  await agent.put('/v1/kv/large', 'x'.repeat(100_000));
+  const { code, stderr } = await shell(agent, script).result();
+  expect({ code, stderr }).toEqual({
+    code: 1,
+    stderr: `Error: the output is incomplete: write /dev/stdout: ${reason}\n`,
+  });
+});
+
+test.each([
+  ['kv put latin', 4],
+  ['kv delete', 3],
+  ['event -name=latin', 3],
+])('%s refuses an argument that is not UTF-8', async (words, position) => {
+  const { code, stderr } = await shell(agent, `$PORTOLAN ${words} "$(printf 'caf\\351')"`).result();
+  expect(stderr).toContain(`argument ${position} is not valid UTF-8`);
+  expect(code).toBe(1);
+  expect((await agent.get('/v1/kv/latin')).status).toBe(404);
+});
+
+test('a replacement character in valid UTF-8 is stored and exported', async () => {
+  expect(await portolan(agent, 'kv', 'put', 'valid/\uFFFD', 'a\uFFFD').closed).toBe(0);
+  expect((await agent.get('/v1/kv/valid/%EF%BF%BD?raw')).text).toBe('a\uFFFD');
+  expect(await portolan(agent, 'kv', 'export', 'valid/').closed).toBe(0);
+});
+
+test('kv export fails if it cannot represent a key', async () => {
+  expect((await agent.put('/v1/kv/binary/caf%E9', 'value')).status).toBe(200);
+  const { code, stderr } = await portolan(agent, 'kv', 'export', 'binary/').result();
+  expect(stderr).toContain('is not valid UTF-8, so the export contains a different name');
+  expect(code).toBe(1);
+});
+
+test('tls cert create refuses a key of another CA and a certificate that is not a CA', async () => {
+  const setup = '$PORTOLAN tls ca create && $PORTOLAN tls ca create -domain=other && $PORTOLAN tls cert create -cli';
+  expect(await shell(agent, setup).closed).toBe(0);
+  for (const [flags, message] of [
+    ['-key=other-agent-ca-key.pem', 'does not belong to the CA in consul-agent-ca.pem'],
+    ['-ca=dc1-cli-consul-0.pem -key=dc1-cli-consul-0-key.pem', 'is not a CA certificate'],
+  ]) {
+    const { code, stderr } = await shell(agent, `$PORTOLAN tls cert create -client ${flags}`).result();
+    expect(stderr).toContain(message);
+    expect(code).toBe(1);
+  }
+  expect(readdirSync(agent.directory).filter((name) => name.includes('client'))).toEqual([]);
+});
+
+test('debug keeps the archive if -output ends with a slash', async () => {
+  const debug = portolan(agent, 'debug', '-output=capture/', '-capture=agent');
+  await debug.output(/Capture successful/);
+  debug.signal('SIGINT');
+  const [, archive] = await debug.output(/Saved debug archive: (.+)\n/);
+  expect(existsSync(path(archive!))).toBe(true);
+});
+
+test('uninstalling completion keeps the other bytes of a startup file', async () => {
+  const content = Buffer.from('# caf\xe9\n', 'latin1');
+  writeFileSync(path('.bashrc'), content);
+  const script =
+    'export HOME=$PWD XDG_CONFIG_HOME=$PWD; $PORTOLAN -autocomplete-install && $PORTOLAN -autocomplete-uninstall';
+  expect(await shell(agent, script).closed).toBe(0);
+  expect(readFileSync(path('.bashrc'))).toEqual(content);
+});
+
+test('exec returns the complete output of a command that prints quickly', { timeout: 180_000 }, async () => {
+  const bytes = 6_000_000;
+  const command = `head -c ${bytes} /dev/zero | tr '\\0' '#'`;
+  const { code, stdout } = await portolan(agent, 'exec', '-prefix=/jobs//exec', '-wait=4s', command).result();
+  expect(stdout.slice(-100)).toContain('finished with exit code 0\n1 / 1 node(s) completed');
+  expect(stdout.length - stdout.replaceAll('#', '').length).toBe(bytes);
+  expect(code).toBe(0);
+});
