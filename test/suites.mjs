@@ -64,6 +64,7 @@ const tiers = {
       suite('engine/recovery', soak),
       suite('chaos/servers', soak),
       suite('chaos/linearizability', soak),
+      suite('e2e/commands/lock-contention', soak),
     ],
   },
 };

@@ -1,11 +1,23 @@
-import { acquireLock, type HeldLock, lockKey } from '../../api-client/index.ts';
+import { acquireLock, lockKey } from '../../api-client/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
+import { startChild } from '../child/child-process.ts';
+import { killGraceMs, runLockedChild } from '../child/locked-child.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { serverFlags } from '../flags.ts';
-import { type Child, startChild } from '../shared/child-process.ts';
 
-/** The time between SIGTERM and SIGKILL for the child process, in ms. */
-const killGraceMs = 5000;
+/** The signals that cause an orderly shutdown. If any other signal ends this process, the watchdog kills the child. */
+const shutdownSignals = [
+  'SIGHUP',
+  'SIGINT',
+  'SIGQUIT',
+  'SIGABRT',
+  'SIGUSR2',
+  'SIGPIPE',
+  'SIGALRM',
+  'SIGTERM',
+  'SIGXCPU',
+  'SIGVTALRM',
+] as const;
 /** Exit code with -child-exit-code when the child failed. */
 const childFailedExitCode = 2;
 
@@ -14,7 +26,7 @@ export const lock = command({
   operands: 'PREFIX CHILD...',
   summary: 'Run a command while holding a lock',
   description: [
-    'Acquires the lock at PREFIX/.lock, runs CHILD, and releases the lock when CHILD exits. If the lock is lost or the command is interrupted, CHILD receives SIGTERM, and SIGKILL 5 seconds later. With -n greater than 1, the lock is a semaphore. CHILD runs with CONSUL_LOCK_HELD=true.',
+    'Acquires the lock at PREFIX/.lock, runs CHILD, and releases the lock when CHILD and the processes that it started have exited. If the lock is lost, the agent stops responding or the command is interrupted, these processes receive SIGTERM, and SIGKILL 5 seconds later. A lost lock results in exit code 1. With -n greater than 1, the lock is a semaphore. CHILD runs with CONSUL_LOCK_HELD=true.',
   ],
   flags: {
     ...serverFlags,
@@ -28,7 +40,11 @@ export const lock = command({
       value: 'TEXT',
       help: 'Name of the session. Default: derived from the command and the prefix.',
     },
-    timeout: { kind: 'duration', value: 'DURATION', help: 'Maximum time to wait for the lock. Default: unlimited.' },
+    timeout: {
+      kind: 'duration',
+      value: 'DURATION',
+      help: 'Maximum time to wait for a lock that is in use. Default: unlimited.',
+    },
     try: { kind: 'duration', value: 'DURATION', help: 'Deprecated alias for -timeout.' },
     'monitor-retry': {
       kind: 'int',
@@ -54,8 +70,7 @@ export const lock = command({
     const agent = client();
     const clock = new SystemClock();
     const stop = new AbortController();
-    const removeHandler = io.onSignal(() => stop.abort());
-    const timer = timeoutMs > 0 ? clock.after(timeoutMs, () => stop.abort()) : undefined;
+    const removeHandler = io.onSignal(() => stop.abort(), shutdownSignals);
     try {
       logVerbose(
         `Setting up ${limit === 1 ? 'lock at path: ' : `semaphore (limit ${limit}) at prefix: `}${limit === 1 ? lockKey(prefix) : prefix}`,
@@ -71,57 +86,39 @@ export const lock = command({
             limit,
             sessionName: values.name || `Consul lock for '${words.join(' ')}' at '${prefix}'`,
             monitorRetries,
+            timeoutMs,
+            shutdownMs: killGraceMs,
           },
           stop.signal,
         ),
       );
       if (held === undefined) throw new CliError('Shutdown triggered or timeout during lock acquisition');
-      timer?.cancel();
       logVerbose('Starting handler');
-      const child = startChild(io, words, {
-        shell: values.shell ?? true,
-        inheritStdin: values['pass-stdin'] ?? false,
-        env: { CONSUL_LOCK_HELD: 'true' },
+      const { failure, lostReason } = await runLockedChild({
+        start: (tree) =>
+          startChild(io, words, {
+            shell: values.shell ?? true,
+            inheritStdin: values['pass-stdin'] ?? false,
+            env: { CONSUL_LOCK_HELD: 'true' },
+            tree,
+          }),
+        held,
+        signal: stop.signal,
+        clock,
+        warn,
+        logVerbose,
       });
-      const failure = await supervise(child, held, stop.signal, clock, logVerbose).catch(
-        (error: unknown) => (error as Error).message,
-      );
+      if (lostReason !== undefined) warn(`Lock lost: ${lostReason}`);
       if (failure !== undefined) warn(`Error running handler: ${failure}`);
       logVerbose('Child terminated, releasing lock');
       await attempt('Lock release failed', held.release());
       logVerbose(
         (await attempt('Lock cleanup failed', held.cleanup())) ? 'Cleanup succeeded' : 'Cleanup aborted, lock in use',
       );
+      if (lostReason !== undefined) return 1;
       return failure !== undefined && values['child-exit-code'] ? childFailedExitCode : 0;
     } finally {
-      timer?.cancel();
       removeHandler();
     }
   },
 });
-
-/** Waits for the child to exit, and terminates it if the lock is lost or `signal` is aborted. */
-async function supervise(
-  child: Child,
-  held: HeldLock,
-  signal: AbortSignal,
-  clock: SystemClock,
-  logVerbose: (line: string) => void,
-): Promise<string | undefined> {
-  const interrupted = new Promise<'interrupt'>((resolve) => {
-    if (signal.aborted) resolve('interrupt');
-    else signal.addEventListener('abort', () => resolve('interrupt'), { once: true });
-  });
-  const first = await Promise.race([
-    child.ended.then((end) => ({ end })),
-    held.lost.then(() => 'lost' as const),
-    interrupted,
-  ]);
-  if (typeof first === 'object') return first.end;
-  logVerbose(first === 'lost' ? 'Lock lost, killing child' : 'Shutdown triggered, killing child');
-  child.kill('SIGTERM');
-  const timer = clock.after(killGraceMs, () => child.kill('SIGKILL'));
-  await child.ended;
-  timer.cancel();
-  return undefined;
-}

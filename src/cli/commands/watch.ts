@@ -1,16 +1,17 @@
 import { queryWatch, runWatch, watchPlan } from '../../api-client/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
+import { startChild } from '../child/child-process.ts';
+import { ProcessTree } from '../child/process-tree.ts';
 import { attempt, CliError, command, orCliError } from '../command.ts';
 import { serverFlags } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
-import { startChild } from '../shared/child-process.ts';
 
 export const watch = command({
   name: 'watch',
   operands: '[child...]',
   summary: 'Watch for changes and run a command',
   description: [
-    'Watches one type of data. Without a child command, it prints the current data once as JSON. With a child command, it runs that command immediately and after every change, until it is interrupted or the command fails. The command receives the data as one line of JSON on standard input, and the index in CONSUL_INDEX.',
+    'Watches one type of data. Without a child command, it prints the current data once as JSON. With a child command, it runs that command immediately and after every change, until it is interrupted or the command fails. The command receives the data as one line of JSON on standard input, and the index in CONSUL_INDEX. For type event, the first run receives the events that the agent has stored, and later runs receive only new events.',
   ],
   flags: {
     ...serverFlags,
@@ -71,12 +72,14 @@ export const watch = command({
         { stale },
         {
           async onChange(json, index) {
+            const tree = new ProcessTree();
             const child = startChild(io, args, {
               shell: values.shell ?? true,
               input: `${json}\n`,
               env: { CONSUL_INDEX: index },
+              tree,
             });
-            const interrupt = (): void => child.kill('SIGTERM');
+            const interrupt = (): void => tree.kill('SIGTERM', 'SIGCONT');
             signal.addEventListener('abort', interrupt, { once: true });
             const failure = await attempt('Error executing handler', child.ended);
             signal.removeEventListener('abort', interrupt);

@@ -1,10 +1,11 @@
 /**
- * Runs the child processes of `lock` and `watch`. Each child leads its own process group, so a signal also reaches the
- * processes that its shell started. The child shares this process's output, and its exit status is formatted as in Go.
+ * Runs the child processes of `lock` and `watch`. A child shares this process's output, terminal and process group, and
+ * its exit status is formatted as in Go.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import { CliError, type CliIo } from '../command.ts';
+import type { ProcessTree } from './process-tree.ts';
 
 export interface ChildOptions {
   /** Whether to join the words with spaces and run them in a shell. */
@@ -15,6 +16,8 @@ export interface ChildOptions {
   readonly inheritStdin?: boolean;
   /** Variables to add to the inherited environment. */
   readonly env: Readonly<Record<string, string>>;
+  /** A new tree, which tracks the child and the processes that it starts. */
+  readonly tree: ProcessTree;
 }
 
 export interface Child {
@@ -23,8 +26,8 @@ export interface Child {
    * killed`.
    */
   readonly ended: Promise<string | undefined>;
-  /** Sends a signal to the child's process group. */
-  kill(signal: NodeJS.Signals): void;
+  /** Returns whether a signal ended the child. */
+  wasKilled(): boolean;
 }
 
 const signalNames: Readonly<Record<string, string>> = {
@@ -40,15 +43,16 @@ const signalNames: Readonly<Record<string, string>> = {
 export function startChild(
   io: CliIo,
   words: readonly string[],
-  { shell, input = '', inheritStdin = false, env }: ChildOptions,
+  { shell, input = '', inheritStdin = false, env, tree }: ChildOptions,
 ): Child {
   const [program = '', ...args] = shell ? [io.env.SHELL || '/bin/sh', '-c', words.join(' ')] : words;
   const child: ChildProcess = spawn(program, args, {
-    detached: true,
-    env: { ...process.env, ...io.env, ...env },
+    env: { ...process.env, ...io.env, ...env, ...tree.environment(io.env) },
     // The child inherits the descriptors so that it can detect a terminal. Only captured streams are piped.
     stdio: [inheritStdin ? 'inherit' : 'pipe', io.stdout.descriptor ?? 'pipe', io.stderr.descriptor ?? 'pipe'],
   });
+  tree.root = child.pid;
+  child.once('exit', () => (tree.root = undefined));
   child.stdout?.on('data', (chunk: Buffer) => io.stdout.write(chunk));
   child.stderr?.on('data', (chunk: Buffer) => io.stderr.write(chunk));
   // The child may exit without reading its input.
@@ -65,17 +69,7 @@ export function startChild(
     });
     child.once('close', (code, signal) => resolve(describeExit(code, signal)));
   });
-  return {
-    ended,
-    kill(signal) {
-      if (child.pid === undefined) return;
-      try {
-        process.kill(-child.pid, signal);
-      } catch {
-        // The process group has already exited.
-      }
-    },
-  };
+  return { ended, wasKilled: () => child.signalCode !== null };
 }
 
 function describeExit(code: number | null, signal: NodeJS.Signals | null): string | undefined {

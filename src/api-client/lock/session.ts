@@ -1,0 +1,66 @@
+import { type Clock, sleep } from '../../interfaces/index.ts';
+import type { AgentClient } from '../agent-client.ts';
+
+/**
+ * The time for which the servers block a session's keys after the session has ended, in ms. A session can end at any
+ * moment, for example when its node fails, so only this delay gives the holder time to stop. It is longer than
+ * Consul's default of 15 s, because it must cover a leader election and the shutdown of the holder.
+ */
+export const lockDelayMs = 20_000;
+/** The timeout of a request, in ms, without the wait of a blocking query. It covers a leader election. */
+export const requestTimeoutMs = 15_000;
+/** The session TTL, in ms. The servers' minimum is 10 s. */
+const sessionTtlMs = 15_000;
+/** The renewal interval and the timeout of a renewal, in ms. The TTL allows a second attempt. */
+const renewMs = 5000;
+
+/** A session that renews itself until it is destroyed. */
+export class Session {
+  readonly id: string;
+  readonly #client: AgentClient;
+  readonly #stop = new AbortController();
+
+  private constructor(client: AgentClient, id: string) {
+    this.#client = client;
+    this.id = id;
+  }
+
+  static async create(
+    client: AgentClient,
+    clock: Clock,
+    name: string,
+    behavior: 'release' | 'delete',
+  ): Promise<Session> {
+    const body = JSON.stringify({
+      Name: name,
+      TTL: `${sessionTtlMs / 1000}s`,
+      LockDelay: `${lockDelayMs / 1000}s`,
+      Behavior: behavior,
+    });
+    const { ID } = await client.json<{ readonly ID: string }>('PUT', '/v1/session/create', {
+      body,
+      timeoutMs: requestTimeoutMs,
+    });
+    const session = new Session(client, ID);
+    void session.#renew(clock);
+    return session;
+  }
+
+  /** Never rejects, because the session also expires by itself. */
+  async destroy(): Promise<void> {
+    this.#stop.abort();
+    await this.#client
+      .ok('PUT', `/v1/session/destroy/${this.id}`, { timeoutMs: requestTimeoutMs })
+      .catch(() => undefined);
+  }
+
+  async #renew(clock: Clock): Promise<void> {
+    const { signal } = this.#stop;
+    while (!signal.aborted) {
+      // Failures need no handling here: the holder relies only on its consistent reads of the lock.
+      await sleep(clock, renewMs, signal)
+        .then(() => this.#client.ok('PUT', `/v1/session/renew/${this.id}`, { signal, timeoutMs: renewMs }))
+        .catch(() => undefined);
+    }
+  }
+}

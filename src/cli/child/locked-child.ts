@@ -1,0 +1,95 @@
+/** Runs the child of `lock`, and ensures that it and all of its processes have exited before the lease ends. */
+import type { HeldLock } from '../../api-client/index.ts';
+import { type Clock, sleep, type Timer } from '../../interfaces/index.ts';
+import type { Child } from './child-process.ts';
+import { ProcessTree } from './process-tree.ts';
+import { startWatchdog } from './watchdog.ts';
+
+/** The time between SIGTERM and SIGKILL, in ms. */
+export const killGraceMs = 5000;
+/** The interval at which the tree is scanned and the watchdog's deadline is extended, in ms. */
+const heartbeatMs = 2000;
+/** The first and the longest interval of checking whether the remaining processes have exited, in ms. */
+const pollMsMin = 10;
+const pollMsMax = 500;
+
+export interface LockedChildOptions {
+  readonly start: (tree: ProcessTree) => Child;
+  readonly held: HeldLock;
+  /** Terminates the child. */
+  readonly signal: AbortSignal;
+  readonly clock: Clock;
+  readonly warn: (line: string) => void;
+  readonly logVerbose: (line: string) => void;
+}
+
+export interface LockedChildResult {
+  /** How the child failed, unless it was terminated because of a signal or a lost lock. */
+  readonly failure: string | undefined;
+  /** Why the lock was lost while the child ran. */
+  readonly lostReason: string | undefined;
+}
+
+/** Resolves when the child and all processes that it started have exited. */
+export async function runLockedChild(options: LockedChildOptions): Promise<LockedChildResult> {
+  const { held, signal, clock, warn, logVerbose } = options;
+  const tree = new ProcessTree();
+  const watchdog = startWatchdog(tree, ({ message }) =>
+    warn(`Warning: failed to start the watchdog (${message}). The child keeps running if this process is killed.`),
+  );
+  const child = options.start(tree);
+  const finished = new AbortController();
+  let killTimer: Timer | undefined;
+  let lostReason: string | undefined;
+
+  const killRepeatedly = (): void => {
+    tree.kill('SIGKILL');
+    killTimer = clock.after(pollMsMax, killRepeatedly);
+  };
+  const terminate = (message: string): void => {
+    if (finished.signal.aborted || killTimer !== undefined) return;
+    // A stopped process handles SIGTERM only after SIGCONT.
+    tree.kill('SIGTERM', 'SIGCONT');
+    killTimer = clock.after(Math.max(0, Math.min(killGraceMs, held.leaseLeftMs())), killRepeatedly);
+    logVerbose(message);
+  };
+  const interrupt = (): void => terminate('Shutdown triggered, killing child');
+  signal.addEventListener('abort', interrupt, { signal: finished.signal });
+  if (signal.aborted) interrupt();
+  void held.lost.then((reason) => {
+    lostReason = reason;
+    terminate('Lock lost, killing child');
+  });
+  let heartbeatTimer: Timer | undefined;
+  const heartbeat = (): void => {
+    watchdog.setDeadline(held.leaseLeftMs());
+    heartbeatTimer = clock.after(heartbeatMs, () => {
+      tree.scan();
+      heartbeat();
+    });
+  };
+  heartbeat();
+
+  const failure = await child.ended.catch((error: unknown) => (error as Error).message);
+  const wasTerminated = killTimer !== undefined;
+  if (!tree.isEmpty()) {
+    // The watchdog must forget the child's ID, which another process can now get.
+    watchdog.setDeadline(held.leaseLeftMs());
+    if (child.wasKilled()) terminate('Child was killed, killing its remaining processes');
+    let hasWarned = false;
+    for (let pollMs = pollMsMin; !tree.isEmpty(); pollMs = Math.min(2 * pollMs, pollMsMax)) {
+      if (pollMs === pollMsMax && killTimer === undefined && !hasWarned) {
+        hasWarned = true;
+        warn(`Holding the lock until the background processes of the child exit (PID ${tree.scan().join(', ')})`);
+      }
+      await sleep(clock, pollMs);
+    }
+  }
+  finished.abort();
+  killTimer?.cancel();
+  heartbeatTimer?.cancel();
+  watchdog.stop();
+  // After a suspension, the exit of a child that the watchdog killed can be reported before the lost lock.
+  if (held.leaseLeftMs() < killGraceMs) lostReason ??= 'the lock was not confirmed in time';
+  return { failure: wasTerminated ? undefined : failure, lostReason };
+}

@@ -1,0 +1,69 @@
+/**
+ * Tracks a child process and everything that it starts. A process group would be simpler, but Node.js can create one
+ * only together with a new session, which detaches the child from the terminal and from signals to the caller's group.
+ *
+ * A process belongs to the tree if its parent does. A process whose parent has exited is recognized from an earlier
+ * scan or by a marker in its environment, unless it has started its own session, as daemons do.
+ */
+import { randomUUID } from 'node:crypto';
+import { environmentIncludes, listProcesses, type ProcessEntry } from './process-table.ts';
+
+/** The variable that holds the markers. It is a list, because `lock` and `watch` can be nested. */
+const markerVariable = 'PORTOLAN_PROCESS_TREE';
+
+export class ProcessTree {
+  readonly marker = randomUUID();
+  /** The ID of the child while it runs. */
+  root: number | undefined;
+  /** The members of the previous scan. */
+  #known = new Set<string>();
+  #hasSignalled = false;
+
+  /** Returns the variables to add to the child's environment. */
+  environment(inherited: NodeJS.ProcessEnv): Record<string, string> {
+    const outer = inherited[markerVariable];
+    return { [markerVariable]: outer ? `${outer},${this.marker}` : this.marker };
+  }
+
+  /** Returns the IDs of the running members. */
+  scan(): number[] {
+    const processes = listProcesses();
+    const session = processes.find(({ pid }) => pid === process.pid)?.session;
+    const members = new Set(
+      processes.filter(
+        (entry) =>
+          entry.pid === this.root ||
+          this.#known.has(identity(entry)) ||
+          (entry.session === session && environmentIncludes(entry.pid, this.marker)),
+      ),
+    );
+    // The iteration also visits the members that it adds.
+    for (const { pid } of members) for (const entry of processes) if (entry.parent === pid) members.add(entry);
+    // After a signal, a member in another session must be remembered too, because its parent may exit first.
+    const remembered = [...members].filter((entry) => entry.session === session || this.#hasSignalled);
+    this.#known = new Set(remembered.map(identity));
+    const pids = [...members].map(({ pid }) => pid);
+    return this.root === undefined || pids.includes(this.root) ? pids : [this.root, ...pids];
+  }
+
+  /** Returns whether all members have exited. One scan can miss a process that forks and exits during it. */
+  isEmpty(): boolean {
+    return this.scan().length === 0 && this.scan().length === 0;
+  }
+
+  /** Sends the signals to all members. */
+  kill(...signals: readonly NodeJS.Signals[]): void {
+    this.#hasSignalled = true;
+    for (const pid of this.scan()) {
+      try {
+        for (const signal of signals) process.kill(pid, signal);
+      } catch {
+        // The process has exited or belongs to another user.
+      }
+    }
+  }
+}
+
+function identity({ pid, session, started }: ProcessEntry): string {
+  return `${pid} ${session} ${started}`;
+}

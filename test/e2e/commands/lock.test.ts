@@ -1,0 +1,155 @@
+// Tests that no process of the child of `lock` runs without the lock.
+import { afterAll, beforeAll, describe, test } from 'vitest';
+import { TestAgent } from '../../helpers/agents/test-agent.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+import { type CommandProcess, isRunning, portolan, shell } from './command-process.ts';
+
+let server: TestAgent;
+const agents: TestAgent[] = [];
+const commands: CommandProcess[] = [];
+const workers: number[] = [];
+
+beforeAll(async () => {
+  server = await TestAgent.start();
+  agents.push(server);
+  await waitForNode(server);
+});
+afterAll(async () => {
+  for (const command of commands) command.signal('SIGKILL', 'group');
+  for (const pid of workers.filter(isRunning)) process.kill(pid, 'SIGKILL');
+  await Promise.all(agents.map((agent) => agent.close()));
+});
+
+/** Waits until sessions can be created on the agent's node. */
+async function waitForNode(agent: TestAgent): Promise<void> {
+  await waitUntil('the node', async () => (await agent.put('/v1/session/create')).status === 200);
+}
+
+function lock(agent: TestAgent, ...args: readonly string[]): CommandProcess {
+  commands.push(portolan(agent, 'lock', ...args));
+  return commands.at(-1)!;
+}
+
+/** A grandchild that prints its process ID. */
+const worker = (setup = ':'): string => `sh -c '${setup}; echo pid $$; exec sleep 200'; echo done`;
+const stubbornWorker = worker('trap "" TERM HUP INT QUIT');
+/** A child that reports whether the process is still running. */
+const probe = (pid: number): string => `grep -qs ") [^Z] " /proc/${pid}/stat && echo overlap || echo alone`;
+
+async function workerOf(command: CommandProcess): Promise<number> {
+  workers.push(Number((await command.output(/pid (\d+)/))[1]));
+  return workers.at(-1)!;
+}
+
+const exitOf = (pid: number, timeoutMs?: number): Promise<boolean> =>
+  waitUntil(`the exit of process ${pid}`, () => !isRunning(pid), timeoutMs);
+
+async function sessionOf(key: string): Promise<string | undefined> {
+  return ((await server.get(`/v1/kv/${key}`)).json as { Session?: string }[] | undefined)?.[0]?.Session;
+}
+
+// The slow tests come first and mostly wait, so the others run in the meantime.
+describe.concurrent('lock', { timeout: 180_000 }, () => {
+  test('the child ends before the next holder starts when the agent is frozen', async ({ expect }) => {
+    const config = { retry_join: [`127.0.0.1:${server.ports.serf_lan}`] };
+    const client = await TestAgent.start({ mode: 'client', config });
+    agents.push(client);
+    await waitForNode(client);
+    const first = lock(client, 'frozen', stubbornWorker);
+    const pid = await workerOf(first);
+    process.kill(client.pid!, 'SIGSTOP');
+    expect((await lock(server, 'frozen', probe(pid)).result()).stdout).toBe('alone\n');
+    process.kill(client.pid!, 'SIGCONT');
+    const { code, stderr } = await first.result();
+    expect(stderr).toContain('Lock lost: the agent has not confirmed the lock for 14s');
+    expect(code).toBe(1);
+  });
+
+  test('the slot of a semaphore is not reused before the child of a destroyed session has ended', async ({
+    expect,
+  }) => {
+    const first = lock(server, '-n=2', '-name=victim', 'slots', stubbornWorker);
+    const pid = await workerOf(first);
+    const second = lock(server, '-n=2', 'slots', worker());
+    await workerOf(second);
+    const sessions = (await server.get('/v1/session/list')).json as { ID: string; Name: string }[];
+    await server.put(`/v1/session/destroy/${sessions.find(({ Name }) => Name === 'victim')!.ID}`);
+    expect((await lock(server, '-n=2', 'slots', probe(pid)).result()).stdout).toBe('alone\n');
+    expect(await first.closed).toBe(1);
+    expect(second.hasExited).toBe(false);
+  });
+
+  test('the child ends before the lease when lock is suspended', async ({ expect }) => {
+    const first = lock(server, 'suspended', stubbornWorker);
+    const pid = await workerOf(first);
+    const session = await sessionOf('suspended/.lock');
+    first.signal('SIGSTOP');
+    await server.put(`/v1/session/destroy/${session}`);
+    expect((await lock(server, 'suspended', probe(pid)).result()).stdout).toBe('alone\n');
+    first.signal('SIGCONT');
+    expect(await first.closed).toBe(1);
+  });
+
+  test('the lock is held until SIGKILL has ended a grandchild that ignores SIGTERM', async ({ expect }) => {
+    const first = lock(server, 'stubborn', stubbornWorker);
+    const pid = await workerOf(first);
+    first.signal('SIGTERM');
+    expect((await lock(server, 'stubborn', probe(pid)).result()).stdout).toBe('alone\n');
+  });
+
+  test.for([
+    ['SIGHUP', 'group'],
+    ['SIGQUIT', 'group'],
+    ['SIGHUP', 'process'],
+    ['SIGUSR2', 'process'],
+  ] as const)('%s to the %s ends the child and releases the lock', async ([signal, target], { expect }) => {
+    const prefix = `${signal}-${target}`;
+    const command = lock(server, prefix, worker('trap "" HUP QUIT'));
+    const pid = await workerOf(command);
+    command.signal(signal, target);
+    await waitUntil('the exit', () => command.hasExited);
+    expect(isRunning(pid)).toBe(false);
+    expect(await sessionOf(`${prefix}/.lock`)).toBeUndefined();
+  });
+
+  test.for(['group', 'process'] as const)('SIGKILL to the %s ends the child', async (target, { expect }) => {
+    const command = lock(server, `kill-${target}`, stubbornWorker);
+    const pid = await workerOf(command);
+    command.signal('SIGKILL', target);
+    expect(await exitOf(pid, 15_000)).toBe(true);
+  });
+
+  test('the lock is held for background processes, but not for daemons', async ({ expect }) => {
+    const daemon = `setsid sh -c 'echo pid $$; exec sleep 200 >/dev/null 2>&1'`;
+    const command = lock(server, 'background', `${daemon} & sleep 200 & echo background $!`);
+    const daemonPid = await workerOf(command);
+    const pid = Number((await command.output(/background (\d+)/))[1]);
+    workers.push(pid);
+    await waitUntil('the notice', () => command.stderr.includes('Holding the lock until') || command.hasExited);
+    expect(await sessionOf('background/.lock')).toBeDefined();
+    process.kill(pid);
+    expect(await command.closed).toBe(0);
+    expect(isRunning(daemonPid)).toBe(true);
+  });
+
+  test('the child can use the terminal', async ({ expect }) => {
+    const command = shell(server, `script -qec "$PORTOLAN lock terminal 'echo prompt >/dev/tty'" /dev/null`);
+    expect((await command.result()).stdout.trim()).toBe('prompt');
+  });
+
+  test('a failed write to standard output does not leave the lock held', async ({ expect }) => {
+    const { code } = await shell(server, `$PORTOLAN lock -verbose full 'sleep 5' >/dev/full`).result();
+    expect(code).toBe(1);
+    expect(await sessionOf('full/.lock')).toBeUndefined();
+  });
+
+  test.for([
+    ['-timeout=1ms', 'free'],
+    ['-timeout=1ms', '-n=2', 'free-slot'],
+    ['jobs//a'],
+    ['./jobs'],
+    ['-n=2', '/slots//b/'],
+  ])('lock %s acquires a free lock', async (args, { expect }) => {
+    expect(await lock(server, ...args, 'echo held').result()).toEqual({ code: 0, stdout: 'held\n', stderr: '' });
+  });
+});
