@@ -2,18 +2,13 @@
  * Runs the `watches` of the configuration, which start a program or call a URL on each change. As in Consul, each watch
  * queries this agent's own HTTP API, so a handler gets the same JSON as from `portolan watch`.
  */
-import {
-  AgentClient,
-  type ClientOptions,
-  type ClientQuery,
-  runWatch,
-  type WatchPlan,
-  watchPlan,
-} from '../api-client/index.ts';
+import { unescape } from 'node:querystring';
+import { isDeepStrictEqual } from 'node:util';
+import { AgentClient, type ClientOptions, runWatch, type WatchPlan, watchPlan } from '../api-client/index.ts';
 import type { WatchDefinition, WatchHandler } from '../config/index.ts';
 import type { HttpListener } from '../http/index.ts';
 import type { Clock, Logger, ProcessRunner } from '../interfaces/index.ts';
-import { hostPort } from '../lib/index.ts';
+import { hostPort, redactUrl } from '../lib/index.ts';
 
 /** The amount of handler output that is logged, in bytes, as in Consul. */
 const outputBytesMax = 4096;
@@ -33,26 +28,50 @@ export interface WatchesOptions {
   readonly shell: string;
 }
 
+interface RunningWatch {
+  readonly definition: WatchDefinition;
+  /** Ends the queries. A running handler is not affected. */
+  readonly stop: AbortController;
+  readonly deliveredEvents: Set<string>;
+}
+
 export class Watches {
   readonly #options: WatchesOptions;
-  #stop = new AbortController();
+  /** Kills the running handlers, including those of replaced watches. */
+  readonly #shutdown = new AbortController();
+  #running: RunningWatch[] = [];
 
   constructor(options: WatchesOptions) {
     this.#options = options;
   }
 
-  /** Stops the current watches and starts the given ones. */
+  /**
+   * Replaces the current watches, and lets their running handlers finish. As in Consul, the handler of each watch then
+   * runs with the current data, except that no event is delivered again.
+   */
   replace(definitions: readonly WatchDefinition[]): void {
-    this.stop();
-    this.#stop = new AbortController();
-    if (definitions.length === 0) return;
+    if (this.#shutdown.signal.aborted) return;
+    const previous = this.#running;
+    const added = [...definitions];
+    this.#running = [];
+    for (const watch of previous) {
+      // An unchanged event watch keeps running, so that its handler still processes events in order.
+      const index = added.findIndex((one) => one.type === 'event' && isDeepStrictEqual(one, watch.definition));
+      if (index < 0) {
+        watch.stop.abort();
+      } else {
+        added.splice(index, 1);
+        this.#running.push(watch);
+      }
+    }
+    if (added.length === 0) return;
     const { logger } = this.#options;
     const endpoint = this.#options.endpoint();
     if (endpoint === undefined) {
       logger.error('watch plans require an HTTP or HTTPS endpoint: set ports.http or addresses.http');
       return;
     }
-    for (const definition of definitions) {
+    for (const definition of added) {
       let plan: WatchPlan;
       try {
         plan = watchPlan(definition);
@@ -60,21 +79,28 @@ export class Watches {
         logger.error('Failed to parse watch', { type: definition.type, error });
         continue;
       }
-      void this.#follow(definition, plan, endpoint, this.#stop.signal);
+      // An edited event watch continues after the events that its previous version has delivered.
+      const predecessors = previous.filter((old) => old.stop.signal.aborted && old.definition.name === definition.name);
+      const deliveredEvents = new Set(predecessors.flatMap((old) => [...old.deliveredEvents]));
+      const watch = { definition, stop: new AbortController(), deliveredEvents };
+      this.#running.push(watch);
+      void this.#follow(watch, plan, endpoint);
     }
   }
 
   /** Stops all watches and kills their running handlers. */
   stop(): void {
-    this.#stop.abort();
+    this.#shutdown.abort();
+    for (const watch of this.#running) watch.stop.abort();
   }
 
   async #follow(
-    { type, token, datacenter, stale, handler }: WatchDefinition,
+    { definition, stop, deliveredEvents }: RunningWatch,
     plan: WatchPlan,
     endpoint: WatchEndpoint,
-    signal: AbortSignal,
   ): Promise<void> {
+    const { type, token, datacenter, stale, handler } = definition;
+    const { signal } = this.#shutdown;
     const { clock, logger } = this.#options;
     const agent = new AgentClient(
       { ...clientDefaults, ...endpoint, token, datacenter: datacenter || undefined },
@@ -84,7 +110,7 @@ export class Watches {
       agent,
       clock,
       plan,
-      { stale },
+      { stale, deliveredEvents },
       {
         // A failed handler is logged, and the watch continues.
         onChange: (json, index) =>
@@ -93,7 +119,7 @@ export class Watches {
           }),
         onError: (error, pauseMs) => logger.error('Watch errored', { type, error, retry: `${pauseMs / 1000}s` }),
       },
-      signal,
+      stop.signal,
     );
     agent.close();
   }
@@ -124,22 +150,21 @@ export class Watches {
     index: string,
     signal: AbortSignal,
   ): Promise<void> {
-    const { protocol, host, pathname, searchParams, username, password } = new URL(url);
-    const query: ClientQuery = Object.fromEntries([...searchParams.keys()].map((k) => [k, searchParams.getAll(k)]));
+    const { protocol, host, username, password } = new URL(url);
     const client = new AgentClient(
       {
         ...clientDefaults,
         scheme: protocol === 'https:' ? 'https' : 'http',
         address: host,
         unix: false,
-        ...(username !== '' && { auth: `${decodeURIComponent(username)}:${decodeURIComponent(password)}` }),
+        ...(username !== '' && { auth: `${unescape(username)}:${unescape(password)}` }),
         tls: { ...clientDefaults.tls, verify: !tlsSkipVerify },
       },
       this.#options.clock,
     );
     try {
-      const { status, body } = await client.request(method, decodeURIComponent(pathname), {
-        query,
+      const { status, body } = await client.request(method, requestTarget(url), {
+        isEncoded: true,
         headers: {
           'Content-Type': 'application/json',
           'X-Consul-Index': index,
@@ -150,14 +175,27 @@ export class Watches {
         signal,
       });
       this.#options.logger.debug('http watch handler output', {
-        url,
+        url: redactUrl(url),
         output: textOf(body.subarray(0, outputBytesMax)),
       });
-      if (status < 200 || status > 299) throw new Error(`${method} ${url} answered ${status}`);
+      if (status < 200 || status > 299) throw new Error(`${method} ${redactUrl(url)} returned status ${status}`);
     } finally {
       client.close();
     }
   }
+}
+
+/**
+ * Returns the path and query of a URL as they were written. `URL` would resolve dot segments and escape quotes. Only
+ * characters that a request line cannot contain are escaped.
+ */
+function requestTarget(url: string): string {
+  const target = url
+    .trim()
+    .replace(/^[^:]*:\/*[^/?#]*/, '')
+    .replace(/#.*/s, '')
+    .replaceAll(/[^!-~]+/g, encodeURIComponent);
+  return target.startsWith('/') ? target : `/${target}`;
 }
 
 /** Returns the agent's first listener, preferring one without TLS. */

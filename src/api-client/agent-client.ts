@@ -33,6 +33,8 @@ export type ClientQuery = Readonly<Record<string, string | number | bigint | boo
 
 export interface ClientRequest {
   readonly query?: ClientQuery;
+  /** Sends the path unchanged, because it is already an encoded request target. `query` is then ignored. */
+  readonly isEncoded?: true;
   readonly body?: Uint8Array | string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal | undefined;
@@ -198,11 +200,11 @@ export class AgentClient {
   async #send(
     method: string,
     path: string,
-    { query = {}, body, headers = {}, signal, timeoutMs }: ClientRequest,
+    { query = {}, isEncoded, body, headers = {}, signal, timeoutMs }: ClientRequest,
     compressed: boolean,
   ): Promise<PendingResponse> {
     const { scheme, address, unix, token, auth } = this.#options;
-    const target = this.#target(path, query);
+    const target = isEncoded ? path : this.#target(path, query);
     const effectiveTimeoutMs =
       timeoutMs === undefined ? (query.index === undefined ? requestTimeoutMs : null) : timeoutMs;
     const payload = typeof body === 'string' ? Buffer.from(body) : body;

@@ -7,10 +7,13 @@ import { encodeGoJson, parseGoJson } from '../codec/index.ts';
 import { type Clock, sleep } from '../interfaces/index.ts';
 import { apiEmptyCheckDefinition } from '../model/index.ts';
 import type { AgentClient, ClientQuery } from './agent-client.ts';
+import { normalizeKey } from './kv-path.ts';
 
 /** The initial and the maximum retry delay, in ms. The delay grows with the square of the number of failures. */
 const retryMs = 5000;
 const retryMsMax = 180_000;
+/** The number of delivered event IDs that a watch remembers. An agent stores only the last 256 events. */
+const deliveredEventsMax = 1024;
 
 /** The parameters of a watch. An unset parameter is "" or an empty array. */
 export interface WatchParams {
@@ -29,6 +32,8 @@ export interface WatchPlan {
   readonly path: string;
   readonly query: ClientQuery;
   readonly extract: (result: unknown) => unknown;
+  /** The result is the agent's list of recent events, of which each is delivered only once. */
+  readonly isEventList?: true;
 }
 
 export interface WatchResult {
@@ -44,11 +49,11 @@ const identity = (result: unknown): unknown => result;
 export function watchPlan({ type, key, prefix, service, tags, passingOnly, state, name }: WatchParams): WatchPlan {
   switch (type) {
     case 'key':
-      if (key === '') throw new Error('Must specify a single key to watch');
-      return { path: `/v1/kv/${key}`, query: {}, extract: (entries) => pairs(entries)[0] ?? null };
+      if (normalizeKey(key) === '') throw new Error('Must specify a single key to watch');
+      return { path: `/v1/kv/${normalizeKey(key)}`, query: {}, extract: (entries) => pairs(entries)[0] ?? null };
     case 'keyprefix':
       if (prefix === '') throw new Error('Must specify a single prefix to watch');
-      return { path: `/v1/kv/${prefix}`, query: { recurse: true }, extract: pairs };
+      return { path: `/v1/kv/${normalizeKey(prefix)}`, query: { recurse: true }, extract: pairs };
     case 'services':
       return { path: '/v1/catalog/services', query: {}, extract: identity };
     case 'nodes':
@@ -72,7 +77,7 @@ export function watchPlan({ type, key, prefix, service, tags, passingOnly, state
         extract: checks,
       };
     case 'event':
-      return { path: '/v1/event/list', query: { ...(name !== '' && { name }) }, extract: identity };
+      return { path: '/v1/event/list', query: { ...(name !== '' && { name }) }, extract: identity, isEventList: true };
     default:
       throw new Error(`Unsupported watch type: ${type}`);
   }
@@ -138,12 +143,18 @@ export interface WatchEvents {
   onError(error: Error, pauseMs: number): void;
 }
 
+interface WatchOptions {
+  readonly stale: boolean;
+  /** The IDs of the events that the handler has received, oldest first. The watch adds to the set. */
+  readonly deliveredEvents?: Set<string>;
+}
+
 /** Repeats the query until `signal` is aborted or {@link WatchEvents.onChange} throws. */
 export async function runWatch(
   agent: AgentClient,
   clock: Clock,
   plan: WatchPlan,
-  { stale }: { readonly stale: boolean },
+  { stale, deliveredEvents = new Set() }: WatchOptions,
   events: WatchEvents,
   signal: AbortSignal,
 ): Promise<void> {
@@ -165,11 +176,33 @@ export async function runWatch(
       index = '';
       continue;
     }
+    if (signal.aborted) return;
     // The index goes backwards if the servers' state was reset.
     index = BigInt(result.index || 0) < BigInt(index || 0) ? '' : result.index;
-    const json = encodeGoJson(result.data);
+    let { data } = result;
+    if (plan.isEventList) {
+      const newEvents = takeNewEvents(data, deliveredEvents);
+      // As in Consul, a new watch runs its handler once even if there are no events.
+      if (newEvents.length === 0 && (previousJson !== undefined || deliveredEvents.size > 0)) continue;
+      data = newEvents;
+    }
+    const json = encodeGoJson(data);
     if (json === previousJson) continue;
     previousJson = json;
     await events.onChange(json, result.index);
   }
+}
+
+/**
+ * Returns the events that are not in `delivered` and adds them to it. IDs are compared instead of the index, so that no
+ * event is repeated after a failed query or a restart of the agent.
+ */
+function takeNewEvents(list: unknown, delivered: Set<string>): readonly unknown[] {
+  const newEvents = ((list ?? []) as readonly { readonly ID: string }[]).filter(({ ID }) => !delivered.has(ID));
+  for (const { ID } of newEvents) delivered.add(ID);
+  for (const id of delivered) {
+    if (delivered.size <= deliveredEventsMax) break;
+    delivered.delete(id);
+  }
+  return newEvents;
 }

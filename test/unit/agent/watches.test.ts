@@ -139,7 +139,7 @@ test('an HTTP handler gets the JSON, the index and its headers', async () => {
     ['POST', '/hook?a=b', '2', '1, 2', 'null'],
     ['POST', '/hook?a=b', '3', '1, 2', expect.stringContaining('"Key":"k"')],
   ]);
-  expect(lines).toContain(`ERROR Failed to run watch handler type=key error=Error: POST ${url} answered 500`);
+  expect(lines).toContain(`ERROR Failed to run watch handler type=key error=Error: POST ${url} returned status 500`);
   receiver.closeAllConnections();
   receiver.close();
 });
