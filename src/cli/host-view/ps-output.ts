@@ -5,6 +5,7 @@ import { curlCommand, digCommand, type HostRow, isHealthy, shellQuote } from '..
 import type { Host } from './fetch-host.ts';
 import { healthSummary, nameOf } from './host-row.ts';
 import { drawHostTable, isWide } from './host-table.ts';
+import { unreportedEngineErrors } from './problem-lines.ts';
 import { rowDetails, joinSections } from './row-details.ts';
 import type { RenderOptions } from './split-table.ts';
 import { type Line, printable, styled, wrapText } from './styled-text.ts';
@@ -21,7 +22,7 @@ const paragraph = (text: string, width: number): Line[] =>
 export function hostPage(host: Host, renderOptions: RenderOptions, flags: string): readonly Line[] {
   const { view, isRegistering, engineErrors } = host;
   const summary: Line = [styled(`${host.name}: `), ...healthSummary(view, isRegistering, isWide(renderOptions.width))];
-  const engines = engineErrors.flatMap((text) => paragraph(text, renderOptions.width));
+  const engines = unreportedEngineErrors(host).flatMap((text) => paragraph(text, renderOptions.width));
   const [first] = view.rows;
   if (first === undefined) {
     if (engineErrors.length > 0) return [summary, ...engines];
