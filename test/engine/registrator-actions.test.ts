@@ -256,6 +256,13 @@ describe.skipIf(skip)('user actions', () => {
     const [explained] = await fixture.explain('guest');
     expect(explained!.skipped[0]!.reason).toContain('is not running');
     await docker('start', owner.id);
+    // The guest remains in the owner's old network namespace until it is restarted.
+    await waitUntil('the lost network in the explanation', async () => {
+      const [guestNow] = await fixture.explain('guest');
+      return guestNow!.skipped[0]?.reason.includes('lost its network') === true;
+    });
+    await fixture.instances(guest, 0);
+    await docker('restart', '-t', '0', guest.id);
     await fixture.instances(guest, 1);
   });
 
