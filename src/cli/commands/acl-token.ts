@@ -224,7 +224,7 @@ const update = command({
   name: 'acl token update',
   summary: 'Update a token',
   description: [
-    'Updates a token. The given policies, roles and identities replace the existing ones, and omitted ones are removed, unless the corresponding -merge flag is set. Templated policies are always merged.',
+    'Updates a token. The given policies, roles and identities replace the existing ones, and omitted ones are removed, unless a flag such as -merge-policies is set. Templated policies are always merged.',
   ],
   flags: {
     ...aclOutputFlags,
