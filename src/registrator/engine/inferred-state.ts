@@ -5,12 +5,15 @@ import type { ContainerInspect } from '../../interfaces/index.ts';
 const healthRetriesDefault = 3;
 
 /**
- * A daemon that restarts with live restore resets every health status to `starting` until the next probe. The probe log
- * survives, and it shows whether the container was healthy in its current run.
+ * A daemon that restarts with live restore resets every health status to `starting` until the next probe. The previous
+ * inspection shows whether the container was healthy in its current run. So does the probe log, if the daemon saved it.
  */
-export function withRestoredHealth(inspect: ContainerInspect): ContainerInspect {
+export function withRestoredHealth(inspect: ContainerInspect, before?: ContainerInspect['State']): ContainerInspect {
   const { State: state } = inspect;
   if (state?.Health?.Status !== 'starting') return inspect;
+  if (before?.Health?.Status === 'healthy' && before.StartedAt === state.StartedAt) {
+    return { ...inspect, State: { ...state, Health: before.Health } };
+  }
   const startedMs = Date.parse(state.StartedAt ?? '');
   const wasHealthy = (state.Health.Log ?? [])
     .slice(-(inspect.Config?.Healthcheck?.Retries || healthRetriesDefault))

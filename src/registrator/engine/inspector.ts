@@ -26,6 +26,8 @@ import { SwarmServices } from './swarm-services.ts';
 const engineTimeoutMs = 20_000;
 /** The maximum number of cached images. The cache is cleared when it is full. */
 const imagesMax = 1_000;
+/** The maximum number of remembered healthy containers. The least recently inspected one is dropped first. */
+const healthyMax = 4_096;
 /** The maximum number of cached networks. The cache is cleared when it is full. */
 const networksMax = 1_000;
 /** The predefined networks, whose drivers are known without a request. */
@@ -43,6 +45,8 @@ export class EngineInspector {
   readonly #options: RegistratorOptions;
   readonly #taskAddress: TaskAddressLookup | undefined;
   readonly #stopping: AbortSignal;
+  /** The last state of each healthy container. */
+  readonly #healthy = new Map<string, ContainerInspect['State']>();
   #ownContainerId: string | undefined;
   readonly #networks = new Map<string, NetworkInspect>();
   readonly #images = new Map<string, readonly string[]>();
@@ -108,11 +112,20 @@ export class EngineInspector {
   /** Returns undefined if the container does not exist. */
   async inspect(id: string): Promise<ContainerInspect | undefined> {
     try {
-      return withRestoredHealth(await this.#request('inspect', (signal) => this.#engine.inspectContainer(id, signal)));
+      return this.#restoreHealth(await this.#request('inspect', (signal) => this.#engine.inspectContainer(id, signal)));
     } catch (error) {
-      if (isUnknownContainer(error)) return undefined;
-      throw error;
+      if (!isUnknownContainer(error)) throw error;
+      this.#healthy.delete(id);
+      return undefined;
     }
+  }
+
+  #restoreHealth(response: ContainerInspect): ContainerInspect {
+    const inspect = withRestoredHealth(response, this.#healthy.get(response.Id));
+    this.#healthy.delete(inspect.Id);
+    if (inspect.State?.Health?.Status === 'healthy') this.#healthy.set(inspect.Id, inspect.State);
+    if (this.#healthy.size > healthyMax) this.#healthy.delete(this.#healthy.keys().next().value!);
+    return inspect;
   }
 
   /** Inspects the container's networks. A network's driver and options never change, so the results are cached. */
