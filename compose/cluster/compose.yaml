@@ -58,6 +58,7 @@ services:
     hostname: client
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
     environment:
+      DOCKER_HOST: unix:///host/run/docker.sock
       # `internal` registers the containers' own addresses and ports, because all clients are on the same network.
       # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.
       PORTOLAN_BIND_INTERFACE: eth0
@@ -78,7 +79,8 @@ services:
       interval: 2s
       start_period: 2m
     volumes:
-      - ${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock
+      # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts.
+      - ${DOCKER_SOCKET_DIR:-/var/run}:/host/run:ro
       - client:/portolan/data
     ports:
       - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.

@@ -18,6 +18,7 @@ services:
     security_opt: ["no-new-privileges:true"]
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
     environment:
+      DOCKER_HOST: unix:///host/run/docker.sock
       # `internal` registers the containers' own addresses and ports. All clients are on the same network, so the
       # services publish no ports and cannot conflict with other programs on the host.
       # `recursors` forwards names outside .consul to Docker's DNS resolver, which has this address in every container.
@@ -28,7 +29,8 @@ services:
     command: [agent, -dev, -client, 0.0.0.0, -dns-port, "53", -log-level, info]
     healthcheck: { interval: 2s } # The services wait for the agent, so they are registered as soon as they start.
     volumes:
-      - ${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock
+      # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts.
+      - ${DOCKER_SOCKET_DIR:-/var/run}:/host/run:ro
       - data:/portolan/data
     ports:
       - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.

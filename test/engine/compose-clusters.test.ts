@@ -42,7 +42,11 @@ describe.each([
           changes: ['ENTRYPOINT ["consul"]', 'VOLUME /consul/data', 'EXPOSE 8300 8500 8600/udp'],
         });
       }
-      environment = { DOCKER_SOCKET: build.socket, DOCKER_GID: await build.socketGroup(), CONSUL_IMAGE: consulImage };
+      environment = {
+        DOCKER_SOCKET_DIR: build.socketDir,
+        DOCKER_GID: await build.socketGroup(),
+        CONSUL_IMAGE: consulImage,
+      };
       // Run the commands from the file's header comment without a delay between them.
       await compose('up', '-d', '--build', '--wait');
       firstResponse = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);

@@ -5,7 +5,8 @@ import { waitUntil } from '../helpers/wait.ts';
 import { BuildEngine, buildSkipReason, repository } from './support/base-images.ts';
 import { engineSkipReason } from './support/dockerd.ts';
 
-const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
+const kind = 'docker-28';
+const skip = (engineSkipReason({ kind }) ?? (await buildSkipReason())) !== undefined;
 const agentAddress = '172.30.85.2';
 
 interface HealthEntry {
@@ -24,8 +25,8 @@ describe.skipIf(skip)('the one-box stack', () => {
   const inside = (service: string, ...command: string[]): Promise<string> => compose('exec', '-T', service, ...command);
 
   beforeAll(async () => {
-    build = await BuildEngine.start();
-    environment = { DOCKER_SOCKET: build.socket, DOCKER_GID: await build.socketGroup() };
+    build = await BuildEngine.start({ kind });
+    environment = { DOCKER_SOCKET_DIR: build.socketDir, DOCKER_GID: await build.socketGroup() };
     // Run the commands from the file's header comment without a delay between them.
     await compose('up', '-d', '--build', '--wait');
     firstResponse = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
