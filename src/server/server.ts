@@ -19,11 +19,10 @@ import { GracefulLeave } from './graceful-leave.ts';
 import { createHandlerTable, type Dispatch, type MethodHandler } from './handler-table.ts';
 import { insecureHandlers } from './internal-calls.ts';
 import { LanServers, raftAddress } from './lan-servers.ts';
-import { statsTimeoutMs } from './leader/autopilot.ts';
 import { Bootstrapper } from './leader/bootstrapper.ts';
 import { LeaderDuties } from './leader/duties.ts';
 import { Leadership } from './leader/leadership.ts';
-import { OtherClusters } from './leader/other-clusters.ts';
+import { clusterCheckTimeoutMs, OtherClusters } from './leader/other-clusters.ts';
 import { LockDelays } from './lock-delays.ts';
 import { noClusterLeader } from './log/raft-log.ts';
 import { createPrimary, routeToPrimary, type PrimarySettings, type SecureCallName } from './primary/routing.ts';
@@ -163,14 +162,19 @@ export function createServer(options: ServerOptions): Server {
     serverNames: () => ({ domain: options.domain ?? 'consul', datacenters: [datacenter, ...otherDatacenters()] }),
   });
   const replication = createReplication(options, endpoint);
-  const otherClusters = new OtherClusters({
+  const otherClusters: OtherClusters = new OtherClusters({
     log,
     lan,
     clock,
     problems: options.problems,
+    onAddable: ({ name }) => {
+      const member = log.isLeader ? members().find(({ Name }) => Name === name) : undefined;
+      if (member !== undefined) leadership.enqueue({ member, isReaped: false });
+    },
     leaderOf: (server) =>
-      callServer(server, 'Status.Leader', { Datacenter: datacenter }, { timeoutMs: statsTimeoutMs }),
-    peersOf: (server) => callServer(server, 'Status.Peers', { Datacenter: datacenter }, { timeoutMs: statsTimeoutMs }),
+      callServer(server, 'Status.Leader', { Datacenter: datacenter }, { timeoutMs: clusterCheckTimeoutMs }),
+    peersOf: (server) =>
+      callServer(server, 'Status.Peers', { Datacenter: datacenter }, { timeoutMs: clusterCheckTimeoutMs }),
   });
   const duties = new LeaderDuties(options, {
     endpoint,

@@ -64,7 +64,7 @@ export class LeaderDuties implements Duties<MemberChange> {
       nodeName,
       nodeId,
       lan,
-      isInOtherCluster: (server) => deps.otherClusters.includes(server),
+      mayAdd: (server) => deps.otherClusters.mayAdd(server),
       onServerAdded: () => void this.autopilot.removeDeadServers(),
     });
   }

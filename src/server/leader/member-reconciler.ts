@@ -30,7 +30,7 @@ export class MemberReconciler {
   readonly #lan: LanServers;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #isInOtherCluster: (server: ConsulServer) => Promise<boolean>;
+  readonly #mayAdd: (server: ConsulServer) => Promise<boolean>;
   readonly #onServerAdded: () => void;
 
   constructor(deps: {
@@ -42,14 +42,15 @@ export class MemberReconciler {
     readonly lan: LanServers;
     readonly clock: Clock;
     readonly logger: Logger;
-    readonly isInOtherCluster: (server: ConsulServer) => Promise<boolean>;
+    /** Returns false for a server that may belong to another cluster. */
+    readonly mayAdd: (server: ConsulServer) => Promise<boolean>;
     /** Called when a server is added, because it may replace a dead server. */
     readonly onServerAdded: () => void;
   }) {
     this.#datacenter = deps.datacenter;
     this.#nodeName = deps.nodeName;
     this.#nodeId = deps.nodeId;
-    this.#isInOtherCluster = deps.isInOtherCluster;
+    this.#mayAdd = deps.mayAdd;
     this.#store = deps.store;
     this.#log = deps.log;
     this.#lan = deps.lan;
@@ -168,7 +169,7 @@ export class MemberReconciler {
       });
       return;
     }
-    if (await this.#isInOtherCluster(server)) return;
+    if (!(await this.#mayAdd(server))) return;
     const address = raftAddress(server);
     const previous = this.#entryAt(address);
     if (previous !== undefined) await this.#updateAddress(previous.ID);

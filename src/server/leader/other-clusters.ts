@@ -4,11 +4,14 @@
  */
 import type { ConsulServer } from '../../gossip/index.ts';
 import type { Clock, ProblemReporter, Timer } from '../../interfaces/index.ts';
+import { RpcError } from '../../rpc/index.ts';
 import { isAlive, type LanServers, raftAddress } from '../lan-servers.ts';
 import type { CommandLog } from '../log/command-log.ts';
 
 /** The interval between checks of the servers that are in the gossip pool but not in the configuration, in ms. */
 const checkIntervalMs = 5_000;
+/** The timeout of a request to such a server, in ms. The leader reconciles no other member in the meantime. */
+export const clusterCheckTimeoutMs = 3_000;
 
 export const separateClustersRemedy =
   'Decide which cluster to keep. To merge, stop the servers of the other cluster, delete their data directories and ' +
@@ -20,6 +23,8 @@ interface OtherClustersDeps {
   readonly lan: LanServers;
   readonly clock: Clock;
   readonly problems: ProblemReporter | undefined;
+  /** Called when a server for which `mayAdd` was false may be added after all. */
+  readonly onAddable: (server: ConsulServer) => void;
   /** Fetches the address of a server's leader, which is "" if it has none. */
   readonly leaderOf: (server: ConsulServer) => Promise<string>;
   /** Fetches the addresses in a server's Raft configuration. */
@@ -30,6 +35,8 @@ export class OtherClusters {
   readonly #deps: OtherClustersDeps;
   /** The names of the servers that are known to belong to another cluster. */
   readonly #foreign = new Set<string>();
+  /** The names of the servers for which `mayAdd` was false. */
+  readonly #deferred = new Set<string>();
   #timer: Timer | undefined;
 
   constructor(deps: OtherClustersDeps) {
@@ -39,7 +46,7 @@ export class OtherClusters {
   start(): void {
     this.#timer = this.#deps.clock.after(checkIntervalMs, () => {
       this.start();
-      this.#checkAll();
+      void this.#checkAll();
     });
   }
 
@@ -47,8 +54,14 @@ export class OtherClusters {
     this.#timer?.cancel();
   }
 
-  /** Returns whether the server belongs to another cluster. If it does not respond, the previous result applies. */
-  async includes(server: ConsulServer): Promise<boolean> {
+  /** Returns false if the server belongs to another cluster, or if it is too slow to tell. */
+  async mayAdd(server: ConsulServer): Promise<boolean> {
+    const mayAdd = await this.#check(server);
+    if (!mayAdd) this.#deferred.add(server.name);
+    return mayAdd;
+  }
+
+  async #check(server: ConsulServer): Promise<boolean> {
     const { log, leaderOf, peersOf, problems } = this.#deps;
     try {
       const leader = await leaderOf(server);
@@ -69,10 +82,11 @@ export class OtherClusters {
         const peers = await peersOf(server);
         if (peers.length === 0 || peers.includes(log.leaderAddress)) this.#forget(server.name);
       }
-    } catch {
+    } catch (error) {
       // The next check tries again.
+      if (error instanceof RpcError && error.kind === 'timeout') return false;
     }
-    return this.#foreign.has(server.name);
+    return !this.#foreign.has(server.name);
   }
 
   #isForeignLeader(address: string): boolean {
@@ -87,10 +101,19 @@ export class OtherClusters {
     return this.#deps.log.configuration.Servers.some(({ ID }) => ID === server.id || ID === raftAddress(server));
   }
 
-  #checkAll(): void {
+  async #checkAll(): Promise<void> {
     const outsiders = this.#deps.lan.all.filter((server) => isAlive(server) && !this.#isConfigured(server));
-    for (const name of this.#foreign) if (!outsiders.some((server) => server.name === name)) this.#forget(name);
-    if (this.#deps.log.leaderAddress !== '') for (const server of outsiders) void this.includes(server);
+    for (const name of this.#deferred) {
+      if (outsiders.some((server) => server.name === name)) continue;
+      this.#deferred.delete(name);
+      this.#forget(name);
+    }
+    if (this.#deps.log.leaderAddress === '') return;
+    await Promise.all(
+      outsiders.map(async (server) => {
+        if ((await this.mayAdd(server)) && this.#deferred.delete(server.name)) this.#deps.onAddable(server);
+      }),
+    );
   }
 
   #forget(name: string): void {

@@ -41,7 +41,7 @@ beforeEach(() => {
     datacenter: 'dc1',
     nodeName: 's1',
     nodeId: idOf(1),
-    isInOtherCluster: async ({ name }) => name === 's8',
+    mayAdd: async ({ name }) => name !== 's8',
     store,
     log,
     lan,
