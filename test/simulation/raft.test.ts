@@ -11,7 +11,7 @@ function optionsOf(seed: number): RaftClusterOptions {
 
 const seeds = seedsOf({ quick: 40, soak: 1_000 });
 
-/** Each seed takes about 0.15 s; a slow machine may take many times that. */
+/** Each seed takes about 0.1 s; a slow machine may take many times that. */
 const timeoutMs = 60_000 + seeds.length * 2000;
 
 describe('a cluster', () => {
@@ -37,9 +37,6 @@ describe('a cluster', () => {
   });
 });
 
-/** Only about one seed in a thousand reaches a state where committing an entry of an old term causes harm. */
-const oldTermSeed = 1055;
-
 /** Returns the first violation in a range of seeds. */
 async function violation(from: number, options: Partial<RaftClusterOptions>): Promise<unknown> {
   for (let seed = from; seed < from + 400; seed++) {
@@ -63,11 +60,12 @@ describe('the simulation detects', () => {
 
   // To save time, each search starts near a seed that is known to fail. It continues if that seed no longer does.
   test.each([
-    ['responses sent before the write is durable (skipped fsync)', 1, { skipSync: true }],
-    ['accepting leaders of old terms (skipped term check)', 260, { rules: { ...correctRules, isStale: () => false } }],
+    ['responses sent before the write is durable (skipped fsync)', 5, { skipSync: true }],
+    ['identifying servers by address (skipped recipient check)', 39, { skipRecipientCheck: true }],
+    ['accepting leaders of old terms (skipped term check)', 26, { rules: { ...correctRules, isStale: () => false } }],
     [
       'committing an entry of an old term by counting replicas',
-      oldTermSeed,
+      1,
       {
         rules: {
           ...correctRules,
@@ -85,7 +83,7 @@ describe('the simulation detects', () => {
   );
 
   test('no violation with the built-in rules or an injected equivalent', async () => {
-    for (const options of [268, oldTermSeed].map(optionsOf)) {
+    for (const options of [1, 26].map(optionsOf)) {
       expect(await new RaftCluster({ ...options, rules: correctRules }).run()).toEqual(
         await new RaftCluster(options).run(),
       );

@@ -6,6 +6,7 @@
  *
  * - Each term has at most one leader.
  * - All servers apply the same entry at the same index, and logs that match at an entry match at all earlier ones.
+ * - After a leader has committed an entry, no log that ends in an earlier term can win an election.
  * - Every acknowledged command is applied exactly once and is never lost.
  * - A verified read sees every command that was acknowledged before it.
  * - A healthy majority elects a leader and commits, whatever the state of the other servers.
@@ -156,6 +157,8 @@ interface Server {
   node: RaftNode | undefined;
   log: LogStore | undefined;
   machine: HistoryMachine | undefined;
+  /** The commit index at the server's last election. */
+  commitIndexAtElection: number;
 }
 
 const silent: Logger = {
@@ -227,6 +230,7 @@ export class RaftCluster {
         node: undefined,
         log: undefined,
         machine: undefined,
+        commitIndexAtElection: 0,
       });
     }
   }
@@ -317,6 +321,7 @@ export class RaftCluster {
       node.onLeadership(({ role, term }) => {
         if (role !== 'leader') return;
         this.report.elections++;
+        server.commitIndexAtElection = node.commitIndex;
         const other = this.#leaders.get(term);
         if (other !== undefined && other !== server.id) {
           this.#violated(`term ${term} has two leaders, ${other} and ${server.id}`);
@@ -396,6 +401,15 @@ export class RaftCluster {
     const { node, clock } = server;
     if (node?.isLeader && entry.Term < node.term && this.#random.next() < inheritedEntryCrashRate) {
       this.#clock.after(0, () => this.#crashIf(server, clock!));
+    }
+    if (node?.isLeader && entry.Term < node.term && entry.Index > server.commitIndexAtElection) {
+      const voters = votersOf(node.configuration.configuration);
+      const outdated = this.#alive().filter(
+        (other) => other.node!.lastTerm < node.term && voters.some(({ ID }) => ID === other.id),
+      );
+      if (outdated.length >= quorumOf(voters.length)) {
+        this.#violated(`${server.id} committed entry ${entry.Index} while a quorum had no entry of term ${node.term}`);
+      }
     }
     const known = this.#committed.get(entry.Index);
     if (known === undefined) {

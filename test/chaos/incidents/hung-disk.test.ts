@@ -1,0 +1,42 @@
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { incidentTest } from './support/incident.ts';
+import { addServers, expectStaleReads, serverOptions, storeData, untilWritten, write } from './support/servers.ts';
+
+const env = { NODE_OPTIONS: `--import=${new URL('support/hang-disk.mjs', import.meta.url).href}` };
+
+incidentTest(
+  "the leader's disk hangs: another server leads, and writes continue",
+  serverOptions(3),
+  async (incident) => {
+    const { cluster } = incident;
+    const servers = addServers(cluster, 3, { env });
+    await incident.start();
+    await storeData(servers);
+
+    const hung = await cluster.leader();
+    const trigger = join(hung.host.directory, 'hang');
+    writeFileSync(trigger, '');
+    incident.faultBegins();
+    // The followers alone can commit this write. The next one waits until the leader steps down.
+    await write(hung, 'first');
+    await untilWritten(hung, '/v1/kv/during', '"value"');
+    await incident.expectProblem(hung, 'disk_failure', /has not completed within 10 s/);
+    await incident.expectAlert(hung, 'PortolanDiskFailure');
+    expect(await cluster.leader()).not.toBe(hung);
+    await incident.until('the new leader to name the cause', () =>
+      servers.some(({ log }) => /code=peer_unreachable .*cannot write to its disk/.test(log)),
+    );
+    await expectStaleReads(hung);
+    // The server can no longer apply writes, so it forwards even stale reads.
+    await incident.until(
+      'a current stale read',
+      async () => (await hung.request('GET', '/v1/kv/during?stale')).status === 200,
+    );
+
+    rmSync(trigger);
+    await incident.expectRecovery();
+    expect(await hung.get('/v1/kv/during?stale&raw')).toBe('value');
+  },
+);

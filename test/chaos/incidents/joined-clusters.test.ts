@@ -1,0 +1,23 @@
+import { expect } from 'vitest';
+import type { Member } from '../../helpers/agents/cluster.ts';
+import { incidentTest } from './support/incident.ts';
+import { addServers, serverOptions, untilWritten, votersOf } from './support/servers.ts';
+
+incidentTest('two clusters are joined: both report it and keep their data', serverOptions(1), async (incident) => {
+  const servers = addServers(incident.cluster, 2, { config: { retry_join: [] } });
+  const [first, second] = servers as [Member, Member];
+  await incident.start();
+  for (const server of servers) await untilWritten(server, '/v1/kv/owner', JSON.stringify(server.name));
+
+  await second.put(`/v1/agent/join/${first.address}`);
+  incident.faultBegins();
+  for (const server of servers) {
+    await incident.expectProblem(server, 'clusters_joined', /belongs to another cluster/);
+    expect(Object.keys(await votersOf(server))).toEqual([server.nodeId]);
+    expect(await server.get('/v1/kv/owner?raw&consistent')).toBe(server.name);
+  }
+  await incident.expectAlert(first, 'PortolanClustersJoined');
+
+  await second.kill();
+  await incident.expectRecovery();
+});
