@@ -1136,7 +1136,8 @@ export class RaftCore {
   }
 
   #bootstrap(id: number, configuration: Configuration): void {
-    if (this.#terms.last.index !== 0 || this.#snapshot.index !== 0 || this.term > 0) {
+    // Elections start at term 2, so an empty log in term 1 is left from a bootstrap whose entry was never stored.
+    if (this.#terms.last.index !== 0 || this.#snapshot.index !== 0 || this.term > 1) {
       this.#reject(id, 'already bootstrapped');
       return;
     }

@@ -22,7 +22,7 @@ incidentTest(
       const key = `large/${++attempts}`;
       const { status, text } = await write(leader, key, large);
       if (status === 200) acknowledged.push(key);
-      return /^No cluster leader: this server cannot write to its disk \(ENOSPC/.test(text);
+      return text.startsWith('No cluster leader: this server cannot write to its disk (ENOSPC');
     });
     incident.faultBegins();
     await incident.expectProblem(leader, 'disk_failure', /ENOSPC/);

@@ -247,6 +247,10 @@ export class RaftCluster {
     this.#chaos = false;
     await begun;
     await this.#healAll();
+    // Disk faults can keep the first entry off every disk. A real server then bootstraps again.
+    if (this.#alive().every(({ node }) => node!.lastIndex === 0)) {
+      for (const { node } of founders) await node!.bootstrap(configuration);
+    }
     await this.#checkMinorityOutage();
     await this.#healAll();
     await this.#settle();
