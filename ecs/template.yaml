@@ -250,7 +250,9 @@ Resources:
                         --name "$container" --restart unless-stopped --stop-timeout 30
                         --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
                         --group-add "$(stat -c %g "$DOCKER_SOCKET")"
-                        -v "$DOCKER_SOCKET:/var/run/docker.sock" -v "$container:/portolan/data"
+                        # A mounted socket file would become stale when the daemon restarts, so its directory is mounted.
+                        -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
+                        -v "$container:/portolan/data"
                         -e "AWS_REGION=$region"
                       )
                       [ ! -d /etc/portolan ] || run+=(-v /etc/portolan:/portolan/config:ro)
@@ -364,11 +366,12 @@ Resources:
             Timeout: 30
             Retries: 5
             StartPeriod: 60
+          Environment: [{ Name: DOCKER_HOST, Value: "unix:///host/run/docker.sock" }]
           MountPoints:
-            - { SourceVolume: socket, ContainerPath: /var/run/docker.sock }
+            - { SourceVolume: socket, ContainerPath: /host/run, ReadOnly: true }
             - { SourceVolume: data, ContainerPath: /portolan/data }
       Volumes:
-        - { Name: socket, Host: { SourcePath: /var/run/docker.sock } }
+        - { Name: socket, Host: { SourcePath: /var/run } }
         - { Name: data, Host: { SourcePath: /var/lib/portolan } }
 
   Service:

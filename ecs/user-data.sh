@@ -97,7 +97,9 @@ run=(
   --name "$container" --restart unless-stopped --stop-timeout 30
   --read-only --cap-drop ALL --security-opt no-new-privileges --ulimit "nofile=$PORTOLAN_OPEN_FILES"
   --group-add "$(stat -c %g "$DOCKER_SOCKET")"
-  -v "$DOCKER_SOCKET:/var/run/docker.sock" -v "$container:/portolan/data"
+  # A mounted socket file would become stale when the daemon restarts, so its directory is mounted.
+  -v "${DOCKER_SOCKET%/*}:/host/run:ro" -e "DOCKER_HOST=unix:///host/run/${DOCKER_SOCKET##*/}"
+  -v "$container:/portolan/data"
   -e "AWS_REGION=$region"
 )
 [ ! -d /etc/portolan ] || run+=(-v /etc/portolan:/portolan/config:ro)

@@ -110,7 +110,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
           `started node ${instanceName} at ${instanceAddress} (image portolan, network ${network})`,
         );
         expect(await build.engine.docker('inspect', '--format', '{{.HostConfig.NetworkMode}}', 'portolan')).toBe(
-          network === 'host' ? 'host' : 'default',
+          network === 'host' ? 'host' : build.engine.kind === 'system' ? 'default' : 'bridge',
         );
         await waitForJoin(instanceName);
         await expectRegistration();

@@ -7,7 +7,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { waitUntil } from '../../helpers/wait.ts';
 import { type BuildEngine, repository } from './base-images.ts';
@@ -281,11 +281,12 @@ export async function taskArguments(
       '-p',
       `${hostPort}:${containerPort}/${protocol}`,
     ]),
-    ...container.mountPoints.flatMap(({ sourceVolume, containerPath }) => {
+    ...container.mountPoints.flatMap(({ sourceVolume, containerPath, readOnly }) => {
       const source = volumes.get(sourceVolume)!;
-      const here = source === '/var/run/docker.sock' ? instance.socket : join(instance.folder, source);
-      return ['-v', `${here}:${containerPath}`];
+      const here = source === '/var/run' ? dirname(instance.socket) : join(instance.folder, source);
+      return ['-v', `${here}:${containerPath}${readOnly === true ? ':ro' : ''}`];
     }),
+    ...container.environment.flatMap(({ name, value }) => ['-e', `${name}=${value}`]),
     ...['--health-cmd', container.healthCheck.command.slice(1).join(' '), '--health-interval', '1s'],
     ...Object.entries(labels).flatMap(([name, value]) => ['--label', `${name}=${value}`]),
     ...Object.entries(instance.variables).flatMap(([name, value]) => ['-e', `${name}=${value}`]),
@@ -313,7 +314,12 @@ interface TaskDefinition {
         readonly hostPort: number;
         readonly protocol: string;
       }[];
-      readonly mountPoints: readonly { readonly sourceVolume: string; readonly containerPath: string }[];
+      readonly mountPoints: readonly {
+        readonly sourceVolume: string;
+        readonly containerPath: string;
+        readonly readOnly?: boolean;
+      }[];
+      readonly environment: readonly { readonly name: string; readonly value: string }[];
       readonly healthCheck: { readonly command: readonly string[] };
       readonly command: readonly string[];
     },
