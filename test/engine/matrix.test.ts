@@ -30,12 +30,18 @@ const reach = {
   'port of the host, seen from a container, UDP': ['the host'],
   "container's own address": ['the host', 'a container on its network'],
   "container's own address on the LAN (macvlan)": ['a container on its network', 'another host'],
+  "container's own address on a routed bridge": [
+    'the host',
+    'a container on its network',
+    'a container on another network',
+    'another host',
+  ],
   'address of a task (awsvpc)': ['the host', 'a container on another network', 'another host'],
 } as const;
 
 type ClientLocation = (typeof reach)[keyof typeof reach][number];
 
-const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
+const skip = (engineSkipReason({ kind: 'docker-28' }) ?? (await buildSkipReason())) !== undefined;
 const titles = Object.keys(placements) as AgentTitle[];
 /** The setup timeout on a busy machine, in ms. */
 const startLimitMs = 300_000;
@@ -82,7 +88,7 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
     );
   });
 
-  // This runs last, because joining a swarm changes what the engine reports about itself.
+  // This runs after the rows, because joining a swarm changes what the engine reports about itself.
   describe("published through swarm's routing mesh", () => {
     const row: Row = {
       title: '',
@@ -95,6 +101,28 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
     beforeAll(() => environment.startSwarmService(row.name, 8130), startLimitMs);
 
     test.each(titles)('the agent is %s', (title) => expectReachable(title, row));
+
+    test("the service's label sets the name", async () => {
+      const services = await environment.observers.get('a process on the host')!.services(environment.idOf(row.name));
+      expect(services.map(({ name }) => name)).toEqual(['meshed']);
+    });
+  });
+
+  // This runs last, because the host loses its private address.
+  describe('the only address of the host is public', () => {
+    const title = 'a process on the host';
+    /** This address is from a documentation range and exists only in the test's network namespaces. */
+    const publicAddress = '198.51.100.10';
+
+    beforeAll(async () => {
+      environment.observers.set(title, await environment.moveToPublicAddress(publicAddress));
+    }, startLimitMs);
+
+    test.each(rows.filter(({ name }) => ['everywhere', 'bridged'].includes(name)))('$title: reachable', async (row) => {
+      await expectReachable(title, row);
+      const [service] = await environment.observers.get(title)!.services(environment.idOf(row.name));
+      expect(service!.endpoints[0]!.address).toBe(publicAddress);
+    });
   });
 
   async function expectReachable(title: AgentTitle, row: Row): Promise<void> {
@@ -139,6 +167,7 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
   function kindOf({ protocol, address }: Endpoint, row: Row, { knowsHost }: Placement): keyof typeof reach {
     const { at } = row.reachable!;
     if (at === 'container') return "container's own address";
+    if (at === 'routed') return "container's own address on a routed bridge";
     if (at === 'LAN') return "container's own address on the LAN (macvlan)";
     if (at === 'task') return 'address of a task (awsvpc)';
     const { hostAddress, hostAddressV6 } = environment.build.engine;

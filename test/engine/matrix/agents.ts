@@ -31,6 +31,14 @@ export const placements = {
     knowsHost: false,
     compose: { ports: ['8301:8301', '8301:8301/udp'] },
   },
+  'a container with remapped gossip and RPC ports': {
+    on: 'engine',
+    knowsHost: true,
+    compose: {
+      environment: { PORTOLAN_ADVERTISE_ADDR: '$HOST' },
+      ports: ['18300:8300', '18301:8301', '18301:8301/udp'],
+    },
+  },
   'a container on the default bridge': {
     on: 'engine',
     knowsHost: false,

@@ -14,11 +14,11 @@ import { Lan } from '../support/lan.ts';
 import { AgentObserver } from '../support/agent-observer.ts';
 import { type AgentTitle, type Placement, placements } from './agents.ts';
 import { startEcsTask } from './ecs-task.ts';
-import { networks, rows, taskAddress, type ClientNetwork } from './rows.ts';
+import { networks, routedSubnet, rows, taskAddress, type ClientNetwork } from './rows.ts';
 import { startSwarmService } from './swarm.ts';
 
 const project = 'harbour';
-/** The timeout for six agents that start concurrently on two busy CPUs, in ms. */
+/** The timeout for seven agents that start concurrently on two busy CPUs, in ms. */
 const agentsLimitMs = 60_000;
 
 /** A server for both TCP and UDP, which busybox lacks. It takes the same arguments as `serve`. */
@@ -43,7 +43,7 @@ export class MatrixEnvironment {
   #ecsAgent: ChildProcess | undefined;
 
   static async start(): Promise<MatrixEnvironment> {
-    const build = await BuildEngine.start();
+    const build = await BuildEngine.start({ kind: 'docker-28' });
     const environment = new MatrixEnvironment(
       build,
       await Lan.connect(build.engine),
@@ -89,6 +89,7 @@ export class MatrixEnvironment {
       container: this.idOf('awsvpc'),
       address: taskAddress,
     });
+    await this.#lan.addRoute(routedSubnet, engine.hostAddress);
     await this.build.cli([...up, ...Object.keys(agents)]);
   }
 
@@ -149,6 +150,16 @@ export class MatrixEnvironment {
   /** Starts a swarm service with the default publish mode, which uses the routing mesh on every node. */
   async startSwarmService(name: string, port: number): Promise<void> {
     this.#ids.set(containerName(name), await startSwarmService(this.build.engine, name, port));
+  }
+
+  /** Makes a public address the host's only IPv4 address, apart from Docker's bridges, and starts a new agent there. */
+  async moveToPublicAddress(address: string): Promise<AgentObserver> {
+    await this.#lan.renumber(this.build.engine, address);
+    const agent = await HostAgent.start(this.build, { firstPort: 21_800 });
+    this.#hostAgents.push(agent);
+    const observer = AgentObserver.onHost(await this.client('host'), agent);
+    await observer.waitForLeader(agentsLimitMs);
+    return observer;
   }
 
   client(where: ClientNetwork): Promise<NamespaceClient> {

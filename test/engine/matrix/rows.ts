@@ -3,6 +3,9 @@
  * with its name and the container port that received the request, so responses cannot be confused.
  */
 
+/** The subnet of the routed bridge. The other host has a route to it. */
+export const routedSubnet = '10.213.251.0/24';
+
 /** The networks of the project. `elsewhere` and `six` contain only client containers. */
 export const networks = {
   default: {},
@@ -10,6 +13,10 @@ export const networks = {
   sealed: { internal: true },
   elsewhere: {},
   six: { enable_ipv6: true, ipam: { config: [{ subnet: '2001:db8:99::/64' }] } },
+  routed: {
+    driver_opts: { 'com.docker.network.bridge.gateway_mode_ipv4': 'routed' },
+    ipam: { config: [{ subnet: routedSubnet }] },
+  },
   lan: {
     driver: 'macvlan',
     driver_opts: { parent: '$INTERFACE' },
@@ -49,7 +56,7 @@ interface ExpectedEndpoints {
    * Where the service is reachable: at a host port, or at the container's address on an engine network, on the LAN or
    * in ECS.
    */
-  readonly at: 'host' | 'container' | 'LAN' | 'task';
+  readonly at: 'host' | 'container' | 'routed' | 'LAN' | 'task';
 }
 
 const published = (...ports: (number | string)[]): ExpectedEndpoints => ({ ports, at: 'host' });
@@ -328,6 +335,29 @@ export const rows: readonly Row[] = [
     compose: { image: 'acme/one', networks: ['lan'] },
     network: 'lan',
     reachable: { ports: [80], at: 'LAN' },
+  },
+  {
+    title: 'on macvlan and on a bridge that provides the gateway',
+    name: 'lan-and-bridge',
+    listens: [80],
+    compose: { image: 'acme/one', networks: { back: { gw_priority: 100 }, lan: {} } },
+    network: 'lan',
+    reachable: { ports: [80], at: 'LAN' },
+  },
+  {
+    title: 'published on a bridge in routed mode',
+    name: 'routed',
+    listens: [80],
+    compose: { networks: ['routed'], ports: ['8124:80'] },
+    network: 'routed',
+    reachable: { ports: [80], at: 'routed' },
+  },
+  {
+    title: 'on several networks, one with a gateway priority',
+    name: 'priority',
+    listens: [80],
+    compose: { image: 'acme/one', networks: { back: {}, default: { gw_priority: 100 }, sealed: {} }, labels: internal },
+    reachable: atContainer(80),
   },
   // ECS starts a pause container that owns the network of the task's containers.
   {

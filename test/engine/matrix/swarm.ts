@@ -14,7 +14,7 @@ export async function startSwarmService(engine: TestEngine, name: string, port: 
   await engine.docker('swarm', 'init', '--advertise-addr', engine.hostAddress);
   await engine.docker(
     ...['service', 'create', '--detach', '--no-resolve-image', '--name', name, '--publish', `${port}:80`],
-    ...['--container-label', `SERVICE_NAME=${name}`, 'acme/one', 'serve', name, '80'],
+    ...['--label', `SERVICE_NAME=${name}`, 'acme/one', 'serve', name, '80'],
   );
   const filter = `label=com.docker.swarm.service.name=${name}`;
   const id = await waitUntil(

@@ -69,6 +69,20 @@ export class Lan {
     await run('ip', ['-n', this.#host, 'route', 'add', gateway.replace(/1$/, '0/24'), 'via', this.#gateway]);
   }
 
+  /** Gives the other host a route to a network behind the engine's host. */
+  async addRoute(subnet: string, via: string): Promise<void> {
+    await run('ip', ['-n', this.#name, 'route', 'add', subnet, 'via', via]);
+  }
+
+  /** Replaces the IPv4 address of the engine's host. The other host gets the first address of the same /24 network. */
+  async renumber({ hostInterface }: TestEngine, address: string): Promise<void> {
+    const gateway = address.replace(/\d+$/, '1');
+    await run('ip', ['-n', this.#name, 'address', 'add', `${gateway}/24`, 'dev', hostInterface.replace(/b$/, 'a')]);
+    await run('ip', ['-n', this.#host, '-4', 'address', 'flush', 'dev', hostInterface]);
+    await run('ip', ['-n', this.#host, 'address', 'add', `${address}/24`, 'dev', hostInterface]);
+    await run('ip', ['-n', this.#host, 'route', 'replace', 'default', 'via', gateway]);
+  }
+
   async close(): Promise<void> {
     await run('ip', ['netns', 'delete', this.#name]).catch(() => undefined);
   }
