@@ -46,7 +46,7 @@ export interface DnsServer {
 
 export function createDnsServer(dependencies: DnsServerDependencies): DnsServer {
   const { clock, logger, metrics } = dependencies;
-  const recursorClient = new RecursorClient(clock);
+  const recursorClient = new RecursorClient(clock, logger);
   let { options } = dependencies;
   let responder = new Responder({ ...dependencies, recursorClient }, options, []);
   let recursing: boolean | null = null;

@@ -47,7 +47,7 @@ export class Forwarder {
   async forward(query: Query, transport: Transport): Promise<Buffer | null> {
     const question = query.name.text;
     const outgoing = { packet: query.packet, questionEnd: headerBytes + query.name.wire.length + 4 };
-    for (const recursor of this.#recursors) {
+    for (const recursor of this.#client.order(this.#recursors, outgoing, transport, this.#timeoutMs)) {
       const startedMs = this.#clock.monotonicMs();
       try {
         const message = await this.#client.exchange(recursor, outgoing, transport, this.#timeoutMs);
@@ -76,7 +76,7 @@ export class Forwarder {
       this.#logger.error('cannot forward a query for a name that has a dot inside a label', { name: name.text });
       return [];
     }
-    for (const recursor of this.#recursors) {
+    for (const recursor of this.#client.order(this.#recursors, query, 'udp', this.#timeoutMs)) {
       const startedMs = this.#clock.monotonicMs();
       try {
         const message = await this.#client.exchange(recursor, query, 'udp', this.#timeoutMs);

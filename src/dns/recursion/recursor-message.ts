@@ -1,9 +1,10 @@
 /** Encodes queries to recursors and decodes their responses, using dns-packet. */
 import { type Answer, decode, encode, RECURSION_DESIRED } from 'dns-packet';
-import { messageBytesMax, writeMessage } from '../wire/message-writer.ts';
+import { writeMessage } from '../wire/message-writer.ts';
 import { headerBytes, noBytes, type Query, type ResourceRecord } from '../wire/message.ts';
 import { type Name, parseName } from '../wire/name.ts';
 import { recordBody } from '../wire/record-data.ts';
+import { decompress } from './decompress.ts';
 import type { OutgoingQuery } from './recursor.ts';
 
 /** Builds the query for a host name. Returns null if a label contains a dot, which dns-packet cannot encode. */
@@ -21,17 +22,11 @@ export function answersOf(message: Buffer): ResourceRecord[] {
 /** Prepares a recursor's response for the client. Only its name compression is changed, to match local responses. */
 export function forwarded(message: Buffer, query: Query, compress: boolean): Buffer {
   try {
+    if (!compress) return decompress(message);
     const decoded = decode(message);
     // dns-packet never compresses names.
     const uncompressed = encode(decoded);
     const { questions = [], answers = [], authorities = [], additionals = [] } = decoded;
-    if (!compress) {
-      // Questions are never compressed. If the question changed, dns-packet cannot represent its name and may have
-      // corrupted the records too.
-      const questionEnd = headerBytes + (questions.length === 0 ? 0 : query.name.wire.length + 4);
-      const isSame = uncompressed.subarray(0, questionEnd).equals(message.subarray(0, questionEnd));
-      return isSame && uncompressed.length <= messageBytesMax ? uncompressed : message;
-    }
     // Identical bytes show that no name was compressed and that decoding lost nothing.
     if (!uncompressed.equals(message)) return message;
     const sections = {

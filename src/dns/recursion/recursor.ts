@@ -1,19 +1,26 @@
 /**
- * Exchanges messages with upstream resolvers, which are tried strictly in order. Each exchange uses its own connected
- * socket, so the random source port and the peer address protect against forged responses in addition to the 16-bit ID.
+ * Exchanges messages with upstream resolvers. Each exchange uses its own connected socket, so the random source port and
+ * the peer address protect against forged responses in addition to the 16-bit ID.
  */
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { connect, isIP, isIPv6 } from 'node:net';
-import type { Clock } from '../../interfaces/index.ts';
+import type { Clock, Logger } from '../../interfaces/index.ts';
 import { splitHostPort } from '../../lib/index.ts';
 import { messageBytesMax } from '../wire/message-writer.ts';
 import { headerBytes } from '../wire/message.ts';
 import type { Transport } from '../wire/truncate.ts';
+import { RecursorHealth } from './recursor-health.ts';
 
 const dnsPort = 53;
-/** The limit on concurrent exchanges. Each holds a file descriptor until its timeout. Further ones fail immediately. */
-const exchangesMax = 256;
+const stoppedReason = 'the DNS server has stopped';
+/** The limit on concurrent exchanges with one recursor over one transport. Each holds a file descriptor. */
+const exchangesMax = 1024;
+/**
+ * At the limit, a new exchange replaces the oldest one if that has waited for this many ms, so that the queries for an
+ * unresponsive zone do not block other names. Otherwise the new exchange fails.
+ */
+const evictionAgeMs = 250;
 
 export interface Recursor {
   readonly host: string;
@@ -75,14 +82,47 @@ function parseRecursorAddress(text: string): { host: string; port: number } {
   return parts;
 }
 
-/** Sends queries to recursors with bounded concurrency. Closing it aborts all exchanges. */
+interface Exchange {
+  readonly sentMs: number;
+  readonly fail: (reason: string) => void;
+}
+
+/** The state of one recursor for one transport. A firewall may block only one of the transports. */
+interface Upstream {
+  /** Oldest first. */
+  readonly open: Set<Exchange>;
+  readonly health: RecursorHealth<OutgoingQuery>;
+}
+
+/** Sends queries to recursors, with a concurrency limit for each recursor. Closing it aborts all exchanges. */
 export class RecursorClient {
   readonly #clock: Clock;
-  readonly #open = new Set<() => void>();
+  readonly #logger: Logger;
+  readonly #upstreams = new Map<string, Upstream>();
   #closed = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /**
+   * Returns the recursors in the order in which to try them: as configured, but with the unresponsive ones last. These
+   * occasionally receive a copy of the query as a probe.
+   */
+  order(
+    recursors: readonly Recursor[],
+    query: OutgoingQuery,
+    transport: Transport,
+    timeoutMs: number,
+  ): readonly Recursor[] {
+    const healthOf = (recursor: Recursor): Upstream['health'] => this.#upstream(recursor, transport).health;
+    const unresponsive = recursors.filter((recursor) => healthOf(recursor).isUnresponsive);
+    if (unresponsive.length === 0 || unresponsive.length === recursors.length) return recursors;
+    for (const recursor of unresponsive) {
+      if (healthOf(recursor).takeProbe()) this.#probe(recursor, query, transport, timeoutMs);
+    }
+    return [...recursors.filter((recursor) => !unresponsive.includes(recursor)), ...unresponsive];
   }
 
   /**
@@ -90,25 +130,68 @@ export class RecursorClient {
    * @returns the response, of which only the header and the question have been checked.
    * @throws RecursorError on a timeout or network error, or if the concurrency limit is reached.
    */
-  exchange(recursor: Recursor, query: OutgoingQuery, transport: Transport, timeoutMs: number): Promise<Buffer> {
+  async exchange(recursor: Recursor, query: OutgoingQuery, transport: Transport, timeoutMs: number): Promise<Buffer> {
+    if (this.#closed) throw new RecursorError(stoppedReason);
+    const { open, health } = this.#upstream(recursor, transport);
+    const sentMs = this.#clock.monotonicMs();
+    if (open.size >= exchangesMax) {
+      const reason = `${exchangesMax} queries are already waiting`;
+      const oldest = open.values().next().value!;
+      if (sentMs - oldest.sentMs < evictionAgeMs) throw failureOf(recursor, reason);
+      oldest.fail(reason);
+    }
+    try {
+      const response = await this.#send(recursor, query, transport, timeoutMs, open);
+      health.recordResponse(query);
+      return response;
+    } catch (error) {
+      const probe = this.#closed ? undefined : health.recordFailure(sentMs);
+      if (probe !== undefined) this.#probe(recursor, probe, transport, timeoutMs);
+      throw error;
+    }
+  }
+
+  /** Ends all exchanges with an error. */
+  close(): void {
+    this.#closed = true;
+    for (const { open } of this.#upstreams.values()) for (const exchange of open) exchange.fail(stoppedReason);
+  }
+
+  #upstream({ host, port, text }: Recursor, transport: Transport): Upstream {
+    const key = `${transport} ${host} ${port}`;
+    let upstream = this.#upstreams.get(key);
+    if (upstream === undefined) {
+      const fields = { recursor: text, network: transport };
+      upstream = { open: new Set(), health: new RecursorHealth(this.#clock, this.#logger, fields) };
+      this.#upstreams.set(key, upstream);
+    }
+    return upstream;
+  }
+
+  /** Sends a query only to update the recursor's health. */
+  #probe(recursor: Recursor, query: OutgoingQuery, transport: Transport, timeoutMs: number): void {
+    this.exchange(recursor, query, transport, timeoutMs).catch(() => undefined);
+  }
+
+  #send(
+    recursor: Recursor,
+    query: OutgoingQuery,
+    transport: Transport,
+    timeoutMs: number,
+    open: Set<Exchange>,
+  ): Promise<Buffer> {
     return new Promise((resolve, reject) => {
-      if (this.#closed || this.#open.size >= exchangesMax) {
-        const reason = this.#closed ? 'the DNS server has stopped' : `${exchangesMax} queries are already waiting`;
-        reject(new RecursorError(reason));
-        return;
-      }
       let close = (): void => {};
       const finish = (outcome: () => void): void => {
-        if (!this.#open.delete(abandon)) return;
+        if (!open.delete(exchange)) return;
         timer.cancel();
         close();
         outcome();
       };
-      const fail = (reason: string, cause?: unknown): void =>
-        finish(() => reject(new RecursorError(`${recursor.host}:${recursor.port}: ${reason}`, { cause })));
-      const abandon = (): void => fail('the DNS server has stopped');
+      const fail = (reason: string, cause?: unknown): void => finish(() => reject(failureOf(recursor, reason, cause)));
+      const exchange: Exchange = { sentMs: this.#clock.monotonicMs(), fail };
       const timer = this.#clock.after(timeoutMs, () => fail('i/o timeout'));
-      this.#open.add(abandon);
+      open.add(exchange);
       const onMessage = (packet: Buffer): void => {
         if (packet.length < headerBytes || packet.readUInt16BE(0) !== query.packet.readUInt16BE(0) || packet[2]! < 0x80)
           return;
@@ -123,12 +206,10 @@ export class RecursorClient {
           : exchangeTcp(recursor, query.packet, onMessage, fail);
     });
   }
+}
 
-  /** Ends all exchanges with an error. */
-  close(): void {
-    this.#closed = true;
-    for (const abandon of this.#open) abandon();
-  }
+function failureOf({ host, port }: Recursor, reason: string, cause?: unknown): RecursorError {
+  return new RecursorError(`${host}:${port}: ${reason}`, { cause });
 }
 
 type OnMessage = (packet: Buffer) => void;

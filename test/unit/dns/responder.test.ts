@@ -32,7 +32,7 @@ function setUp(changes: Partial<DnsOptions> = {}, dependencies: Partial<Responde
         gauge: () => {},
         sample: (name) => sampled.push(name.join('.')),
       },
-      recursorClient: new RecursorClient(clock),
+      recursorClient: new RecursorClient(clock, logger),
       ...dependencies,
     },
     { ...defaultDnsOptions, nodeName: 'n', datacenter: 'dc1', ...changes },

@@ -56,7 +56,7 @@ function setUp(seed: number, changes: Partial<DnsOptions> = {}, logger = quietLo
         random: responderRandom,
         logger,
         metrics: silentMetrics,
-        recursorClient: new RecursorClient(clock),
+        recursorClient: new RecursorClient(clock, logger),
         ...cacheDeps,
       },
       options,

@@ -315,17 +315,25 @@ describe('recursors', () => {
     expect(await lookup()).toBe(5);
   });
 
-  test('have a limit on concurrent queries', async () => {
+  test('have a limit on concurrent queries, at which a query that has waited long is replaced', async () => {
+    const clock = new VirtualClock();
     const silent = await startRecursor([{ name: '*', silent: true }]);
     closing.push(() => silent.stop());
-    const { port, lines } = await serve({ recursors: [`${host}:${silent.port}`], recursorTimeoutMs: 60_000 });
+    const { port, lines } = await serve({ recursors: [`${host}:${silent.port}`] }, clock);
     const socket = createSocket('udp4');
     closing.push(() => socket.close());
-    let failed = 0;
-    socket.on('message', () => failed++);
-    for (let id = 0; id < 260; id++) socket.send(query('www.example.com', id), port, host);
-    await waitUntil('four failed queries', () => failed === 4, timeoutMs);
-    expect(lines.filter((line) => line.includes('256 queries are already waiting'))).toHaveLength(4);
+    const failed: number[] = [];
+    socket.on('message', (reply) => failed.push(reply.readUInt16BE(0)));
+    for (let id = 1; id <= 1025; id++) {
+      socket.send(query('www.example.com', id), port, host);
+      if (id % 64 === 0) await waitUntil('a batch of queries', () => silent.queries.length === id);
+    }
+    await waitUntil('a rejected query', () => failed.length === 1);
+    clock.advanceSync(250);
+    socket.send(query('www.example.com', 1026), port, host);
+    await waitUntil('a replaced query', () => failed.length === 2);
+    expect(failed).toEqual([1025, 1]);
+    expect(lines.filter((line) => line.includes('1024 queries are already waiting'))).toHaveLength(2);
   });
 
   test.each([

@@ -1,0 +1,58 @@
+/**
+ * Tracks whether a recursor responds. An unresponsive recursor is tried last, and probes that no client waits for detect
+ * its recovery. A recursor that is only slow for some names keeps its position, because the next one may not know its
+ * private zones.
+ */
+import type { Clock, Logger } from '../../interfaces/index.ts';
+
+/** A recursor is unresponsive after this many failures without any response. Fewer may be packet loss. */
+const failuresMax = 3;
+/** The minimum time between two probes, in ms. */
+const probeIntervalMs = 1_000;
+
+export class RecursorHealth<Query> {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #fields: Readonly<Record<string, string>>;
+  #failures = 0;
+  #respondedMs = -Infinity;
+  #probedMs = -Infinity;
+  #lastAnswered: Query | undefined;
+
+  /** @param fields identify the recursor in the log. */
+  constructor(clock: Clock, logger: Logger, fields: Readonly<Record<string, string>>) {
+    this.#clock = clock;
+    this.#logger = logger;
+    this.#fields = fields;
+  }
+
+  get isUnresponsive(): boolean {
+    return this.#failures >= failuresMax;
+  }
+
+  recordResponse(query: Query): void {
+    if (this.isUnresponsive) this.#logger.info('recursor is responding again', this.#fields);
+    this.#failures = 0;
+    this.#respondedMs = this.#clock.monotonicMs();
+    this.#lastAnswered = query;
+  }
+
+  /**
+   * @param sentMs when the failed query was sent.
+   * @returns a query to send as a probe if the recursor has just become unresponsive. The recursor has answered this
+   *   query before, so a response shows at once that only the failed names are slow.
+   */
+  recordFailure(sentMs: number): Query | undefined {
+    if (this.#respondedMs > sentMs || ++this.#failures !== failuresMax) return undefined;
+    this.#logger.warn('recursor is not responding and is tried last until it responds again', this.#fields);
+    return this.#lastAnswered;
+  }
+
+  /** Returns whether the caller should send a probe now. */
+  takeProbe(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    if (!this.isUnresponsive || nowMs - this.#probedMs < probeIntervalMs) return false;
+    this.#probedMs = nowMs;
+    return true;
+  }
+}
