@@ -1,8 +1,7 @@
 /**
  * Verifies the signature of a login token against trusted keys, which are configured or fetched from the issuer. The
  * issuer can rotate its keys at any time, so they are fetched again when they are stale or when none matches a token.
- * Fetches are at least a few seconds apart, so that unauthenticated callers cannot trigger unlimited requests. `jose`
- * selects the key and verifies the signature, and is loaded lazily on the first login.
+ * `jose` selects the key and verifies the signature, and is loaded lazily on the first login.
  */
 import type { KeyObject } from 'node:crypto';
 import type { CompactVerifyGetKey, JWK } from 'jose';
@@ -10,13 +9,13 @@ import { GoJsonError, parseGoJson } from '../../../codec/index.ts';
 import type { Clock, HttpClient } from '../../../interfaces/index.ts';
 import { CallError } from '../../../model/index.ts';
 import { invalidMethod, type JwtAlgorithm, type KeyOrigin } from './jwt-settings.ts';
+import { type FetchedKeys, KeySetCache, type ResponseHeaders } from './key-set-cache.ts';
 
-/** The timeout of a request for keys, in ms. */
+/** The timeout of a request for keys, including its redirects, in ms. */
 const fetchTimeoutMs = 10_000;
-/** How long fetched keys are cached, in ms. */
-const keysMaxAgeMs = 3_600_000;
-/** The minimum time between two requests for the same keys, in ms. */
-const refetchMinMs = 5_000;
+/** The limit of Go's HTTP client. */
+const redirectsMax = 10;
+const redirectStatuses: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** The maximum number of keys read from one key set. Issuers typically have two or three. */
 const keysMax = 64;
 
@@ -24,6 +23,11 @@ const keysMax = 64;
 export interface KeyFetchDeps {
   readonly clock: Clock;
   readonly http: HttpClient;
+}
+
+interface Page {
+  readonly body: string;
+  readonly headers: ResponseHeaders;
 }
 
 export interface KeySource {
@@ -46,7 +50,7 @@ export function keySource(origin: KeyOrigin, deps: KeyFetchDeps): KeySource {
       verify: async (token, algorithms) => payloadOf(token, await staticKeySet(origin.keys), algorithms),
     };
   }
-  const get = (url: string): Promise<string> => fetchText(url, origin.ca, deps);
+  const get = (url: string): Promise<Page> => fetchPage(url, origin.ca, deps);
   const find = origin.kind === 'jwks' ? () => Promise.resolve(origin.url) : () => discover(origin.url, get);
   const fetched = new KeySetCache(deps.clock, async () => fetchKeys(await find(), get));
   return {
@@ -55,8 +59,8 @@ export function keySource(origin: KeyOrigin, deps: KeyFetchDeps): KeySource {
       else await checkSetting('OIDCDiscoveryURL', () => discover(origin.url, get));
     },
     verify: async (token, algorithms) =>
-      (await payloadOf(token, await fetched.get(false), algorithms)) ??
-      (await payloadOf(token, await fetched.get(true), algorithms)),
+      (await payloadOf(token, await fetched.current(), algorithms)) ??
+      (await payloadOf(token, await fetched.refreshed(), algorithms)),
   };
 }
 
@@ -101,62 +105,33 @@ async function checkSetting<T>(setting: string, work: () => Promise<T>): Promise
   }
 }
 
-class KeySetCache {
-  readonly #clock: Clock;
-  readonly #fetch: () => Promise<CompactVerifyGetKey>;
-  #keys: CompactVerifyGetKey | null = null;
-  #fetchedMs = 0;
-  /** The fetch in flight, which concurrent callers share. */
-  #inFlight: Promise<CompactVerifyGetKey> | null = null;
-
-  constructor(clock: Clock, fetch: () => Promise<CompactVerifyGetKey>) {
-    this.#clock = clock;
-    this.#fetch = fetch;
-  }
-
-  get(refetch: boolean): Promise<CompactVerifyGetKey> {
-    const ageMs = this.#clock.monotonicMs() - this.#fetchedMs;
-    if (this.#keys !== null && ageMs < (refetch ? refetchMinMs : keysMaxAgeMs)) return Promise.resolve(this.#keys);
-    this.#inFlight ??= this.#fetch()
-      .then((keys) => {
-        this.#keys = keys;
-        this.#fetchedMs = this.#clock.monotonicMs();
-        return keys;
-      })
-      .finally(() => {
-        this.#inFlight = null;
-      });
-    return this.#inFlight;
-  }
-}
-
-async function fetchKeys(url: string, get: (url: string) => Promise<string>): Promise<CompactVerifyGetKey> {
-  let text: string;
+async function fetchKeys(url: string, get: (url: string) => Promise<Page>): Promise<FetchedKeys<CompactVerifyGetKey>> {
+  let page: Page;
   try {
-    text = await get(url);
+    page = await get(url);
   } catch (error) {
     if (error instanceof StatusError)
       throw new CallError(`fetching keys oidc: get keys failed: ${error.message} ${error.body}`);
     throw new CallError(`fetching keys oidc: get keys failed ${(error as Error).message}`, { cause: error });
   }
-  const { keys } = parseJsonObject(text, 'fetching keys oidc: failed to decode keys');
+  const { keys } = parseJsonObject(page.body, 'fetching keys oidc: failed to decode keys');
   const given = (Array.isArray(keys) ? (keys as unknown[]) : []).filter(
     (key) => typeof key === 'object' && key !== null && !Array.isArray(key),
   );
   const { createLocalJWKSet } = await import('jose');
-  return createLocalJWKSet({ keys: given.slice(0, keysMax) as JWK[] });
+  return { keys: createLocalJWKSet({ keys: given.slice(0, keysMax) as JWK[] }), headers: page.headers };
 }
 
 /** Returns the key set URL of an OpenID provider (OpenID Connect Discovery 1.0 §4). */
-async function discover(issuer: string, get: (url: string) => Promise<string>): Promise<string> {
-  let text: string;
+async function discover(issuer: string, get: (url: string) => Promise<Page>): Promise<string> {
+  let page: Page;
   try {
-    text = await get(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
+    page = await get(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
   } catch (error) {
     if (error instanceof StatusError) throw new CallError(`${error.message}: ${error.body}`);
     throw new CallError((error as Error).message, { cause: error });
   }
-  const found = parseJsonObject(text, 'oidc: failed to decode provider discovery object');
+  const found = parseJsonObject(page.body, 'oidc: failed to decode provider discovery object');
   if (found['issuer'] !== issuer) {
     const actualIssuer = typeof found['issuer'] === 'string' ? found['issuer'] : '';
     throw new CallError(
@@ -177,26 +152,32 @@ class StatusError extends Error {
   }
 }
 
-async function fetchText(url: string, ca: string, { clock, http }: KeyFetchDeps): Promise<string> {
-  const scheme = /^([a-z][a-z\d+.-]*):/i.exec(url)?.[1]?.toLowerCase() ?? '';
+async function fetchPage(firstUrl: string, ca: string, { clock, http }: KeyFetchDeps): Promise<Page> {
+  let url = firstUrl;
   const failed = (reason: string): Error => new Error(`Get ${JSON.stringify(url)}: ${reason}`);
-  if (scheme !== 'http' && scheme !== 'https') throw failed(`unsupported protocol scheme ${JSON.stringify(scheme)}`);
-  if (!URL.canParse(url)) throw failed('invalid URL');
   const abortController = new AbortController();
   const timer = clock.after(fetchTimeoutMs, () => abortController.abort(new Error('context deadline exceeded')));
+  const request = { method: 'GET', headers: {}, signal: abortController.signal, ...(ca === '' ? {} : { ca }) } as const;
   try {
-    const request = {
-      method: 'GET',
-      url,
-      headers: {},
-      signal: abortController.signal,
-      ...(ca === '' ? {} : { ca }),
-    } as const;
-    const { status, statusText, body } = await http(request).catch((error: unknown) => {
-      throw failed((error as Error).message);
-    });
-    if (status === 200) return body;
-    throw new StatusError(`${status} ${statusText}`, body);
+    for (let redirects = 0; redirects < redirectsMax; redirects++) {
+      const scheme = /^([a-z][a-z\d+.-]*):/i.exec(url)?.[1]?.toLowerCase() ?? '';
+      if (scheme !== 'http' && scheme !== 'https')
+        throw failed(`unsupported protocol scheme ${JSON.stringify(scheme)}`);
+      if (!URL.canParse(url)) throw failed('invalid URL');
+      const { status, statusText, headers, body } = await http({ ...request, url }).catch((error: unknown) => {
+        throw failed((error as Error).message);
+      });
+      if (status === 200) return { body, headers };
+      const { location } = headers;
+      if (!redirectStatuses.has(status) || location === undefined)
+        throw new StatusError(`${status} ${statusText}`, body);
+      if (!URL.canParse(location, url)) throw failed(`invalid Location header ${JSON.stringify(location)}`);
+      const next = new URL(location, url);
+      // Anyone on the network path could replace keys that are sent without TLS.
+      if (scheme === 'https' && next.protocol === 'http:') throw failed('refused a redirect from HTTPS to HTTP');
+      url = next.href;
+    }
+    throw failed(`stopped after ${redirectsMax} redirects`);
   } finally {
     timer.cancel();
   }

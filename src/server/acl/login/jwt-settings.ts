@@ -50,6 +50,7 @@ export const jwtAlgorithmNames = [
   'ES256',
   'ES384',
   'ES512',
+  'EdDSA',
 ] as const;
 export type JwtAlgorithm = (typeof jwtAlgorithmNames)[number];
 

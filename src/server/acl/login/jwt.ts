@@ -8,7 +8,7 @@ import { CallError } from '../../../model/index.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
 import { type KeyFetchDeps, type KeySource, keySource } from './jwt-keys.ts';
 import { type JwtAlgorithm, jwtAlgorithmNames, type JwtSettings, readJwtSettings } from './jwt-settings.ts';
-import { type Claims, claimsOf, parseSignedToken } from './signed-token.ts';
+import { type Claims, claimsOf, parseSignedToken, withoutWhitespace } from './signed-token.ts';
 
 /** How long before its `nbf` time an OpenID provider's token is accepted, in seconds. */
 const providerNotBeforeLeewaySeconds = 60;
@@ -24,7 +24,8 @@ export function jwtValidator(config: Readonly<Record<string, unknown>> | null, d
     variables: Object.values(settings.claims).map(variable),
     check: () => source.check(),
     validate: async (bearer, nowMs) => {
-      const claims = await verifiedClaims(settings, source, bearer, nowMs / 1000);
+      if (bearer === '') throw new CallError('missing jwt');
+      const claims = await verifiedClaims(settings, source, withoutWhitespace(bearer), nowMs / 1000);
       checkClaims(settings, claims, nowMs / 1000);
       return identityOf(settings, claims);
     },
@@ -37,7 +38,6 @@ async function verifiedClaims(
   bearer: string,
   nowSeconds: number,
 ): Promise<Claims> {
-  if (bearer === '') throw new CallError('missing jwt');
   const { origin } = settings;
   const algorithms = settings.algorithms.length > 0 ? settings.algorithms : jwtAlgorithmNames;
   const signedClaims = async (): Promise<Claims | null> => claimsOf(await source.verify(bearer, algorithms));
@@ -99,7 +99,36 @@ async function verifiedByProvider(
   throw validationError('failed to verify signature: failed to verify id token signature');
 }
 
+const claimsError = (reason: string): CallError => new CallError(`error validating claims: ${reason}`);
+const invalidClaim = (reason: string): CallError => claimsError(`square/go-jose/jwt: validation failed, ${reason}`);
+
 function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number): void {
+  const { issuer, audiences } = settings;
+  // The times of a provider's token have been checked by the rules of OpenID Connect.
+  const period = settings.origin.kind === 'oidc' ? undefined : validityPeriod(settings, claims);
+  if (issuer !== '' && claims['iss'] !== issuer) throw invalidClaim('invalid issuer claim (iss)');
+  if (period !== undefined) requireWithin(period, nowSeconds, settings.skewSeconds);
+  const audience = claims['aud'];
+  const tokenAudiences: readonly unknown[] =
+    audience === undefined ? [] : Array.isArray(audience) ? audience : [audience];
+  // OpenID providers set the audience to the requesting client, which is accepted if no audiences are bound.
+  if (audiences.length === 0 && tokenAudiences.length > 0 && settings.origin.kind !== 'oidc') {
+    throw claimsError('audience claim found in JWT but no audiences are bound');
+  }
+  if (audiences.length > 0 && !audiences.some((bound) => tokenAudiences.includes(bound))) {
+    throw claimsError('aud claim does not match any bound audience');
+  }
+}
+
+/** Unix times in seconds. */
+interface ValidityPeriod {
+  readonly issuedAt: number;
+  readonly notBefore: number;
+  readonly expires: number;
+}
+
+/** Derives missing times from the others. */
+function validityPeriod(settings: JwtSettings, claims: Claims): ValidityPeriod {
   const time = (name: string): number => Number(claims[name] ?? 0);
   const issuedAt = time('iat');
   let notBefore = time('nbf');
@@ -109,25 +138,19 @@ function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number):
   }
   if (expires === 0) expires = Math.max(issuedAt, notBefore) + settings.expirationLeewaySeconds;
   if (notBefore === 0) notBefore = issuedAt === 0 ? expires - settings.notBeforeLeewaySeconds : issuedAt;
-  const validationError = (reason: string): CallError => new CallError(`error validating claims: ${reason}`);
-  const invalid = (reason: string): CallError => validationError(`square/go-jose/jwt: validation failed, ${reason}`);
-  const { issuer, audiences, skewSeconds } = settings;
-  if (issuer !== '' && claims['iss'] !== issuer) throw invalid('invalid issuer claim (iss)');
-  if (nowSeconds + skewSeconds < notBefore) throw invalid('token not valid yet (nbf)');
-  if (nowSeconds - skewSeconds > expires) throw invalid('token is expired (exp)');
+  return { issuedAt, notBefore, expires };
+}
+
+function requireWithin(
+  { issuedAt, notBefore, expires }: ValidityPeriod,
+  nowSeconds: number,
+  skewSeconds: number,
+): void {
+  if (nowSeconds + skewSeconds < notBefore) throw invalidClaim('token not valid yet (nbf)');
+  if (nowSeconds - skewSeconds > expires) throw invalidClaim('token is expired (exp)');
   // The typo "validation field" is in Consul's message too.
   if (nowSeconds + skewSeconds < issuedAt) {
-    throw validationError('square/go-jose/jwt: validation field, token issued in the future (iat)');
-  }
-  const audience = claims['aud'];
-  const tokenAudiences: readonly unknown[] =
-    audience === undefined ? [] : Array.isArray(audience) ? audience : [audience];
-  // OpenID providers set the audience to the requesting client, which is accepted if no audiences are bound.
-  if (audiences.length === 0 && tokenAudiences.length > 0 && settings.origin.kind !== 'oidc') {
-    throw validationError('audience claim found in JWT but no audiences are bound');
-  }
-  if (audiences.length > 0 && !audiences.some((bound) => tokenAudiences.includes(bound))) {
-    throw validationError('aud claim does not match any bound audience');
+    throw claimsError('square/go-jose/jwt: validation field, token issued in the future (iat)');
   }
 }
 
@@ -182,6 +205,8 @@ function claimOf(claims: Claims, source: string): unknown {
 
 function scalarText(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
+  // Consul truncates numbers to integers and prints them without an exponent.
+  if (typeof value === 'number' && Number.isFinite(value)) return String(BigInt(Math.trunc(value)));
   return typeof value === 'number' || typeof value === 'boolean' ? String(value) : undefined;
 }
 

@@ -9,7 +9,7 @@ import { trimTrailing } from '../../../lib/index.ts';
 import { CallError } from '../../../model/index.ts';
 import type { Identity, Validator } from './auth-method-validator.ts';
 import { invalidMethod } from './jwt-settings.ts';
-import { parseSignedToken } from './signed-token.ts';
+import { parseSignedToken, withoutWhitespace } from './signed-token.ts';
 
 /** The timeout of a request to the Kubernetes API, in ms. */
 const requestTimeoutMs = 10_000;
@@ -36,8 +36,9 @@ export function kubernetesValidator(
     variables: ['namespace', 'name', 'uid'].map((name) => `serviceaccount.${name}`),
     check: () => Promise.resolve(),
     validate: async (bearer) => {
-      parseSignedToken(bearer, 'failed to parse and validate JWT: ');
-      const account = await reviewToken(settings, deps, bearer);
+      const token = withoutWhitespace(bearer);
+      parseSignedToken(token, 'failed to parse and validate JWT: ');
+      const account = await reviewToken(settings, deps, token);
       return identityOf({ ...account, name: await annotatedName(settings, deps, account) });
     },
   };
@@ -69,7 +70,8 @@ function readSettings(config: Readonly<Record<string, unknown>>): KubernetesSett
     if (typeof value === 'string' && value !== '') return value;
     throw invalidMethod(`Config.${name} is required`);
   };
-  const host = trimTrailing(setting('Host'), '/');
+  // Consul documents `host` and `host:port` as well as a URL.
+  const host = trimTrailing(`${setting('Host').includes('://') ? '' : 'https://'}${setting('Host')}`, '/');
   const ca = setting('CACert');
   try {
     void new X509Certificate(ca);
@@ -77,8 +79,8 @@ function readSettings(config: Readonly<Record<string, unknown>>): KubernetesSett
     throw invalidMethod('error parsing kubernetes ca cert: data does not contain any valid RSA or ECDSA certificates');
   }
   if (!/^https?:\/\//i.test(host) || !URL.canParse(host))
-    throw invalidMethod('Config.Host must be an http or https URL');
-  const token = setting('ServiceAccountJWT');
+    throw invalidMethod('Config.Host must be a host, host:port, or an http or https URL');
+  const token = withoutWhitespace(setting('ServiceAccountJWT'));
   try {
     parseSignedToken(token, 'Config.ServiceAccountJWT is not a valid JWT: ');
   } catch (error) {

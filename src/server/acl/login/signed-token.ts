@@ -17,6 +17,11 @@ export interface SignedToken {
   readonly claims: Claims | null;
 }
 
+/** Removes whitespace as Consul does, because a token that is read from a file usually ends with a newline. */
+export function withoutWhitespace(token: string): string {
+  return token.replaceAll(/[\t\n\f\r ]/g, '');
+}
+
 /**
  * @param errorPrefix the prefix for error messages.
  * @throws CallError

@@ -290,6 +290,14 @@ describe('keys from a JWKS URL', () => {
     );
   });
 
+  test('are not fetched through a redirect from HTTPS to HTTP', async () => {
+    const headers = { location: 'http://issuer.example/keys' };
+    const http: HttpClient = () => Promise.resolve({ status: 302, statusText: 'Found', headers, body: '' });
+    await expect(jwtValidator({ JWKSURL: url }, { clock: new VirtualClock(), http }).check()).rejects.toThrow(
+      'refused a redirect from HTTPS to HTTP',
+    );
+  });
+
   test('are fetched with a timeout', async () => {
     const issuer = new Issuer();
     const silent: HttpClient = ({ signal }) =>

@@ -115,7 +115,7 @@ test.each([
     { Host, CACert: 'x' },
     'error parsing kubernetes ca cert: data does not contain any valid RSA or ECDSA certificates',
   ],
-  [{ Host: 'x', CACert: ca }, 'Config.Host must be an http or https URL'],
+  [{ Host: 'ftp://x', CACert: ca }, 'Config.Host must be a host, host:port, or an http or https URL'],
   [{ Host, CACert: ca }, 'Config.ServiceAccountJWT is required'],
   [
     { ...validConfig, ServiceAccountJWT: 'a.b.c' },
