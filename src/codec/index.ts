@@ -1,12 +1,13 @@
 export { blake2b256 } from './blake2b.ts';
 export {
   CertificateError,
+  commonNameLengthMax,
   crossSign,
   makeCertificate,
   makeCertificateRequest,
   readCertificateRequest,
   requireSigningKey,
-  x509KeyId,
+  signingKeyId,
 } from './x509.ts';
 export { compileFilter, type Filter, FilterError, type FilterField, type FilterFields } from './filter/index.ts';
 export { decodeGoBase64 } from './go/base64.ts';

@@ -18,6 +18,9 @@ const rsa = 'RSASSA-PKCS1-v1_5';
 /** Maps OpenSSL curve names to Web Crypto names. */
 const curves: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp384r1: 'P-384', secp521r1: 'P-521' };
 
+/** The maximum length of a common name (RFC 5280 appendix A.1), in characters. Longer names are truncated. */
+export const commonNameLengthMax = 64;
+
 const subjectAltName = '2.5.29.17';
 const subjectKeyId = '2.5.29.14';
 const authorityKeyId = '2.5.29.35';
@@ -59,8 +62,20 @@ export interface CertificateOptions extends AlternativeNames {
 }
 
 /** Returns the key identifier used in certificates, which is a hash of the public key. */
-export function x509KeyId(key: KeyObject): Uint8Array {
+function x509KeyId(key: KeyObject): Uint8Array {
   return createHash('sha256').update(publicDer(key)).digest();
+}
+
+/**
+ * Returns the authority key identifier of the certificates that this CA signs.
+ * @param authority the CA's certificate in PEM.
+ * @throws CertificateError
+ */
+export async function signingKeyId(authority: string): Promise<Uint8Array> {
+  const x509 = await load();
+  const certificate = read('certificate', () => new x509.X509Certificate(authority));
+  const id = keyIdIn(certificate);
+  return id === undefined ? x509KeyId(createPublicKey(authority)) : Buffer.from(id, 'hex');
 }
 
 /** @returns the certificate, PEM. @throws CertificateError */
@@ -70,7 +85,7 @@ export async function makeCertificate(options: CertificateOptions): Promise<stri
   const { KeyUsageFlags: flag, ExtendedKeyUsage } = x509;
   const issuer =
     options.issuer === undefined ? undefined : read('certificate', () => new x509.X509Certificate(options.issuer!));
-  const subject = new x509.Name([{ CN: [{ utf8String: options.commonName }] }]);
+  const subject = new x509.Name(subjectOf(options.commonName));
   const issuerKeyId = issuer === undefined ? undefined : keyIdIn(issuer);
   const names = alternativeNames(options);
   const extensions: Extension[] = [
@@ -147,7 +162,7 @@ export async function makeCertificateRequest(
 ): Promise<string> {
   const x509 = await load();
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
-    name: new x509.Name([{ CN: [{ utf8String: commonName }] }]),
+    name: new x509.Name(subjectOf(commonName)),
     keys: { privateKey: await webKey(key), publicKey: await webKey(createPublicKey(key)) },
     signingAlgorithm: algorithmOf(key),
     extensions: [new x509.SubjectAlternativeNameExtension(alternativeNames(names))],
@@ -203,10 +218,26 @@ function read<T>(what: string, work: () => T): T {
   }
 }
 
+function subjectOf(commonName: string): { CN: { utf8String: string }[] }[] {
+  return [{ CN: [{ utf8String: Array.from(commonName).slice(0, commonNameLengthMax).join('') }] }];
+}
+
+/**
+ * Rewrites the dotted end of an IPv6 address, which the library would misread. As in Go, an IPv4-mapped address is
+ * encoded as IPv4.
+ */
+function encodableAddress(address: string): string {
+  const [, head, dotted] = /^(.*:)(\d+\.\d+\.\d+\.\d+)$/.exec(address) ?? [];
+  if (head === undefined || dotted === undefined) return address;
+  if (head.toLowerCase() === '::ffff:') return dotted;
+  const bytes = Buffer.from(dotted.split('.').map(Number));
+  return `${head}${bytes.toString('hex', 0, 2)}:${bytes.toString('hex', 2)}`;
+}
+
 function alternativeNames({ uri, dnsNames = [], ipAddresses = [] }: AlternativeNames): JsonGeneralNames {
   return [
     ...dnsNames.map((value) => ({ type: 'dns', value }) as const),
-    ...ipAddresses.map((value) => ({ type: 'ip', value }) as const),
+    ...ipAddresses.map((address) => ({ type: 'ip', value: encodableAddress(address) }) as const),
     ...(uri === undefined ? [] : [{ type: 'url', value: uri } as const]),
   ];
 }

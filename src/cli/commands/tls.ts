@@ -2,7 +2,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { goFileError } from '../../api-client/index.ts';
-import { makeCertificate } from '../../codec/index.ts';
+import { makeCertificate, requireSigningKey } from '../../codec/index.ts';
 import { parseIp } from '../../config/index.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
 import { SystemRandom } from '../../platform/system-random.ts';
@@ -166,11 +166,18 @@ function read(what: string, path: string): string {
 
 function readKey(path: string): KeyObject {
   const pem = read('CA key', path);
+  let key: KeyObject;
   try {
-    return createPrivateKey(pem);
+    key = createPrivateKey(pem);
   } catch (error) {
     throw new CliError(`Error reading CA key: ${path} does not contain a private key`, { cause: error });
   }
+  try {
+    requireSigningKey(key);
+  } catch (error) {
+    throw new CliError(`Error reading CA key: ${path}: ${(error as Error).message}`, { cause: error });
+  }
+  return key;
 }
 
 /** @throws CliError if a certificate that is signed with this CA and key would fail verification. */

@@ -1,7 +1,7 @@
 /** Generates the root of the Connect CA, or imports it from the configuration. */
 import { createPrivateKey, generateKeyPair, type KeyObject, X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
-import { makeCertificate, x509KeyId } from '../../codec/index.ts';
+import { makeCertificate, signingKeyId } from '../../codec/index.ts';
 import type { Clock, Random } from '../../interfaces/index.ts';
 import type { CARoot } from '../../model/index.ts';
 import type { CaSettings } from './ca-config.ts';
@@ -39,7 +39,7 @@ export async function makeCaRoot(
       ID: certificate.fingerprint.toLowerCase(),
       Name: 'Consul CA Root Cert',
       SerialNumber: shortSerial(certificate.serialNumber),
-      SigningKeyID: hexPairs(x509KeyId(certificate.publicKey)),
+      SigningKeyID: hexPairs(await signingKeyId(RootCert)),
       ExternalTrustDomain: clusterId,
       NotBefore: rfc3339(Date.parse(certificate.validFrom)),
       NotAfter: rfc3339(Date.parse(certificate.validTo)),

@@ -4,7 +4,7 @@
  * send certificate signing requests (CSRs) for their services.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
-import { crossSign, makeCertificate } from '../../codec/index.ts';
+import { commonNameLengthMax, crossSign, makeCertificate } from '../../codec/index.ts';
 import { type Logger, type Random, sleep, type Timer } from '../../interfaces/index.ts';
 import {
   type CAConfiguration,
@@ -393,9 +393,14 @@ export class ConnectCa {
     rejectServerNames(subject.dnsNames, this.#options.serverNames());
     await this.#throttle(certificatesPerSecond(config.Config));
     const domain = `${config.ClusterID.slice(0, 8)}.consul`;
+    const [name, suffix] =
+      id.kind === 'service' ? [id.service, `.svc.${id.namespace}.${domain}`] : [id.agent, `.agnt.${domain}`];
     const signed = await this.#sign({
       ...subject,
-      commonName: id.kind === 'service' ? `${id.service}.svc.${id.namespace}.${domain}` : `${id.agent}.agnt.${domain}`,
+      commonName:
+        Array.from(name)
+          .slice(0, commonNameLengthMax - suffix.length)
+          .join('') + suffix,
       isAuthority: false,
       ttlMs: leafTtlMs(config.Config),
     });

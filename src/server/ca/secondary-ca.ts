@@ -4,7 +4,7 @@
  * roots with a blocking query, and renews the intermediate when the root changes or well before it expires.
  */
 import { X509Certificate } from 'node:crypto';
-import { makeCertificateRequest, x509KeyId } from '../../codec/index.ts';
+import { makeCertificateRequest, signingKeyId } from '../../codec/index.ts';
 import type { Logger, Random } from '../../interfaces/index.ts';
 import { CallError, type CAProviderState, type CARoot, type CARoots, type RaftIndex } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
@@ -82,7 +82,7 @@ export class SecondaryCa implements Replicator {
     // Both exist in practice, because the leader writes the CA configuration before it starts replication.
     if (authority === undefined || config === undefined) return;
     const ClusterID = primaryRoots.TrustDomain.slice(0, primaryRoots.TrustDomain.indexOf('.'));
-    const Roots = this.#merged(primaryRoots.Roots, withLocalIntermediate(active, authority));
+    const Roots = this.#merged(primaryRoots.Roots, await withLocalIntermediate(active, authority));
     if (signed === undefined && ClusterID === config.ClusterID && isSame(Roots, store.connectCa.roots().result)) return;
     if (signed !== undefined) {
       // The new provider state is not used until the roots refer to it.
@@ -128,10 +128,10 @@ export class SecondaryCa implements Replicator {
  * Returns the primary's root as this datacenter reports it, with the local signing certificate as the last
  * intermediate.
  */
-function withLocalIntermediate(root: CARoot, { IntermediateCert = '' }: CAProviderState): Root {
+async function withLocalIntermediate(root: CARoot, { IntermediateCert = '' }: CAProviderState): Promise<Root> {
   return {
     ...withoutIndex(root),
-    SigningKeyID: hexPairs(x509KeyId(new X509Certificate(IntermediateCert).publicKey)),
+    SigningKeyID: hexPairs(await signingKeyId(IntermediateCert)),
     IntermediateCerts: [...(root.IntermediateCerts ?? []), IntermediateCert],
   };
 }
