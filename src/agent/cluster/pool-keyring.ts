@@ -1,8 +1,8 @@
 /**
  * Loads and saves the keyring of a gossip pool. The keyring file is initialized with the configured key. Key rotation
  * then updates the file, which takes precedence because operators do not edit the configuration after each rotation.
- * The exception is a key with which no other member has been reached yet: it may be a typo, so a corrected key in the
- * configuration replaces it.
+ * The exception is a key with which no other member has been reached yet, in either pool: it may be a typo, so a
+ * corrected key in the configuration replaces it.
  */
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { formatKeyringFile, Keyring, KeyringError, parseKeyringFile } from '../../gossip/index.ts';
@@ -25,6 +25,9 @@ export interface KeyringOptions {
   readonly logger: Logger;
 }
 
+const keyringPaths = { lan: 'serf/local.keyring', wan: 'serf/remote.keyring' } as const;
+/** This marker file exists as long as the key is unconfirmed. */
+const markerPathOf = (keyringPath: string): string => `${keyringPath}.untried`;
 const unconfirmedMarkerText =
   'The key in this keyring comes from the configuration and has not been used to join another agent yet.\n';
 
@@ -34,9 +37,8 @@ const unconfirmedMarkerText =
  */
 export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyring | undefined> {
   const { pool, encrypt, files, logger } = options;
-  const path = pool === 'lan' ? 'serf/local.keyring' : 'serf/remote.keyring';
-  /** This marker file exists as long as the key is unconfirmed. */
-  const unconfirmedMarkerPath = `${path}.untried`;
+  const path = keyringPaths[pool];
+  const unconfirmedMarkerPath = markerPathOf(path);
   const configuredKey = encrypt === '' ? undefined : decodeGoBase64(encrypt);
   const stored = await files?.read(path);
   let isUnconfirmed = stored !== undefined && (await files?.read(unconfirmedMarkerPath)) !== undefined;
@@ -70,7 +72,7 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
     const keyring = new Keyring(parseKeyringFile(stored));
     if (configuredKey === undefined || keyring.has(configuredKey)) return opened(keyring);
     const name = pool.toUpperCase();
-    if (isUnconfirmed) {
+    if (isUnconfirmed && !(await isConfirmedByOtherPool(keyring, options))) {
       logger.info('the key provided with -encrypt replaces a stored key that was never used to join another agent', {
         keyring: name,
       });
@@ -88,5 +90,18 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
     if (stored === undefined) throw error;
     const problem = error instanceof Error ? error.message : String(error);
     throw new Error(`Failed to configure keyring: ${path} in the data directory: ${problem}`, { cause: error });
+  }
+}
+
+/** A server starts both pools with one key, and they must not end up with different keys. */
+async function isConfirmedByOtherPool(keyring: Keyring, { pool, files }: KeyringOptions): Promise<boolean> {
+  const path = keyringPaths[pool === 'lan' ? 'wan' : 'lan'];
+  const stored = await files?.read(path);
+  if (stored === undefined || (await files?.read(markerPathOf(path))) !== undefined) return false;
+  try {
+    return parseKeyringFile(stored).some((key) => keyring.has(key));
+  } catch {
+    // The other pool reports its damaged file.
+    return false;
   }
 }

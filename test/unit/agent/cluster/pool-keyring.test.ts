@@ -56,3 +56,10 @@ test('the keyring file works without a configured key, and gossip is unencrypted
   await open(1);
   expect((await open(null)).keys).toEqual([1]);
 });
+
+test('a key that the other pool has confirmed is kept, but a different key is not', async () => {
+  files.files.set('serf/remote.keyring', JSON.stringify([base64(1)]));
+  await open(2);
+  expect((await open(1)).keys).toEqual([1]);
+  expect((await open(3)).keys).toEqual([1]);
+});
