@@ -25,6 +25,7 @@ import { warnAboutEnterprise, withDeprecated } from './schema/deprecated.ts';
 import type { RawConfig } from './schema/keys.ts';
 import { rejectUnsafeSettings, withTlsBlock } from './schema/newer-keys.ts';
 import { ConfigError, type Warn } from './schema/schema.ts';
+import { withSpecialValues } from './schema/special-values.ts';
 import { supportedConfigEntries, warnAboutUnsupported } from './schema/unsupported.ts';
 import {
   checkDefinition,
@@ -66,7 +67,7 @@ export function* buildConfigSliced({
   warn,
 }: BuildInput): Generator<void, Config> {
   invariant(merged.datacenter !== undefined, 'the defaults are part of the merged settings');
-  const c = withTlsBlock(withDeprecated(merged as FilledConfig, warn));
+  const c = withSpecialValues(withTlsBlock(withDeprecated(merged as FilledConfig, warn)), warn);
   warnAboutEnterprise(c, warn);
   rejectUnsafeSettings(c);
   warnAboutUnsupported(given, c, warn);

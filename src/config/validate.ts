@@ -53,6 +53,11 @@ export function validateLimits(c: FilledConfig, devMode: boolean, host: ConfigHo
       reject(`dns_config.${key} cannot be ${value}. Must be greater than or equal to zero`, `dns_config.${key}`);
     }
   }
+  for (const key of server ? (['serf_lan', 'server'] as const) : (['serf_lan'] as const)) {
+    const port = c.ports[key];
+    if (port <= 0)
+      reject(`ports.${key} cannot be ${port}. This port is required and must be between 1 and 65535`, `ports.${key}`);
+  }
   const multiplier = c.performance.raft_multiplier;
   if (multiplier < 1 || multiplier > 10) {
     reject(

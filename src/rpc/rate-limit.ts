@@ -15,8 +15,9 @@ export interface RpcLimits {
 export class RateLimit {
   readonly #clock: Clock;
   readonly #limits: () => RpcLimits;
-  /** The time at which the bucket is full again, in ms. */
-  #fullMs = Number.NEGATIVE_INFINITY;
+  /** The tokens in the bucket at `#updatedMs`. The bucket starts full. */
+  #tokens = Infinity;
+  #updatedMs = 0;
 
   constructor(clock: Clock, limits: () => RpcLimits) {
     this.#clock = clock;
@@ -28,10 +29,10 @@ export class RateLimit {
     const { rpcRate, rpcMaxBurst } = this.#limits();
     if (!(rpcRate > 0) || rpcRate === Infinity) return true;
     const nowMs = this.#clock.monotonicMs();
-    const tokenMs = 1000 / rpcRate;
-    const fullMs = Math.max(nowMs, this.#fullMs) + tokenMs;
-    if (fullMs - nowMs > rpcMaxBurst * tokenMs) return false;
-    this.#fullMs = fullMs;
+    this.#tokens = Math.min(rpcMaxBurst, this.#tokens + ((nowMs - this.#updatedMs) * rpcRate) / 1000);
+    this.#updatedMs = nowMs;
+    if (this.#tokens < 1) return false;
+    this.#tokens--;
     return true;
   }
 }

@@ -30,6 +30,9 @@ export function sidecarOf(
   const requested = definition.connect?.sidecarService;
   if (requested === undefined) return undefined;
   const serviceId = definition.id || definition.name;
+  if (!requested.port && !ports.current && (ports.min < 1 || ports.max < 1)) {
+    return 'no port provided for sidecar_service and auto-assignment disabled in config';
+  }
   const port = requested.port || ports.current || firstFree(ports);
   if (port === undefined) {
     return `sidecar auto-assignment failed: no free ports between ${ports.min} and ${ports.max}; deregister sidecars, or widen ports.sidecar_min_port and ports.sidecar_max_port`;

@@ -37,7 +37,7 @@ export class Ticker {
    * Starts or resumes at a random offset in the interval, so that members that started together do not tick together.
    */
   wake(): void {
-    if (this.#timer !== undefined || this.#isStopped) return;
+    if (this.#timer !== undefined || this.#isStopped || this.#task.intervalMs() <= 0) return;
     this.#timer = this.#clock.after(this.#random.next() * this.#task.intervalMs(), () => this.#fire());
   }
 
@@ -56,7 +56,7 @@ export class Ticker {
 }
 
 export interface TickerTask {
-  /** Called before each interval. */
+  /** Called before each interval. As in memberlist, 0 or less disables the task. */
   readonly intervalMs: () => number;
   /** If this returns false, the ticker pauses until `wake` is called. */
   readonly isNeeded: () => boolean;

@@ -429,6 +429,15 @@ describe('the RPC rate limit', () => {
     expect(taken()).toBe(5);
   });
 
+  test.each([3, 7, 0.7])('with a burst of 1 allows every call below the rate %d', async (rpcRate) => {
+    const clock = new VirtualClock();
+    const limit = new RateLimit(clock, () => ({ rpcRate, rpcMaxBurst: 1 }));
+    for (let call = 0; call < 100; call++) {
+      await clock.advance(1500);
+      expect([limit.take(), limit.take()]).toEqual([true, false]);
+    }
+  });
+
   test.each([-1, 0, Infinity, Number.NaN])('is disabled by the rate %d', (rpcRate) => {
     const limit = new RateLimit(new VirtualClock(), () => ({ rpcRate, rpcMaxBurst: 0 }));
     expect(Array.from({ length: 100 }, () => limit.take()).every(Boolean)).toBe(true);

@@ -1,0 +1,131 @@
+/**
+ * Translates the zero, negative and very large values of numeric and duration settings to what they mean in Consul.
+ * A setting that is not listed uses such values as they are. A value that Consul rejects or cannot run with is replaced
+ * by the default with a warning if earlier versions of Portolan worked with it.
+ */
+import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
+import { defaults, type FilledConfig } from './defaults.ts';
+import { ConfigError, type Warn } from './schema.ts';
+
+type Value = number | string;
+
+type Meaning =
+  /** The value selects the default. */
+  | 'default'
+  /** The value causes a warning, and the default applies. */
+  | 'ignored'
+  | 'error'
+  | { readonly use: Value; readonly warning?: string };
+
+interface Rule {
+  readonly zero?: Meaning;
+  readonly negative?: Meaning;
+  /** A larger value is replaced by this one, which is as good as unlimited. */
+  readonly max?: Value;
+}
+
+/** The longest timeout that Node.js sockets and timers support is 2^31 ms, which is almost 25 days. */
+const timeoutMax = '576h';
+/** Larger integers cannot be stored exactly. */
+const countMax = Number.MAX_SAFE_INTEGER;
+/** Consul retries without a pause. This pause keeps an agent without servers from using a whole CPU core. */
+const immediateRetry = { use: '100ms' };
+
+const nonPositive = (meaning: Meaning): Rule => ({ zero: meaning, negative: meaning });
+/** Consul converts these counts to unsigned integers, so a negative one is huge. */
+const unsigned = (warning: string): Rule => ({ negative: { use: countMax, warning }, max: countMax });
+const aclCacheTtl: Rule = {
+  zero: {
+    use: defaults.acl.token_ttl,
+    warning: `it selects the default of ${defaults.acl.token_ttl}. Use "-1s" to disable the cache`,
+  },
+};
+
+/** A path continues into each element of a list. */
+const rules: Readonly<Record<string, Rule>> = {
+  retry_interval: nonPositive(immediateRetry),
+  retry_interval_wan: nonPositive(immediateRetry),
+  reconnect_timeout: { zero: 'default' },
+  reconnect_timeout_wan: { zero: 'default' },
+  raft_snapshot_threshold: { zero: 'default', ...unsigned('the server never takes a snapshot') },
+  raft_snapshot_interval: { zero: 'default', negative: 'ignored' },
+  raft_trailing_logs: { zero: 'default', ...unsigned('the server never deletes log entries') },
+  'autopilot.max_trailing_logs': unsigned('a server counts as healthy however far it lags'),
+  'autopilot.min_quorum': { negative: 'ignored', max: countMax },
+  session_ttl_min: { zero: 'default' },
+  'limits.https_handshake_timeout': { ...nonPositive('ignored'), max: timeoutMax },
+  'limits.rpc_handshake_timeout': { ...nonPositive({ use: timeoutMax }), max: timeoutMax },
+  'limits.rpc_max_burst': nonPositive('default'),
+  'limits.kv_max_value_size': { negative: 'ignored' },
+  'limits.txn_max_req_len': { negative: 'ignored' },
+  'cache.entry_fetch_rate': nonPositive('ignored'),
+  'cache.entry_fetch_max_burst': nonPositive('ignored'),
+  'dns_config.recursor_timeout': { zero: 'default', negative: 'ignored' },
+  'dns_config.soa.refresh': { negative: 'ignored' },
+  'dns_config.soa.retry': { negative: 'ignored' },
+  'dns_config.soa.expire': { negative: 'ignored' },
+  'dns_config.soa.min_ttl': { negative: 'ignored' },
+  'acl.token_ttl': aclCacheTtl,
+  'acl.policy_ttl': aclCacheTtl,
+  log_rotate_duration: { zero: 'default', negative: 'ignored' },
+  'watches.http_handler_config.timeout': { ...nonPositive('ignored'), max: timeoutMax },
+  'registrator.resync': nonPositive('ignored'),
+  'registrator.flap_count': { negative: 'ignored' },
+};
+
+/** @throws ConfigError */
+export function withSpecialValues(c: FilledConfig, warn: Warn): FilledConfig {
+  let result: unknown = c;
+  for (const [path, rule] of Object.entries(rules)) {
+    const segments = path.split('.');
+    const preset = segments.reduce<unknown>((block, name) => (block as Block | undefined)?.[name], defaults);
+    result = replaceAt(result, segments, '', (value, key) => translate(value, key, rule, preset, warn));
+  }
+  return result as FilledConfig;
+}
+
+type Block = Readonly<Record<string, unknown>>;
+
+function replaceAt(
+  value: unknown,
+  segments: readonly string[],
+  key: string,
+  replace: (value: Value, key: string) => unknown,
+): unknown {
+  if (value === undefined) return value;
+  const [name, ...rest] = segments;
+  if (name === undefined) return replace(value as Value, key);
+  if (Array.isArray(value)) return value.map((item, i) => replaceAt(item, segments, `${key}[${i}]`, replace));
+  const block = value as Block;
+  const replaced = replaceAt(block[name], rest, key === '' ? name : `${key}.${name}`, replace);
+  // An unchanged block keeps its identity, by which its source location is found.
+  return replaced === block[name] ? block : { ...block, [name]: replaced };
+}
+
+/** @param preset the default, or undefined if the reader of the setting applies it. */
+function translate(value: Value, key: string, rule: Rule, preset: unknown, warn: Warn): unknown {
+  const amount = amountOf(value);
+  if (rule.max !== undefined && amount > amountOf(rule.max)) return rule.max;
+  const meaning = amount === 0 ? rule.zero : amount < 0 ? rule.negative : undefined;
+  if (meaning === undefined) return value;
+  const shown = JSON.stringify(value);
+  if (typeof meaning === 'object') {
+    if (meaning.warning !== undefined) warn(`${key} is ${shown}, so ${meaning.warning}`, key);
+    return meaning.use;
+  }
+  const expected = rule.zero === meaning ? 'greater than zero' : 'greater than or equal to zero';
+  const problem = `${key} cannot be ${shown}. Must be ${expected}`;
+  if (meaning === 'error') throw new ConfigError(problem, key);
+  if (meaning === 'ignored') warn(`${problem}. The default is used instead`, key);
+  return preset;
+}
+
+/** Returns NaN for an invalid duration, which is reported when it is converted. */
+function amountOf(value: Value): number {
+  try {
+    return typeof value === 'number' ? value : parseGoDurationMs(value);
+  } catch (error) {
+    if (error instanceof GoDurationError) return Number.NaN;
+    throw error;
+  }
+}
