@@ -2,10 +2,10 @@
 import type { RpcHandler, SnapshotHandler } from '../rpc/index.ts';
 
 export interface ServerRpc {
-  /** Handles `serverMethods` (protocol selectors 0 and 4). */
+  /** Handles `serverMethods` on connections whose first byte is 0 or 4. */
   readonly handler: RpcHandler;
-  /** Handles `insecureMethods` (protocol selector 7). */
+  /** Handles `insecureMethods` on connections whose first byte is 7. */
   readonly insecureHandler: RpcHandler;
-  /** Handles `serveSnapshot` (protocol selector 5). */
+  /** Handles `serveSnapshot` on connections whose first byte is 5. */
   readonly snapshotHandler: SnapshotHandler;
 }

@@ -9,7 +9,7 @@ export const leaderlessProblem: DisplayedProblem = {
   severity: 'critical',
   title: 'No cluster leader',
   subject: '',
-  cause: 'The agent knows no leader, so writes fail and reads may be outdated.',
+  cause: 'The agent reports no cluster leader, so writes fail and reads may be outdated.',
   remedy: 'To see the cause, run "portolan doctor" on a server with a token that has agent:read.',
 };
 

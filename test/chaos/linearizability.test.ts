@@ -25,7 +25,7 @@ const loadMs = 3_500;
 /** The time limit for the cluster to recover after a fault (ms). */
 const recoveryLimitMs = 60_000;
 /**
- * The maximum attempts per round until clients get responses. On a busy machine, an election can take a whole round.
+ * How often a round is attempted if clients get no responses. On a busy machine, an election can take a whole round.
  */
 const attemptsMax = 4;
 const diskMegabytes = 64;

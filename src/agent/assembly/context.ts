@@ -21,7 +21,7 @@ export interface ProcessContext {
   readonly env: NodeJS.ProcessEnv;
   /** Logs the exceptions of its timers. */
   readonly clock: Clock;
-  /** The clock for Raft, in which an exception ends the process. */
+  /** The clock for Raft. An exception in one of its timers ends the process. */
   readonly systemClock: Clock;
   readonly random: Random;
   readonly log: LogSystem;

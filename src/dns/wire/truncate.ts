@@ -45,7 +45,7 @@ function udpRecordLimit(edns: Edns | null, udpAnswerLimit: number): number {
 /** The smallest possible record: a compressed owner, the type, class, TTL and length, and an IPv4 address. */
 const recordBytesMin = 16;
 
-/** Returns the number of records beyond which more records cannot change the result of {@link limitSections}. */
+/** Returns how many records are worth building. {@link limitSections} would discard any further ones. */
 export function usefulRecordsMax(
   transport: Transport,
   { type, edns }: Pick<LimitedQuestion, 'type' | 'edns'>,

@@ -44,7 +44,7 @@ export class StreamService {
   accept(stream: Stream): void {
     const { clock, logger, security, timeoutMs } = this.#deps;
     if (this.#stopped || this.#incomingCount >= incomingStreamsMax) {
-      logger.warn('too many concurrent streams, closing one', {
+      logger.warn('closing a stream because too many are open', {
         from: stream.remote.address,
         limit: incomingStreamsMax,
       });

@@ -33,7 +33,7 @@ export type RaftEvent =
   /** A write has become durable. */
   | { readonly kind: 'persisted'; readonly sequence: number }
   | { readonly kind: 'request'; readonly replyId: number; readonly message: RaftRequest }
-  /** @property sentIndex index of the snapshot or of the last entry that was sent. */
+  /** A peer has responded. `sentIndex` is the index of the snapshot or of the last entry in the request. */
   | {
       readonly kind: 'response';
       readonly requestId: number;

@@ -107,7 +107,7 @@ export function findRecord(bytes: Buffer, offset: number): number | undefined {
 }
 
 function writeUint53(into: Buffer, value: number, offset: number): void {
-  invariant(Number.isSafeInteger(value) && value >= 0, `an index or term is a whole number, got ${value}`);
+  invariant(Number.isSafeInteger(value) && value >= 0, `an index or term must be a non-negative integer, got ${value}`);
   into.writeUInt32LE(value % 2 ** 32, offset);
   into.writeUInt32LE(Math.floor(value / 2 ** 32), offset + 4);
 }

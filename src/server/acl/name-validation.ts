@@ -47,7 +47,8 @@ export function resolveLinks(
   links: readonly ACLLink[] | null,
 ): readonly ACLLink[] | null {
   if (links === null || links.length === 0) return null;
-  if (links.length > linksMax) throw new CallError(`${links.length} links to ACL objects; ${linksMax} are allowed`);
+  if (links.length > linksMax)
+    throw new CallError(`too many ${kind} links: ${links.length}, the maximum is ${linksMax}`);
   const ids = new Map<string, ACLLink>();
   for (const { ID, Name } of links) {
     const found =

@@ -224,7 +224,7 @@ export class Autopilot {
       const configured = Servers.find(({ ID }) => ID === server.id || ID === raftAddress(server));
       if (configured === undefined) continue;
       if (lan.ofEntry(configured.ID, configured.Address)?.status === memberStatus.alive) {
-        logger.info('removing the former name of a server', { server: server.name });
+        logger.info('removing the old member entry of a renamed server', { server: server.name });
         await forceLeave(server.name);
       } else if (configured.Suffrage !== suffrage.voter) {
         logger.info('removing a failed non-voting server', { server: server.name });

@@ -79,7 +79,7 @@ export class RaftProblems {
     const cause =
       diskFailure === undefined
         ? `This server cannot write a snapshot (${failure.message}), so it cannot compact its log or catch up from one.`
-        : `This server cannot write its Raft log (${failure.message}). It does not lead, vote or store writes, but it ` +
+        : `This server cannot write its Raft log (${failure.message}). It cannot be leader, vote or store writes, but it ` +
           'still serves stale reads and DNS.';
     return [{ code: 'disk_failure', subject: this.#options.dataDir, cause, remedy: diskRemedy(failure) }];
   }

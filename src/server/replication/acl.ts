@@ -290,7 +290,7 @@ function* globalTokens(tokens: Iterable<ACLToken>): Generator<ACLToken, void> {
 function requireNonEmpty<T>(what: string, records: readonly T[]): readonly T[] {
   if (records.length > 0) return records;
   throw new CallError(
-    `the primary datacenter returned no ACL ${what}; the local copies are kept until it returns some`,
+    `the primary datacenter returned no ACL ${what}; the local copies are kept until it returns a non-empty list`,
   );
 }
 

@@ -101,7 +101,7 @@ describe('a committed command', () => {
 });
 
 describe('a snapshot preserves', () => {
-  test('an intention without times', async () => {
+  test('an intention without timestamps', async () => {
     const store = new StateStore();
     applyEntry(store, 'Intention', { Op: 'create', Intention: { ID: uuid } });
     expect((await restored(store)).intentions.get(uuid).result?.CreatedAt).toBe(goZeroTime);

@@ -190,7 +190,12 @@ function locateOnHost(
   const set = labelSetting('SERVICE_IP');
   if (specific) {
     const both = binding?.ipv4 && binding.ipv6;
-    return at(specific.address, 'the port is bound to it', set, both && taggedAddresses(binding.ipv4, binding.ipv6));
+    return at(
+      specific.address,
+      'the port is published on this address',
+      set,
+      both && taggedAddresses(binding.ipv4, binding.ipv6),
+    );
   }
   if (host.missing !== undefined) {
     const { reason, hint } = host.missing;

@@ -26,7 +26,7 @@ export function mirrorHealth(
   applied: EffectiveVariables,
   settings: Settings,
 ): MirroredHealth {
-  const off = labelSetting('SERVICE_CHECK_HEALTH', 'false', 'disables the HEALTHCHECK check');
+  const off = labelSetting('SERVICE_CHECK_HEALTH', 'false', 'stops mirroring the HEALTHCHECK');
   const decision = { because: "the container's HEALTHCHECK", set: [off] };
   const last = state?.Health?.Log?.at(-1)?.Output?.trim();
   if (state?.Paused === true || state?.Running !== true) return { status: undefined, output: '', decision, notes: [] };
