@@ -371,7 +371,7 @@ function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   if (Array.isArray(value)) frozenList(value);
   else Object.freeze(value);
-  // Long lists stay unfrozen and are skipped. Their items, the definitions, are already frozen.
+  // frozenList does not freeze long lists. They hold definitions that are already frozen, so they need no traversal.
   if (Object.isFrozen(value)) for (const field of Object.values(value)) deepFreeze(field);
   return value;
 }
