@@ -13,7 +13,7 @@ const heartbeatMs = 2000;
 const pollMsMin = 10;
 const pollMsMax = 500;
 
-export interface LockedChildOptions {
+interface LockedChildOptions {
   readonly start: (tree: ProcessTree) => Child;
   readonly held: HeldLock;
   /** Terminates the child. */
@@ -23,7 +23,7 @@ export interface LockedChildOptions {
   readonly logVerbose: (line: string) => void;
 }
 
-export interface LockedChildResult {
+interface LockedChildResult {
   /** How the child failed, unless it was terminated because of a signal or a lost lock. */
   readonly failure: string | undefined;
   /** Why the lock was lost while the child ran. */

@@ -42,7 +42,7 @@ kill_tree
 kill -KILL 0
 `;
 
-export interface Watchdog {
+interface Watchdog {
   /** Sets the time after which the tree is killed, in ms. It is rounded down to whole seconds. */
   setDeadline(delayMs: number): void;
   /** Ends the watchdog without killing anything. */

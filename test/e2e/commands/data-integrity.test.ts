@@ -111,10 +111,15 @@ test('uninstalling completion keeps the other bytes of a startup file', async ()
   expect(readFileSync(path('.bashrc'))).toEqual(content);
 });
 
+test('exec normalizes its prefix and prints bytes that are not UTF-8 unchanged', async () => {
+  await shell(agent, `$PORTOLAN exec -prefix=/jobs//exec -wait=4s "printf 'caf\\351'" >exec.out`).closed;
+  expect(readFileSync(path('exec.out'), 'latin1')).toContain(': caf\xe9\n');
+});
+
 test('exec returns the complete output of a command that prints quickly', { timeout: 180_000 }, async () => {
   const bytes = 6_000_000;
   const command = `head -c ${bytes} /dev/zero | tr '\\0' '#'`;
-  const { code, stdout } = await portolan(agent, 'exec', '-prefix=/jobs//exec', '-wait=4s', command).result();
+  const { code, stdout } = await portolan(agent, 'exec', '-wait=4s', command).result();
   expect(stdout.slice(-100)).toContain('finished with exit code 0\n1 / 1 node(s) completed');
   expect(stdout.length - stdout.replaceAll('#', '').length).toBe(bytes);
   expect(code).toBe(0);

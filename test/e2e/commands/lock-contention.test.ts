@@ -1,8 +1,8 @@
 // Five `lock` commands compete through five agents while signals, frozen agents and leader changes occur at random. Each
 // child takes a kernel file lock, so two children that run at once are always detected.
 //
-// PORTOLAN_HANDOVERS sets the size and PORTOLAN_SEED the seed. Runs of 100 or more hand-overs also include
-// the faults that end a session, each of which takes 20 to 50 s.
+// PORTOLAN_HANDOVERS sets the size and PORTOLAN_SEED the seed. Every 100th hand-over has one of the five faults
+// that can end a session, which takes up to 50 s.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -143,13 +143,11 @@ describe.concurrent('lock', { timeout: 180_000 }, () => {
     expect(await sessionOf('full/.lock')).toBeUndefined();
   });
 
-  test.for([
-    ['-timeout=1ms', 'free'],
-    ['-timeout=1ms', '-n=2', 'free-slot'],
-    ['jobs//a'],
-    ['./jobs'],
-    ['-n=2', '/slots//b/'],
-  ])('lock %s acquires a free lock', async (args, { expect }) => {
-    expect(await lock(server, ...args, 'echo held').result()).toEqual({ code: 0, stdout: 'held\n', stderr: '' });
-  });
+  test.for(['-timeout=1ms free', '-timeout=1ms -n=2 free-slot', 'jobs//a', './jobs', '-n=2 /slots//b/'])(
+    'lock %s acquires a free lock',
+    async (words, { expect }) => {
+      const result = await lock(server, ...words.split(' '), 'echo held').result();
+      expect(result).toEqual({ code: 0, stdout: 'held\n', stderr: '' });
+    },
+  );
 });
