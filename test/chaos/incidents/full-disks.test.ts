@@ -26,6 +26,7 @@ incidentTest(
     });
     incident.faultBegins();
     await incident.expectProblem(leader, 'disk_failure', /ENOSPC/);
+    await incident.expectAlert(leader, 'PortolanDiskFailure');
     for (const server of servers) await expectStaleReads(server);
     const backup = await incident.cli(leader, 'snapshot save', '-stale', 'backup.snap');
     expect(backup).toMatchObject({ code: 0, stderr: '' });

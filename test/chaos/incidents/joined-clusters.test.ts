@@ -1,3 +1,5 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { Member } from '../../helpers/agents/cluster.ts';
 import { incidentTest } from './support/incident.ts';
@@ -18,6 +20,17 @@ incidentTest('two clusters are joined: both report it and keep their data', serv
   }
   await incident.expectAlert(first, 'PortolanClustersJoined');
 
+  // These are the steps of the runbook.
   await second.kill();
+  expect((await incident.cli(first, 'force-leave', '-prune', second.name)).code).toBe(0);
+  await incident.until('the stopped server to be removed', async () => {
+    return (await first.get<unknown[]>('/v1/agent/members')).length === 1;
+  });
+  rmSync(join(second.dataDir, 'serf'), { recursive: true });
+  second.start();
   await incident.expectRecovery();
+  for (const server of servers) {
+    expect(await server.get('/v1/agent/members')).toHaveLength(1);
+    expect(await server.get('/v1/kv/owner?raw&consistent')).toBe(server.name);
+  }
 });

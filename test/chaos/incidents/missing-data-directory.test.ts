@@ -17,6 +17,7 @@ incidentTest(
     renameSync(directory, `${directory}.moved`);
     incident.faultBegins();
     await incident.expectProblem(server, 'disk_failure', /ENOENT/);
+    await incident.expectAlert(server, 'PortolanDiskFailure');
     renameSync(`${directory}.moved`, directory);
     await untilWritten(server, '/v1/kv/returned', '"value"');
     await incident.expectRecovery();

@@ -26,6 +26,7 @@ incidentTest('a peers.json that cannot lead to a leader is rejected and kept', s
     expect(survivor.log).toContain(`cannot recover from raft/peers.json: ${reason}`);
     expect(existsSync(file)).toBe(true);
   }
+  await incident.expectAlert(survivor, 'PortolanAgentDown');
 
   writeFileSync(file, JSON.stringify([{ ID: survivor.nodeId, Address: address }]));
   survivor.start();

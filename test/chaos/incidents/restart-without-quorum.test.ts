@@ -25,6 +25,7 @@ incidentTest(
     expect(await incident.cli(first, 'snapshot save', '-stale', 'backup.snap')).toMatchObject({ code: 0, stderr: '' });
     await incident.expectProblem(first, 'no_leader', /can reach 1 of the 3 voters.*connection refused/);
     await incident.expectProblem(first, 'peer_unreachable', /connection refused/);
+    for (const alert of ['PortolanNoLeader', 'PortolanPeerUnreachable']) await incident.expectAlert(first, alert);
 
     for (const other of others) other.start();
     await untilWritten(first, '/v1/kv/after', 'value');
