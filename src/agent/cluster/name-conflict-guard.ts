@@ -46,14 +46,14 @@ export class NameConflictGuard {
 
   async #check(): Promise<void> {
     const { nodeName, clock, problems, sync } = this.#options;
-    const owner = await this.#lookUpOwner();
-    if (owner === 'nobody-else') {
+    const status = await this.#lookUpName();
+    if (status === 'available') {
       this.#otherAddress = undefined;
       problems.clear('duplicate_node_name');
       sync.resume();
       return;
     }
-    if (owner === 'other') {
+    if (status === 'taken') {
       problems.raise({
         code: 'duplicate_node_name',
         cause:
@@ -68,18 +68,18 @@ export class NameConflictGuard {
     clock.after(lookupIntervalMs, () => void this.#check());
   }
 
-  async #lookUpOwner(): Promise<'other' | 'nobody-else' | 'unknown'> {
+  async #lookUpName(): Promise<'taken' | 'available' | 'unknown'> {
     const { caller, datacenter, nodeName, token } = this.#options;
     const request = { Datacenter: datacenter, Node: nodeName, Token: token() };
     try {
       const { NodeServices } = await caller.call('Catalog.NodeServiceList', request);
-      if (NodeServices.Node?.Address !== this.#otherAddress) return 'nobody-else';
+      if (NodeServices.Node?.Address !== this.#otherAddress) return 'available';
       const { HealthChecks } = await caller.call('Health.NodeChecks', request);
       const isAlive = HealthChecks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
-      return isAlive ? 'other' : 'nobody-else';
+      return isAlive ? 'taken' : 'available';
     } catch (error) {
       // An invalid agent token cannot overwrite the node either, and anti-entropy must run to report it.
-      return error instanceof Error && isAclDenial(error) ? 'nobody-else' : 'unknown';
+      return error instanceof Error && isAclDenial(error) ? 'available' : 'unknown';
     }
   }
 }
