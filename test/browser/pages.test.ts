@@ -220,9 +220,14 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await expect.poll(() => lines.count()).toBe(3);
     const hasFocus = async (at: number): Promise<boolean> =>
       (await lines.nth(at).and(page.locator(':focus')).count()) === 1;
-    await page.keyboard.press('j');
-    await page.keyboard.press('j');
-    await expect.poll(() => hasFocus(1)).toBe(true);
+    // The rows can be reordered between the two keys while the page is still loading.
+    const selectsSecondRow = async (): Promise<boolean> => {
+      await page.evaluate('document.activeElement.blur()');
+      await page.keyboard.press('j');
+      await page.keyboard.press('j');
+      return await hasFocus(1);
+    };
+    await expect.poll(selectsSecondRow, { timeout: 30_000 }).toBe(true);
     // The first Tab stops at the copy button of the address.
     await page.keyboard.press('Tab');
     await page.keyboard.press('Tab');
