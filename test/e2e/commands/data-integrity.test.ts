@@ -9,7 +9,8 @@ import { portolan, shell } from './command-process.ts';
 let agent: TestAgent;
 
 beforeAll(async () => {
-  agent = await TestAgent.start({ mode: 'dev', config: { disable_remote_exec: false, log_level: 'info' } });
+  // A server with its log on disk stores the output of `exec` more slowly than a command prints it.
+  agent = await TestAgent.start({ config: { disable_remote_exec: false } });
   await waitUntil('the node', async () => (await agent.put('/v1/session/create')).status === 200);
 });
 afterAll(() => agent.close());
