@@ -66,7 +66,9 @@ const longMetadataTimeoutMs = 3_000;
 export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
   const limitMs = options.waitLonger === true ? longTimeoutMs + probesTotalMs : probesTotalMs;
-  const timer = startProbeTimer(deps.clock, limitMs, () => total.abort(new Error(`no response within ${limitMs} ms`)));
+  // On a busy machine, the local files can use up most of this time. The engine then also counts as slow, not as missing.
+  const onTimeout = (): void => total.abort(new ProbeTimeoutError(`no response within ${limitMs} ms`));
+  const timer = startProbeTimer(deps.clock, limitMs, onTimeout);
   try {
     return await collect(deps, options, total);
   } finally {

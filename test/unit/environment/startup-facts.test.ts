@@ -94,6 +94,19 @@ describe('a second attempt', () => {
     expect(facts).toMatchObject({ ecsTask: { state: 'found' }, ecsFile: { state: 'found' } });
   });
 
+  test.each([1_000, 2_000])('reaches the Docker daemon if reading the local files takes %i ms', async (readMs) => {
+    const engine = (clock: Clock): Partial<DockerEngine> => ({
+      endpoint: 'unix:///docker.sock',
+      version: () => sleep(clock, 700).then(() => ({})),
+      info: () => Promise.resolve({}),
+    });
+    const facts = await collect((clock) => ({
+      docker: engine(clock) as DockerEngine,
+      readFile: (path) => sleep(clock, path === '/proc/net/dev' ? readMs : 0).then(() => undefined),
+    }));
+    expect(facts.docker.state).toBe('found');
+  });
+
   test.each([
     [{ decided: false }, 'found'],
     [{ decided: true, needsPorts: true }, 'found'],
