@@ -77,7 +77,8 @@ services:
       start_period: 2m
     volumes:
       # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts.
-      - ${DOCKER_SOCKET_DIR:-/var/run}:/host/run:ro
+      # DOCKER_SOCKET_DIR selects another directory. DOCKER_SOCKET mounts a single socket file instead.
+      - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
       - client:/portolan/data
     ports:
       - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.

@@ -17,6 +17,7 @@ services:
     security_opt: ["no-new-privileges:true"]
     group_add: ["${DOCKER_GID:?run: echo DOCKER_GID=$$(stat -c %g /var/run/docker.sock) > .env}"]
     environment:
+      DOCKER_HOST: unix:///host/run/docker.sock
       # `tags_from_labels` copies the Traefik labels to tags and replaces container ports with published ports.
       # `name_from` keeps applications apart that use the same image. This one is registered as `traefik-shop`.
       # `default_check` removes an instance from Traefik when nothing listens on its port.
@@ -29,7 +30,9 @@ services:
     command: [agent, -dev, -client, 0.0.0.0, -log-level, info]
     healthcheck: { interval: 2s }
     volumes:
-      - ${DOCKER_SOCKET:-/var/run/docker.sock}:/var/run/docker.sock
+      # The directory is mounted, because a mounted socket file becomes stale when the daemon restarts.
+      # DOCKER_SOCKET_DIR selects another directory. DOCKER_SOCKET mounts a single socket file instead.
+      - ${DOCKER_SOCKET:-${DOCKER_SOCKET_DIR:-/var/run}}:/host/run${DOCKER_SOCKET:+/docker.sock}:ro
       - data:/portolan/data
     ports:
       - "127.0.0.1:8500:8500" # The API allows unauthenticated writes, so it is published on loopback only.
