@@ -199,8 +199,10 @@ test('without an engine, the agent logs one warning and still serves requests', 
       () => `the engine warning\n${agent.log}`,
       () => agent.log.includes('/nonexistent/docker.sock'),
     );
+    // After five seconds, the list of problems reports the outage as well.
     const lines = agent.log
       .split('\n')
+      .filter((line) => !line.includes('Problem detected'))
       .filter((line) => line.includes('/nonexistent/docker.sock') && /\[(WARN|ERROR)/.test(line));
     expect(lines).toHaveLength(1);
   } finally {

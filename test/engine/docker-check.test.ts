@@ -249,7 +249,8 @@ describe.skipIf(skipped !== undefined)('on a real engine', () => {
       const running = remote.engine.exec(id, { argv: ['sleep', '115'], ...limits });
       const outcome = running.then(
         ({ exitCode }) => exitCode,
-        (error: unknown) => (error as { statusCode?: number }).statusCode,
+        // The client reports an unknown exec as an outage, with the response as its cause.
+        (error: unknown) => (error as { cause?: { statusCode?: number } }).cause?.statusCode,
       );
       await waitUntil('the command to run', async () => (await docker.top(id)).includes('sleep 115'));
       await docker.docker('rm', '-f', id);

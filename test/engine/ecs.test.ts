@@ -109,15 +109,17 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         expect(output).toContain(
           `started node ${instanceName} at ${instanceAddress} (image portolan, network ${network})`,
         );
-        expect(await build.engine.docker('inspect', '--format', '{{.HostConfig.NetworkMode}}', 'portolan')).toBe(
-          network === 'host' ? 'host' : build.engine.kind === 'system' ? 'default' : 'bridge',
+        // Older versions of Docker report the default bridge as `default`.
+        expect(await build.engine.docker('inspect', '--format', '{{.HostConfig.NetworkMode}}', 'portolan')).toMatch(
+          network === 'host' ? /^host$/ : /^(bridge|default)$/,
         );
         await waitForJoin(instanceName);
         await expectRegistration();
         const format = '{{.Config.User}} {{.HostConfig.ReadonlyRootfs}} {{.HostConfig.CapDrop}}';
         expect(await build.engine.docker('inspect', '--format', format, 'portolan')).toBe('8500:8500 true [ALL]');
         // Containers reach the agent through the gateway of their bridge.
-        const gateway = await build.engine.docker('inspect', '--format', '{{.NetworkSettings.Gateway}}', 'web');
+        const gatewayFormat = '{{.NetworkSettings.Networks.bridge.Gateway}}';
+        const gateway = await build.engine.docker('inspect', '--format', gatewayFormat, 'web');
         const leader = await build.engine.docker(
           ...['exec', 'web', 'wget', '-q', '-O', '-', `http://${gateway}:8500/v1/status/leader`],
         );
@@ -249,7 +251,9 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
             { ContainerPort: 8301, HostPort: 8301, BindIp: '0.0.0.0', Protocol: 'tcp' },
             { ContainerPort: 8301, HostPort: 8301, BindIp: '0.0.0.0', Protocol: 'udp' },
           ],
-          Networks: [{ NetworkMode: 'bridge', IPv4Addresses: ['172.17.0.2'] }],
+          Networks: [
+            file.includes('host') ? { NetworkMode: 'host' } : { NetworkMode: 'bridge', IPv4Addresses: ['172.17.0.2'] },
+          ],
           MetadataFileStatus: 'READY',
           HostPrivateIPv4Address: instanceAddress,
         }),
