@@ -13,7 +13,7 @@ services:
       interval: 5m
       timeout: 10s
       retries: 3
-      start_period: 60s
+      # There is no start_period, because Docker 25 and later probe every five seconds during it.
 
   wiki:
     image: ghcr.io/requarks/wiki:2
