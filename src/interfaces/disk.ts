@@ -27,8 +27,11 @@ export interface Disk {
   open(path: string, options: { readonly create: boolean; readonly durable?: boolean }): Promise<DiskFile>;
   /** Returns the sorted names in a directory, or an empty list if it does not exist. */
   list(directory: string): Promise<readonly string[]>;
-  /** Creates a directory and its parents. An existing directory is not an error. */
-  makeDirectory(path: string): Promise<void>;
+  /**
+   * Creates a directory and its parents. An existing directory is not an error.
+   * @param options.parents If it is false, the parent must exist and the directory must not.
+   */
+  makeDirectory(path: string, options?: { readonly parents: boolean }): Promise<void>;
   /** Atomically renames a file or directory, replacing any file. It is durable after `syncDirectory` of the parent. */
   rename(from: string, to: string): Promise<void>;
   /** Removes a file, or a directory recursively. A missing path is not an error. */

@@ -24,8 +24,8 @@ export function nodeDisk(root: string): Disk {
         throw error;
       }
     },
-    async makeDirectory(path) {
-      await mkdir(join(root, path), { recursive: true, mode: directoryMode });
+    async makeDirectory(path, options) {
+      await mkdir(join(root, path), { recursive: options?.parents ?? true, mode: directoryMode });
     },
     async rename(from, to) {
       await rename(join(root, from), join(root, to));

@@ -59,7 +59,8 @@ export class DirectorySnapshotStore implements SnapshotStore {
     const id = `${point.term}-${point.index}-${this.#clock.wallMs()}`;
     const temporary = `${this.#directory}/${id}${temporarySuffix}`;
     await this.#disk.remove(temporary);
-    await this.#disk.makeDirectory(temporary);
+    // If the volume is unmounted, a snapshot in a new directory would allow the log on the volume to be compacted.
+    await this.#disk.makeDirectory(temporary, { parents: false });
     const file = await this.#disk.open(`${temporary}/${stateFile}`, { create: true });
     const crc = new Crc64();
     let chunks: Uint8Array[] = [];

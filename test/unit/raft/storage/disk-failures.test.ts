@@ -1,6 +1,10 @@
 // Tests the stores of a Raft directory on a disk that fails and recovers.
-import { beforeEach, expect, test } from 'vitest';
-import { openRaftDirectory } from '../../../../src/raft/index.ts';
+import { mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeEach, expect, onTestFinished, test } from 'vitest';
+import { nodeDisk } from '../../../../src/platform/fs/disk.ts';
+import { DirectorySnapshotStore, openRaftDirectory } from '../../../../src/raft/index.ts';
 import { FaultyDisk } from '../../../helpers/sim/faulty-disk.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
@@ -93,4 +97,16 @@ test('the commit record survives a restart and is ignored if it is damaged', asy
   expect((await open()).commitRecord!.recovered).toEqual({ index: 5, term: 2 });
   disk.flipBit('raft/commit', 6, 0);
   expect((await open()).commitRecord!.recovered).toEqual({ index: 0, term: 0 });
+});
+
+test('a snapshot fails while the Raft directory is missing, and does not create it again', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'portolan-snapshots-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const snapshots = await DirectorySnapshotStore.open({ disk: nodeDisk(root), directory: 'raft/snapshots', clock });
+  const point = { index: 5, term: 2, configuration: { Servers: [] }, configurationIndex: 1 };
+  renameSync(join(root, 'raft'), join(root, 'moved'));
+  await expect(snapshots.create(point)).rejects.toMatchObject({ code: 'ENOENT' });
+  expect(readdirSync(root)).toEqual(['moved']);
+  renameSync(join(root, 'moved'), join(root, 'raft'));
+  expect(await (await snapshots.create(point)).commit()).toMatchObject({ Index: 5 });
 });
