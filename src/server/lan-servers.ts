@@ -43,13 +43,24 @@ export class LanServers {
 
   /**
    * Returns the address at which to contact an entry in the Raft configuration. It is undefined if the only known
-   * address belongs to another server, because a Consul server would respond in place of the intended one.
+   * address may belong to another server, because a Consul server would respond in place of the intended one.
    */
   currentAddress({ id, address }: { readonly id: string; readonly address: string }): string | undefined {
     const server = this.ofEntry(id, address);
-    if (server !== undefined && isAlive(server)) return raftAddress(server);
+    if (server !== undefined && isAlive(server)) {
+      return id !== address && this.#sharesAddressWithConsul(server) ? undefined : raftAddress(server);
+    }
     const occupant = this.at(address);
     return occupant !== undefined && isAlive(occupant) ? undefined : address;
+  }
+
+  /** Gossip lists a stopped server as alive for some seconds, even if another server already uses its address. */
+  #sharesAddressWithConsul({ id, address, port }: ConsulServer): boolean {
+    for (const other of this.#byName.values()) {
+      if (other.isPortolan || other.id === id || !isAlive(other)) continue;
+      if (other.address === address && other.port === port) return true;
+    }
+    return false;
   }
 
   /** Rebuilds the index from the current members. */
