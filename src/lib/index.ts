@@ -3,6 +3,7 @@ export { ByteQueue } from './collections/byte-queue.ts';
 export { nodeTlsVersions, opensslCipherSuite } from './cipher-suites.ts';
 export { ChangeIndex, type Indexed } from './change-index.ts';
 export { editDistance } from './edit-distance.ts';
+export { isIssuedInFuture } from './future-certificate.ts';
 export { goQuote } from './go-quote.ts';
 export { Heap } from './collections/heap.ts';
 export { flattenString } from './flatten-string.ts';

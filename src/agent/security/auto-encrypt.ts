@@ -14,6 +14,7 @@ import {
   type StreamNetwork,
   type TlsClient,
 } from '../../interfaces/index.ts';
+import { isIssuedInFuture } from '../../lib/index.ts';
 import { type AutoEncryptReply, type CARoot, type IssuedCert, type NamedCaller, spiffeUri } from '../../model/index.ts';
 import { callOnce, createRpcDialer, insecureMethods, selectors } from '../../rpc/index.ts';
 import { serverNameOf } from './server-name.ts';
@@ -23,8 +24,8 @@ const firstPauseMs = 1_000;
 const longestPauseMs = 60_000;
 /** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.7;
-/** The minimum delay between two renewal attempts, in ms. */
-const renewalRetryMs = 30_000;
+/** The interval between checks of the certificate, in ms. A timer for the renewal would miss a step of the wall clock. */
+const checkIntervalMs = 30_000;
 
 /** A placeholder for the trust domain, which the agent does not know yet. The servers replace it. */
 const unknownTrustDomain = 'unknown';
@@ -110,14 +111,16 @@ export class AutoEncrypt {
     const { clock, logger } = this.#options;
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      const { fromMs, toMs } = this.#validity;
-      const waitMs = Math.max(renewalRetryMs, fromMs + (toMs - fromMs) * renewAfter - clock.wallMs());
       try {
-        await sleep(clock, waitMs, signal);
-        if (clock.wallMs() >= this.#validity.toMs) {
+        await sleep(clock, checkIntervalMs, signal);
+        const { fromMs, toMs } = this.#validity;
+        const nowMs = clock.wallMs();
+        // The servers reject an invalid certificate, so it cannot authenticate its own renewal.
+        if (nowMs >= toMs || isIssuedInFuture(fromMs, nowMs)) {
           await this.obtain();
           continue;
         }
+        if (nowMs < fromMs + (toMs - fromMs) * renewAfter) continue;
         await this.#renew(caller, signal);
         logger.info('auto_encrypt: renewed the certificate');
       } catch (error) {

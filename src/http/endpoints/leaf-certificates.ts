@@ -6,6 +6,7 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { makeCertificateRequest } from '../../codec/index.ts';
 import type { Clock } from '../../interfaces/index.ts';
+import { isIssuedInFuture } from '../../lib/index.ts';
 import {
   type CachedCaller,
   CallError,
@@ -27,10 +28,14 @@ export interface LeafCertificate extends IssuedCert {
 const certificatesMax = 4096;
 /** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.8;
+/** While the servers' clocks are ahead, a certificate is replaced at most once in this many ms. */
+const skewRetryMs = 60_000;
 
 interface CachedLeaf {
   readonly leaf: LeafCertificate;
   readonly rootId: string;
+  /** The monotonic time from which the certificate is replaced if it is not yet valid, in ms. */
+  readonly skewRetryAtMs: number;
 }
 
 export class LeafCertificates {
@@ -71,7 +76,7 @@ export class LeafCertificates {
     // Evicting the certificate makes the servers authorize the request again, and their error becomes the response.
     if (this.#leaves.has(key) && !(await this.#isPermitted(service, target.Token ?? ''))) this.#leaves.delete(key);
     const cached = this.#leaves.get(key);
-    if (cached !== undefined && cached.rootId === ActiveRootID && !this.#needsRenewal(cached.leaf)) {
+    if (cached !== undefined && cached.rootId === ActiveRootID && !this.#needsRenewal(cached)) {
       return { leaf: cached.leaf, hit: true };
     }
     let leaf: LeafCertificate;
@@ -91,7 +96,9 @@ export class LeafCertificates {
         break;
       }
     }
-    this.#leaves.set(key, { leaf, rootId: ActiveRootID });
+    const isSkewed = isIssuedInFuture(Date.parse(leaf.ValidAfter), this.#clock.wallMs());
+    const skewRetryAtMs = this.#clock.monotonicMs() + (isSkewed ? skewRetryMs : 0);
+    this.#leaves.set(key, { leaf, rootId: ActiveRootID, skewRetryAtMs });
     return { leaf, hit: false };
   }
 
@@ -104,9 +111,11 @@ export class LeafCertificates {
     );
   }
 
-  #needsRenewal({ ValidAfter, ValidBefore }: LeafCertificate): boolean {
+  #needsRenewal({ leaf: { ValidAfter, ValidBefore }, skewRetryAtMs }: CachedLeaf): boolean {
     const from = Date.parse(ValidAfter);
-    return this.#clock.wallMs() >= from + (Date.parse(ValidBefore) - from) * renewAfter;
+    const nowMs = this.#clock.wallMs();
+    if (isIssuedInFuture(from, nowMs)) return this.#clock.monotonicMs() >= skewRetryAtMs;
+    return nowMs >= from + (Date.parse(ValidBefore) - from) * renewAfter;
   }
 
   #isExpired({ ValidBefore }: LeafCertificate): boolean {

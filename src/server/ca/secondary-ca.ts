@@ -6,6 +6,7 @@
 import { X509Certificate } from 'node:crypto';
 import { makeCertificateRequest, signingKeyId } from '../../codec/index.ts';
 import type { Logger, Random } from '../../interfaces/index.ts';
+import { isIssuedInFuture } from '../../lib/index.ts';
 import { CallError, type CAProviderState, type CARoot, type CARoots, type RaftIndex } from '../../model/index.ts';
 import type { Endpoint } from '../endpoint-context.ts';
 import type { Primary } from '../primary/routing.ts';
@@ -55,7 +56,8 @@ export class SecondaryCa implements Replicator {
     if (!provider?.IntermediateCert || provider.RootCert.trim() !== RootCert.trim()) return false;
     const { validFrom, validTo } = new X509Certificate(provider.IntermediateCert);
     const fromMs = Date.parse(validFrom);
-    return this.#endpoint.clock.wallMs() < fromMs + (Date.parse(validTo) - fromMs) * renewAfter;
+    const nowMs = this.#endpoint.clock.wallMs();
+    return !isIssuedInFuture(fromMs, nowMs) && nowMs < fromMs + (Date.parse(validTo) - fromMs) * renewAfter;
   }
 
   /** Generates a new key and requests an intermediate certificate for it from the primary. */

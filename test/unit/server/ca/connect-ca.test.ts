@@ -283,6 +283,50 @@ test('an agent caches a certificate for most of its lifetime', async () => {
   expect(next.leaf.SerialNumber).not.toBe(first.leaf.SerialNumber);
 });
 
+describe('a certificate that is not yet valid', () => {
+  const dayMs = 24 * 3_600_000;
+  /** @param lagMs how far the agent's clock is behind the server's. */
+  function newAgent(lagMs: number) {
+    const { clock, server } = single;
+    const leaves = new LeafCertificates({
+      caller: server.caller,
+      cache: uncached(server.caller),
+      clock: {
+        monotonicMs: () => clock.monotonicMs(),
+        wallMs: () => clock.wallMs() - lagMs,
+        after: (delayMs, callback) => clock.after(delayMs, callback),
+      },
+    });
+    return () => leaves.get('web', { Datacenter: 'dc1' });
+  }
+
+  test('is replaced as soon as the clock is corrected', async () => {
+    const get = newAgent(0);
+    single.clock.jumpWall(dayMs);
+    await get();
+    single.clock.jumpWall(-dayMs);
+    await single.clock.advance(1_000);
+    expect(Date.parse((await get()).leaf.ValidAfter)).toBeLessThan(single.clock.wallMs());
+    expect((await get()).hit).toBe(true);
+  });
+
+  test("is replaced only once a minute while the server's clock is ahead", async () => {
+    const get = newAgent(dayMs);
+    await get();
+    await single.clock.advance(59_000);
+    expect((await get()).hit).toBe(true);
+    await single.clock.advance(1_000);
+    expect((await get()).hit).toBe(false);
+  });
+
+  test('is kept if the clocks differ only a little', async () => {
+    const get = newAgent(240_000);
+    await get();
+    await single.clock.advance(60_000);
+    expect((await get()).hit).toBe(true);
+  });
+});
+
 test('a discovery chain with overrides has a stable customization hash', async () => {
   const get = (more: object) => single.call('DiscoveryChain.Get', { Name: 'web', ...more });
   expect((await get({})).Chain.CustomizationHash).toBe('');

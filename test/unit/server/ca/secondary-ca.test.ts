@@ -109,6 +109,20 @@ test('rotating the primary’s root invalidates no certificate', async () => {
   });
 });
 
+test('an intermediate that was signed while the clock was ahead is replaced after the correction', async () => {
+  all.clock.jumpWall(dayMs);
+  await branch.server.start();
+  await waitForRoot();
+  const first = (await rootsOf(branch)).Roots[0]!.IntermediateCerts;
+  all.clock.jumpWall(-dayMs);
+  await all.clock.advance(queryTimeoutMs);
+  await waitUntil('the intermediate to be replaced', async () => {
+    await all.clock.advance(1_000);
+    return (await rootsOf(branch)).Roots[0]!.IntermediateCerts?.[0] !== first?.[0];
+  });
+  expect(await trusts(primary, await leafOf(branch))).toBe(true);
+});
+
 test('the intermediate is renewed after half its lifetime, and a leaf never outlives it', async () => {
   await configure(primary, { IntermediateCertTTL: '100h' });
   await branch.server.start();

@@ -1,0 +1,62 @@
+// Tests when a client agent replaces the certificate that the servers have signed.
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { AutoEncrypt } from '../../../../src/agent/security/auto-encrypt.ts';
+import { silentLogger } from '../../../helpers/logger.ts';
+import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
+import { waitUntil } from '../../../helpers/wait.ts';
+import { type SingleServer, singleServer } from '../../server/single-server.ts';
+
+const hourMs = 3_600_000;
+let single: SingleServer;
+let client: AutoEncrypt;
+let renewing: Promise<void>;
+/** The number of requests that were sent without a client certificate. */
+let anonymousRequests: number;
+
+beforeEach(async () => {
+  single = singleServer({ connectEnabled: true });
+  await single.server.start();
+  anonymousRequests = 0;
+  client = new AutoEncrypt({
+    nodeName: 'c1',
+    datacenter: 'dc1',
+    dnsNames: [],
+    ipAddresses: [],
+    servers: async () => ['10.0.0.1:8300'],
+    sign: async (_address, request) => {
+      anonymousRequests++;
+      return {
+        IssuedCert: await single.call('ConnectCA.Sign', request),
+        ConnectCARoots: await single.call('ConnectCA.Roots', {}),
+        ManualCARoots: [],
+        GossipKey: '',
+        VerifyServerHostname: false,
+      };
+    },
+    token: () => '',
+    clock: single.clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
+  });
+  await client.obtain();
+  renewing = client.renewPeriodically(single.server.caller);
+});
+
+afterEach(async () => {
+  client.stop();
+  await renewing;
+});
+
+test.each([
+  ['is due for renewal', 60 * hourMs, 1],
+  ['has expired', 80 * hourMs, 2],
+  ['is not yet valid', -24 * hourMs, 2],
+])('a certificate that %s after a clock step is replaced within 30 s', async (_state, stepMs, requests) => {
+  const first = client.identity;
+  await single.clock.advance(60_000);
+  expect(client.identity).toBe(first);
+  single.clock.jumpWall(stepMs);
+  await single.clock.advance(30_000);
+  await waitUntil('a new certificate', () => client.identity !== first);
+  expect(anonymousRequests).toBe(requests);
+});
