@@ -1,9 +1,10 @@
 // Tests the namespace network that test clusters run in: partitions, full disks and cleanup after a killed run.
-import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Host, namespacesSkipReason, Network } from '../helpers/agents/namespaces.ts';
 
 const reason = namespacesSkipReason();
@@ -59,19 +60,23 @@ describe.skipIf(reason !== undefined)('a network of namespaces', () => {
     write();
   });
 
-  test('removes the resources of a dead process', () => {
-    // This PID is above the kernel's maximum, so no process has it.
-    const left = 'ptl-99999999-0';
+  test('removes the resources of a dead process', async () => {
+    // The owner lives until the resources are complete, because other test processes also remove orphans.
+    const owner = spawn('sleep', ['600'], { stdio: 'ignore' });
+    onTestFinished(() => void owner.kill());
+    const left = `ptl-${owner.pid}-0`;
     execFileSync('ip', ['netns', 'add', `${left}-a`]);
     mkdirSync(join(tmpdir(), left), { recursive: true });
-    const sleeper = spawnSync('bash', ['-c', `nsenter --net=/run/netns/${left}-a sleep 600 >/dev/null 2>&1 & echo $!`]);
-    const pid = sleeper.stdout.toString().trim();
-    const other = new Network();
-    other.close();
+    const sleeper = spawn('nsenter', [`--net=/run/netns/${left}-a`, 'sh', '-c', 'echo started; exec sleep 600']);
+    onTestFinished(() => void sleeper.kill());
+    const sleeperExited = once(sleeper, 'exit');
+    await once(sleeper.stdout, 'data');
+    owner.kill();
+    await once(owner, 'exit');
+
+    new Network().close();
     expect(existsSync(join(tmpdir(), left))).toBe(false);
     expect(readdirSync('/run/netns').filter((name) => name.startsWith(left))).toEqual([]);
-    // The process has exited, whether or not it has been reaped.
-    const state = existsSync(`/proc/${pid}/stat`) ? readFileSync(`/proc/${pid}/stat`, 'utf8') : 'Z';
-    expect(state).toContain('Z');
+    expect(await sleeperExited).toEqual([null, 'SIGKILL']);
   });
 });

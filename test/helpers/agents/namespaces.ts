@@ -8,7 +8,17 @@
  * left behind.
  */
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, rmSync, statfsSync, unlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statfsSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -19,6 +29,8 @@ const networksMax = 254;
 /** Host addresses start at 1, and the test process has the last one. */
 const ownHost = 254;
 const filterTable = 'portolan';
+/** Network namespaces are shared by the whole machine, so the lock is not in the temporary directory of one run. */
+const lockFile = '/run/portolan-test-networks.lock';
 
 /** The number of networks that this process has created. It makes their names unique. */
 let networkCount = 0;
@@ -26,7 +38,7 @@ let networkCount = 0;
 /** Returns a one-line reason why networks cannot be created here, or undefined if they can. */
 export function namespacesSkipReason(): string | undefined {
   if (process.getuid?.() !== 0) return 'network namespaces need root';
-  for (const tool of ['ip', 'nft', 'nsenter']) {
+  for (const tool of ['ip', 'nft', 'nsenter', 'flock']) {
     try {
       execFileSync('sh', ['-c', `command -v ${tool}`], { stdio: 'ignore' });
     } catch {
@@ -112,7 +124,7 @@ export class Network {
   #closed = false;
 
   constructor() {
-    removeOrphans();
+    withLock(removeOrphans);
     this.#id = `${namePrefix}-${process.pid}-${networkCount++}`;
     this.#subnet = freeSubnet();
     this.#switch = `${this.#id}-switch`;
@@ -278,7 +290,19 @@ function freeSubnet(): string {
   throw new Error(`every network of ${range}.0.0/16 is in use; is something left behind? (ip netns list)`);
 }
 
-/** Removes the networks of test processes that no longer exist. */
+/** Runs `action` in one process at a time. The kernel releases the lock if the process is killed. */
+function withLock(action: () => void): void {
+  const descriptor = openSync(lockFile, 'w');
+  try {
+    // The lock belongs to the open file, so it remains after `flock` has exited.
+    execFileSync('flock', ['3'], { stdio: ['ignore', 'ignore', 'pipe', descriptor] });
+    action();
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Removes the networks of test processes that no longer exist. Two processes must not remove the same network. */
 function removeOrphans(): void {
   const ids = new Set<string>();
   const names = [...listNetns(), ...readdirSync(tmpdir())];
@@ -308,5 +332,6 @@ function removeAll(id: string, directory: string): void {
     const path = / on (\S+) type tmpfs /.exec(line)?.[1];
     if (path?.startsWith(`${directory}/`)) run('umount', '-l', path);
   }
-  rmSync(directory, { recursive: true, force: true });
+  // A killed process may still complete a write to the directory.
+  rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
 }
