@@ -7,6 +7,7 @@ import { Cluster, type Kind, type Member } from '../helpers/agents/cluster.ts';
 import { type Disk, Network } from '../helpers/agents/namespaces.ts';
 import { countFrom, seedOr, sizeOf } from '../helpers/settings.ts';
 import { SeededRandom } from '../helpers/sim/seeded-random.ts';
+import { waitUntil } from '../helpers/wait.ts';
 import { clusterPrerequisites, wantedKinds } from './support/cluster-kind.ts';
 import { createSession, recordHistory } from './support/kv-clients.ts';
 import { kvModel, type KvOperation } from './support/kv-model.ts';
@@ -31,7 +32,8 @@ const attemptsMax = 4;
 const diskMegabytes = 64;
 /** Larger than the space that the Raft log has preallocated. */
 const longValueBytes = 300_000;
-/** A server may exit when it cannot write. Its supervisor restarts it after this delay (ms). */
+const diskFullMessage = 'no space left on device';
+/** A Consul server may exit when it cannot write, and is restarted after this delay (ms). Portolan must keep running. */
 const restartMs = 500;
 
 const needs = clusterPrerequisites('chaos: linearizability');
@@ -93,10 +95,25 @@ const faults: Readonly<Record<string, Fault>> = {
 };
 
 function fillDisk({ disks }: Scenario, victim: Member, leader: Member): () => Promise<void> {
+  const logStart = victim.log.length;
   disks.get(victim)!.fill();
   // The clients' small writes would all fit into the log's preallocated space.
-  leader.put('/v1/kv/long', 'x'.repeat(longValueBytes)).catch(() => undefined);
-  return async () => disks.get(victim)!.free();
+  const writeLongValue = (): Promise<unknown> =>
+    leader.put('/v1/kv/long', 'x'.repeat(longValueBytes)).catch(() => undefined);
+  let written = writeLongValue();
+  return async () => {
+    // On a busy machine, the write may not have reached the victim yet. Consul's database can have room for it.
+    const hasFailed = async (): Promise<boolean> => {
+      if (victim.kind === 'consul' || victim.log.includes(diskFullMessage, logStart)) return true;
+      if ((await written) === undefined) written = writeLongValue();
+      return false;
+    };
+    try {
+      await waitUntil(() => `${victim.name} to run out of disk space\n${victim.logTail}`, hasFailed, recoveryLimitMs);
+    } finally {
+      disks.get(victim)!.free();
+    }
+  };
 }
 
 describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s servers', (kind: Kind) => {
@@ -111,7 +128,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
     const cluster = new Cluster({ network, consul: needs!.consul, serverConfig });
     const disks = new Map<Member, Disk>();
     for (const name of ['s1', 's2', 's3']) {
-      const server = cluster.add({ name, kind, server: true, restartMs });
+      const server = cluster.add({ name, kind, server: true, ...(kind === 'consul' && { restartMs }) });
       disks.set(server, network.mountDisk(server.dataDir, diskMegabytes));
     }
     scenario = { cluster, disks, random: new SeededRandom(seed) };
@@ -173,7 +190,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
   });
 
   test.runIf(rounds >= names.length)('at least one server ran out of disk space', () => {
-    expect(scenario.cluster.servers.some(({ log }) => log.includes('no space left on device'))).toBe(true);
+    expect(scenario.cluster.servers.some(({ log }) => log.includes(diskFullMessage))).toBe(true);
   });
 });
 

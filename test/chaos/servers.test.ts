@@ -156,9 +156,10 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     const [s1, s2, gone] = cluster.servers as [Member, Member, Member];
     await s1.put('/v1/kv/before', 'kept');
     await gone.kill();
+    // Autopilot can change the status from failed to left between two polls.
     await waitUntil(
       'the failure to be detected',
-      async () => (await memberStatus(s1, gone.name)) === 'failed',
+      async () => ['failed', 'left'].includes((await memberStatus(s1, gone.name)) ?? ''),
       changeLimitMs,
     );
     const forced = await cluster.cli(s1, kind, ['force-leave', gone.name]);

@@ -37,6 +37,10 @@ incidentTest(
 
     rmSync(trigger);
     await incident.expectRecovery();
-    expect(await hung.get('/v1/kv/during?stale&raw')).toBe('value');
+    // Stale reads are local again as soon as the disk works, which is before the server has caught up.
+    await incident.until(
+      'the server to catch up',
+      async () => (await hung.get('/v1/kv/during?stale&raw').catch(() => undefined)) === 'value',
+    );
   },
 );

@@ -153,6 +153,8 @@ class Incident {
       const problems = await this.problemsOf(member);
       if (problems === undefined) return [`${name} does not respond`];
       if (problems.length > 0) return problems.map(({ code, cause }) => `${name}: ${code}: ${cause}`);
+      // The last sample in Prometheus can be older than a restart, and a missing leader is reported only after a delay.
+      if ((await member.get<string>('/v1/status/leader').catch(() => '')) === '') return [`${name} has no leader`];
       const withLeader = await prometheus.query(`consul_cluster_has_leader{instance="${name}"} == 1`);
       if (withLeader.length === 0) return [`Prometheus has no leader for ${name}`];
       const alerts = await prometheus.firingAlerts();
@@ -165,9 +167,14 @@ class Incident {
     for (const { member, problem } of this.#reported.splice(0)) {
       if (!members.includes(member)) continue;
       // A member that was restarted in the meantime has no problem whose end it could log.
-      const sinceLastStart = member.log.slice(member.log.lastIndexOf('==> Starting'));
-      const started = logLines({ log: sinceLastStart }, 'detected', problem).length;
-      expect(logLines({ log: sinceLastStart }, 'resolved', problem)).toHaveLength(started);
+      await this.until(
+        () => `${member.name} to log the end of each ${problem.code} once\n${member.logTail}`,
+        () => {
+          const { log } = member;
+          const run = { log: log.slice(log.lastIndexOf('==> Starting')) };
+          return logLines(run, 'resolved', problem).length === logLines(run, 'detected', problem).length;
+        },
+      );
     }
   }
 
