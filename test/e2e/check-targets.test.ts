@@ -130,3 +130,14 @@ test('a check of port 0 is critical for every protocol', async () => {
   const results = await Promise.all(kinds.map((kind) => firstResult({ [kind]: '127.0.0.1:0' })));
   expect(results.map(({ Status }) => Status)).toEqual(kinds.map(() => 'critical'));
 });
+
+test('a gRPC target without a host is the local host', async () => {
+  const serving = Buffer.from([0, 0, 0, 0, 2, 8, 1]);
+  const { address } = await listen(
+    onStream((stream) => {
+      stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });
+      stream.once('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' })).end(serving);
+    }),
+  );
+  expect(await firstResult({ GRPC: address.replace('127.0.0.1', '') })).toMatchObject({ Status: 'passing' });
+});

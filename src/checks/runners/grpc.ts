@@ -50,7 +50,8 @@ export function grpcRunner(options: {
 }): CheckRunner {
   const { target, timeoutMs } = options;
   const slash = target.indexOf('/');
-  const address = slash < 0 ? target : target.slice(0, slash);
+  // An empty host means localhost, as in Go.
+  const address = (slash < 0 ? target : target.slice(0, slash)).replace(/^:(?=\d+$)/, 'localhost:');
   const service = slash < 0 ? '' : target.slice(slash + 1);
   return {
     async run(report, signal) {
