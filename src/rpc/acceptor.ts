@@ -5,6 +5,7 @@
 import type { Clock, Logger, Stream, TlsServer, TlsStream } from '../interfaces/index.ts';
 import { HandoverStream } from './handover-stream.ts';
 import { alpnProtocols, type Protocol, selectorMax, selectors } from './protocol-selector.ts';
+import { StreamLimit } from './stream-limit.ts';
 import { YamuxSession } from './yamux.ts';
 
 /**
@@ -14,6 +15,11 @@ import { YamuxSession } from './yamux.ts';
 const handshakeTimeoutMsDefault = 5_000;
 /** The default of `limits.rpc_max_conns_per_client`, which counts all connections from one address. */
 const connectionsPerClientMaxDefault = 100;
+/**
+ * The default limit on the streams of one address. It exceeds a server's limit on blocking queries, so that these
+ * cannot use up the streams that a client needs for other calls.
+ */
+const streamsPerClientMaxDefault = 131_072;
 /** The total connection limit, which is twice the need of a cluster with 10,000 clients. */
 const connectionsMax = 20_000;
 
@@ -47,7 +53,9 @@ export interface RpcAcceptorOptions {
    */
   readonly authorizeRaft?: (peerChain: readonly Uint8Array[]) => void;
   readonly handshakeTimeoutMs?: number;
+  /** 0 or less means no limit. */
   readonly connectionsPerClientMax?: number;
+  readonly streamsPerClientMax?: number;
 }
 
 export class RpcAcceptor {
@@ -58,13 +66,17 @@ export class RpcAcceptor {
   readonly #perClient = new Map<string, number>();
   readonly #grpcClients = new Set<string>();
   readonly #logger: Logger;
+  readonly #streamLimit: StreamLimit;
   #closed = false;
 
   constructor(options: RpcAcceptorOptions) {
     this.#options = options;
     this.#logger = options.logger.named('rpc');
     this.#handshakeTimeoutMs = options.handshakeTimeoutMs ?? handshakeTimeoutMsDefault;
-    this.#perClientMax = options.connectionsPerClientMax ?? connectionsPerClientMaxDefault;
+    const { connectionsPerClientMax = connectionsPerClientMaxDefault } = options;
+    this.#perClientMax = connectionsPerClientMax > 0 ? connectionsPerClientMax : Infinity;
+    const streamsMax = options.streamsPerClientMax ?? streamsPerClientMaxDefault;
+    this.#streamLimit = new StreamLimit(streamsMax, options.clock, this.#logger);
   }
 
   /** The number of open connections. */
@@ -167,16 +179,28 @@ export class RpcAcceptor {
   }
 
   #dispatch(stream: Stream, protocol: Protocol, tls: TlsStream | null): void {
-    const { clock, handlers } = this.#options;
+    const { handlers } = this.#options;
     if (protocol === 'raft') this.#authorizeRaft(tls);
     if (protocol === 'multiplex') {
-      // The connection's event handlers keep the session alive.
-      void new YamuxSession(stream, { clock, role: 'server', onStream: handlers.rpc });
+      this.#multiplex(stream);
       return;
     }
     const handler = handlers[protocol];
     if (handler === undefined) throw new Error(`this server does not support the protocol ${protocol}`);
     handler(stream);
+  }
+
+  #multiplex(connection: Stream): void {
+    const from = connection.remote.address;
+    const session = new YamuxSession(connection, {
+      clock: this.#options.clock,
+      role: 'server',
+      onStream: this.#options.handlers.rpc,
+      admitsStream: () => this.#streamLimit.admits(from),
+      onClose: () => this.#streamLimit.remove(from, connection),
+    });
+    // Buffered input can close the session in its constructor.
+    if (!session.closed) this.#streamLimit.add(from, connection, session);
   }
 
   #authorizeRaft(tls: TlsStream | null): void {

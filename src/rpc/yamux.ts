@@ -55,7 +55,10 @@ const closeTimeoutMs = 300_000;
 const unacknowledgedMax = 256;
 const lastStreamId = 0xffff_ffff;
 
-/** The maximum number of concurrent streams. A client needs one for each blocking query. */
+/**
+ * The maximum number of concurrent streams, unless `admitsStream` decides. A client opens another connection beyond it,
+ * because older servers accept no more.
+ */
 const yamuxStreamsMax = 2048;
 /** The limit on received but unread bytes across all streams of a session. A well-behaved client has almost none. */
 const unreadBytesMax = 4 * 1024 * 1024;
@@ -79,6 +82,8 @@ export interface YamuxOptions {
   readonly role: 'client' | 'server';
   /** Handles a stream that the peer opens. Without a handler, incoming streams are reset. */
   readonly onStream?: (stream: Stream) => void;
+  /** Decides whether the peer may open another stream. A refused stream is reset. */
+  readonly admitsStream?: () => boolean;
   /** Called when a slot for a new stream becomes free (see {@link YamuxSession.crowded}). */
   readonly onStreamAvailable?: () => void;
   /**
@@ -286,8 +291,8 @@ export class YamuxSession {
 
   #accept(id: number): void {
     if (this.#streams.has(id)) return this.#violation(`stream ${id} opened twice`);
-    const { onStream } = this.#options;
-    if (onStream === undefined || this.#streams.size >= yamuxStreamsMax) {
+    const { onStream, admitsStream } = this.#options;
+    if (onStream === undefined || !(admitsStream?.() ?? this.#streams.size < yamuxStreamsMax)) {
       this.#send(frameWindow, flagRst, id, 0);
       return;
     }

@@ -1,0 +1,61 @@
+/**
+ * Limits the multiplexed streams of each client address across its connections. A limit for each connection would not
+ * do: a Consul agent uses one connection for all its calls, with one stream for each blocking query.
+ */
+import type { Clock, Logger, Stream } from '../interfaces/index.ts';
+
+/** The minimum time between two warnings about one address, in ms. */
+const warningIntervalMs = 60_000;
+
+interface Session {
+  readonly streamCount: number;
+}
+
+interface Client {
+  readonly sessions: Map<Stream, Session>;
+  warnedAtMs: number;
+}
+
+export class StreamLimit {
+  readonly #streamsMax: number;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #clients = new Map<string, Client>();
+
+  constructor(streamsMax: number, clock: Clock, logger: Logger) {
+    this.#streamsMax = streamsMax;
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  add(address: string, connection: Stream, session: Session): void {
+    const client = this.#clients.get(address) ?? { sessions: new Map<Stream, Session>(), warnedAtMs: -Infinity };
+    client.sessions.set(connection, session);
+    this.#clients.set(address, client);
+  }
+
+  remove(address: string, connection: Stream): void {
+    const client = this.#clients.get(address);
+    client?.sessions.delete(connection);
+    if (client?.sessions.size === 0) this.#clients.delete(address);
+  }
+
+  /** Returns whether the address may open another stream, and logs a refusal. */
+  admits(address: string): boolean {
+    const client = this.#clients.get(address);
+    if (client === undefined) return true;
+    let streams = 0;
+    for (const session of client.sessions.values()) streams += session.streamCount;
+    if (streams < this.#streamsMax) return true;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - client.warnedAtMs >= warningIntervalMs) {
+      client.warnedAtMs = nowMs;
+      this.#logger.warn('rejecting RPC requests because the client has too many open streams', {
+        from: address,
+        limit: this.#streamsMax,
+        fix: 'reduce the blocking queries of that agent',
+      });
+    }
+    return false;
+  }
+}
