@@ -143,7 +143,7 @@ export function registratorOptionsOf(
     defaultCheck: registrator.defaultCheck,
     healthStarting: registrator.healthStarting,
     delayUntilHealthy: registrator.delayUntilHealthy,
-    onStop: registrator.deregisterOnStop ? 'deregister' : 'none',
+    onStop: registrator.deregisterOnStop ? 'deregister' : registrator.drainOnStop ? 'critical' : 'none',
     autoMeta: registrator.autoMeta,
     scriptChecks: config.enableRemoteScriptChecks,
     tokens: config.acl.tokens.containers,

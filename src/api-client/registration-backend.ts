@@ -115,6 +115,10 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
       await put(`/v1/agent/service/deregister/${serviceId}`, signal);
     },
 
+    async endMaintenance({ id }, signal) {
+      await put(`/v1/agent/service/maintenance/${id}`, signal, { query: { enable: 'false' } });
+    },
+
     async setCheckStatus(checkId, status, output, signal) {
       // The output is sent in the body, because in the query it could exceed the server's header size limit.
       await put(`/v1/agent/check/update/${checkId}`, signal, {
@@ -156,6 +160,7 @@ function registeredServices(
       tags: service.Tags ?? [],
       // Decoded objects have no prototype. The copy is a plain object, so that deep comparisons work as expected.
       meta: { ...service.Meta },
+      maintenanceReason: serviceChecks.find(isMaintenance)?.Notes,
       checks: new Map(
         serviceChecks
           .filter((check) => !isMaintenance(check))

@@ -26,6 +26,7 @@ import { connectExpose } from './commands/connect-expose.ts';
 import { connectProxy } from './commands/connect-proxy.ts';
 import { debug } from './commands/debug.ts';
 import { doctor } from './commands/doctor.ts';
+import { drain } from './commands/drain.ts';
 import { event } from './commands/event.ts';
 import { exec } from './commands/exec.ts';
 import { forceLeave } from './commands/force-leave.ts';
@@ -101,6 +102,7 @@ export const commands: readonly Command[] = [
   ...connectProxy,
   debug,
   doctor,
+  drain,
   event,
   exec,
   forceLeave,

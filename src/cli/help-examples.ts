@@ -51,6 +51,7 @@ export const examples: Readonly<Record<string, string>> = {
   'connect proxy': 'connect proxy -service=shop -upstream=stock:9191',
   debug: 'debug -duration=30s',
   doctor: 'doctor',
+  drain: 'drain -wait=15s shop-1',
   event: 'event -name=deploy v42',
   exec: 'exec -service=shop uptime',
   'force-leave': 'force-leave old-host',

@@ -60,6 +60,8 @@ export interface RegistratorConfig {
   /** The check status while a container's HEALTHCHECK is still starting. */
   readonly healthStarting: (typeof statuses)[number];
   readonly delayUntilHealthy: boolean;
+  /** Marks the services as critical when the container receives its stop signal. */
+  readonly drainOnStop: boolean;
   /** Deregisters when the container receives its stop signal instead of when it exits. */
   readonly deregisterOnStop: boolean;
   readonly autoMeta: boolean;
@@ -103,6 +105,7 @@ export function registratorConfig(
     defaultCheck: oneOf('default_check', raw.default_check, defaultChecks, 'none'),
     healthStarting: oneOf('health_starting', raw.health_starting, statuses, 'critical'),
     delayUntilHealthy: raw.delay_until_healthy ?? false,
+    drainOnStop: raw.drain_on_stop ?? true,
     deregisterOnStop: raw.deregister_on_stop ?? false,
     autoMeta: raw.auto_meta ?? false,
     leaveServices: raw.leave_services ?? false,

@@ -19,6 +19,8 @@ export interface RegisteredService {
   readonly meta: Readonly<Record<string, string>>;
   /** Whether a configuration file defines the service. Undefined if the backend does not report it. */
   readonly isFromFile?: boolean;
+  /** The reason for the service's maintenance mode. Undefined if it is not in maintenance mode. */
+  readonly maintenanceReason?: string | undefined;
   /** The service's checks in the backend, by check ID. */
   readonly checks: ReadonlyMap<string, { readonly status: string; readonly output: string; readonly type: string }>;
 }
@@ -63,6 +65,8 @@ export interface RegistrationBackend {
    */
   register(definition: ServiceDefinition, signal?: AbortSignal, others?: OtherChecks): Promise<void>;
   deregister(serviceId: string, signal?: AbortSignal): Promise<void>;
+  /** Disables a service's maintenance mode. A backend without that mode omits the method. */
+  endMaintenance?(definition: ServiceDefinition & { readonly id: string }, signal?: AbortSignal): Promise<void>;
   /** Sets the status of a TTL check that the registrator updates, such as the HEALTHCHECK mirror or an exit note. */
   setCheckStatus(checkId: string, status: CheckStatus, output: string, signal?: AbortSignal): Promise<void>;
 }

@@ -19,7 +19,7 @@ type CheckTarget = (typeof checkTargets)[number];
 export const healthStartingStatuses = ['passing', 'warning', 'critical'] as const;
 
 export const stopReactions = ['none', 'critical', 'deregister'] as const;
-/** What happens to the services between a terminating signal and the container's exit. */
+/** What happens to the services between a stop signal and the container's exit. */
 type StopReaction = (typeof stopReactions)[number];
 
 /** What happens to the services of a container that has exited. */
@@ -190,7 +190,7 @@ export function registratorOptions(
     tokens: {},
     envAllow: [],
     hostMeta: {},
-    onStop: 'none',
+    onStop: 'critical',
     flapsMax: flapsMaxDefault,
     flapWindowMs: flapWindowMsDefault,
     ...given,

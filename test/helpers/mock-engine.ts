@@ -21,6 +21,7 @@ export interface MockContainer {
   readonly ports?: Readonly<Record<string, number | string | null>>;
   /** The default is `bridge`. */
   readonly network?: 'bridge' | 'host' | 'none';
+  readonly stopSignal?: string;
   /** Replaces top-level fields of the inspect document. */
   readonly inspect?: Partial<ContainerInspect>;
 }
@@ -82,6 +83,21 @@ export class MockEngine {
     const state = { ...inspect.State, Status: isPaused ? 'paused' : 'running', Paused: isPaused };
     this.#containers.set(inspect.Id, { ...inspect, State: state });
     this.#emit(isPaused ? 'pause' : 'unpause', inspect);
+  }
+
+  /** Sends a signal that the container survives. */
+  kill(reference: string, signal: number): void {
+    const inspect = this.#find(reference);
+    if (inspect === undefined) throw new Error(`there is no container ${reference}`);
+    this.#emit('kill', inspect, { signal: String(signal) });
+  }
+
+  /** Starts a new run of the container. The `die` event is omitted, as if it had been lost. */
+  restart(reference: string): void {
+    const inspect = this.#find(reference);
+    if (inspect === undefined) throw new Error(`there is no container ${reference}`);
+    this.#containers.set(inspect.Id, { ...inspect, State: { ...inspect.State, StartedAt: new Date().toISOString() } });
+    this.#emit('start', inspect);
   }
 
   rename(reference: string, name: string): void {
@@ -175,6 +191,7 @@ function inspectDocument(id: string, container: MockContainer): ContainerInspect
       Image: image,
       Env: env,
       Labels: labels,
+      ...(container.stopSignal === undefined ? {} : { StopSignal: container.stopSignal }),
       ExposedPorts: Object.fromEntries(ports.map(([port]) => [port, {}])),
     },
     HostConfig: {

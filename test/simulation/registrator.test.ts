@@ -25,6 +25,8 @@ interface SimulatedContainer {
   /** Whether its first port requests the same SERVICE_ID as other containers. */
   readonly shared: boolean;
   name: string;
+  /** Whether it has received a stop signal in its current run. */
+  isSignalled?: boolean;
 }
 
 class HostSimulation {
@@ -110,8 +112,20 @@ class HostSimulation {
         'start',
         () => this.with(['exited'], (container) => void (engine.start(container.id), (container.state = 'running'))),
       ],
-      ['restart', () => this.with(['running'], (container) => engine.restart(container.id))],
-      ['kill', () => this.with(['running'], (container) => engine.kill(container.id, random.next() < 0.5 ? 1 : 15))],
+      [
+        'restart',
+        () =>
+          this.with(['running'], (container) => void (engine.restart(container.id), (container.isSignalled = false))),
+      ],
+      [
+        'kill',
+        () =>
+          this.with(['running'], (container) => {
+            const signal = random.next() < 0.5 ? 1 : 15;
+            engine.kill(container.id, signal);
+            container.isSignalled ||= signal === 15;
+          }),
+      ],
       [
         'pause',
         () => this.with(['running'], (container) => void (engine.pause(container.id), (container.state = 'paused'))),
@@ -191,7 +205,9 @@ class HostSimulation {
 
   with(states: SimulatedContainer['state'][], action: (container: SimulatedContainer) => void): void {
     const container = this.pick(...states);
-    if (container !== undefined) action(container);
+    if (container === undefined) return;
+    action(container);
+    if (container.state === 'exited' || container.state === 'restarting') container.isSignalled = false;
   }
 
   /** Returns the expected registrations, each with its container ID, port and container status. */
@@ -209,7 +225,13 @@ class HostSimulation {
       .flatMap((held) => {
         const owner = ownershipOf(held);
         if (owner === undefined) return [];
-        const paused = held.checks.get(`service:${held.id}:container`)?.status === 'critical';
+        const check = held.checks.get(`service:${held.id}:container`);
+        const container = this.containers.find(({ id }) => id === owner.container);
+        // A stop signal may be lost in an outage, but only a container that received one may count as stopping.
+        if (container?.isSignalled === true && check?.output.includes('is stopping') === true) {
+          return [`${owner.container} ${owner.port} ${container.state}`];
+        }
+        const paused = check?.status === 'critical';
         return [`${owner.container} ${owner.port} ${paused ? 'paused' : 'running'}`];
       })
       .sort();

@@ -24,6 +24,7 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
       tags: service.Tags ?? [],
       meta: service.Meta ?? {},
       isFromFile: origin === 'file',
+      maintenanceReason: state.checks.get(`${serviceMaintenanceCheckPrefix}${id}`)?.check.Notes,
       checks,
     };
   };
@@ -66,6 +67,9 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
     },
     async deregister(serviceId: string) {
       await registry.deregisterService(serviceId, 'registrator').catch(rethrowWithStatus);
+    },
+    async endMaintenance({ id, token = '' }) {
+      await registry.setServiceMaintenance(id, false, '', token).catch(rethrowWithStatus);
     },
     async setCheckStatus(checkId: string, status: CheckStatus, output: string) {
       await registry.updateTtlCheck(checkId, status, output, 'registrator').catch(rethrowWithStatus);

@@ -1,7 +1,9 @@
+import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
 import { type HealthCheck, nodeMaintenanceCheckId, serviceMaintenanceCheckPrefix } from '../../model/index.ts';
 import { attempt, CliError, command } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
+import { findContainerServices, listAgentServices } from '../shared/container-services.ts';
 import { byBytes } from '../terminal-text.ts';
 
 export const maint = command({
@@ -16,7 +18,11 @@ export const maint = command({
     enable: { kind: 'bool', help: 'Enable maintenance mode.' },
     disable: { kind: 'bool', help: 'Disable maintenance mode.' },
     reason: { kind: 'string', value: 'TEXT', help: 'Reason for the maintenance. Requires -enable.' },
-    service: { kind: 'string', value: 'ID', help: 'Apply to this service instead of the whole node.' },
+    service: {
+      kind: 'string',
+      value: 'ID|NAME',
+      help: "Apply to this service instead of the whole node. The value is a service ID, a service name (all of its instances on this agent), or a container's name or ID (all of its services), tried in that order.",
+    },
   },
   async run({ io, values, out, client }) {
     const json = wantsJson(values.format);
@@ -52,15 +58,32 @@ export const maint = command({
       await attempt(`Error ${word} node maintenance`, agent.ok('PUT', '/v1/agent/maintenance', { query }));
       out(`Node maintenance is now ${state}`);
     } else {
-      await attempt(
-        `Error ${word} service maintenance`,
-        agent.ok('PUT', `/v1/agent/service/maintenance/${service}`, { query }),
-      );
-      out(`Service maintenance is now ${state} for ${JSON.stringify(service)}`);
+      const apply = async (id: string): Promise<void> => {
+        await agent.ok('PUT', `/v1/agent/service/maintenance/${id}`, { query });
+        out(`Service maintenance is now ${state} for ${JSON.stringify(id)}`);
+      };
+      const applyByName = async (error: unknown): Promise<void> => {
+        // With ACLs, the response to an unknown ID has another status.
+        const isUnknownId =
+          error instanceof UnexpectedResponseError && (error.status === 404 || /unknown service/i.test(error.text));
+        const ids = isUnknownId ? await serviceIdsOf(agent, service) : [];
+        if (ids.length === 0) throw error;
+        for (const id of ids) await apply(id);
+      };
+      await attempt(`Error ${word} service maintenance`, apply(service).catch(applyByName));
     }
     return 0;
   },
 });
+
+/** Returns the IDs of the agent's services that have this name, or else belong to this container. */
+async function serviceIdsOf(agent: AgentClient, name: string): Promise<readonly string[]> {
+  const listed = await listAgentServices(agent);
+  const named = listed.filter(({ Service }) => Service === name);
+  if (named.length > 0) return named.map(({ ID }) => ID);
+  const container = await findContainerServices(agent, name, listed);
+  return [...(container?.services ?? []).map(({ ID }) => ID), ...(container?.unlistedIds ?? [])];
+}
 
 /** Lists what is in maintenance mode, with the node first and then its services sorted by ID. */
 function underMaintenance(

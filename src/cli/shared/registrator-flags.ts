@@ -123,7 +123,7 @@ export const mappingFlags = {
   'on-stop': {
     kind: 'string',
     value: 'REACTION',
-    help: `Action when a container receives a stop signal: ${stopReactions.join(', ')}.`,
+    help: `Action when a container receives a stop signal: ${stopReactions.join(', ')}. Default: critical.`,
   },
 } as const satisfies FlagSpecs;
 

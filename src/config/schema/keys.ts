@@ -161,6 +161,7 @@ const registratorKeys = {
   default_check: 'string',
   health_starting: 'string',
   delay_until_healthy: 'bool',
+  drain_on_stop: 'bool',
   deregister_on_stop: 'bool',
   auto_meta: 'bool',
   leave_services: 'bool',

@@ -19,6 +19,8 @@ export const labelHelp: Readonly<Record<string, string>> = {
     'Selects the network whose container address is used. Compose network names work without the project prefix.',
   'SERVICE_REGISTER=true':
     'Registers the container even if it has no port, is a one-off container of `docker compose run`, or is managed by Nomad.',
+  'SERVICE_DRAIN_ON_STOP=false':
+    'Keeps the services healthy between the stop signal and the exit of the container. It overrides `registrator.drain_on_stop`, and it cannot be limited to one port.',
   'SERVICE_WEIGHTS_PASSING=5, SERVICE_WEIGHTS_WARNING=1':
     'Set the weight in DNS responses while the service is passing or has a warning.',
   'SERVICE_ENABLE_TAG_OVERRIDE=true':

@@ -58,6 +58,7 @@ export const controlKeys: readonly string[] = [
   'alias',
   'token',
   'publish_env',
+  'drain_on_stop',
   'enable_tag_override',
   'weights_passing',
   'weights_warning',

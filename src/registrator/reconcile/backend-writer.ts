@@ -7,6 +7,7 @@ import { type Clock, type Logger, type Metrics, sleep } from '../../interfaces/i
 import { Limiter } from '../../lib/index.ts';
 import { type CheckStatus, checkStatuses, type ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService, IdOwners, RegistrationBackend } from '../backend.ts';
+import { isObsoleteDrain } from '../drain.ts';
 import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks/checks.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { BackendCache } from './backend-cache.ts';
@@ -30,6 +31,11 @@ export interface WriteContext extends WriterIdentity {
   readonly containerName: string;
   /** The wall-clock time of the event that caused the write, in ms. */
   readonly eventMs: number | undefined;
+  /** The container's start time in the engine's format. */
+  readonly startedAt: string;
+  /** Whether the container has restarted since its last write. */
+  readonly hasRestarted: boolean;
+  readonly isStopping: boolean;
   /** The IDs of the container's registered services that it no longer wants. */
   readonly obsoleteIds: readonly string[];
 }
@@ -83,7 +89,9 @@ export class BackendWriter {
    */
   async write(context: WriteContext, service: DesiredService, problems: string[]): Promise<string | undefined> {
     const isDue = (check: ManagedCheck): boolean => this.#isDue(context.container, service.id, check);
-    if (this.#cache.isUpToDate(service) && !service.managed.some(isDue)) return undefined;
+    const mayHaveObsoleteDrain =
+      context.hasRestarted || isObsoleteDrain(this.#cache.get(service.id)?.maintenanceReason, context.startedAt);
+    if (this.#cache.isUpToDate(service) && !service.managed.some(isDue) && !mayHaveObsoleteDrain) return undefined;
     const checkIds = (service.definition.checks ?? []).map(({ id }) => id!);
     const taken = checkIds.find((id) => (this.#checksInProgress.get(id) ?? service.id) !== service.id);
     if (taken !== undefined) return checkConflict(taken, this.#checksInProgress.get(taken)!);
@@ -139,6 +147,14 @@ export class BackendWriter {
       }
     }
     for (const check of managed) await this.#updateCheck(context.container, service.id, check);
+    if (isObsoleteDrain(registered?.maintenanceReason, context.startedAt)) {
+      const { backend, logger } = this.#deps;
+      await this.#request('end of maintenance', async (signal) => backend.endMaintenance?.(service.definition, signal));
+      logger.info('ended the drain of an earlier container run', {
+        service: service.id,
+        container: context.containerName,
+      });
+    }
   }
 
   /**
@@ -219,6 +235,13 @@ export class BackendWriter {
     this.#cache.registered(definition);
     const replaced = registered && ownershipOf(registered);
     if (replaced !== undefined && !context.engines.has(replaced.engine)) this.#deps.onServiceTakenOver?.();
+    if (context.isStopping && registered !== undefined) {
+      logger.info('draining because the container is stopping', {
+        service: definition.id,
+        container: context.containerName,
+      });
+      return;
+    }
     metrics.count(['registrator', 'register']);
     if (context.eventMs !== undefined) {
       metrics.sample(['registrator', 'latency'], Math.max(0, clock.wallMs() - context.eventMs));

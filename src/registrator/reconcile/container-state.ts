@@ -1,12 +1,12 @@
 /**
  * Decides whether a container's services should be registered. It tracks the state that a single inspect response
- * lacks: recent starts, a pending terminating signal and the exit time. It has no clock, so the caller passes the
- * current time.
+ * lacks: recent starts, stop signals and the exit time. It has no clock, so the caller passes the current time.
  */
 import { formatGoDurationMs } from '../../codec/index.ts';
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { isRunning } from '../engine/container-facts.ts';
 import type { RegistratorOptions } from '../options.ts';
+import { signalMax, stopReactionOf, StopSignals } from './stop-signals.ts';
 
 export type Verdict = {
   /** The delay before the container must be inspected again, in ms. */
@@ -17,6 +17,7 @@ export type Verdict = {
       readonly kind: 'present';
       /** The reason why the services are critical although the container is running. */
       readonly note?: string;
+      readonly isStopping?: true;
     }
   | {
       /** The container is not running, but its services stay registered. They are critical if `note` is set. */
@@ -26,12 +27,8 @@ export type Verdict = {
   | { readonly kind: 'absent' }
 );
 
-type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'flapsMax' | 'flapWindowMs'>;
+type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'namespace' | 'flapsMax' | 'flapWindowMs'>;
 
-/** The engine's default delay between the stop signal and SIGKILL, in ms. */
-const stopTimeoutMsDefault = 10_000;
-/** The time that the engine needs to tear down a killed container, in ms. */
-const stopSlackMs = 2_000;
 /** A container that is being removed or restarted is inspected again after this delay, in ms, without an event. */
 const transitionRecheckMs = 1_000;
 /**
@@ -41,51 +38,17 @@ const transitionRecheckMs = 1_000;
 const restartDelayMs = 100;
 /** The time that a start can take on a busy host, in ms. It is not counted as restart delay. */
 const startSlackMs = 2_000;
-/** The offset that shells and the engine add to a signal number in an exit code, and the highest signal number. */
+/** The offset that shells and the engine add to a signal number in an exit code. */
 const signalExitBase = 128;
-const signalMax = 64;
-
-const signalNumbers: Readonly<Record<string, number>> = {
-  HUP: 1,
-  INT: 2,
-  QUIT: 3,
-  KILL: 9,
-  USR1: 10,
-  USR2: 12,
-  TERM: 15,
-};
-/** The signals that count as terminating, in addition to the container's configured stop signal. */
-const terminating: ReadonlySet<number> = new Set([2, 3, 9, 15]);
-
-/** Parses a signal such as `15`, `TERM`, `SIGTERM` or `SIGRTMIN+3`. Returns undefined for an unknown signal. */
-export function signalNumber(text: string): number | undefined {
-  const name = text.trim().toUpperCase().replace(/^SIG/, '');
-  if (/^\d+$/.test(name)) return Number(name);
-  const realtime = /^RTMIN(?:\+(\d+))?$/.exec(name);
-  if (realtime) return 34 + Number(realtime[1] ?? 0);
-  return signalNumbers[name];
-}
 
 export class ContainerState {
+  readonly signals = new StopSignals();
   /** The times of the most recent starts, oldest first. At most `flapsMax` are kept. */
   readonly #starts: number[] = [];
   #startedAt = '';
   #restartCount = 0;
-  #signal: { readonly number: number; readonly untilMs: number } | undefined;
   #endedAtMs: number | undefined;
   #exitCode: number | undefined;
-
-  /**
-   * Records a `kill` event. `inspect` is the latest inspect response, which provides the stop signal and stop timeout.
-   */
-  recordKill(signalText: string | undefined, inspect: ContainerInspect | undefined, nowMs: number): void {
-    const number = signalText === undefined ? undefined : signalNumber(signalText);
-    if (number === undefined) return;
-    const stopSignal = signalNumber(inspect?.Config?.StopSignal ?? '');
-    if (number !== stopSignal && !terminating.has(number)) return;
-    const timeoutMs = (inspect?.Config?.StopTimeout ?? stopTimeoutMsDefault / 1000) * 1000;
-    this.#signal = { number, untilMs: nowMs + timeoutMs + stopSlackMs };
-  }
 
   /** Records an inspect response. Undefined means that the container was removed. */
   observe(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): void {
@@ -101,14 +64,12 @@ export class ContainerState {
         this.#addUnobservedStarts(inspect, nowMs, wallMs);
         this.#startedAt = startedAt;
         this.#restartCount = inspect.RestartCount ?? 0;
-        this.#signal = undefined;
       } else if (state.Restarting === true) {
         this.#addUnobservedStarts(inspect, nowMs, wallMs);
       }
       if (isRunning(inspect)) this.#endedAtMs = undefined;
     } else {
       this.#endedAtMs ??= nowMs;
-      this.#signal = undefined;
     }
     if (state?.Running !== true || state.Restarting === true) this.#exitCode = state?.ExitCode ?? this.#exitCode;
     while (this.#starts.length > policy.flapsMax) this.#starts.shift();
@@ -124,17 +85,27 @@ export class ContainerState {
     return this.#starts.every((start) => start + policy.flapWindowMs <= nowMs);
   }
 
-  /** Returns the verdict for the latest inspect response. */
-  decide(inspect: ContainerInspect | undefined, policy: Policy, nowMs: number, wallMs: number): Verdict {
+  /**
+   * Returns the verdict for the latest inspect response.
+   * @param serviceLabels The labels of the container's swarm service.
+   */
+  decide(
+    inspect: ContainerInspect | undefined,
+    policy: Policy,
+    nowMs: number,
+    wallMs: number,
+    serviceLabels?: Readonly<Record<string, string>>,
+  ): Verdict {
     const loop = this.#restartLoop(policy, nowMs, inspect?.State?.Restarting === true);
     if (inspect !== undefined && isRunning(inspect)) {
-      if (inspect.State?.Paused === true) return { kind: 'present', note: 'the container is paused' };
-      const stopping = this.#signal !== undefined && this.#signal.untilMs > nowMs ? this.#signal : undefined;
-      if (stopping !== undefined && policy.onStop !== 'none') {
-        const recheckMs = stopping.untilMs - nowMs;
-        if (policy.onStop === 'deregister') return { kind: 'absent', recheckMs };
-        return { kind: 'present', note: `the container is stopping (signal ${stopping.number})`, recheckMs };
+      const stopping = this.signals.stopping(inspect, nowMs);
+      const reaction = stopping === undefined ? 'none' : stopReactionOf(inspect, serviceLabels, policy);
+      if (stopping !== undefined && reaction !== 'none') {
+        const recheck = stopping.remainingMs === undefined ? {} : { recheckMs: stopping.remainingMs };
+        if (reaction === 'deregister') return { kind: 'absent', ...recheck };
+        return { kind: 'present', note: stopping.note, isStopping: true, ...recheck };
       }
+      if (inspect.State?.Paused === true) return { kind: 'present', note: 'the container is paused' };
       return loop === undefined ? { kind: 'present' } : { kind: 'present', ...loop };
     }
     const status = inspect?.State?.Status;

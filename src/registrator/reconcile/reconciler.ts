@@ -148,6 +148,12 @@ interface ContainerRecord {
   inspect: ContainerInspect | undefined;
   /** A `die` event that has not been processed yet, with its wall-clock time in ms. */
   ended: { readonly exitCode: number; readonly atMs: number } | undefined;
+  /** Whether a signal is the only reason for the next step. */
+  isSignalled: boolean;
+  /** Whether the last step has failed. */
+  hasFailed: boolean;
+  /** The `StartedAt` of the run whose services were last written. */
+  writtenRun: string | undefined;
   /** The facts from the last inspection in which the container was running. */
   facts: ContainerFacts | undefined;
   /** The last mapping and its inputs. */
@@ -372,24 +378,28 @@ class Reconciler implements Registrator {
       this.#logger.warn('a container ran out of memory', { container: attributes['name'] ?? shortId(ID) });
       return;
     }
-    if (action === 'kill') {
-      const record = this.#recordOf(ID);
-      record.lifecycle.recordKill(attributes['signal'], record.inspect, this.#clock.monotonicMs());
-      // The signal is unknown, so the container is inspected later to see whether it has exited.
-      if (attributes['signal'] === undefined) {
-        this.#enqueueLater(record, killRecheckMs);
-        return;
-      }
-      // No action is needed yet, and an inspect request would block while the engine tears down the container.
-      if (this.#options.onStop === 'none') return;
-    }
+    if (action === 'kill') return this.#onKill(event);
     const record = this.#records.get(ID);
     if (record !== undefined && (action === 'die' || action === 'start')) {
       const exitCode = Number(attributes['exitCode'] ?? 0);
       record.ended = action === 'die' ? { exitCode, atMs: Number(event.timeNano) / 1e6 } : undefined;
+      if (action === 'die') record.lifecycle.signals.clear();
     }
     this.#enqueue(ID, true, event);
     for (const dependent of this.#dependents.get(ID) ?? []) this.#enqueue(dependent, true);
+  }
+
+  #onKill(event: EngineEvent): void {
+    const record = this.#recordOf(event.Actor.ID);
+    const signal = event.Actor.Attributes['signal'];
+    // The signal is unknown, so the container is inspected later to see whether it has exited.
+    if (signal === undefined) return this.#enqueueLater(record, killRecheckMs);
+    const { signals } = record.lifecycle;
+    const nowMs = this.#clock.monotonicMs();
+    signals.record(signal, Number(event.timeNano) / 1e6, nowMs);
+    // A signal such as SIGHUP needs no step.
+    if (record.inspect !== undefined && signals.stopping(record.inspect, nowMs) === undefined) return;
+    this.#enqueue(record.id, true, event);
   }
 
   // Full reconciliation
@@ -526,6 +536,9 @@ class Reconciler implements Registrator {
         name: shortId(id),
         inspect: undefined,
         ended: undefined,
+        isSignalled: false,
+        hasFailed: false,
+        writtenRun: undefined,
         facts: undefined,
         mapped: undefined,
         healthyRun: undefined,
@@ -553,6 +566,8 @@ class Reconciler implements Registrator {
       return;
     }
     const record = this.#recordOf(id);
+    // Any other reason for a step requires a new inspection.
+    record.isSignalled = event?.Action === 'kill' && (record.isSignalled || !record.again);
     if (event !== undefined) record.eventMs ??= Number(event.timeNano) / 1e6;
     record.again = true;
     record.working ??= this.#limiter.run(() => this.#work(record), { urgent });
@@ -566,7 +581,9 @@ class Reconciler implements Registrator {
       try {
         await this.#step(record);
         record.backoff.reset();
+        record.hasFailed = false;
       } catch (error) {
+        record.hasFailed = true;
         this.#failed(record, error as Error);
       }
     }
@@ -632,16 +649,39 @@ class Reconciler implements Registrator {
     };
   }
 
+  /**
+   * Returns the last inspect response after a stop signal. A new request would block while the engine tears down a
+   * container that exits quickly, which would delay both the drain and the deregistration.
+   */
+  #takeSignalled(record: ContainerRecord): ContainerInspect | undefined {
+    const { isSignalled, inspect } = record;
+    record.isSignalled = false;
+    // After a failed step, the last response may be outdated.
+    const isCurrent = inspect !== undefined && isRunning(inspect) && !record.hasFailed;
+    return isSignalled && isCurrent ? inspect : undefined;
+  }
+
+  /** Keeps the services of a stopping container critical across a restart of the registrator. */
+  #restoreSignals(record: ContainerRecord, nowMs: number, wallMs: number): void {
+    const { cache } = this.#writer;
+    for (const id of cache.ownedBy(record.id, this.#engineIds)) {
+      const output = cache.get(id)!.checks.get(managedCheckId.state(id))?.output;
+      if (output !== undefined) record.lifecycle.signals.restore(output, nowMs, wallMs);
+    }
+  }
+
   /** Inspects a container once and applies the result. */
   async #step(record: ContainerRecord): Promise<void> {
     const settings = this.#settingsFor(record);
-    const inspect = this.#takeEnded(record) ?? (await this.#inspector.inspect(record.id));
+    const inspect =
+      this.#takeEnded(record) ?? this.#takeSignalled(record) ?? (await this.#inspector.inspect(record.id));
     const nowMs = this.#clock.monotonicMs();
     record.inspect = inspect;
     if (inspect !== undefined) record.name = containerName(inspect);
     const wallMs = this.#clock.wallMs();
     record.lifecycle.observe(inspect, settings, nowMs, wallMs);
-    const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs);
+    if (record.facts === undefined) this.#restoreSignals(record, nowMs, wallMs);
+    const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs, record.facts?.serviceLabels);
     let mapping: Mapping | undefined = { services: [], skipped: [], notes: [] };
     if (verdict.kind === 'present') {
       this.#noteHealth(record, inspect!);
@@ -665,12 +705,11 @@ class Reconciler implements Registrator {
         }
       }
     }
-    const weak = verdict.kind === 'kept';
     let recheckMs = verdict.recheckMs;
     if (mapping === undefined) {
       for (const id of this.#writer.cache.ownedBy(record.id, this.#engineIds)) this.#claim(record, id, true);
     } else {
-      const { hasConflict } = await this.#apply(record, mapping, weak);
+      const { hasConflict } = await this.#apply(record, mapping, verdict);
       if (hasConflict) recheckMs = Math.min(recheckMs ?? Infinity, conflictRetryMs);
     }
     this.#storeExplanation(record, verdict.kind, mapping);
@@ -748,7 +787,9 @@ class Reconciler implements Registrator {
     if (status === 'healthy' || (record.facts === undefined && inherited)) record.healthyRun = run;
   }
 
-  async #apply(record: ContainerRecord, mapping: Mapping, weak: boolean): Promise<{ hasConflict: boolean }> {
+  async #apply(record: ContainerRecord, mapping: Mapping, verdict: Verdict): Promise<{ hasConflict: boolean }> {
+    const weak = verdict.kind === 'kept';
+    const startedAt = record.inspect?.State?.StartedAt ?? '';
     const found: string[] = [];
     const wanted = new Map<string, DesiredService>();
     const awaited = new Set<string>();
@@ -768,6 +809,9 @@ class Reconciler implements Registrator {
       container: record.id,
       containerName: record.name,
       eventMs: record.eventMs,
+      startedAt,
+      hasRestarted: record.writtenRun !== undefined && record.writtenRun !== startedAt,
+      isStopping: verdict.kind === 'present' && verdict.isStopping === true,
       engines: this.#engineIds,
       importsLeftovers: this.#options.importLeftovers,
       yieldsToOtherEngines: this.#options.isAdditionalEngine,
@@ -816,6 +860,7 @@ class Reconciler implements Registrator {
     record.problems = problems;
     this.#report(record, mapping, problems);
     if (failure !== undefined) throw failure;
+    record.writtenRun = startedAt;
     return { hasConflict };
   }
 

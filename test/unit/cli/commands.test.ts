@@ -540,9 +540,11 @@ describe('maint', () => {
   ] satisfies [string, string, FakeResponse][])('%s', async (name, url, response) => {
     const agent = await expectAsRecorded(name, {
       'GET /v1/agent/self': self,
+      'GET /v1/agent/services': { json: {} },
+      'GET /v1/agent/registrator/nope': { status: 404, text: '' },
       [`PUT ${url.split('?')[0]}`]: response,
     });
-    expect(agent.requests.at(-1)!.url).toBe(url);
+    expect(agent.requests.filter(({ method }) => method === 'PUT').map((request) => request.url)).toEqual([url]);
   });
 });
 

@@ -11,7 +11,8 @@ import {
   type Registrator,
   type RegistratorOptions,
 } from '../../../../src/registrator/index.ts';
-import { isFailure, signalNumber } from '../../../../src/registrator/reconcile/container-state.ts';
+import { isFailure } from '../../../../src/registrator/reconcile/container-state.ts';
+import { signalNumber } from '../../../../src/registrator/reconcile/stop-signals.ts';
 import { recordingLogger } from '../../../helpers/logger.ts';
 import { FakeEngine, type FakeContainerSpec } from '../../../helpers/sim/fake-engine.ts';
 import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
@@ -163,7 +164,7 @@ describe('events', () => {
     expect(h.ids).toEqual([web]);
   });
   test.each(['critical', 'deregister'] as const)(
-    'onStop %s applies on a terminating signal and is reverted if the container survives',
+    'onStop %s applies on a terminating signal and is reverted if the container survives for an hour',
     async (onStop) => {
       const h = await host({ onStop });
       const id = h.run('web');
@@ -171,12 +172,46 @@ describe('events', () => {
       h.engine.kill(id, 15);
       await h.settle();
       if (onStop === 'deregister') expect(h.ids).toEqual([]);
-      else expect(h.check(web, 'container')?.output).toBe('the container is stopping (signal 15)');
+      else expect(h.check(web, 'container')?.output).toMatch(/^the container is stopping \(signal 15 at /);
+      const writes = h.backend.writes.length;
+      await h.settle(3_590_000);
+      expect(h.backend.writes.slice(writes).filter((write) => write.startsWith('register'))).toEqual([]);
       await h.settle(15_000);
       expect(h.ids).toEqual([web]);
       expect(h.check(web, 'container')).toBeUndefined();
     },
   );
+  test('a stop signal drains the service even while the engine blocks inspect requests', async () => {
+    const h = await host();
+    const id = h.run('web');
+    await h.settle();
+    h.engine.latencyMs = 1_000;
+    h.engine.kill(id, 15);
+    await h.settle(10);
+    expect(h.check(web, 'container')?.status).toBe('critical');
+    await h.settle(5_000);
+  });
+  test('a stop signal that arrives before the first inspection applies', async () => {
+    const h = await host();
+    h.engine.latencyMs = 50;
+    const id = h.run('web');
+    await h.settle(5);
+    h.engine.kill(id, 15);
+    await h.settle(500);
+    expect(h.check(web, 'container')?.status).toBe('critical');
+  });
+  test('a container that restarts while no registrator runs is no longer stopping', async () => {
+    const h = await host();
+    const id = h.run('web');
+    await h.settle();
+    h.engine.kill(id, 15);
+    await h.settle();
+    await h.registrator.stop('leave-services');
+    h.engine.restart(id);
+    h.boot();
+    await h.settle();
+    expect([h.ids, h.check(web, 'container')]).toEqual([[web], undefined]);
+  });
   test.each([
     ['stop', (h: Host, id: string) => h.engine.stop(id)],
     ['rm -f', (h: Host, id: string) => h.engine.remove(id)],
@@ -458,6 +493,7 @@ describe('deregister modes', () => {
   });
   test('signalNumber parses numbers and names', () => {
     expect(['15', 'SIGTERM', 'int', 'RTMIN+3', 'x'].map(signalNumber)).toEqual([15, 15, 2, 37, undefined]);
+    expect(['SIGWINCH', 'PWR', 'SYS', 'RTMAX-1', 'constructor'].map(signalNumber)).toEqual([28, 30, 31, 63, undefined]);
   });
 });
 

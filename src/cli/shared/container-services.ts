@@ -1,0 +1,65 @@
+/** Finds the services of a container on the local agent. */
+import { type AgentClient, UnexpectedResponseError } from '../../api-client/index.ts';
+import type { RegistratorView } from '../../http/index.ts';
+import type { NodeService } from '../../model/index.ts';
+import { type ContainerExplanation, ownershipOf } from '../../registrator/index.ts';
+
+/** The minimum length of a container ID prefix, as printed by `docker ps`. */
+const idPrefixLengthMin = 12;
+
+export interface ContainerServices {
+  readonly services: readonly NodeService[];
+  /** The IDs that the container should have but that the agent did not list, for example because of the ACL token. */
+  readonly unlistedIds: readonly string[];
+  /** The start time of the container in the engine's format, or "" if it is unknown. */
+  readonly startedAt: string;
+}
+
+export async function listAgentServices(agent: AgentClient): Promise<readonly NodeService[]> {
+  return Object.values((await agent.json<Record<string, NodeService> | null>('GET', '/v1/agent/services')) ?? {});
+}
+
+/**
+ * Returns the services of a container, given by name or ID, or undefined if the container is unknown. If the agent
+ * cannot resolve the name, as with Consul, the container is recognized by the services' metadata and default IDs.
+ */
+export async function findContainerServices(
+  agent: AgentClient,
+  reference: string,
+  listed: readonly NodeService[],
+): Promise<ContainerServices | undefined> {
+  const containers = await explainContainer(agent, reference);
+  const ids = containers.length > 0 ? containers.map(({ id }) => id) : containerIdsIn(listed, reference);
+  if (ids.length === 0) return undefined;
+  if (ids.length > 1) throw new Error(`several containers match; use one of the IDs ${ids.join(', ')}`);
+  const [container] = containers;
+  const listedIds = new Set(listed.map(({ ID }) => ID));
+  return {
+    services: listed.filter((service) => containerOf(service).startsWith(ids[0]!)),
+    unlistedIds: (container?.services ?? []).map(({ id }) => id).filter((id) => !listedIds.has(id)),
+    startedAt: container?.startedAt ?? '',
+  };
+}
+
+async function explainContainer(agent: AgentClient, reference: string): Promise<readonly ContainerExplanation[]> {
+  try {
+    const { engines } = await agent.json<RegistratorView>('GET', `/v1/agent/registrator/${reference}`);
+    return engines.flatMap(({ containers }) => containers);
+  } catch (error) {
+    if (error instanceof UnexpectedResponseError && [403, 404].includes(error.status)) return [];
+    throw error;
+  }
+}
+
+function containerIdsIn(services: readonly NodeService[], reference: string): readonly string[] {
+  const matching = services.filter(
+    (service) =>
+      /^[^:]+:([^:]+):\d+(?::|$)/.exec(service.ID)?.[1] === reference ||
+      (reference.length >= idPrefixLengthMin && containerOf(service).startsWith(reference)),
+  );
+  return [...new Set(matching.map(containerOf))].filter((id) => id !== '');
+}
+
+function containerOf({ Meta }: NodeService): string {
+  return ownershipOf({ meta: Meta ?? {} })?.container ?? '';
+}

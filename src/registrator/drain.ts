@@ -1,0 +1,20 @@
+/**
+ * Defines the maintenance reason that `portolan drain` sets. The reason includes the time of the drain, so that the
+ * registrator can end it when the container restarts or another container takes over the service ID.
+ */
+
+const prefix = 'Drained with "portolan drain" at ';
+
+export function drainReason(atMs: number): string {
+  return `${prefix}${new Date(atMs).toISOString()}`;
+}
+
+export function isDrainReason(reason: string): boolean {
+  return reason.startsWith(prefix);
+}
+
+/** Returns whether the maintenance reason belongs to a drain that preceded the given start of a container. */
+export function isObsoleteDrain(reason: string | undefined, startedAt: string): boolean {
+  if (reason === undefined || !isDrainReason(reason)) return false;
+  return Date.parse(reason.slice(prefix.length)) < Date.parse(startedAt);
+}

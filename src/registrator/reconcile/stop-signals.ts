@@ -1,0 +1,109 @@
+/**
+ * Decides from `kill` events whether a running container is stopping. Docker sends the same event for `docker stop` and
+ * `docker kill`, and the event does not include the timeout. Only the signal therefore distinguishes a stop from a reload.
+ */
+import { type ContainerInspect, runSync } from '../../interfaces/index.ts';
+import { readVariablesSliced } from '../labels/parse.ts';
+import { Notes } from '../mapping/notes.ts';
+import type { RegistratorOptions } from '../options.ts';
+
+/**
+ * A container that still runs this long after a stop signal is assumed to have ignored it, in ms. The container's own
+ * stop timeout is added. The limit is long because `docker stop -t` can choose any timeout.
+ */
+const stoppingMsMax = 3_600_000;
+
+/** The Linux signal names in the order of their numbers, starting at 1. */
+const signalNames =
+  'HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS';
+const signalNumbers: ReadonlyMap<string, number> = new Map([
+  ...signalNames.split(' ').map((name, index) => [name, index + 1] as const),
+  ['IOT', 6],
+  ['CLD', 17],
+  ['POLL', 29],
+]);
+const realtimeSignalMin = 34;
+export const signalMax = 64;
+
+/**
+ * SIGINT, SIGKILL and SIGTERM stop every container, in addition to its configured stop signal. SIGQUIT is excluded
+ * because it makes a JVM print a thread dump.
+ */
+const terminatingSignals: ReadonlySet<number> = new Set([2, 9, 15]);
+
+/** Parses a signal such as `15`, `TERM`, `SIGTERM` or `SIGRTMIN+3`. Returns undefined for an unknown signal. */
+export function signalNumber(text: string): number | undefined {
+  const name = text.trim().toUpperCase().replace(/^SIG/, '');
+  if (/^\d+$/.test(name)) return Number(name);
+  const [, base, offset = '0'] = /^(RTMIN|RTMAX)([+-]\d+)?$/.exec(name) ?? [];
+  if (base === undefined) return signalNumbers.get(name);
+  return (base === 'RTMIN' ? realtimeSignalMin : signalMax) + Number(offset);
+}
+
+export interface Stopping {
+  /** The output of the critical check. {@link StopSignals.restore} parses it. */
+  readonly note: string;
+  /** The time until the container counts as having ignored the signal, in ms. Undefined if there is no limit. */
+  readonly remainingMs: number | undefined;
+}
+
+/** The signals that one container has received. */
+export class StopSignals {
+  /** The last delivery of each signal: on the engine's wall clock, and on the local monotonic clock. */
+  readonly #received = new Map<number, { readonly engineMs: number; readonly localMs: number }>();
+
+  /** Records every signal, because the container's stop signal may not be known yet. */
+  record(signal: string, engineMs: number, nowMs: number): void {
+    const number = signalNumber(signal);
+    if (number === undefined || number < 1 || number > signalMax) return;
+    this.#received.set(number, { engineMs: Math.floor(engineMs), localMs: nowMs });
+  }
+
+  /** Recovers the signal from the check output that an earlier registrator process wrote. */
+  restore(checkOutput: string, nowMs: number, wallMs: number): void {
+    const [, signal, time = ''] = /^the container is stopping \(signal (\d+) at (\S+)\)/.exec(checkOutput) ?? [];
+    const engineMs = Date.parse(time);
+    if (signal === undefined || Number.isNaN(engineMs) || this.#received.has(Number(signal))) return;
+    this.record(signal, engineMs, nowMs - Math.max(0, wallMs - engineMs));
+  }
+
+  clear(): void {
+    this.#received.clear();
+  }
+
+  /** Returns undefined if the container has received no stop signal in its current run. */
+  stopping({ Config: config, State: state }: ContainerInspect, nowMs: number): Stopping | undefined {
+    const stopSignal = signalNumber(config?.StopSignal ?? '');
+    const timeoutS = config?.StopTimeout ?? 0;
+    const limitMs = timeoutS < 0 ? Infinity : stoppingMsMax + timeoutS * 1000;
+    for (const [number, { engineMs, localMs }] of this.#received) {
+      if (number !== stopSignal && !terminatingSignals.has(number)) continue;
+      // Events of an earlier run are replayed after a reconnect.
+      if (engineMs <= Date.parse(state?.StartedAt ?? '')) continue;
+      const remainingMs = localMs + limitMs - nowMs;
+      if (!(remainingMs > 0) || !Number.isFinite(engineMs)) continue;
+      return {
+        note: `the container is stopping (signal ${number} at ${new Date(engineMs).toISOString()})`,
+        remainingMs: remainingMs === Infinity ? undefined : Math.min(remainingMs, stoppingMsMax),
+      };
+    }
+    return undefined;
+  }
+}
+
+/**
+ * Returns the reaction to a stop signal. The label `SERVICE_DRAIN_ON_STOP` overrides the option.
+ * @param serviceLabels The labels of the container's swarm service.
+ */
+export function stopReactionOf(
+  inspect: ContainerInspect,
+  serviceLabels: Readonly<Record<string, string>> | undefined,
+  { onStop, namespace }: Pick<RegistratorOptions, 'onStop' | 'namespace'>,
+): RegistratorOptions['onStop'] {
+  const Config = { ...inspect.Config, Labels: { ...serviceLabels, ...inspect.Config?.Labels } };
+  const variables = runSync(readVariablesSliced({ ...inspect, Config }, namespace, new Notes()));
+  const drains = variables.for(undefined).flag('drain_on_stop')?.value;
+  if (drains === undefined) return onStop;
+  if (!drains) return 'none';
+  return onStop === 'none' ? 'critical' : onStop;
+}

@@ -1,0 +1,157 @@
+// Tests draining with the built agent and a mock engine: stop signals, `portolan drain`, and names in `portolan maint`.
+import { execFile } from 'node:child_process';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { NodeService } from '../../../src/model/index.ts';
+import { bundle } from '../../helpers/agents/bundle.ts';
+import { ContainerHost, registratorConfig } from '../../helpers/agents/container-host.ts';
+import type { MockContainer } from '../../helpers/mock-engine.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+
+const signals = { hup: 1, quit: 3, term: 15, winch: 28 };
+const acl = { enabled: true, default_policy: 'allow', tokens: { master: 'root' } };
+
+let host: ContainerHost;
+let nextPort = 8000;
+
+beforeAll(async () => {
+  host = await ContainerHost.start({ config: { acl } });
+});
+afterAll(() => host?.close());
+
+function cli(...[name, ...args]: string[]): Promise<{ code: number; stdout: string; stderr: string }> {
+  const argv = [bundle, name!, `-http-addr=127.0.0.1:${host.agent.ports.http}`, ...args];
+  return new Promise((resolve) => {
+    execFile(process.execPath, argv, (error, stdout, stderr) =>
+      resolve({ code: Number(error?.code ?? 0), stdout, stderr }),
+    );
+  });
+}
+
+async function passingIds(service: string): Promise<string[]> {
+  const { status, json } = await host.agent.get(`/v1/health/service/${service}?passing`);
+  if (status !== 200) return [`status ${status}`];
+  return (json as { Service: NodeService }[]).map(({ Service }) => Service.ID).sort();
+}
+
+const waitForPassing = (service: string, ids: readonly string[]): Promise<unknown> =>
+  waitUntil(
+    () => `the passing instances [${ids.join()}] of ${service}\n${host.agent.log}`,
+    async () => (await passingIds(service)).join() === ids.join(),
+  );
+
+/** Starts a container whose service has the container's name, and waits until it is passing. */
+async function run(name: string, more: Partial<MockContainer> = {}): Promise<string> {
+  const id = `host:${name}:80`;
+  await host.register(id, { name, image: name, ports: { 80: nextPort++ }, ...more });
+  await waitForPassing(name, [id]);
+  return id;
+}
+
+describe('a stop signal', () => {
+  test.each([
+    ['default', undefined, signals.term],
+    ['apache', 'SIGWINCH', signals.winch],
+  ])('removes the container "%s" from DNS until it starts again', async (name, stopSignal, signal) => {
+    const id = await run(name, stopSignal === undefined ? {} : { stopSignal });
+    host.engine.kill(name, signal);
+    await waitForPassing(name, []);
+    expect((await host.agent.dns(`${name}.service.consul`, 'A')).answers).toEqual([]);
+    host.engine.restart(name);
+    await waitForPassing(name, [id]);
+  });
+
+  test('other signals, and containers that opt out, are not affected', async () => {
+    await run('reloading');
+    await run('exempt', { labels: { 'portolan.drain-on-stop': 'false' } });
+    const before = await host.checks();
+    for (const signal of [signals.hup, signals.quit, signals.winch]) host.engine.kill('reloading', signal);
+    host.engine.kill('exempt', signals.term);
+    await host.settle();
+    expect(await host.checks()).toEqual(before);
+  });
+
+  test('stays in effect across a crash of the agent', async () => {
+    const id = await run('slow');
+    host.engine.kill('slow', signals.term);
+    const output = async (): Promise<string> => (await host.checks())[`service:${id}:container`]?.Output ?? '';
+    await waitUntil('the check output', async () => (await output()).includes('is stopping'));
+    await waitForPassing('slow', []);
+    await host.agent.restart();
+    await host.settle();
+    expect(await output()).toContain('is stopping (signal 15');
+    await waitForPassing('slow', []);
+  });
+});
+
+describe('portolan drain', () => {
+  test('takes out all services of one container, and -undo reverses it', async () => {
+    const labels = { SERVICE_80_NAME: 'shop', SERVICE_81_NAME: 'admin', SERVICE_81_ID: 'custom' };
+    host.engine.run({ name: 'shop-1', ports: { 80: 7001, 81: 7002 }, labels });
+    host.engine.run({ name: 'shop-2', image: 'shop', ports: { 80: 7003 } });
+    await waitForPassing('shop', ['host:shop-1:80', 'host:shop-2:80']);
+    await waitForPassing('admin', ['custom']);
+
+    expect(await cli('drain', '-wait=10ms', 'shop-1')).toMatchObject({
+      code: 0,
+      stderr: 'Warning: the service admin has no healthy instance left\n',
+    });
+    expect([await passingIds('shop'), await passingIds('admin')]).toEqual([['host:shop-2:80'], []]);
+
+    expect((await cli('drain', '-undo', 'shop-1')).code).toBe(0);
+    await waitForPassing('shop', ['host:shop-1:80', 'host:shop-2:80']);
+    await waitForPassing('admin', ['custom']);
+  });
+
+  test('a restart of the container ends the drain', async () => {
+    const id = await run('restarted');
+    await cli('drain', '-wait=0s', 'restarted');
+    expect(await passingIds('restarted')).toEqual([]);
+    host.engine.restart('restarted');
+    await waitForPassing('restarted', [id]);
+  });
+
+  test("neither -undo nor a restart ends an operator's maintenance", async () => {
+    const id = await run('repair');
+    await host.agent.put(`/v1/agent/service/maintenance/${id}?enable=true&reason=disk`);
+    await cli('drain', '-wait=0s', 'repair');
+    expect((await cli('drain', '-undo', 'repair')).stdout).toContain('stays in maintenance mode');
+    host.engine.restart('repair');
+    await host.settle();
+    expect((await host.checks())[`_service_maintenance:${id}`]?.Notes).toBe('disk');
+  });
+
+  test('an unknown container, a misplaced option or an insufficient token drains nothing', async () => {
+    const id = await run('kept');
+    const Rules = 'service "kept" { policy = "deny" }';
+    await host.agent.put('/v1/acl/policy', { Name: 'deny-kept', Rules }, 'root');
+    const { json } = await host.agent.put('/v1/acl/token', { Policies: [{ Name: 'deny-kept' }] }, 'root');
+    const token = `-token=${(json as { SecretID: string }).SecretID}`;
+    for (const [args, message] of [
+      [['kept', 'nope'], 'knows no container "nope"'],
+      [['kept', '-undo'], 'must come before'],
+      [[token, 'kept'], 'the token lacks service:write'],
+    ] as const) {
+      expect(await cli('drain', ...args)).toMatchObject({ code: 1, stderr: expect.stringContaining(message) });
+    }
+    expect(await passingIds('kept')).toEqual([id]);
+  });
+});
+
+test('maint accepts a service name and a container name', async () => {
+  for (const name of ['db-1', 'db-2']) host.engine.run({ name, image: 'db', ports: { 80: nextPort++ } });
+  await waitForPassing('db', ['host:db-1:80', 'host:db-2:80']);
+  expect((await cli('maint', '-enable', '-service=db')).code).toBe(0);
+  await waitForPassing('db', []);
+  expect((await cli('maint', '-disable', '-service=db-2')).stdout).toContain('disabled for "host:db-2:80"');
+  await waitForPassing('db', ['host:db-2:80']);
+});
+
+test('drain_on_stop = false turns draining off, and a label turns it on again', async () => {
+  host.agent.configure({ acl, registrator: { ...registratorConfig, drain_on_stop: false } });
+  await host.agent.restart();
+  const id = await run('plain');
+  await run('labelled', { labels: { SERVICE_DRAIN_ON_STOP: 'true' } });
+  for (const name of ['plain', 'labelled']) host.engine.kill(name, signals.term);
+  await waitForPassing('labelled', []);
+  expect(await passingIds('plain')).toEqual([id]);
+});
