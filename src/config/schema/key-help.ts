@@ -327,7 +327,10 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
   default_check: '`tcp` adds a TCP check to every TCP service that has no other check. `none` adds no check.',
   health_starting: 'The check status until a `HEALTHCHECK` has a result: `critical`, `warning` or `passing`.',
   delay_until_healthy: 'Delays the registration of a container with a `HEALTHCHECK` until it is healthy.',
-  deregister_on_stop: 'Deregisters services when their container receives its stop signal instead of when it exits.',
+  drain_on_stop:
+    'Marks services as critical when their container receives its stop signal, so that clients stop using them.',
+  deregister_on_stop:
+    'Deregisters services when their container receives its stop signal instead of when it exits. It takes precedence over `drain_on_stop`.',
   auto_meta: 'Adds the container, image and Docker engine to the metadata of each service.',
   leave_services: 'Keeps the services in the catalog when the agent leaves the cluster.',
   flap_count: 'The number of starts within `flap_window` that counts as a restart loop. 0 disables the detection.',

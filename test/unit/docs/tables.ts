@@ -116,6 +116,7 @@ const registratorDefaults = {
   ),
   enabled: undefined,
   deregister: 'always',
+  drain_on_stop: true,
   keep_critical: '0s',
   resync: '60s',
   naming: 'compatible',
