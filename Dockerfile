@@ -1,6 +1,7 @@
 # Builds the agent's image.
 #
 #   docker build -t portolan .
+#   docker build -t portolan-registrator --target registrator .
 #
 # Stage 1 builds the bundle. Stage 2 contains Node.js, an init process and the bundle. Both BuildKit and the legacy
 # builder can build this file.
@@ -13,7 +14,7 @@ COPY . .
 # builds the bundle.
 RUN node deploy/build/setup.mjs --bundle
 
-FROM ${NODE_IMAGE}
+FROM ${NODE_IMAGE} AS agent
 # The image needs an init process: the kernel drops every signal that PID 1 has no handler for, and Node.js does not
 # reap the orphaned processes of script checks. The base image's package managers are removed because they are unused
 # and increase the attack surface.
@@ -59,3 +60,12 @@ HEALTHCHECK --interval=10s --timeout=30s --start-period=30s CMD ["portolan", "he
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["tini", "--", "portolan-entrypoint"]
 CMD ["agent", "-dev", "-client", "0.0.0.0"]
+
+# This variant replaces gliderlabs/registrator. It runs as root like that image, because existing `docker run` commands
+# do not add the group of the Docker socket.
+FROM agent AS registrator
+USER 0:0
+ENTRYPOINT ["tini", "--", "portolan-entrypoint", "registrator"]
+
+# The last stage is the default target.
+FROM agent

@@ -16,6 +16,29 @@ interface_address() {
   printf '{{ GetInterfaceIP "%s" }}' "$1"
 }
 
+# The command line of gliderlabs/registrator is `[options] URI`. The registrator itself rejects unsupported backends.
+is_registry_uri() {
+  case $1 in
+    consul: | consul://* | consul-*://* | consulkv*://* | etcd://* | skydns2://* | zookeeper://*) return 0 ;;
+  esac
+  return 1
+}
+last=
+for last; do :; done
+case "${1:-}" in
+  -*) ! is_registry_uri "$last" || set -- registrator "$@" ;;
+  *) ! is_registry_uri "${1:-}" || set -- registrator "$@" ;;
+esac
+
+# The standalone registrator has no HTTP API, so the health check reads its status from a file (see portolan.sh).
+# /dev/shm is writable for every user, even if the root file system is read-only.
+if [ "${1:-}" = registrator ] && [ "${2:-}" != explain ]; then
+  shift
+  status_file=/dev/shm/portolan-registrator.status
+  echo "$(date +%s) failing The registrator has not reached the agent yet" >"$status_file" || true
+  set -- registrator -status-file "$status_file" "$@"
+fi
+
 # If the first argument is a flag, as in `docker run image -dev`, the command is `agent`.
 case "${1:-agent}" in
   -*) set -- agent "$@" ;;

@@ -31,6 +31,18 @@ if [ "${1:-}" = health ] && [ -r /proc/self/mountinfo ]; then
   done </proc/self/mountinfo
 fi
 
+# The standalone registrator rewrites this file every two seconds.
+status_file=/dev/shm/portolan-registrator.status
+if [ "$*" = health ] && [ -r "$status_file" ]; then
+  read -r written_at state message <"$status_file"
+  if [ $(($(date +%s) - written_at)) -gt 60 ]; then
+    state=failing message='The registrator has not updated its status for a minute'
+  fi
+  echo "$message"
+  [ "$state" = ok ]
+  exit
+fi
+
 if [ -z "${PORTOLAN_HTTP_ADDR:-}${PORTOLAN_HTTP_SSL:-}${CONSUL_HTTP_ADDR:-}${CONSUL_HTTP_SSL:-}" ]; then
   case $* in
     health) case $(http_get /) in [1-4][0-9][0-9]' '*) success='The agent is running' ;; esac ;;

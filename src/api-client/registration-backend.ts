@@ -26,7 +26,7 @@ const gatewayStatuses: ReadonlySet<number> = new Set([502, 503, 504]);
 const filterTermsMax = 8;
 
 /** The agent rejected the request. The message is the agent's response body. */
-class RegistrationRejectedError extends Error {
+export class RegistrationRejectedError extends Error {
   readonly statusCode: number;
 
   constructor(statusCode: number, text: string, options?: { cause?: unknown }) {
@@ -34,6 +34,12 @@ class RegistrationRejectedError extends Error {
     this.name = 'RegistrationRefusedError';
     this.statusCode = statusCode;
   }
+}
+
+/** Adds a status code to an error if the agent has rejected the request. See {@link RegistrationBackend}. */
+export function asBackendError(error: unknown): unknown {
+  if (!(error instanceof UnexpectedResponseError) || gatewayStatuses.has(error.status)) return error;
+  return new RegistrationRejectedError(error.status, error.text, { cause: error });
 }
 
 /** Creates a backend that uses `client`. The caller must close the client. */
@@ -48,8 +54,7 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
         return await send(options);
       }
     } catch (error) {
-      if (!(error instanceof UnexpectedResponseError) || gatewayStatuses.has(error.status)) throw error;
-      throw new RegistrationRejectedError(error.status, error.text, { cause: error });
+      throw asBackendError(error);
     }
   };
   const put = async (

@@ -125,6 +125,11 @@ export interface ContainerInspect {
   };
   readonly Config?: {
     readonly Hostname?: string;
+    readonly Domainname?: string;
+    readonly User?: string;
+    readonly WorkingDir?: string;
+    readonly Cmd?: readonly string[] | null;
+    readonly Entrypoint?: readonly string[] | null;
     readonly Image?: string;
     readonly Env?: readonly string[] | null;
     readonly Labels?: Readonly<Record<string, string>> | null;
@@ -148,10 +153,17 @@ export interface ContainerInspect {
     readonly RestartPolicy?: { readonly Name?: string; readonly MaximumRetryCount?: number };
     readonly PidMode?: string;
     readonly UsernsMode?: string;
+    readonly Privileged?: boolean;
+    readonly Memory?: number;
+    readonly CpuShares?: number;
+    readonly NanoCpus?: number;
+    readonly LogConfig?: { readonly Type?: string };
   };
   readonly NetworkSettings?: {
     readonly IPAddress?: string;
     readonly GlobalIPv6Address?: string;
+    readonly Gateway?: string;
+    readonly MacAddress?: string;
     readonly Ports?: Readonly<Record<string, readonly PortBinding[] | null>> | null;
     readonly Networks?: Readonly<Record<string, EndpointSettings | null>> | null;
   };

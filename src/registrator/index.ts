@@ -17,7 +17,7 @@ export {
   stopReactions,
 } from './options.ts';
 export { splitSelector, splitSelectorFlag } from './labels/selector.ts';
-export { ownershipOf } from './reconcile/ownership.ts';
+export { leftoverContainer, ownershipOf } from './reconcile/ownership.ts';
 export type { Decision, Setting, Skipped } from './mapping/decisions.ts';
 export {
   createRegistrator,

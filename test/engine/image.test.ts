@@ -141,6 +141,36 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('rm', '-fv', 'bridge', 'web');
   });
 
+  test("gliderlabs/registrator's command works with only the image name changed", async () => {
+    await build.cli(['build', '-t', 'portolan-registrator', '--target', 'registrator', '.'], {
+      env: { DOCKER_BUILDKIT: '0' },
+    });
+    const guide = await readFile(join(repository, 'docs/guides/migration.md'), 'utf8');
+    const line = /^docker run -d (--name=registrator [^`]*)/m.exec(guide)![1]!;
+    const args = line
+      .replace('/var/run/docker.sock', build.socket)
+      .split(/[\s\\]+/)
+      .filter((word) => word !== '');
+    try {
+      await engine.run('--name', 'consul', '--net=host', ...quickHealth, 'portolan', 'agent', '-dev');
+      await engine.run('--name', 'shop', '-p', '8090:80', '-l', 'SERVICE_NAME=shop', 'acme/one');
+      await waitForHealthy('consul');
+      await engine.run(...quickHealth, ...args);
+      await waitForHealthy('registrator');
+      await waitUntil('the service', async () => 'shop' in (await api<object>('consul', '/v1/catalog/services')));
+
+      // The default image takes the same arguments. Its user may not open the socket, and the health check says so.
+      const socket = `--volume=${build.socket}:/tmp/docker.sock`;
+      await engine.run('--name', 'denied', '--net=host', socket, 'portolan', '-internal', 'consul://localhost:8500');
+      const health = (): Promise<string> => inside('denied', 'sh', '-c', 'portolan health; echo "exit $?"');
+      await expect
+        .poll(health, { timeout: 60_000, interval: 500 })
+        .toMatch(/not connected to unix:.*permission.*\nexit 1$/i);
+    } finally {
+      await engine.docker('rm', '-fv', 'denied', 'registrator', 'shop', 'consul').catch(() => undefined);
+    }
+  });
+
   test('two containers cannot use one volume at the same time', async () => {
     const server = [
       ...hardened,

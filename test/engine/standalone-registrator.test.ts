@@ -32,7 +32,7 @@ describe('the command line of the registrator', () => {
     [`-retry-interval=0 ${uri}`, 1, '-retry-interval must be greater than 0'],
     [`-deregister=sometimes -ip=192.0.2.1 ${uri}`, 1, '-deregister must be "always", "on-success"'],
     [`-tags={{.Nope -ip=192.0.2.1 ${uri}`, 1, '-tags'],
-    ['-ip=192.0.2.1 etcd://127.0.0.1:2379/prefix', 1, 'unrecognized backend'],
+    ['-ip=192.0.2.1 etcd://127.0.0.1:2379/prefix', 1, 'the etcd backend'],
     [`-ip=192.0.2.1 ${uri}`, 1, 'cannot reach the agent'],
   ];
   test.each(rows)('%s: exit %i', async (args, exitCode, expectedOutput) => {

@@ -14,7 +14,7 @@ import { CliError, command, expectNoArgs } from '../command.ts';
 import { clientFlags, formatFlag, wantsJson } from '../flags.ts';
 import { writeJson } from '../json-output.ts';
 import { causeText, othersText, summaryLine } from '../shared/compare-output.ts';
-import { mappingFlags, createRegistratorContext } from '../shared/registrator-flags.ts';
+import { mappingFlags, createRegistratorContext, withAgentScriptChecks } from '../shared/registrator-flags.ts';
 
 /** The exit codes for no difference that clients can see, for differences, and for an unreachable agent or engine. */
 const exitCodes = { same: 0, different: 1, unreachable: 2 } as const;
@@ -59,7 +59,8 @@ export const compare = command({
       stopWatching = () => hostAddress.stop();
       await hostAddress.start(() => undefined, { isNeeded: false });
       const agent = createHttpBackend(client());
-      const dryRun = createDryRunner(context, stop.signal);
+      const options = await withAgentScriptChecks(context.options, values, client(), logger, stop.signal);
+      const dryRun = createDryRunner({ ...context, options }, stop.signal);
       const compareOnce = async (): Promise<Comparison> => {
         const registered = await agent.list(stop.signal).catch((error: unknown) => {
           throw new CliError(`Cannot query the agent at ${agent.name}: ${(error as Error).message}`, {

@@ -1,11 +1,30 @@
-import { AgentClient, type ClientFlags, createHttpBackend, resolveClientOptions } from '../../api-client/index.ts';
+import {
+  AgentClient,
+  createHttpBackend,
+  createKvBackend,
+  type KvBackend,
+  resolveClientOptions,
+} from '../../api-client/index.ts';
 import { type Logger, logLevels, sleep } from '../../interfaces/index.ts';
 import { createLogger } from '../../platform/log/logger.ts';
 import { SystemClock } from '../../platform/system-clock.ts';
-import { createRegistrator } from '../../registrator/index.ts';
+import {
+  createRegistrator,
+  leftoverContainer,
+  type Registrator,
+  type RegistratorOptions,
+} from '../../registrator/index.ts';
 import { CliError, type CliIo, command, orCliError } from '../command.ts';
 import { oneOf } from '../flags.ts';
-import { mappingFlags, noMetrics, createRegistratorContext } from '../shared/registrator-flags.ts';
+import {
+  mappingFlags,
+  noMetrics,
+  createRegistratorContext,
+  hasStaleSocketMount,
+  withAgentScriptChecks,
+} from '../shared/registrator-flags.ts';
+import { maintainStatusFile } from '../shared/registrator-status-file.ts';
+import { parseRegistryUri } from '../shared/registry-uri.ts';
 import { writeVersion } from './version.ts';
 
 /** The exit code for an invalid command line, as in gliderlabs/registrator. */
@@ -14,6 +33,8 @@ const usageExitCode = 2;
 const retryIntervalMsDefault = 2000;
 /** The interval of the no-op timer that keeps the process alive, in ms. */
 const keepAliveMs = 60_000;
+/** The interval at which the end of the first reconciliation is polled, in ms. */
+const startupPollMs = 1_000;
 
 export const registrator = command({
   name: 'registrator',
@@ -21,6 +42,7 @@ export const registrator = command({
   summary: 'Register containers with a separate agent',
   description: [
     'Watches Docker and registers container ports as services through an agent\'s HTTP API. The address is consul://HOST:PORT, consul-tls://HOST:PORT or consul-unix:///PATH. With only "consul://", the address comes from CONSUL_HTTP_ADDR. Use the agent on the same host, because services belong to the node of the agent that registers them.',
+    'With consulkv://HOST:PORT/PREFIX or consulkv-unix:///PATH:/PREFIX, each service is written to the key-value store instead, as PREFIX/NAME/ID with the value ADDRESS:PORT. That backend has no tags or health checks.',
     'A Portolan agent does not need this separate process. Run "portolan agent -registrator" instead.',
   ],
   usageExitCode,
@@ -46,6 +68,11 @@ export const registrator = command({
       kind: 'string',
       value: 'MODE',
       help: 'What to do with the services on exit: leave (keep them registered) or deregister. Default: leave.',
+    },
+    'status-file': {
+      kind: 'string',
+      value: 'FILE',
+      help: "Write the state of the connections to this file every two seconds. The image's health check reads it.",
     },
     'log-level': { kind: 'string', value: 'LEVEL', help: `Log level: ${logLevels.join(', ')}. Default: info.` },
     'log-json': { kind: 'bool', help: 'Write logs as JSON.' },
@@ -77,7 +104,8 @@ export const registrator = command({
       clock,
     });
     const logger = log.logger.named('registrator');
-    const client = backendClient(io, uri, clock, logger);
+    const { httpAddr, kvPrefix } = parseRegistryUri(uri);
+    const client = backendClient(io, httpAddr, clock, logger);
     const shutdown = new AbortController();
     const removeHandler = io.onSignal((signal) => shutdown.abort(new Error(signal)));
     // The clock's timers are unreferenced, so this interval keeps the process alive while it waits for a retry or for
@@ -86,21 +114,49 @@ export const registrator = command({
     try {
       const context = await createRegistratorContext(values, io.env, logger);
       await waitForAgent(client, values['retry-attempts'] ?? 0, intervalMs, clock, logger, shutdown.signal);
+      const kv = kvPrefix === undefined ? undefined : createKvBackend(client, kvPrefix);
+      const options =
+        kv === undefined
+          ? await withAgentScriptChecks(context.options, values, client, logger, shutdown.signal)
+          : forKvBackend(context.options);
+      let fatalError: Error | undefined;
       const service = createRegistrator({
         ...context,
-        backend: createHttpBackend(client),
+        options,
+        backend: kv ?? createHttpBackend(client),
         logger,
         metrics: noMetrics,
         onEngineUp: () => context.hostAddress.onEngineConnected(),
+        // gliderlabs/registrator exits too, and its users rely on the container's restart policy.
+        onEngineDown: (error) => {
+          if (!hasStaleSocketMount(context.engine)) return;
+          fatalError = error;
+          shutdown.abort(error);
+        },
       });
       const isNeeded = context.options.ip === '' && !context.options.internal;
       await context.hostAddress.start(() => service.reconcile(), { isNeeded });
       service.start();
+      const statusFile = values['status-file'];
+      const tasks = Promise.all([
+        statusFile === undefined
+          ? undefined
+          : maintainStatusFile(statusFile, () => service.status(), { clock, logger }, shutdown.signal),
+        kv === undefined ? undefined : removeStaleKeys(kv, service, options, clock, logger, shutdown.signal),
+      ]);
       await new Promise<void>((resolve) => {
         if (shutdown.signal.aborted) resolve();
         else shutdown.signal.addEventListener('abort', () => resolve(), { once: true });
       });
       context.hostAddress.stop();
+      await tasks;
+      if (fatalError !== undefined) {
+        logger.error('Exiting, because only a restart of this container mounts the new Docker socket', {
+          error: fatalError.message,
+        });
+        await service.stop('leave-services');
+        return 1;
+      }
       logger.info('Stopping', { signal: (shutdown.signal.reason as Error).message });
       await service.stop(onExit === 'leave' ? 'leave-services' : 'deregister-all');
       return 0;
@@ -123,21 +179,40 @@ function checkTtl(ttl: number, refresh: number): void {
   if (ttl > 0 && ttl <= refresh) throw new CliError('-ttl must be greater than -ttl-refresh');
 }
 
-/** @throws CliError if the URI scheme is not one of the Consul schemes. */
-function backendClient({ env }: CliIo, uri: string, clock: SystemClock, logger: Logger): AgentClient {
-  const [, scheme, rest = ''] = /^([a-z\d-]+):\/\/(.*)$/i.exec(uri.trim()) ?? [];
-  const addresses: Readonly<Record<string, ClientFlags>> = {
-    consul: { httpAddr: rest.replace(/\/.*$/, '') },
-    'consul-tls': { httpAddr: rest === '' ? undefined : `https://${rest}` },
-    'consul-unix': { httpAddr: `unix://${rest}` },
-  };
-  const flags = scheme === undefined || !Object.hasOwn(addresses, scheme) ? undefined : addresses[scheme];
-  if (flags === undefined) {
-    throw new CliError(
-      `unrecognized backend: ${uri}; use consul://HOST:PORT, consul-tls://HOST:PORT or consul-unix:///PATH`,
-    );
+/** A key cannot be critical, so a stopping container's keys are deleted. The checks are never run. */
+function forKvBackend(options: RegistratorOptions): RegistratorOptions {
+  return { ...options, scriptChecks: true, onStop: options.onStop === 'critical' ? 'deregister' : options.onStop };
+}
+
+/** Removes the keys of containers that ended before this process started, once the running ones are registered. */
+async function removeStaleKeys(
+  kv: KvBackend,
+  service: Registrator,
+  { deregister, importLeftovers, hostname, resyncMs }: RegistratorOptions,
+  clock: SystemClock,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<void> {
+  // The other modes keep the services of some exited containers.
+  if (deregister.kind !== 'always' && !importLeftovers) return;
+  const isLeftover = (id: string): boolean => importLeftovers && leftoverContainer(id, hostname) !== undefined;
+  while (!signal.aborted) {
+    const { reconciledMs, engineId } = service.status();
+    try {
+      if (reconciledMs !== undefined) {
+        for (const key of await kv.removeStaleKeys(engineId, isLeftover, signal))
+          logger.info('removed a stale key', { key });
+        return;
+      }
+    } catch (error) {
+      if (!signal.aborted) logger.warn('failed to remove stale keys; retrying', { error: (error as Error).message });
+    }
+    await sleep(clock, reconciledMs === undefined ? startupPollMs : resyncMs, signal).catch(() => undefined);
   }
-  const options = orCliError(() => resolveClientOptions(env, flags));
+}
+
+function backendClient({ env }: CliIo, httpAddr: string | undefined, clock: SystemClock, logger: Logger): AgentClient {
+  const options = orCliError(() => resolveClientOptions(env, { httpAddr }));
   if (options.warning !== undefined) logger.warn(options.warning);
   return new AgentClient(options, clock);
 }

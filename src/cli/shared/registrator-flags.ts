@@ -2,8 +2,9 @@
  * The flags of the standalone registrator and their conversion to options. The first flags have the same names as in
  * gliderlabs/registrator, so that existing command lines keep working. The rest are specific to Portolan.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
+import type { AgentClient } from '../../api-client/index.ts';
 import { parseGoDurationMs } from '../../codec/index.ts';
 import {
   collectFacts,
@@ -39,6 +40,8 @@ import { oneOf } from '../flags.ts';
 const gliderlabsSocketPath = '/tmp/docker.sock';
 /** This process does not gossip. The port only selects which port mapping of its own container the probes inspect. */
 const gossipPort = 8301;
+/** The timeout for reading the agent's settings, in ms. The agent serves them from memory. */
+const agentSettingsTimeoutMs = 10_000;
 
 /** The flags that control what is registered and how. `registrator explain` shares them. */
 export const mappingFlags = {
@@ -110,7 +113,10 @@ export const mappingFlags = {
     value: 'TARGET',
     help: `Address that health checks connect to: ${checkTargets.join(', ')}.`,
   },
-  'script-checks': { kind: 'bool', help: 'Register script checks. The agent must have script checks enabled.' },
+  'script-checks': {
+    kind: 'bool',
+    help: "Register script checks. Default: the agent's enable_script_checks setting, if the token may read it.",
+  },
   'health-starting': {
     kind: 'string',
     value: 'STATUS',
@@ -208,6 +214,42 @@ export async function createRegistratorContext(
   if (problems.length > 0) throw new CliError(problems.join('\n'));
   const taskAddress = ecsTaskAddresses(probes, () => [hostAddress.current.ipv4]);
   return { engine, options, clock, random, hostAddress, taskAddress };
+}
+
+/**
+ * Enables script checks if the agent runs them, unless `-script-checks` was given. They stay disabled if the agent's
+ * setting cannot be read, because a check that the agent rejects would make its service critical.
+ */
+export async function withAgentScriptChecks(
+  options: RegistratorOptions,
+  values: ValuesOf<typeof mappingFlags>,
+  agent: AgentClient,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<RegistratorOptions> {
+  if (values['script-checks'] !== undefined) return options;
+  try {
+    const self = await agent.json<{ readonly DebugConfig?: { readonly EnableRemoteScriptChecks?: boolean } }>(
+      'GET',
+      '/v1/agent/self',
+      { signal, timeoutMs: agentSettingsTimeoutMs },
+    );
+    return { ...options, scriptChecks: self.DebugConfig?.EnableRemoteScriptChecks === true };
+  } catch (error) {
+    logger.info("cannot read the agent's settings; pass -script-checks if it runs script checks", {
+      error: (error as Error).message,
+    });
+    return options;
+  }
+}
+
+/**
+ * Returns whether the engine's socket is mounted as for gliderlabs/registrator and has been deleted on the host. Only a
+ * restart of the container mounts the new socket.
+ */
+export function hasStaleSocketMount({ endpoint }: DockerodeEngine): boolean {
+  if (endpoint !== `unix://${gliderlabsSocketPath}`) return false;
+  return statSync(gliderlabsSocketPath, { throwIfNoEntry: false })?.nlink === 0;
 }
 
 /** Returns the socket path of the gliderlabs/registrator image if it is mounted and DOCKER_HOST is not set. */

@@ -8,11 +8,12 @@
  */
 import type { RegisteredService } from '../backend.ts';
 import { containerName } from '../engine/container-facts.ts';
-import { flagSetting, labelSetting } from '../mapping/decisions.ts';
+import { flagSetting } from '../mapping/decisions.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
-import { ownershipOf } from '../reconcile/ownership.ts';
+import { ownershipOf, parseDefaultId } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
 import type { DryRun, MappedContainer } from './dry-run.ts';
+import { describeNewService } from './new-service.ts';
 import {
   formatHostPort,
   decisionOf,
@@ -20,8 +21,6 @@ import {
   type Finding,
   labelsWith,
   type ServicePair,
-  prefixOf,
-  publishedTwice,
   type DesiredEntry,
 } from './service-diff.ts';
 
@@ -75,6 +74,7 @@ export function compare(
       },
     ]);
   }
+  const added: DesiredEntry[] = [];
   for (const { mapped, service } of missing) {
     const { id, definition } = service;
     const container = containerName(mapped.inspect);
@@ -82,7 +82,7 @@ export function compare(
       (existing) => isSameEndpoint(existing, definition) && ownershipOf(existing) === undefined,
     );
     if (equivalent === undefined) {
-      addFindings(toRegisteredId(id), container, [unregistered(mapped, service, pairs)]);
+      added.push({ mapped, service });
       continue;
     }
     unmatched.delete(equivalent.id);
@@ -91,6 +91,11 @@ export function compare(
     const set = labelsWith(decisionOf(service, 'id'), equivalent.id);
     addFindings(equivalent.id, container, [{ what: 'id', registered: equivalent.id, portolan: id, because, set }]);
   }
+  // The advice for a new service depends on all pairs, so it is derived after the matching.
+  for (const entry of added) {
+    const finding = describeNewService(entry, { pairs, unmatched: [...unmatched.values()], settings });
+    addFindings(toRegisteredId(entry.service.id), containerName(entry.mapped.inspect), [finding]);
+  }
   const different = new Set(differences.map(({ service }) => service));
   for (const pair of pairs) {
     const findings = differencesOf(pair, pairs, settings);
@@ -98,10 +103,15 @@ export function compare(
     addFindings(pair.existing.id, containerName(pair.mapped.inspect), findings);
   }
   const others: RegisteredService[] = [];
+  const leftovers: Leftover[] = [];
   for (const existing of unmatched.values()) {
-    const leftover = describeLeftover(existing, { settings, containers }, host, pairs);
+    const leftover = classifyLeftover(existing, { settings, containers }, host, pairs);
     if (leftover === undefined) others.push(existing);
-    else addFindings(existing.id, leftover.container, [leftover.finding]);
+    else leftovers.push(leftover);
+  }
+  const isCleanupSafe = !leftovers.some(({ isInUse, isRemovedByCleanup }) => isInUse && isRemovedByCleanup);
+  for (const leftover of leftovers) {
+    addFindings(leftover.existing.id, leftover.container, [describeLeftover(leftover, settings, isCleanupSafe)]);
   }
   const same = pairs.filter(({ existing }) => !different.has(existing.id)).length;
   return { wanted: wanted.length, same, differences, others };
@@ -152,13 +162,6 @@ function uniqueDesiredServices(
   return [...byId.values()];
 }
 
-/** Parses a gliderlabs/registrator service ID: `<host name>:<container>:<port>[:udp]`. */
-function parseId(id: string): { host: string; container: string; port: string } | undefined {
-  const [, host, container, port, udp] = /^(.+?):([A-Za-z0-9][A-Za-z0-9_.-]+):([0-9]+)(:udp)?$/.exec(id) ?? [];
-  if (host === undefined || container === undefined || port === undefined) return undefined;
-  return { host, container, port: `${port}/${udp === undefined ? 'tcp' : 'udp'}` };
-}
-
 /**
  * Returns the host name under which most of these containers are registered. Returns the configured host name if any
  * container uses it or none is registered.
@@ -171,7 +174,7 @@ function hostNameOf(
   const ids = new Set(wanted.map(({ service }) => service.id));
   const counts = new Map<string, number>();
   for (const id of registered.keys()) {
-    const host = parseId(id)?.host;
+    const host = parseDefaultId(id)?.host;
     if (host === undefined || !ids.has(`${settings.hostname}${id.slice(host.length)}`)) continue;
     counts.set(host, (counts.get(host) ?? 0) + 1);
   }
@@ -186,68 +189,84 @@ function isSameEndpoint(
   return existing.name === other.name && existing.address === other.address && existing.port === other.port;
 }
 
-function unregistered(mapped: MappedContainer, service: DesiredService, pairs: readonly ServicePair[]): Finding {
-  const { name, address = '', port = 0 } = service.definition;
-  const isNamed = (each: DesiredService): boolean => /\bSERVICE_\w*NAME\b/i.test(decisionOf(each, 'name').because);
-  const finding = { what: 'service', registered: '', portolan: `${name} at ${formatHostPort(address, port)}` };
-  const ignore = labelSetting(`${prefixOf(mapped, service)}IGNORE`, 'true');
-  if (!isNamed(service) && pairs.length > 0 && pairs.every((pair) => isNamed(pair.service))) {
-    const because = "only containers with a SERVICE_NAME are registered, which matches registrator's -explicit flag";
-    return { ...finding, because, set: [flagSetting('explicit', 'true'), ignore] };
-  }
-  const isExtraBinding = service.port.includes('@');
-  const because = isExtraBinding
-    ? publishedTwice
-    : "registrator missed the container or the agent rejected the registration; check registrator's log, or restart it to retry";
-  return { ...finding, because, set: [ignore] };
+/** A service that a registrator created and that Portolan would not register. */
+interface Leftover extends Pick<Finding, 'because' | 'set'> {
+  readonly existing: RegisteredService;
+  /** The name of its running container, or "". */
+  readonly container: string;
+  /** Whether it may be the only registration of a running container's port. Its removal is then never suggested. */
+  readonly isInUse: boolean;
+  /** Whether it has Portolan's ownership metadata, so that it is removed automatically. */
+  readonly isOwned: boolean;
+  readonly isRemovedByCleanup: boolean;
 }
 
-/**
- * Describes a service that a registrator created but that no longer matches a container. Returns undefined if no
- * registrator created it.
- */
-function describeLeftover(
+/** Returns undefined if no registrator on this host created the service. */
+function classifyLeftover(
   existing: RegisteredService,
   { settings, containers }: DryRun,
   host: string,
   pairs: readonly ServicePair[],
-): { readonly container: string; readonly finding: Finding } | undefined {
+): Leftover | undefined {
   const owner = ownershipOf(existing);
-  const id = parseId(existing.id);
+  const id = parseDefaultId(existing.id);
   const isOwned = owner?.engine === settings.engine.id;
   // A duplicate remains when a registrator's container is recreated with a different host name.
-  const isDuplicate =
-    id !== undefined &&
-    pairs.some(
-      (pair) => containerName(pair.mapped.inspect) === id.container && isSameEndpoint(existing, pair.existing),
-    );
+  const original = pairs.find(
+    (pair) => containerName(pair.mapped.inspect) === id?.container && isSameEndpoint(existing, pair.existing),
+  );
+  const isDuplicate = original !== undefined;
   const isLegacy = owner === undefined && id !== undefined && (id.host === host || id.host === settings.hostname);
   if (!isOwned && !isLegacy && !(owner === undefined && isDuplicate)) return undefined;
 
   const running = containers.find(({ inspect }) =>
     isOwned ? inspect.Id === owner.container : containerName(inspect) === id?.container,
   );
-  const finding = {
-    what: 'service',
-    registered: `${existing.name} at ${formatHostPort(existing.address, existing.port)}`,
-    portolan: '',
+  const hasOwnHostName = id?.host === settings.hostname;
+  const isExactDuplicate =
+    id !== undefined &&
+    original?.service.id === `${settings.hostname}${existing.id.slice(id.host.length)}` &&
+    isSameEndpoint(existing, original.service.definition);
+  const leftover = {
+    existing,
+    container: running === undefined ? '' : containerName(running.inspect),
+    isOwned,
+    isRemovedByCleanup: owner === undefined && (hasOwnHostName || isExactDuplicate),
+    isInUse: false,
+    set: [],
   };
-  const container = running === undefined ? '' : containerName(running.inspect);
-  const port = owner?.port ?? id?.port ?? '';
-  const skipped = running?.mapping.skipped.find((each) => each.port === port || each.port === '');
-  if (skipped !== undefined) return { container, finding: { ...finding, because: skipped.reason, set: skipped.set } };
-  const why = isDuplicate
-    ? 'duplicate: an earlier registrator used a different host name'
-    : running === undefined
-      ? `stale: no container ${id?.container ?? ''} is running on this host`.replace('  ', ' ')
-      : 'stale: the container is now registered under a different ID';
-  // A service with Portolan's ownership metadata is removed automatically. -cleanup recognizes other services by the
-  // host name in their ID.
-  const isCleaned = isLegacy && id.host === settings.hostname;
-  if (isOwned || (isCleaned && settings.importLeftovers)) {
-    return { container, finding: { ...finding, because: `${why}; Portolan removes it at startup`, set: [] } };
+  if (isDuplicate) return { ...leftover, because: 'duplicate: an earlier registrator used a different host name' };
+  if (running === undefined) {
+    return {
+      ...leftover,
+      because: `stale: no container ${id === undefined ? '' : `${id.container} `}is running on this host`,
+    };
   }
-  const because = isCleaned ? why : `${why}; remove it with "portolan services deregister"`;
-  const set = isCleaned ? [flagSetting('cleanup', 'true', 'removes it at startup')] : [];
-  return { container, finding: { ...finding, because, set } };
+  const port = owner?.port ?? id?.port ?? '';
+  const skipped = running.mapping.skipped.find((each) => each.port === port || each.port === '');
+  if (skipped !== undefined) return { ...leftover, isInUse: true, because: skipped.reason, set: skipped.set };
+  if (hasReplacement(existing, running)) {
+    return { ...leftover, because: 'stale: the container is now registered under a different ID' };
+  }
+  const because = `the container is running, but Portolan would not register this service; "portolan registrator explain ${leftover.container}" shows its services`;
+  return { ...leftover, isInUse: true, because };
+}
+
+function hasReplacement(existing: RegisteredService, { mapping }: MappedContainer): boolean {
+  return mapping.services.some(({ definition }) => isSameEndpoint(existing, definition));
+}
+
+/** @param isCleanupSafe Whether `-cleanup` would remove only services that are not in use. */
+function describeLeftover(leftover: Leftover, settings: Settings, isCleanupSafe: boolean): Finding {
+  const { existing, because, set, isInUse, isOwned, isRemovedByCleanup } = leftover;
+  const registered = `${existing.name} at ${formatHostPort(existing.address, existing.port)}`;
+  const finding = { what: 'service', registered, portolan: '', because, set };
+  if (isInUse) return finding;
+  if (isOwned || (isRemovedByCleanup && settings.importLeftovers)) {
+    return { ...finding, because: `${because}; Portolan removes it at startup` };
+  }
+  if (isRemovedByCleanup && isCleanupSafe) {
+    return { ...finding, set: [flagSetting('cleanup', 'true', 'removes it at startup')] };
+  }
+  return { ...finding, because: `${because}; remove it with "portolan services deregister"` };
 }

@@ -5,9 +5,9 @@
 import { type CheckDefinition, checkTypeOf } from '../../model/index.ts';
 import type { RegisteredService } from '../backend.ts';
 import { controlKeys } from '../labels/parse.ts';
-import { managedCheckId } from '../mapping/checks/checks.ts';
+import { isContainerCheckId, managedCheckId } from '../mapping/checks/checks.ts';
 import { flagSetting, labelSetting, type Decision, type Setting } from '../mapping/decisions.ts';
-import { isLoopbackHost } from '../mapping/addresses/ip.ts';
+import { isLoopbackHost, isUnusableAddress } from '../mapping/addresses/ip.ts';
 import { hidden, looksSecret } from '../mapping/secrets.ts';
 import type { DesiredService } from '../mapping/service-builder.ts';
 import { metaKeys } from '../reconcile/ownership.ts';
@@ -65,7 +65,7 @@ export function labelsWith({ set }: Decision, value: string): readonly Setting[]
 }
 
 /** Returns the port inside the container. */
-const containerPortOf = ({ port }: DesiredService): number => Number.parseInt(port, 10);
+export const containerPortOf = ({ port }: DesiredService): number => Number.parseInt(port, 10);
 
 /** Returns a prefix such as `SERVICE_80_` if the container registers several ports, and `SERVICE_` otherwise. */
 export function prefixOf({ mapping }: MappedContainer, service: DesiredService): string {
@@ -129,7 +129,12 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
       const because = isLoopbackHost(existing.address)
         ? `registrator resolved the host name to a loopback address, which other hosts cannot reach; ${portolanReason}`
         : `registrator took the address from -ip or by resolving the host name; ${portolanReason}`;
-      findings.push({ ...finding, because, set: settingsFor(existing.address) });
+      // Portolan does not register such an address, so that setting would remove the service.
+      findings.push({
+        ...finding,
+        because,
+        set: isUnusableAddress(existing.address) ? [] : settingsFor(existing.address),
+      });
     }
   }
   if (existing.port !== port) {
@@ -232,21 +237,30 @@ function diffChecks({ mapped, service, existing }: ServicePair, { scriptChecks }
     if (registeredCheck !== undefined && (registeredCheck.type === '' || registeredCheck.type === type)) continue;
     const isHealth = check.id === managedCheckId.health(service.id);
     const { because, set } = decisionOf(service, `check ${check.id}`);
+    // The check that replaces an invalid one has the reason as its output.
+    const output = service.managed.find(({ checkId }) => checkId === check.id)?.output ?? '';
     findings.push({
       what: 'check',
       registered: registeredCheck?.type ?? '',
       portolan: nameOfCheck(check, type),
-      because: isHealth ? "Portolan also registers the container's HEALTHCHECK as a health check" : because,
+      because: isHealth ? "Portolan also registers the container's HEALTHCHECK as a health check" : because || output,
       set: isHealth ? [labelSetting(`${prefix}CHECK_HEALTH`, 'false')] : set,
     });
   }
   // These checks record runtime events, such as a pause or a rejected registration, and are not differences.
   for (const runtimeCheckId of [managedCheckId.state(existing.id), managedCheckId.note(existing.id, '')])
     unmatched.delete(runtimeCheckId);
-  for (const { type } of unmatched.values()) {
+  const hasInvalidCheck = service.managed.some(({ checkId }) => checkId === managedCheckId.note(service.id, ''));
+  for (const [id, { type }] of unmatched) {
+    // Checks that an API client or a file has added are kept.
+    if (!isContainerCheckId(id, existing.id)) continue;
     const finding = { what: 'check', registered: type === '' ? 'yes' : type, portolan: '' };
     if (type === 'script' && !scriptChecks) {
       findings.push({ ...finding, because: 'script checks are disabled', set: [flagSetting('scriptChecks', 'true')] });
+      continue;
+    }
+    if (hasInvalidCheck && id === `service:${existing.id}`) {
+      findings.push({ ...finding, because: 'Portolan cannot use the labels of this check', set: [] });
       continue;
     }
     const isOfLabel = ['http', 'tcp', 'grpc', 'ttl', 'script'].includes(type);

@@ -6,6 +6,7 @@
  *
  * No library is used, because the one on npm wraps Go's implementation.
  */
+import { formatTime, parseTimestamp, timeMethods } from './go-time.ts';
 import { stepsPerItem, TemplateBudget, TemplateError } from './template-budget.ts';
 
 export { TemplateError };
@@ -337,6 +338,9 @@ class Parser {
       return this.#call(first.text, args);
     }
     const value = this.#operand();
+    if (value.kind === 'chain' && value.path.at(-1) === 'Format' && this.#startsOperand()) {
+      return this.#call('formatTime', [this.#operand(), { ...value, path: value.path.slice(0, -1) }]);
+    }
     if (this.#startsOperand()) throw this.#error('only a function takes arguments');
     if (piped !== undefined) throw this.#error('"|" must be followed by a function');
     return value;
@@ -571,6 +575,8 @@ function describe(value: TemplateValue): string {
 
 function field(value: TemplateValue, name: string): TemplateValue {
   if (isMap(value)) return value.get(name) ?? '';
+  const time = parseTimestamp(value);
+  if (time !== undefined) return field(timeMethods(time), name);
   if (typeof value !== 'object' || isList(value)) {
     throw new TemplateError(`can't evaluate field ${name} in ${value === undefined ? 'nil' : `"${describe(value)}"`}`);
   }
@@ -701,6 +707,19 @@ const functions: Readonly<Record<string, FunctionDefinition>> = Object.assign(
       const to = end === undefined ? subject.length : integer(end);
       return subject.slice(Math.max(integer(start), 0), Math.max(to, 0));
     }),
+    slice: plain(1, 3, ([value, start = 0, end]) => {
+      const subject = isList(value) ? value : text(value);
+      const [from, to] = [integer(start), end === undefined ? subject.length : integer(end)];
+      if (from < 0 || to < from || to > subject.length) throw new TemplateError(`slice out of range: ${from} to ${to}`);
+      return subject.slice(from, to);
+    }),
+    formatTime: plain(2, 2, ([layout, value], budget) => {
+      const time = parseTimestamp(value);
+      if (time === undefined) throw new TemplateError(`expected a time, got ${describe(value)}`);
+      budget.spend(stepsPerException + text(layout).length * stepsPerItem);
+      return formatTime(time, text(layout));
+    }),
+    urlquery: plain(0, Infinity, (args) => new URLSearchParams({ '': args.map(format).join('') }).toString().slice(1)),
     sIndex: lookup(2, 2, ([i, values]) => clamped(integer(i), list(values))),
     mIndex: lookup(2, 2, ([key, map]) => {
       if (map !== undefined && !isMap(map)) throw new TemplateError(`expected a map, got ${describe(map)}`);

@@ -3,29 +3,15 @@
  * gliderlabs/registrator, and `.Portolan` with commonly needed values. Objects act as Go structs, where an unknown field
  * is an error, and `Map`s act as Go maps, where a missing key is empty. Template output is published, so environment
  * variables that look like secrets are omitted unless the container or the operator allows them.
- *
- * | field                                   | meaning                                                     |
- * | --------------------------------------- | ----------------------------------------------------------- |
- * | `.ID`                                   | full container id                                           |
- * | `.Name`                                 | name with the engine's leading slash                        |
- * | `.Created` `.Image` `.RestartCount`     | as inspect gives them; `.Image` is the image id             |
- * | `.Config.Image .Hostname .Labels .Env`  | image reference; map of labels; list of `K=V`               |
- * | `.Config.ExposedPorts .StopSignal`      | map `80/tcp` → empty                                        |
- * | `.State.Status .Running .Pid …`         | also `.Paused .Restarting .OOMKilled .ExitCode .StartedAt`  |
- * | `.HostConfig.NetworkMode`               |                                                             |
- * | `.NetworkSettings.IPAddress .Networks`  | networks: map name → `.IPAddress .Gateway .MacAddress …`    |
- * | `.Portolan.ContainerName .ShortID`      | name without slash; 12 digits                               |
- * | `.Portolan.Image .ImageName .ImageTag`  | reference; path without tag; tag or "latest"                |
- * | `.Portolan.Network`                     | network whose address the container would be registered with |
- * | `.Portolan.Env .Host`                   | allowed environment variables; facts about the host: maps   |
- * | `.Portolan.Hostname .EngineName`        | of the agent, of the engine                                 |
+ * `docs/reference/labels.md` lists the fields.
  */
-import type { ContainerInspect } from '../../interfaces/index.ts';
+import type { ContainerInspect, PortBinding } from '../../interfaces/index.ts';
 import { containerName, shortId } from '../engine/container-facts.ts';
 import { valueLengthMax } from '../limits.ts';
-import { looksSecret, withoutUrlPasswords } from '../mapping/secrets.ts';
+import { hidden, isSecretName, isSecretValue, looksSecret, withoutUrlPasswords } from '../mapping/secrets.ts';
 import type { RegistratorOptions } from '../options.ts';
 import type { TemplateValue } from './go-template.ts';
+import { zeroTime } from './go-time.ts';
 import { publishedEnvOf, variablePrefix } from './parse.ts';
 
 type DocumentOptions = Pick<RegistratorOptions, 'envAllow' | 'hostMeta' | 'hostname' | 'namespace'>;
@@ -52,11 +38,16 @@ export function templateDocumentOf(
   return {
     ID: inspect.Id,
     Name: inspect.Name ?? '',
-    Created: inspect.Created ?? '',
+    Created: inspect.Created ?? zeroTime,
     Image: inspect.Image ?? '',
     RestartCount: inspect.RestartCount ?? 0,
     Config: {
       Hostname: config?.Hostname ?? '',
+      Domainname: config?.Domainname ?? '',
+      User: config?.User ?? '',
+      WorkingDir: config?.WorkingDir ?? '',
+      Cmd: withoutSecretArguments(config?.Cmd ?? []),
+      Entrypoint: withoutSecretArguments(config?.Entrypoint ?? []),
       Image: image,
       Env: env,
       Labels: labels,
@@ -73,13 +64,31 @@ export function templateDocumentOf(
       Pid: state?.Pid ?? 0,
       ExitCode: state?.ExitCode ?? 0,
       Error: state?.Error ?? '',
-      StartedAt: state?.StartedAt ?? '',
-      FinishedAt: state?.FinishedAt ?? '',
+      StartedAt: state?.StartedAt ?? zeroTime,
+      FinishedAt: state?.FinishedAt ?? zeroTime,
+      Health: { Status: state?.Health?.Status ?? '', FailingStreak: state?.Health?.FailingStreak ?? 0 },
     },
-    HostConfig: { NetworkMode: host?.NetworkMode ?? '', PidMode: host?.PidMode ?? '' },
+    HostConfig: {
+      NetworkMode: host?.NetworkMode ?? '',
+      PidMode: host?.PidMode ?? '',
+      PortBindings: portMapOf(host?.PortBindings),
+      RestartPolicy: {
+        Name: host?.RestartPolicy?.Name ?? '',
+        MaximumRetryCount: host?.RestartPolicy?.MaximumRetryCount ?? 0,
+      },
+      Privileged: host?.Privileged ?? false,
+      Memory: host?.Memory ?? 0,
+      CPUShares: host?.CpuShares ?? 0,
+      NanoCPUs: host?.NanoCpus ?? 0,
+      LogConfig: { Type: host?.LogConfig?.Type ?? '' },
+    },
+    Mounts: (inspect.Mounts ?? []).map(({ Source = '', Destination = '' }) => ({ Source, Destination })),
     NetworkSettings: {
       IPAddress: settings?.IPAddress ?? '',
       GlobalIPv6Address: settings?.GlobalIPv6Address ?? '',
+      Gateway: settings?.Gateway ?? '',
+      MacAddress: settings?.MacAddress ?? '',
+      Ports: portMapOf(settings?.Ports),
       Networks: new Map(
         Object.entries(settings?.Networks ?? {}).map(([name, endpoint]): [string, TemplateValue] => [
           name,
@@ -111,6 +120,26 @@ export function templateDocumentOf(
       Host: new Map(Object.entries(options.hostMeta)),
     },
   };
+}
+
+function portMapOf(ports: Readonly<Record<string, readonly PortBinding[] | null>> | null | undefined): TemplateValue {
+  return new Map(
+    Object.entries(ports ?? {}).map(([port, bindings]) => [
+      port,
+      (bindings ?? []).map(({ HostIp = '', HostPort = '' }) => ({ HostIP: HostIp, HostPort })),
+    ]),
+  );
+}
+
+/** Hides each argument that contains a secret, or that contains or follows an option such as `--password`. */
+function withoutSecretArguments(args: readonly string[]): readonly string[] {
+  const isSecretOption = (word: string): boolean => word.startsWith('-') && isSecretName(word.split('=', 1)[0]!);
+  return args.map((arg, index) => {
+    if (arg.length > valueLengthMax || isSecretValue(arg)) return hidden;
+    const previous = args[index - 1] ?? '';
+    if (isSecretOption(previous) && !previous.includes('=')) return hidden;
+    return /[\s=]/.test(arg) && arg.split(/\s+/).some(isSecretOption) ? hidden : arg;
+  });
 }
 
 /** Whether the variable is a token, or a part of a check that may hold credentials. */

@@ -65,13 +65,20 @@ export function ownershipOf(service: Pick<RegisteredService, 'meta' | 'isFromFil
   return { engine, container, port, digest: service.meta[metaKeys.digest] ?? '' };
 }
 
+/** Parses a gliderlabs/registrator service ID: `<host name>:<container>:<port>[:udp]`. */
+export function parseDefaultId(id: string): { host: string; container: string; port: string } | undefined {
+  const [, host, container, port, udp] = /^(.+?):([A-Za-z0-9][A-Za-z0-9_.-]+):([0-9]+)(:udp)?$/.exec(id) ?? [];
+  if (host === undefined || container === undefined || port === undefined) return undefined;
+  return { host, container, port: `${port}/${udp === undefined ? 'tcp' : 'udp'}` };
+}
+
 /**
  * Returns the container name from a gliderlabs/registrator service ID that starts with `hostname`, or undefined for any
  * other ID.
  */
 export function leftoverContainer(id: string, hostname: string): string | undefined {
-  const match = /^(.+?):([A-Za-z0-9][A-Za-z0-9_.-]+):[0-9]+(:udp)?$/.exec(id);
-  return match !== null && match[1] === hostname ? match[2] : undefined;
+  const parsed = parseDefaultId(id);
+  return parsed?.host === hostname ? parsed.container : undefined;
 }
 
 function sortedKeys(_key: string, value: unknown): unknown {

@@ -24,7 +24,7 @@ import {
   type Timer,
 } from '../../interfaces/index.ts';
 import { ChangeIndex, Limiter } from '../../lib/index.ts';
-import type { RegistrationBackend } from '../backend.ts';
+import type { RegisteredService, RegistrationBackend } from '../backend.ts';
 import { type ContainerFacts, containerName, isRunning, networkOwnerOf, shortId } from '../engine/container-facts.ts';
 import { EngineEventStream } from '../engine/event-stream.ts';
 import { asRestarted } from '../engine/inferred-state.ts';
@@ -51,7 +51,7 @@ import { BackendUnavailableError, BackendWriter } from './backend-writer.ts';
 import { Claims } from './claims.ts';
 import { backendMessages, engineMessages, ConnectionTracker, type ConnectionStatus } from './connection-status.ts';
 import { ContainerState, type Verdict } from './container-state.ts';
-import { leftoverContainer, ownershipOf } from './ownership.ts';
+import { leftoverContainer, ownershipOf, parseDefaultId } from './ownership.ts';
 
 /**
  * The number of containers that are processed concurrently. It hides latency without overloading the engine or the
@@ -504,12 +504,12 @@ class Reconciler implements Registrator {
 
   /**
    * Implements `-cleanup`: removes gliderlabs/registrator services that have this host name and that no container
-   * claims.
+   * claims. It also removes duplicates of the containers' services that have another host name.
    */
   async #removeLeftovers(): Promise<void> {
     for (const service of this.#writer.cache.all()) {
       if (ownershipOf(service) !== undefined || this.#claims.holder(service.id) !== undefined) continue;
-      const container = leftoverContainer(service.id, this.#options.hostname);
+      const container = leftoverContainer(service.id, this.#options.hostname) ?? this.#duplicatedContainer(service);
       if (container === undefined) continue;
       try {
         if (!(await this.#writer.deregister(service.id, undefined))) continue;
@@ -519,6 +519,15 @@ class Reconciler implements Registrator {
         return;
       }
     }
+  }
+
+  /** Returns the name of the container whose own service has the same ID, apart from the host name, and endpoint. */
+  #duplicatedContainer({ id, name, address, port }: RegisteredService): string | undefined {
+    const parsed = parseDefaultId(id);
+    if (parsed === undefined) return undefined;
+    const own = this.#writer.cache.get(`${this.#options.hostname}${id.slice(parsed.host.length)}`);
+    if (own === undefined || !this.#engineIds.has(ownershipOf(own)?.engine ?? '')) return undefined;
+    return own.name === name && own.address === address && own.port === port ? parsed.container : undefined;
   }
 
   // One container

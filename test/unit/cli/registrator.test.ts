@@ -69,7 +69,10 @@ describe('registrator', () => {
     [['-ttl=30', '-ttl-refresh=30', 'consul://a'], '-ttl must be greater than -ttl-refresh'],
     [['-retry-interval=0', 'consul://a'], '-retry-interval must be greater than 0'],
     [['-on-exit=explode', 'consul://a'], '-on-exit must be one of leave, deregister, not "explode"'],
-    [['etcd://a'], 'unrecognized backend: etcd://a'],
+    [['etcd://a'], 'the etcd backend (etcd://) is not supported; use consul://'],
+    [['skydns2://a/local'], 'the SkyDNS 2 backend (skydns2://) is not supported'],
+    [['zookeeper://a/base'], 'the ZooKeeper backend (zookeeper://) is not supported'],
+    [['consulkv://a:8500/'], 'consulkv://a:8500/ has no key prefix'],
     [['nonsense'], 'unrecognized backend: nonsense'],
   ])('%j is rejected with exit code 1', async (argv, message) => {
     const { exit, stderr } = await run(['registrator', ...argv]);

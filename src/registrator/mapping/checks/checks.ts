@@ -280,7 +280,7 @@ function buildCheck(
     ...optional('name', option('name')?.value),
     ...optional('notes', option('notes')?.value),
     ...optional('status', statusOf(option('initial_status'))),
-    ...optional('deregisterCriticalServiceAfterMs', durationOf(option('deregister_after'))),
+    ...optional('deregisterCriticalServiceAfterMs', limitOf(option('deregister_after'))),
     ...optional('successBeforePassing', countOf(option('success_before_passing'))),
     ...optional('failuresBeforeCritical', countOf(option('failures_before_critical'))),
     ...optional('failuresBeforeWarning', countOf(option('failures_before_warning'))),
@@ -290,7 +290,7 @@ function buildCheck(
   const timed = {
     ...common,
     intervalMs: durationOf(option('interval')) ?? parseGoDurationMs(intervalTextDefault),
-    ...optional('timeoutMs', durationOf(option('timeout'))),
+    ...optional('timeoutMs', limitOf(option('timeout'))),
   };
   switch (kind) {
     case 'http':
@@ -328,7 +328,7 @@ function buildCheck(
     case 'script': {
       if (!settings.scriptChecks) {
         return {
-          withheld: `${variable.source}: the check does not run because script checks are disabled; set enable_script_checks = true on the agent`,
+          withheld: `${variable.source}: the check does not run because script checks are disabled; set enable_script_checks = true on the agent (a standalone registrator also needs a restart, or -script-checks)`,
         };
       }
       const command = placeholders(variable, subject);
@@ -458,6 +458,11 @@ function durationOf(variable: Variable | undefined): number | undefined {
   throw new CheckError(
     `${variable.source}: "${variable.value}" is not a duration; use a number and a unit, such as 10s`,
   );
+}
+
+/** Like Consul, treats a duration of zero as unset. */
+function limitOf(variable: Variable | undefined): number | undefined {
+  return /^0+(?:\.0+)?(?:[nuµm]?s|m|h)?$/.test(variable?.value ?? '') ? undefined : durationOf(variable);
 }
 
 function countOf(variable: Variable | undefined): number | undefined {

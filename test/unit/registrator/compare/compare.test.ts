@@ -217,6 +217,47 @@ describe('services that exist on only one side', () => {
     ]);
   });
 
+  const twin = { ...web, name: 'web2', publish: { 80: ['8082'] } };
+  test.each<[string, ContainerSpec[], Partial<RegisteredService>]>([
+    ['a second binding', [{ ...web, publish: { 80: ['8080', '8116'] } }], {}],
+    ['an alias', [{ ...web, labels: { SERVICE_ALIAS: 'www' } }], {}],
+    ['a second name', [{ ...web, labels: { SERVICE_NAME: 'web,www' } }], {}],
+    ['another protocol of the port', [{ ...web, publish: { 80: ['8080'], '80/udp': ['8080'] } }], { name: 'web-80' }],
+    ['another replica', [web, twin], {}],
+    ['a loopback address', [web], { address: '127.0.1.1' }],
+  ])('no setting that would remove the registered service is suggested for %s', (_, specs, registered) => {
+    const { differences } = compared(specs, [registeredService('reghost:web1:80', 'web', 8080, registered)]);
+    expect(differences).toMatchObject([{ because: expect.stringMatching(/\w/), set: [] }]);
+  });
+
+  test('-cleanup is not suggested if it would also remove the service of a running container', () => {
+    const { differences } = compared(
+      [{ ...web, publish: { 80: ['127.0.0.1:9000'] } }],
+      [
+        registeredService('reghost:web1:80', 'web', 9000, { address: '127.0.0.1' }),
+        registeredService('reghost:gone:80', 'web', 8081),
+      ],
+    );
+    expect(differences[1]).toMatchObject({ because: expect.stringContaining('portolan services deregister'), set: [] });
+  });
+
+  test('an invalid check label is named as the cause, and a timeout of zero is valid', () => {
+    const checks = new Map([
+      ['service:reghost:web1:80', check('tcp')],
+      ['added-by-hand', check('ttl')],
+    ]);
+    const causes = (timeout: string): string[] =>
+      compared(
+        [{ ...web, labels: { SERVICE_CHECK_TCP: 'true', SERVICE_CHECK_TIMEOUT: timeout } }],
+        [registeredService('reghost:web1:80', 'web', 8080, { checks })],
+      ).differences.map(({ because }) => because);
+    expect(causes('0s')).toEqual([]);
+    expect(causes('-1s')).toEqual([
+      expect.stringContaining('SERVICE_CHECK_TIMEOUT'),
+      'Portolan cannot use the labels of this check',
+    ]);
+  });
+
   test('-cleanup is suggested for a stale service', () => {
     const stale = registeredService('reghost:gone:80', 'web', 8081);
     const registered = [registeredService('reghost:web1:80', 'web', 8080), stale];
@@ -272,7 +313,7 @@ describe('causes', () => {
       [registeredService('reghost:web1:80', 'web', 8080), registeredService('3f2a:web1:80', 'web', 8080)],
     );
     expect(result.differences).toMatchObject([
-      { service: '3f2a:web1:80', because: expect.stringContaining('duplicate') },
+      { service: '3f2a:web1:80', because: expect.stringContaining('duplicate'), set: [{ name: '-cleanup' }] },
     ]);
   });
 

@@ -47,8 +47,28 @@ describe('templates', () => {
     ['{{index .Config.Labels "a.b"}} {{index .Config.Env 1}}', 'dots B=2'],
     ['{{and true "x"}} {{or "" "y"}} {{not false}} {{lt 1 2}} {{print "a" 1}}', 'x y true true a1'],
     ['{{range $n, $net := .NetworkSettings.Networks}}{{$n}}={{$net.IPAddress}}{{end}}', 'bridge=172.17.0.2'],
+    ['{{slice .Name 1}} {{slice "abcdef" 1 3}} {{slice .Config.Env 1}} {{urlquery "a b&c"}}', 'web bc [B=2] a+b%26c'],
   ])('%s', (text, expected) => {
     expect(render(text)).toBe(expected);
+  });
+
+  test.each([
+    ['{{.Config.User}} {{.State.Health.Status}} {{.HostConfig.RestartPolicy.Name}}', 'www healthy always'],
+    ['{{(index (index .NetworkSettings.Ports "80/tcp") 0).HostPort}}', '8080'],
+    ['{{.Created.Unix}} {{.Created.Year}} {{.State.FinishedAt.IsZero}}', '1700000000 2023 true'],
+    ['{{.Created.UTC.Format "Mon 2 Jan 2006-01-02T15:04:05Z07:00"}}', 'Tue 14 Nov 2023-11-14T22:13:20Z'],
+    ['{{join " " .Config.Cmd}}', 'serve --requirepass <hidden> <hidden> --port 80 <hidden>'],
+  ])('%s reads the inspect response as in gliderlabs/registrator', (text, expected) => {
+    const inspect = {
+      Id: 'a',
+      Created: '2023-11-14T22:13:20.123456789Z',
+      Config: { User: 'www', Cmd: ['serve', '--requirepass', 'a', '--token=b', '--port', '80', 'redis://u:c@db'] },
+      State: { Health: { Status: 'healthy' } },
+      HostConfig: { RestartPolicy: { Name: 'always' } },
+      NetworkSettings: { Ports: { '80/tcp': [{ HostIp: '0.0.0.0', HostPort: '8080' }] } },
+    };
+    const context = templateDocumentOf(inspect, options, { network: '', engineName: '' });
+    expect(parseTemplate(text, sample).render(context)).toBe(expected);
   });
 
   test.each([

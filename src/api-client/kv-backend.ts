@@ -1,0 +1,121 @@
+/**
+ * A registrator backend for the key-value store, with the layout of gliderlabs/registrator's `consulkv://`:
+ * `<prefix>/<service name>/<service ID>` = `<address>:<port>`.
+ *
+ * A value has no room for metadata or checks, so they are kept in memory. The flags of a key identify the engine, which
+ * lets {@link KvBackend.removeStaleKeys} find the keys that an earlier process wrote.
+ */
+import { createHash } from 'node:crypto';
+import { ownershipOf, type RegisteredService, type RegistrationBackend } from '../registrator/index.ts';
+import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
+import { asBackendError, RegistrationRejectedError } from './registration-backend.ts';
+
+/** The size of the engine's hash in the flags, in bytes. JSON clients can read 48 bits without rounding. */
+const flagsBytes = 6;
+
+interface KvPair {
+  readonly Key: string;
+  readonly Value: string | null;
+  readonly Flags: number | bigint;
+  readonly ModifyIndex: number | bigint;
+}
+
+export interface KvBackend extends RegistrationBackend {
+  /**
+   * Deletes the keys that belong to no registered service, if they carry this engine's flags or `isLeftover` accepts
+   * their service ID.
+   * @returns The deleted keys.
+   */
+  removeStaleKeys(engineId: string, isLeftover: (serviceId: string) => boolean, signal: AbortSignal): Promise<string[]>;
+}
+
+/** @param prefix The key prefix, without leading and trailing slashes. */
+export function createKvBackend(client: AgentClient, prefix: string): KvBackend {
+  const services = new Map<string, RegisteredService>();
+  /** The keys that are being written. */
+  const writing = new Set<string>();
+  const keyOf = ({ name, id }: RegisteredService): string => `${prefix}/${name}/${id}`;
+  const readAll = async (signal: AbortSignal | undefined): Promise<readonly KvPair[]> => {
+    try {
+      return await client.json<KvPair[]>('GET', `/v1/kv/${prefix}/`, { query: { recurse: true }, signal });
+    } catch (error) {
+      if (error instanceof UnexpectedResponseError && error.status === 404) return [];
+      throw asBackendError(error);
+    }
+  };
+  const write = async (...request: Parameters<AgentClient['ok']>): Promise<boolean> => {
+    try {
+      return (await client.json<boolean>(...request)) === true;
+    } catch (error) {
+      throw asBackendError(error);
+    }
+  };
+  return {
+    name: `${client.endpoint}/v1/kv/${prefix}`,
+
+    async list(signal) {
+      const values = new Map((await readAll(signal)).map(({ Key, Value }) => [Key, Value]));
+      // A key that was changed or deleted is listed without an address, so that the reconciler writes it again.
+      return new Map(
+        [...services].map(([id, service]) => {
+          const isIntact = values.get(keyOf(service)) === Buffer.from(valueOf(service)).toString('base64');
+          return [id, isIntact ? service : { ...service, address: '' }];
+        }),
+      );
+    },
+
+    async holders(serviceId) {
+      return { service: services.get(serviceId), checks: new Map() };
+    },
+
+    async register({ name, id = name, address = '', port = 0, tags = [], meta = {}, checks = [] }, signal) {
+      const statuses = checks.map(({ id = '', status = '' }) => [id, { status, output: '', type: '' }] as const);
+      const service = { id, name, address, port, tags: tags ?? [], meta: meta ?? {}, checks: new Map(statuses) };
+      const key = keyOf(service);
+      if (key.split('/').some((segment) => ['', '.', '..'].includes(segment))) {
+        throw new RegistrationRejectedError(400, `the key ${key} is invalid; set another SERVICE_NAME or SERVICE_ID`);
+      }
+      const query = { flags: flagsOf(ownershipOf(service)?.engine ?? '') };
+      const previous = services.get(id);
+      writing.add(key);
+      try {
+        await write('PUT', `/v1/kv/${key}`, { query, body: valueOf(service), signal });
+        if (previous !== undefined && keyOf(previous) !== key)
+          await write('DELETE', `/v1/kv/${keyOf(previous)}`, { signal });
+        services.set(id, service);
+      } finally {
+        writing.delete(key);
+      }
+    },
+
+    async deregister(serviceId, signal) {
+      const service = services.get(serviceId);
+      if (service === undefined) return;
+      await write('DELETE', `/v1/kv/${keyOf(service)}`, { signal });
+      services.delete(serviceId);
+    },
+
+    // The key-value store has no health status.
+    async setCheckStatus() {},
+
+    async removeStaleKeys(engineId, isLeftover, signal) {
+      const flags = flagsOf(engineId);
+      const removed: string[] = [];
+      for (const { Key: key, Flags, ModifyIndex } of await readAll(signal)) {
+        const serviceId = key.slice(key.indexOf('/', prefix.length + 1) + 1);
+        if (Flags !== flags && !(Flags === 0 && isLeftover(serviceId))) continue;
+        if (writing.has(key) || [...services.values()].some((service) => keyOf(service) === key)) continue;
+        if (await write('DELETE', `/v1/kv/${key}`, { query: { cas: ModifyIndex }, signal })) removed.push(key);
+      }
+      return removed;
+    },
+  };
+}
+
+function valueOf({ address, port }: RegisteredService): string {
+  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`;
+}
+
+function flagsOf(engineId: string): number {
+  return createHash('sha256').update(engineId).digest().readUIntBE(0, flagsBytes);
+}

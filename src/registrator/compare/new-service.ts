@@ -1,0 +1,72 @@
+/**
+ * Describes a service that only Portolan would register. A setting that suppresses it is suggested only if the setting
+ * cannot remove or rename a service that is registered now.
+ */
+import type { RegisteredService } from '../backend.ts';
+import { containerName } from '../engine/container-facts.ts';
+import { flagSetting, labelSetting } from '../mapping/decisions.ts';
+import type { DesiredService } from '../mapping/service-builder.ts';
+import { parseDefaultId } from '../reconcile/ownership.ts';
+import type { Settings } from '../settings.ts';
+import {
+  containerPortOf,
+  decisionOf,
+  type DesiredEntry,
+  type Finding,
+  formatHostPort,
+  prefixOf,
+  publishedTwice,
+  type ServicePair,
+} from './service-diff.ts';
+
+interface Registrations {
+  readonly pairs: readonly ServicePair[];
+  /** The registered services that match no desired service. */
+  readonly unmatched: readonly RegisteredService[];
+  readonly settings: Settings;
+}
+
+export function describeNewService(entry: DesiredEntry, registrations: Registrations): Finding {
+  const { mapped, service } = entry;
+  const { pairs, unmatched } = registrations;
+  const { name, address = '', port = 0 } = service.definition;
+  const finding = { what: 'service', registered: '', portolan: `${name} at ${formatHostPort(address, port)}` };
+  if (service.port.includes('#')) {
+    const because = `${decisionOf(service, 'name').because} adds a name, and registrator registers one name per port`;
+    return { ...finding, because, set: [] };
+  }
+  if (service.port.includes('@')) return { ...finding, because: publishedTwice, set: [] };
+
+  const ignore = canIgnore(entry, registrations) ? [labelSetting(`${prefixOf(mapped, service)}IGNORE`, 'true')] : [];
+  const areAllNamed =
+    pairs.length > 0 &&
+    pairs.every((pair) => isNamed(pair.service)) &&
+    unmatched.every(({ id }) => parseDefaultId(id) === undefined);
+  if (!isNamed(service) && areAllNamed) {
+    const because = "only containers with a SERVICE_NAME are registered, which matches registrator's -explicit flag";
+    return { ...finding, because, set: [flagSetting('explicit', 'true'), ...ignore] };
+  }
+  const because =
+    "the agent does not have it; registrator may have missed the container, or the agent may have rejected the registration; check registrator's log";
+  return { ...finding, because, set: ignore };
+}
+
+function isNamed(service: DesiredService): boolean {
+  return /\bSERVICE_\w*NAME\b/i.test(decisionOf(service, 'name').because);
+}
+
+/** An IGNORE label applies to all protocols, bindings and names of a port, and in Compose to all replicas. */
+function canIgnore({ mapped, service }: DesiredEntry, { pairs, unmatched, settings }: Registrations): boolean {
+  const port = containerPortOf(service);
+  const { name } = service.definition;
+  // With this policy, the number of registered ports determines the names.
+  const renamesOthers = settings.naming === 'when-needed';
+  const affectsPair = (pair: ServicePair): boolean =>
+    pair.mapped === mapped
+      ? renamesOthers || containerPortOf(pair.service) === port
+      : pair.service.definition.name === name;
+  const mayBeSameContainer = (existing: RegisteredService): boolean =>
+    parseDefaultId(existing.id)?.container === containerName(mapped.inspect) ||
+    existing.port === service.definition.port;
+  return !pairs.some(affectsPair) && !unmatched.some(mayBeSameContainer);
+}

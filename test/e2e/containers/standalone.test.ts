@@ -1,0 +1,113 @@
+// Tests the built standalone registrator with a mock engine and an agent whose own registrator is disabled.
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import type { HealthCheck } from '../../../src/model/index.ts';
+import { bundle } from '../../helpers/agents/bundle.ts';
+import { hostAddress } from '../../helpers/agents/container-host.ts';
+import { TestAgent } from '../../helpers/agents/test-agent.ts';
+import { MockEngine } from '../../helpers/mock-engine.ts';
+import { waitUntil } from '../../helpers/wait.ts';
+
+let engine: MockEngine;
+let agent: TestAgent;
+let address: string;
+let registrator: ChildProcess | undefined;
+let log = '';
+
+beforeAll(async () => {
+  engine = await MockEngine.start();
+  agent = await TestAgent.start({ config: { enable_script_checks: true } });
+  address = `127.0.0.1:${agent.ports.http}`;
+});
+
+afterEach(async () => {
+  await killRegistrator();
+  engine.removeAll();
+});
+
+afterAll(async () => {
+  await agent?.close();
+  await engine?.close();
+});
+
+function startRegistrator(...args: string[]): void {
+  const env = { ...process.env, DOCKER_HOST: engine.host, CONSUL_HTTP_ADDR: address };
+  const flags = [`-ip=${hostAddress}`, `-advertise=${hostAddress}`, '-hostname=host'];
+  const child = spawn(process.execPath, [bundle, 'registrator', ...flags, ...args], { env });
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk: Buffer) => (log += chunk.toString()));
+  registrator = child;
+}
+
+async function killRegistrator(): Promise<void> {
+  if (registrator?.kill('SIGKILL') === true) await once(registrator, 'exit');
+  registrator = undefined;
+}
+
+async function waitForKeys(expected: Readonly<Record<string, string>>): Promise<void> {
+  const read = async (): Promise<Record<string, string>> => {
+    const pairs = ((await agent.get('/v1/kv/services/?recurse')).json ?? []) as { Key: string; Value: string }[];
+    return Object.fromEntries(pairs.map(({ Key, Value }) => [Key, Buffer.from(Value, 'base64').toString()]));
+  };
+  await expect.poll(read, { timeout: 30_000, interval: 100 }).toEqual(expected);
+}
+
+test('consulkv:// writes, repairs and deletes its own keys, also after a crash', async () => {
+  const foreign = { 'services/app/other:web:80': '192.0.2.99:80' };
+  const web = { 'services/app/host:web:80': `${hostAddress}:8001` };
+  await agent.put('/v1/kv/services/app/other:web:80', '192.0.2.99:80');
+  engine.run({ name: 'web', ports: { 80: 8001 }, labels: { SERVICE_CHECK_HTTP: '/' } });
+  engine.run({ name: 'db', ports: { 80: 8002 }, labels: { SERVICE_NAME: 'db', SERVICE_ID: 'custom' } });
+  engine.run({ name: 'invalid', ports: { 80: 8003 }, labels: { SERVICE_ID: '../../outside' } });
+  startRegistrator(`consulkv://${address}/services`);
+  await waitForKeys({ ...foreign, ...web, 'services/db/custom': `${hostAddress}:8002` });
+
+  await killRegistrator();
+  engine.remove('db');
+  await agent.put('/v1/kv/services/app/host:gone:80', `${hostAddress}:8009`);
+  startRegistrator('-cleanup', '-resync=1', 'consulkv:///services/');
+  await waitForKeys({ ...foreign, ...web });
+
+  await agent.request('DELETE', '/v1/kv/services/app/host:web:80');
+  await waitForKeys({ ...foreign, ...web });
+  engine.kill('web', 15);
+  await waitForKeys(foreign);
+  expect((await agent.get('/v1/kv/?keys')).json).toEqual(Object.keys(foreign));
+});
+
+test('consul: registers script checks, reports its health in the status file, and supports drain', async () => {
+  const statusFile = join(agent.directory, 'status');
+  const waitForStatus = (pattern: RegExp): Promise<unknown> =>
+    waitUntil(
+      () => `the status ${pattern}\n${log}`,
+      async () => pattern.test(await readFile(statusFile, 'utf8').catch(() => '')),
+    );
+  const checks = async (): Promise<Record<string, HealthCheck>> =>
+    (await agent.get('/v1/agent/checks')).json as Record<string, HealthCheck>;
+  // gliderlabs/registrator left this duplicate when it ran in a container with its own host name.
+  await agent.put('/v1/agent/service/register', { ID: '3f2a:job:80', Name: 'app', Address: hostAddress, Port: 8004 });
+  engine.run({
+    name: 'job',
+    ports: { 80: 8004 },
+    labels: { SERVICE_CHECK_SCRIPT: '/bin/true', SERVICE_CHECK_TIMEOUT: '0s' },
+  });
+  startRegistrator('-cleanup', `-status-file=${statusFile}`, 'consul:');
+  await waitForStatus(/^\d+ ok /);
+  await waitUntil('the script check', async () => (await checks())['service:host:job:80']?.Type === 'script');
+  await waitUntil(
+    'the removal of the duplicate',
+    async () => (await agent.get('/v1/agent/service/3f2a:job:80')).status === 404,
+  );
+
+  await promisify(execFile)(process.execPath, [bundle, 'drain', `-http-addr=${address}`, '-wait=0s', 'job']);
+  expect(await checks()).toHaveProperty(['_service_maintenance:host:job:80']);
+  engine.restart('job');
+  await waitUntil('the end of the drain', async () => !('_service_maintenance:host:job:80' in (await checks())));
+
+  await engine.stop();
+  await waitForStatus(/^\d+ failing The registrator is not connected to unix:/);
+  await engine.listen();
+});
