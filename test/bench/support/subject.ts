@@ -33,6 +33,10 @@ export interface SubjectOptions {
   readonly servers?: number;
   /** Runs a client agent that joins the server at this gossip port. It overrides `servers`. */
   readonly joins?: number;
+  /** The address of that server. The default is 127.0.0.1. */
+  readonly joinAddress?: string;
+  /** The address for cluster traffic, except with `-dev`. The default is 127.0.0.1. */
+  readonly bindAddress?: string;
   /** The node name. */
   readonly node?: string;
 }
@@ -96,6 +100,7 @@ export class RunningSubject {
 
   constructor({ name, command }: Subject, options: SubjectOptions) {
     const { address = '127.0.0.1', netns = '', port, env = {}, args = [], servers, joins, node = 'bench' } = options;
+    const { joinAddress = '127.0.0.1', bindAddress = '127.0.0.1' } = options;
     this.name = name;
     this.address = address;
     this.dnsPort = port + 1;
@@ -103,10 +108,10 @@ export class RunningSubject {
     this.gossipPort = port + 3;
     this.target = { host: address, port, agent: new Agent({ keepAlive: true }) };
     this.#cwd = mkdtempSync(join(tmpdir(), 'portolan-bench-'));
-    const data = [`-data-dir=${join(this.#cwd, 'data')}`, '-bind=127.0.0.1'];
+    const data = [`-data-dir=${join(this.#cwd, 'data')}`, `-bind=${bindAddress}`];
     const role =
       joins !== undefined
-        ? [`-retry-join=127.0.0.1:${joins}`, ...data]
+        ? [`-retry-join=${joinAddress}:${joins}`, ...data]
         : servers !== undefined
           ? ['-server', `-bootstrap-expect=${servers}`, ...data]
           : ['-dev'];

@@ -1,0 +1,8 @@
+// `npm run bench:deployments [-- --quick]`: builds the agent and runs the benchmark.
+import { join } from 'node:path';
+import { bundle, copyOfAgent, launch } from '../support/launch.mjs';
+
+const agent = copyOfAgent('portolan-deployments.js');
+// The test helpers locate downloaded programs relative to their own folder, which is three levels below the root.
+const folder = await bundle({ deployments: 'test/bench/deployments/main.ts' }, join(agent, '..', 'deployments'));
+launch(join(folder, 'deployments.mjs'), { env: { PORTOLAN_BUNDLE: agent } });
