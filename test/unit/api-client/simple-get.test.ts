@@ -119,7 +119,6 @@ test('times out when the agent does not respond', async () => {
 
 test('does not allow header injection through the token', async () => {
   const agent = await server('HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n');
-  const client = clientOf(addressOf(agent), 'a\r\nX-Other: b');
-  await expect(client.request('GET', '/', { isSimpleGet: true })).rejects.toThrow();
+  expect(() => clientOf(addressOf(agent), 'a\r\nX-Other: b')).toThrow('contains a line break');
   expect(agent.asked).toEqual([]);
 });

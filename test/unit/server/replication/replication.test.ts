@@ -292,7 +292,7 @@ describe('records are not deleted', () => {
     await all.clock.advance(10 * second);
     const counts = () => Object.values(shared(branch)).map((records: unknown[]) => records.length);
     const before = counts();
-    await main.server.stop();
+    main.server.stop();
     main = all.add('main', { acl: { ...acl, masterToken: master }, connectEnabled: true });
     await main.server.start();
     await setEntry({ Kind: 'proxy-defaults', Name: 'global' });
