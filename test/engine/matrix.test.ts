@@ -1,6 +1,7 @@
 // Verifies that the addresses in the catalog and in DNS are reachable from the places that the documentation states,
 // for every combination of container setup, agent placement and client location.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { waitUntil } from '../helpers/wait.ts';
 import { type AgentTitle, type Placement, placements } from './matrix/agents.ts';
 import { type Row, rows, type ClientNetwork } from './matrix/rows.ts';
 import { MatrixEnvironment } from './matrix/environment.ts';
@@ -85,6 +86,19 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
 
     test.each(rows.filter(({ reachable: answers }) => answers))('$title: reachable', (row) =>
       expectReachable(title, row),
+    );
+  });
+
+  test('an agent on another host reaches a server whose gossip and RPC ports are remapped', async () => {
+    environment.startRemoteClient(18_301);
+    const otherHost = await environment.client('other host');
+    const get = <T>(path: string): Promise<T> => otherHost.json<T>('127.0.0.1', 8500, path);
+    // A client agent gets the leader's address with an RPC request.
+    const leader = await waitUntil('the leader', () => get<string>('/v1/status/leader').catch(() => undefined), 50_000);
+    const { hostAddress } = environment.build.engine;
+    expect(leader).toBe(`${hostAddress}:18300`);
+    expect(await get('/v1/agent/members')).toContainEqual(
+      expect.objectContaining({ Addr: hostAddress, Port: 18_301, Status: 1 }),
     );
   });
 

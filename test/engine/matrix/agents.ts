@@ -35,7 +35,8 @@ export const placements = {
     on: 'engine',
     knowsHost: true,
     compose: {
-      environment: { PORTOLAN_ADVERTISE_ADDR: '$HOST' },
+      // Without an interface, -dev binds the cluster ports to loopback.
+      environment: { PORTOLAN_ADVERTISE_ADDR: '$HOST', PORTOLAN_BIND_INTERFACE: 'eth0' },
       ports: ['18300:8300', '18301:8301', '18301:8301/udp'],
     },
   },

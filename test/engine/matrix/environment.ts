@@ -3,13 +3,14 @@
  * Compose project, and the other agents run as host processes. Clients run on both hosts and in one container per
  * network.
  */
-import type { ChildProcess } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NamespaceClient } from '../support/namespace-client.ts';
 import { BuildEngine } from '../support/base-images.ts';
 import { defaultPorts, HostAgent, portsFrom } from '../support/host-agent.ts';
+import { bundle } from '../support/registrator-fixture.ts';
 import { Lan } from '../support/lan.ts';
 import { AgentObserver } from '../support/agent-observer.ts';
 import { type AgentTitle, type Placement, placements } from './agents.ts';
@@ -41,6 +42,7 @@ export class MatrixEnvironment {
   readonly #clients = new Map<ClientNetwork, Promise<NamespaceClient>>();
   readonly #ids = new Map<string, string>();
   #ecsAgent: ChildProcess | undefined;
+  #remoteClient: ChildProcess | undefined;
 
   static async start(): Promise<MatrixEnvironment> {
     const build = await BuildEngine.start({ kind: 'docker-28' });
@@ -152,6 +154,16 @@ export class MatrixEnvironment {
     this.#ids.set(containerName(name), await startSwarmService(this.build.engine, name, port));
   }
 
+  /** Starts a client agent on the other host that joins this gossip port of the engine's host. It serves port 8500. */
+  startRemoteClient(gossipPort: number): void {
+    const join = `-retry-join=${this.build.engine.hostAddress}:${gossipPort}`;
+    const bind = `-bind=${this.build.engine.hostAddress.replace(/\d+$/, '1')}`;
+    const agent = [bundle, 'agent', '-node=remote', `-data-dir=${this.#dir}/remote`, bind, join, '-retry-interval=1s'];
+    this.#remoteClient = spawn('nsenter', [`--net=${this.#lan.otherHost}`, process.execPath, ...agent], {
+      stdio: 'ignore',
+    });
+  }
+
   /** Makes a public address the host's only IPv4 address, apart from Docker's bridges, and starts a new agent there. */
   async moveToPublicAddress(address: string): Promise<AgentObserver> {
     await this.#lan.renumber(this.build.engine, address);
@@ -185,6 +197,7 @@ export class MatrixEnvironment {
     for (const namespaceClient of this.#clients.values()) await (await namespaceClient.catch(() => undefined))?.close();
     for (const agent of this.#hostAgents) await agent.close();
     this.#ecsAgent?.kill();
+    this.#remoteClient?.kill('SIGKILL');
     await this.build.engine.close();
     await this.#lan.close();
     await rm(this.#dir, { recursive: true, force: true });

@@ -1,0 +1,70 @@
+// Starts the Traefik example as its file describes, with the real Traefik, and sends requests through it.
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { waitUntil } from '../helpers/wait.ts';
+import { describeWith, otherClient } from '../interop/support/clients.ts';
+import { BuildEngine, buildSkipReason, repository } from './support/base-images.ts';
+import { engineSkipReason } from './support/dockerd.ts';
+import { importPrograms } from './support/program-image.ts';
+
+const run = promisify(execFile);
+const skip = (engineSkipReason({ own: true }) ?? (await buildSkipReason())) !== undefined;
+/** The timeout for a check to run and for Traefik to apply its result on a busy machine, in ms. */
+const changeLimitMs = 90_000;
+
+describeWith('the Traefik stack', { traefik: otherClient('traefik') }, ({ traefik }) => {
+  let build: BuildEngine;
+  let environment: Readonly<Record<string, string>>;
+  let replicas: string[];
+
+  const compose = (...args: string[]): Promise<string> =>
+    build.cli(['compose', ...args], { cwd: join(repository, 'compose/traefik'), env: environment });
+  const curl = async (...args: string[]): Promise<string> =>
+    (await run('nsenter', [`--net=${build.engine.netns}`, 'curl', '-s', '-m', '10', ...args])).stdout;
+
+  /** Waits until four requests to an entry point reach exactly these containers. Traefik balances round-robin. */
+  async function waitForBackends(port: number, containers: readonly string[]): Promise<void> {
+    const urls = Array.from({ length: 4 }, () => `http://127.0.0.1:${port}/`);
+    let responses = '';
+    await waitUntil(
+      () => `responses from ${containers.join()}, not ${responses}`,
+      async () => {
+        const output = await curl('-H', 'Host: shop.test', ...urls).catch(String);
+        responses = [...new Set(output.trim().split('\n'))].sort().join();
+        return responses === containers.toSorted().join();
+      },
+      changeLimitMs,
+    );
+  }
+
+  beforeAll(async () => {
+    if (skip) return;
+    build = await BuildEngine.start();
+    await importPrograms(build.engine, 'traefik:v3', { programs: [traefik.path], changes: ['ENTRYPOINT ["traefik"]'] });
+    environment = { DOCKER_SOCKET: build.socket, DOCKER_GID: await build.socketGroup() };
+    await compose('up', '-d', '--build', '--wait');
+    const ids = await build.engine.docker('inspect', '-f', '{{.Config.Hostname}}', 'traefik-shop-1', 'traefik-shop-2');
+    replicas = ids.split('\n');
+  });
+
+  afterAll(async () => {
+    await build?.engine.close();
+  });
+
+  test.skipIf(skip).each([8080, 8081])('the labels route requests on port %d to both replicas', async (port) => {
+    await expect(waitForBackends(port, replicas)).resolves.toBeUndefined();
+  });
+
+  test.skipIf(skip)('the application is named after its project and service', async () => {
+    const services = JSON.parse(await curl('http://127.0.0.1:8500/v1/catalog/services')) as object;
+    expect(Object.keys(services)).toEqual(['consul', 'traefik-shop']);
+  });
+
+  test.skipIf(skip)("a replica whose server has exited behind Docker's userland proxy gets no requests", async () => {
+    await compose('exec', '-T', '--index', '1', 'shop', 'killall', 'httpd');
+    await waitForBackends(8080, [replicas[1]!]);
+    expect(await curl('http://127.0.0.1:8500/v1/health/state/critical')).toContain('closed immediately');
+  });
+});
