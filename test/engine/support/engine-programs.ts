@@ -8,7 +8,7 @@ export type EngineKind = (typeof engineKinds)[number];
 const unpacked = resolve(import.meta.dirname, '../../../.cache/engines');
 
 /** The engine of tests that do not select one. `PORTOLAN_TEST_DOCKER` overrides it. */
-export const defaultEngineKind = parseKind(process.env['PORTOLAN_TEST_DOCKER'] || 'system');
+export const defaultEngineKind = parseKind(process.env['PORTOLAN_TEST_DOCKER'] || 'docker-28');
 
 /** The DOCKER_CONFIG directory that contains Compose 5 and buildx. */
 export const dockerConfigDir = join(unpacked, 'docker');
