@@ -349,7 +349,7 @@ class Parser {
   #call(name: string, args: readonly Expression[]): Expression {
     if (name === 'httpGet') {
       throw this.#error(
-        'httpGet is not supported: templates have no network access; put the value in a host meta variable',
+        'httpGet is not supported: templates have no network access; set the value in a container label instead',
       );
     }
     const definition = functions[name];
