@@ -6,13 +6,25 @@
 // for example `--builder=NAME` or `--build-arg NODE_IMAGE=…`.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const out = join(root, 'release');
 const platforms = 'linux/amd64,linux/arm64';
+const notPacked = new Set(['node_modules', '.git', '.cache', 'release']);
 
 const run = (command, ...args) => execFileSync(command, args, { cwd: root, encoding: 'utf8' }).trim();
 const runWithOutput = (command, ...args) => execFileSync(command, args, { cwd: root, stdio: 'inherit' });
@@ -45,7 +57,11 @@ runWithOutput(process.execPath, 'deploy/build/setup.mjs', '--build');
 
 rmSync(out, { recursive: true, force: true });
 mkdirSync(out);
-runWithOutput('npm', 'pack', '--silent', '--pack-destination', out);
+// npm would add the dependencies from node_modules, but dist/ already contains them.
+const staging = mkdtempSync(join(tmpdir(), 'portolan-release-'));
+cpSync(root, staging, { recursive: true, filter: (path) => !notPacked.has(relative(root, path)) });
+runWithOutput('npm', 'pack', '--silent', '--pack-destination', out, staging);
+rmSync(staging, { recursive: true });
 copyFileSync(join(root, 'dist', 'contents.cdx.json'), join(out, `portolan-${version}.cdx.json`));
 if (spawnSync('docker', ['buildx', 'version']).status === 0) {
   const image = join(out, `portolan-${version}.oci.tar`);

@@ -44,7 +44,7 @@ jobs:
       - run: bash .ci/run
 
   audit:
-    name: Audit dependencies
+    name: Audit runtime dependencies
     runs-on: ubuntu-latest
     timeout-minutes: 5
     steps:
@@ -52,4 +52,4 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 24
-      - run: npm audit
+      - run: npm audit --omit=dev

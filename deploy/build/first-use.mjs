@@ -1,7 +1,7 @@
 // Builds the bundle of a package that was installed without it. The build runs in a temporary directory and the result
 // is renamed into place atomically, so concurrent or interrupted builds leave no partial output.
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -16,16 +16,11 @@ function build(folder) {
   if (status !== 0) process.exit(1);
 }
 
-/** Keeps only the packages that the sources import, so that no compiler, linter or test tool is installed. */
+/** Removes all development dependencies except esbuild, because the build needs no others. */
 function dropDevelopmentTools(folder) {
   const file = join(folder, 'package.json');
   const manifest = JSON.parse(readFileSync(file, 'utf8'));
-  const code = readdirSync(folder, { recursive: true, encoding: 'utf8' })
-    .filter((name) => /\.(ts|tsx|mjs)$/.test(name))
-    .map((name) => readFileSync(join(folder, name), 'utf8'))
-    .join('\n');
-  const isImported = ([name]) => code.includes(`'${name}'`) || code.includes(`'${name}/`);
-  manifest.devDependencies = Object.fromEntries(Object.entries(manifest.devDependencies).filter(isImported));
+  manifest.devDependencies = { esbuild: manifest.devDependencies.esbuild };
   writeFileSync(file, JSON.stringify(manifest));
 }
 

@@ -3,7 +3,7 @@
 // Node.js modules, because it runs before any package is installed.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -60,6 +60,8 @@ function installPackages() {
     '--no-fund',
     '--loglevel=error',
   ]);
+  // `npm pack` would include this optional addon of ssh2, and npm fails to install a package if it cannot compile it.
+  rmSync(join(root, 'node_modules', 'cpu-features'), { recursive: true, force: true });
   writeFileSync(stamp, lockHash);
 }
 

@@ -8,12 +8,11 @@ interface Package {
   readonly bin: Readonly<Record<string, string>>;
   readonly files: readonly string[];
   readonly scripts: Readonly<Record<string, string>>;
-  readonly dependencies?: Readonly<Record<string, string>>;
-  readonly devDependencies: Readonly<Record<string, string>>;
+  readonly bundleDependencies: boolean;
+  readonly dependencies: Readonly<Record<string, string>>;
 }
-const corePackages = ['@grpc/grpc-js', 'dns-packet', 'dockerode', 'fastify', 'pino', 'yaml'];
 const root = resolve(import.meta.dirname, '../..');
-const { bin, files, scripts, dependencies, devDependencies } = JSON.parse(
+const { bin, files, scripts, dependencies, bundleDependencies } = JSON.parse(
   readFileSync(resolve(root, 'package.json'), 'utf8'),
 ) as Package;
 
@@ -22,6 +21,7 @@ test("an install from a git URL runs only the prepare script, which works around
   const preparing = ['build', 'install', 'postinstall', 'preinstall', 'prepack', 'prepare'];
   expect(preparing.filter((name) => name in scripts)).toEqual(['build', 'prepare']);
   expect(scripts['prepare']).toBe('node deploy/build/prepare.mjs');
+  expect(bundleDependencies).toBe(true);
 });
 
 test('the executable exists without a build, and the package includes the sources to build from', () => {
@@ -42,16 +42,12 @@ test('every bundled package is in the SBOM and has a licence notice', () => {
     components: { name: string; version: string }[];
   };
   const notices = readFileSync(resolve(root, 'dist/THIRD-PARTY-NOTICES.txt'), 'utf8');
-  expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(corePackages));
+  expect(components.map(({ name }) => name)).toEqual(expect.arrayContaining(Object.keys(dependencies)));
   expect(components.filter(({ name, version }) => !notices.includes(`\n${name} ${version} (`))).toEqual([]);
   expect(notices).toMatch(/Copyright.*Fastify/i);
 });
 
 test('packages whose internals the build or the agent relies on have exact versions', () => {
   for (const name of ['@grpc/grpc-js', 'dockerode', 'fastify', 'pino'])
-    expect(devDependencies[name]).toMatch(/^\d+\.\d+\.\d+$/);
-});
-
-test('an installation brings no packages, because the bundle contains them', () => {
-  expect(dependencies).toBeUndefined();
+    expect(dependencies[name]).toMatch(/^\d+\.\d+\.\d+$/);
 });
