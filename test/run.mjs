@@ -12,6 +12,8 @@ import { stepsFor } from './suites.mjs';
 const root = fileURLToPath(new URL('..', import.meta.url));
 /** The interval of the progress line, in ms. */
 const progressIntervalMs = 60_000;
+/** How much of an error the final list of failures shows, in characters. */
+const reasonLengthMax = 300;
 
 const { steps, concurrency } = stepsFor(process.argv.slice(2));
 const startedMs = Date.now();
@@ -53,7 +55,10 @@ function readReport(path) {
     durations[file] = Math.round(endTime - startTime);
     const tests = assertionResults.filter((test) => test.status === 'failed');
     if (tests.length === 0) return status === 'failed' ? [file] : [];
-    return tests.map(({ ancestorTitles, title }) => `${file}: ${[...ancestorTitles, title].join(' > ')}`);
+    return tests.map(({ ancestorTitles, title, failureMessages: [message = ''] }) => {
+      const reason = stripVTControlCharacters(message).split('\n')[0].slice(0, reasonLengthMax);
+      return `${file}: ${[...ancestorTitles, title].join(' > ')}\n        ${reason}`;
+    });
   });
   const skipped = numPendingTests > 0 ? `, ${numPendingTests} skipped` : '';
   return { summary: `, ${numPassedTests} tests passed${skipped}`, failed };
