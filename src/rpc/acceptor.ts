@@ -192,15 +192,14 @@ export class RpcAcceptor {
 
   #multiplex(connection: Stream): void {
     const from = connection.remote.address;
-    const session = new YamuxSession(connection, {
+    // The connection's event handlers keep the session alive.
+    void new YamuxSession(connection, {
       clock: this.#options.clock,
       role: 'server',
       onStream: this.#options.handlers.rpc,
-      admitsStream: () => this.#streamLimit.admits(from),
+      admitsStream: (session) => this.#streamLimit.admits(from, connection, session),
       onClose: () => this.#streamLimit.remove(from, connection),
     });
-    // Buffered input can close the session in its constructor.
-    if (!session.closed) this.#streamLimit.add(from, connection, session);
   }
 
   #authorizeRaft(tls: TlsStream | null): void {

@@ -28,24 +28,19 @@ export class StreamLimit {
     this.#logger = logger;
   }
 
-  add(address: string, connection: Stream, session: Session): void {
-    const client = this.#clients.get(address) ?? { sessions: new Map<Stream, Session>(), warnedAtMs: -Infinity };
-    client.sessions.set(connection, session);
-    this.#clients.set(address, client);
-  }
-
   remove(address: string, connection: Stream): void {
     const client = this.#clients.get(address);
     client?.sessions.delete(connection);
     if (client?.sessions.size === 0) this.#clients.delete(address);
   }
 
-  /** Returns whether the address may open another stream, and logs a refusal. */
-  admits(address: string): boolean {
-    const client = this.#clients.get(address);
-    if (client === undefined) return true;
+  /** Returns whether the session may accept another stream, and logs a refusal. The session counts until `remove`. */
+  admits(address: string, connection: Stream, session: Session): boolean {
+    const client = this.#clients.get(address) ?? { sessions: new Map<Stream, Session>(), warnedAtMs: -Infinity };
+    this.#clients.set(address, client);
+    client.sessions.set(connection, session);
     let streams = 0;
-    for (const session of client.sessions.values()) streams += session.streamCount;
+    for (const { streamCount } of client.sessions.values()) streams += streamCount;
     if (streams < this.#streamsMax) return true;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - client.warnedAtMs >= warningIntervalMs) {

@@ -83,7 +83,7 @@ export interface YamuxOptions {
   /** Handles a stream that the peer opens. Without a handler, incoming streams are reset. */
   readonly onStream?: (stream: Stream) => void;
   /** Decides whether the peer may open another stream. A refused stream is reset. */
-  readonly admitsStream?: () => boolean;
+  readonly admitsStream?: (session: YamuxSession) => boolean;
   /** Called when a slot for a new stream becomes free (see {@link YamuxSession.crowded}). */
   readonly onStreamAvailable?: () => void;
   /**
@@ -292,7 +292,7 @@ export class YamuxSession {
   #accept(id: number): void {
     if (this.#streams.has(id)) return this.#violation(`stream ${id} opened twice`);
     const { onStream, admitsStream } = this.#options;
-    if (onStream === undefined || !(admitsStream?.() ?? this.#streams.size < yamuxStreamsMax)) {
+    if (onStream === undefined || !(admitsStream?.(this) ?? this.#streams.size < yamuxStreamsMax)) {
       this.#send(frameWindow, flagRst, id, 0);
       return;
     }
