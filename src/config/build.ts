@@ -223,6 +223,7 @@ export function* buildConfigSliced({
       rpcRate: c.limits.rpc_rate,
       rpcMaxBurst: c.limits.rpc_max_burst,
       rpcMaxConnsPerClient: c.limits.rpc_max_conns_per_client,
+      rpcMaxStreamsPerClient: c.limits.rpc_max_streams_per_client,
       kvMaxValueBytes: c.limits.kv_max_value_size,
       txnMaxBytes: c.limits.txn_max_req_len,
     },

@@ -144,6 +144,7 @@ export interface Config {
     readonly rpcRate: number;
     readonly rpcMaxBurst: number;
     readonly rpcMaxConnsPerClient: number;
+    readonly rpcMaxStreamsPerClient: number;
     readonly kvMaxValueBytes: number;
     readonly txnMaxBytes: number;
   };

@@ -16,7 +16,7 @@ const handshakeTimeoutMsDefault = 5_000;
 /** The default of `limits.rpc_max_conns_per_client`, which counts all connections from one address. */
 const connectionsPerClientMaxDefault = 100;
 /**
- * The default limit on the streams of one address. It exceeds a server's limit on blocking queries, so that these
+ * The default of `limits.rpc_max_streams_per_client`. It exceeds a server's limit on blocking queries, so that these
  * cannot use up the streams that a client needs for other calls.
  */
 const streamsPerClientMaxDefault = 131_072;

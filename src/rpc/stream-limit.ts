@@ -48,7 +48,7 @@ export class StreamLimit {
       this.#logger.warn('rejecting RPC requests because the client has too many open streams', {
         from: address,
         limit: this.#streamsMax,
-        fix: 'reduce the blocking queries of that agent',
+        fix: 'raise limits.rpc_max_streams_per_client, or reduce the blocking queries of that agent',
       });
     }
     return false;

@@ -224,6 +224,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
       : {}),
     handshakeTimeoutMs: config.limits.rpcHandshakeTimeoutMs,
     connectionsPerClientMax: config.limits.rpcMaxConnsPerClient,
+    streamsPerClientMax: config.limits.rpcMaxStreamsPerClient,
   });
   let listener: StreamListener | undefined;
 

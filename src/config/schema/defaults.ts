@@ -56,6 +56,7 @@ export const defaults = {
     rpc_rate: -1,
     rpc_max_burst: 1000,
     rpc_max_conns_per_client: 100,
+    rpc_max_streams_per_client: 131_072,
     kv_max_value_size: 524_288,
     txn_max_req_len: 524_288,
   },

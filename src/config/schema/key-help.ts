@@ -106,10 +106,14 @@ export const agentKeyHelp: KeyHelp = {
       'Serves the profiling endpoints under `/debug/pprof`, even without ACLs. With `-dev`, the default is true.',
   },
   Limits: {
-    'limits.http_max_conns_per_client': 'The maximum number of HTTP connections from one IP address.',
+    'limits.http_max_conns_per_client':
+      'The maximum number of HTTP connections from one IP address. 0 means unlimited.',
     'limits.https_handshake_timeout': 'The timeout of the TLS handshake on the HTTPS port.',
-    'limits.rpc_handshake_timeout': 'The handshake timeout on the server RPC port.',
-    'limits.rpc_max_conns_per_client': 'The maximum number of connections from one IP address to the server RPC port.',
+    'limits.rpc_handshake_timeout': 'The handshake timeout on the server RPC port. 0 disables it.',
+    'limits.rpc_max_conns_per_client':
+      'The maximum number of connections from one IP address to the server RPC port. 0 means unlimited.',
+    'limits.rpc_max_streams_per_client':
+      'The maximum number of concurrent RPC requests from one IP address, including blocking queries. Consul does not have this key.',
     'limits.rpc_rate':
       'The rate limit for RPC requests from a client agent to its servers, per second. -1 means unlimited.',
     'limits.rpc_max_burst': 'The burst size for `limits.rpc_rate`.',
@@ -119,7 +123,8 @@ export const agentKeyHelp: KeyHelp = {
   DNS: {
     domain: 'The DNS domain whose names the agent resolves from the catalog.',
     alt_domain: 'An additional domain that is resolved in the same way.',
-    recursors: 'The upstream DNS servers for all other names, which are tried in order.',
+    recursors:
+      'The upstream DNS servers for all other names, which are tried in order. A server that has stopped responding is tried last.',
     'dns_config.allow_stale': 'Lets any server handle DNS lookups instead of only the leader, so results can be stale.',
     'dns_config.max_stale': 'The maximum age of a stale result. An older result is requested again from the leader.',
     'dns_config.node_ttl': 'The TTL of node records.',
@@ -175,9 +180,10 @@ export const agentKeyHelp: KeyHelp = {
       'Equivalent to `verify_server_hostname`. Applies to `defaults` and `internal_rpc`.',
   },
   'Gossip tuning': {
-    'gossip_lan.gossip_interval': 'The time between gossip rounds, in which the agent sends updates to other members.',
+    'gossip_lan.gossip_interval':
+      'The time between gossip rounds, in which the agent sends updates to other members. 0 disables the rounds.',
     'gossip_lan.gossip_nodes': 'The number of members that receive updates in each round.',
-    'gossip_lan.probe_interval': 'The time between probes, which detect failed members.',
+    'gossip_lan.probe_interval': 'The time between probes, which detect failed members. 0 disables the probes.',
     'gossip_lan.probe_timeout': 'How long the agent waits for the response to a probe.',
     'gossip_lan.suspicion_mult':
       'Scales the time until an unresponsive member is declared failed. Higher values detect failures later, with fewer false positives.',
@@ -199,9 +205,9 @@ export const agentKeyHelp: KeyHelp = {
     'acl.default_policy': 'The decision when no rule matches: `allow` or `deny`.',
     'acl.down_policy':
       'The behaviour when no server is reachable to resolve a token: `extend-cache`, `async-cache`, `allow` or `deny`.',
-    'acl.token_ttl': 'How long a token is cached.',
-    'acl.policy_ttl': 'How long a policy is cached.',
-    'acl.role_ttl': 'How long a role is cached.',
+    'acl.token_ttl': 'How long a token is cached. 0 selects the default, and a negative value disables the cache.',
+    'acl.policy_ttl': 'How long a policy is cached. 0 selects the default, and a negative value disables the cache.',
+    'acl.role_ttl': 'How long a role is cached. 0 disables the cache.',
     'acl.enable_key_list_policy':
       'Requires the `list` permission, not just `read`, to list keys in the key-value store.',
     'acl.enable_token_replication':

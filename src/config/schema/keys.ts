@@ -300,6 +300,7 @@ export const agentKeys = {
       rpc_rate: 'float',
       rpc_max_burst: 'int',
       rpc_max_conns_per_client: 'int',
+      rpc_max_streams_per_client: 'int',
       kv_max_value_size: 'int',
       txn_max_req_len: 'int',
       request_limits: 'any',

@@ -56,6 +56,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'limits.https_handshake_timeout': { ...nonPositive('ignored'), max: timeoutMax },
   'limits.rpc_handshake_timeout': { ...nonPositive({ use: timeoutMax }), max: timeoutMax },
   'limits.rpc_max_burst': nonPositive('default'),
+  'limits.rpc_max_streams_per_client': nonPositive('error'),
   'limits.kv_max_value_size': { negative: 'ignored' },
   'limits.txn_max_req_len': { negative: 'ignored' },
   'cache.entry_fetch_rate': nonPositive('ignored'),

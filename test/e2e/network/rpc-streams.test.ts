@@ -52,3 +52,14 @@ async function start(config: object): Promise<TestAgent> {
 test('a server accepts 10,000 streams on one connection', async () => {
   expect((await openStreams(await start({}), 10_000)).counts).toEqual({ accepted: 10_000, reset: 0 });
 });
+
+test('the stream limit applies to all connections of an address and is logged once', async () => {
+  const agent = await start({ limits: { rpc_max_streams_per_client: 30 } });
+  const first = await openStreams(agent, 20);
+  expect((await openStreams(agent, 20)).counts).toEqual({ accepted: 10, reset: 10 });
+  await waitUntil('the warning', () => agent.log.includes('limits.rpc_max_streams_per_client'));
+  expect(agent.log.match(/too many open streams/g)).toHaveLength(1);
+
+  first.close();
+  await waitUntil('a free stream', async () => (await openStreams(agent, 1)).counts.accepted === 1);
+});

@@ -79,6 +79,7 @@ const table: Readonly<Record<string, Row>> = {
   'limits.rpc_rate': literal('limits.rpcRate'),
   'limits.rpc_max_burst': ['limits.rpcMaxBurst', 1000, 1000, 'same'],
   'limits.rpc_max_conns_per_client': literal('limits.rpcMaxConnsPerClient'),
+  'limits.rpc_max_streams_per_client': ['limits.rpcMaxStreamsPerClient', 'error', 'error', 'same'],
   'limits.kv_max_value_size': nonNegative('limits.kvMaxValueBytes', 524_288),
   'limits.txn_max_req_len': nonNegative('limits.txnMaxBytes', 524_288),
   default_query_time: literal('defaultQueryTimeMs'),
