@@ -16,7 +16,10 @@ import type { DCRequest, QueryMeta, WriteRequest } from './query.ts';
 export interface ACLTokenSetRequest extends WriteRequest {
   /** This is not named `Token`, because that field holds the caller's secret. */
   readonly ACLToken: ACLToken;
-  /** Whether the token is new. Its AccessorID is then assigned instead of looked up. */
+  /**
+   * Whether the request creates a token. If so, `AccessorID` is the ID to assign to it, not the ID of a token to
+   * update.
+   */
   readonly Create: boolean;
 }
 
@@ -28,9 +31,9 @@ export interface ACLTokenGetRequest extends DCRequest {
 export interface ACLTokenListRequest extends DCRequest {
   readonly IncludeLocal: boolean;
   readonly IncludeGlobal: boolean;
-  /** ID of a policy, "" for all tokens. */
+  /** Lists only the tokens with this policy ID, or all tokens if it is "". */
   readonly Policy: string;
-  /** ID of a role, "" for all tokens. */
+  /** Lists only the tokens with this role ID, or all tokens if it is "". */
   readonly Role: string;
   readonly AuthMethod: string;
 }

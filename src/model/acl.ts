@@ -49,7 +49,7 @@ export interface ACLToken extends ACLGrants, RaftIndex {
   readonly SecretID: string;
   readonly Description: string;
   readonly Roles: readonly ACLLink[] | null;
-  /** `client` or `management` in legacy tokens and the first management tokens, else "". */
+  /** The type is `client` or `management` for legacy tokens and the first management tokens, and "" for all others. */
   readonly Type: string;
   /** Legacy tokens carry their rules themselves. */
   readonly Rules: string;
@@ -58,7 +58,7 @@ export interface ACLToken extends ACLGrants, RaftIndex {
   /** The auth method that created the token in a login, or "". */
   readonly AuthMethod: string;
   readonly ExpirationTime: string | null;
-  /** Nanoseconds; only in requests, where it becomes ExpirationTime. */
+  /** The token's lifetime in ns. It is set only in requests, and the server converts it to `ExpirationTime`. */
   readonly ExpirationTTL: number;
   readonly CreateTime: string;
   readonly Hash: ACLHash;
@@ -117,7 +117,7 @@ export interface ACLAuthMethod extends RaftIndex {
   readonly Type: string;
   readonly DisplayName: string;
   readonly Description: string;
-  /** Nanoseconds; 0 = tokens made by login do not expire. */
+  /** The lifetime of the tokens that a login creates, in ns. With 0, they do not expire. */
   readonly MaxTokenTTL: number;
   /** `global`, `local` or "" (local). */
   readonly TokenLocality: string;
@@ -137,7 +137,7 @@ export interface ACLBindingRule extends RaftIndex {
   readonly Selector: string;
   /** `service`, `node` or `role`. */
   readonly BindType: string;
-  /** May hold `${value.NAME}`. */
+  /** The name of the service, node or role to bind to. It may contain `${value.NAME}` placeholders. */
   readonly BindName: string;
 }
 

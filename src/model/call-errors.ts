@@ -4,9 +4,9 @@
 export const noKnownServers = 'No known Consul servers';
 /** The mesh CA's `CSRMaxPerSecond` limit was exceeded. */
 export const signingRateExceeded = 'Rate limit reached, try again later';
-/** `limits.rpc_rate`. */
+/** The client agent exceeded its `limits.rpc_rate` setting. */
 export const rpcRateLimitExceeded = 'RPC rate limit exceeded';
 /** A Consul 1.15+ server exceeded its `limits.request_limits`. Another server may accept the request. */
 export const serverTooBusy = 'rate limit exceeded, try again later or against a different server';
-/** The leader exceeded that limit, and no other server can handle the request. */
+/** The leader exceeded its `limits.request_limits`, and no other server can handle the request. */
 export const leaderTooBusy = 'rate limit exceeded for operation that can only be performed by the leader';

@@ -130,7 +130,7 @@ export interface Calls
     request: ServiceSpecificRequest;
     reply: QueryMeta & { readonly Nodes: readonly CheckServiceNode[] };
   };
-  /** Whether a conditional write was applied; unconditional ones reply false. */
+  /** Returns whether a conditional write was applied. An unconditional write returns false. */
   'KVS.Apply': { request: KVSRequest; reply: boolean };
   'KVS.Get': { request: KeyRequest; reply: QueryMeta & { readonly Entries: readonly DirEntry[] | null } };
   'KVS.List': { request: KeyRequest; reply: QueryMeta & { readonly Entries: readonly DirEntry[] | null } };
@@ -140,7 +140,7 @@ export interface Calls
   'Session.Get': { request: SessionSpecificRequest; reply: IndexedSessions };
   'Session.List': { request: SessionSpecificRequest; reply: IndexedSessions };
   'Session.NodeSessions': { request: NodeSpecificRequest; reply: IndexedSessions };
-  /** Restarts its TTL; never blocks. Sessions is null when it is unknown. */
+  /** Restarts the session's TTL and never blocks. `Sessions` is null if the session is unknown. */
   'Session.Renew': { request: SessionSpecificRequest; reply: IndexedSessions };
   /** Lists the entries of all kinds, for replication to other datacenters. */
   'ConfigEntry.ListAll': {
@@ -155,7 +155,7 @@ export interface Calls
   };
   /** Applies all operations atomically. Failures are returned in the reply, not thrown. */
   'Txn.Apply': { request: TxnRequest; reply: TxnResponse };
-  /** Reads only; never blocks. */
+  /** Runs a transaction that contains only reads. It never blocks. */
   'Txn.Read': { request: TxnReadRequest; reply: TxnReadResponse };
   'Internal.NodeInfo': { request: NodeSpecificRequest; reply: QueryMeta & { readonly Dump: readonly NodeInfo[] } };
   'Internal.NodeDump': { request: DCSpecificRequest; reply: QueryMeta & { readonly Dump: readonly NodeInfo[] } };

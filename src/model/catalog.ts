@@ -81,7 +81,7 @@ export interface ServiceConnect {
   readonly Native?: boolean;
 }
 
-/** "" is a typical service. */
+/** The kind of a service. It is "" for an ordinary service, which is neither a proxy nor a gateway. */
 export type ServiceKind = string;
 
 export interface NodeService extends RaftIndex {
@@ -152,7 +152,7 @@ export interface ServiceNode extends RaftIndex {
 export const checkStatuses = ['passing', 'warning', 'critical'] as const;
 export type CheckStatus = (typeof checkStatuses)[number];
 
-/** Server form of a check's definition; the agent leaves it empty for its own checks. Durations in ns. */
+/** A check's definition as the servers store it, with durations in ns. An agent leaves it empty for its own checks. */
 export interface HealthCheckDefinition {
   readonly HTTP?: string;
   readonly TLSSkipVerify?: boolean;
@@ -219,7 +219,7 @@ export interface CheckServiceNode {
   readonly Checks: readonly HealthCheck[];
 }
 
-/** Node as the UI reads it: with its services and checks. */
+/** A node with its services and checks, as the UI reads it. */
 export interface NodeInfo {
   readonly ID: string;
   readonly Node: string;

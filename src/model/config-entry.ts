@@ -87,7 +87,7 @@ export interface ServiceRouter extends EntryBase {
 }
 
 export interface ServiceSplit {
-  /** A percentage with up to two decimals. */
+  /** The share of the traffic, as a percentage with up to two decimals. */
   readonly Weight?: number;
   readonly Service?: string;
   readonly ServiceSubset?: string;
@@ -121,7 +121,7 @@ export interface ServiceResolver extends EntryBase {
     readonly Namespace?: string;
     readonly Datacenter?: string;
   };
-  /** By subset; `*` for all. */
+  /** The failover settings by subset name. The key `*` applies to all subsets. */
   readonly Failover?: Readonly<Record<string, ServiceResolverFailover>>;
   readonly ConnectTimeout?: number;
 }
@@ -201,7 +201,9 @@ export function unknownKindText(kind: string): string {
 export type ConfigEntryBody = { [K in ConfigEntryKind]: Omit<ConfigEntryOf<K>, keyof RaftIndex> }[ConfigEntryKind];
 
 export interface ConfigEntryRequest extends WriteRequest {
-  /** `upsert-cas` writes only if the stored ModifyIndex equals that of `Entry`. 0 means that none may exist. */
+  /**
+   * `upsert-cas` writes only if the stored ModifyIndex equals that of `Entry`. With index 0, the entry must not exist.
+   */
   readonly Op: 'upsert' | 'upsert-cas' | 'delete';
   readonly Entry: ConfigEntryBody & Partial<RaftIndex>;
 }

@@ -9,7 +9,7 @@ export interface CARoot extends RaftIndex {
   readonly SerialNumber: number;
   /** The ID of the signing key, in the same format. */
   readonly SigningKeyID: string;
-  /** Cluster ID of the trust domain it signs for. */
+  /** The cluster ID of the trust domain that this root signs certificates for. */
   readonly ExternalTrustDomain: string;
   /** RFC 3339. */
   readonly NotBefore: string;
@@ -18,7 +18,10 @@ export interface CARoot extends RaftIndex {
   readonly RootCert: string;
   readonly IntermediateCerts: readonly string[] | null;
   readonly Active: boolean;
-  /** PEM. The built-in provider omits both fields and keeps its key in its own state. */
+  /**
+   * The signing certificate in PEM format. The built-in provider omits it and the signing key, and keeps its key in its
+   * own state.
+   */
   readonly SigningCert?: string;
   readonly SigningKey?: string;
   /** The time at which the root stopped being active, in RFC 3339. */
@@ -28,7 +31,7 @@ export interface CARoot extends RaftIndex {
 }
 
 export interface CAConfiguration extends RaftIndex {
-  /** UUID; the trust domain is `ClusterID.consul`. */
+  /** The cluster's UUID. The trust domain is `<ClusterID>.consul`. */
   readonly ClusterID: string;
   readonly Provider: string;
   readonly Config: Readonly<Record<string, unknown>> | null;
@@ -46,7 +49,7 @@ export interface CAProviderState extends Partial<RaftIndex> {
   readonly IntermediateCert?: string;
 }
 
-/** If ModifyIndex is set, the write succeeds only if it matches the stored configuration. */
+/** A CA configuration in a request. If ModifyIndex is set, it must match the stored one for the write to succeed. */
 type GivenConfig = Omit<CAConfiguration, keyof RaftIndex> & Partial<RaftIndex>;
 
 /** A Raft command that changes the CA's state. */

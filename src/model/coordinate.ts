@@ -10,7 +10,7 @@ export interface Coordinate {
   readonly Vec: readonly number[];
   /** The node's error estimate, where 0 is perfect. */
   readonly Error: number;
-  /** May be negative. */
+  /** An offset that is added to the distance. It may be negative. */
   readonly Adjustment: number;
   /** The latency between the node and the Euclidean part of the space. */
   readonly Height: number;
@@ -26,7 +26,7 @@ export const unmeasuredCoordinate: Coordinate = Object.freeze({
   Height: 1e-5,
 });
 
-/** Estimated round trip time, seconds. */
+/** Returns the estimated round-trip time between two coordinates, in seconds. */
 export function coordinateDistance(a: Coordinate, b: Coordinate): number {
   let square = 0;
   for (let i = 0; i < a.Vec.length; i++) square += (a.Vec[i]! - (b.Vec[i] ?? 0)) ** 2;

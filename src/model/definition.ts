@@ -5,7 +5,7 @@
 import type { ConnectProxyConfig, Locality, ServiceAddress, ServiceKind, Weights } from './catalog.ts';
 
 export interface CheckDefinition {
-  /** Check ID; defaults to the name, or `service:<id>[:n]` inside a service. */
+  /** The check ID. It defaults to the name, or to `service:<id>[:n]` for a check inside a service definition. */
   readonly id?: string;
   readonly name?: string;
   readonly notes?: string;
@@ -25,7 +25,7 @@ export interface CheckDefinition {
   readonly body?: string;
   readonly disableRedirects?: boolean;
   readonly tlsSkipVerify?: boolean;
-  /** TLS name to expect, when it differs from the host part (Portolan's addition). */
+  /** The TLS server name to expect if it differs from the target's host. This field is Portolan's addition. */
   readonly tlsServerName?: string;
   readonly tcp?: string;
   readonly tcpUseTls?: boolean;
@@ -35,9 +35,9 @@ export interface CheckDefinition {
   readonly udp?: string;
   /** The `host:port` that must respond to an HTTP/2 ping. */
   readonly h2ping?: string;
-  /** Default true. */
+  /** Whether the HTTP/2 ping uses TLS. The default is true. */
   readonly h2pingUseTls?: boolean;
-  /** Name of a service of the operating system. */
+  /** The name of the operating system service to check. */
   readonly osService?: string;
   /** `host:port[/service]`. */
   readonly grpc?: string;

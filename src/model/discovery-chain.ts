@@ -16,7 +16,7 @@ export interface DiscoverySplit {
 export interface DiscoveryResolver {
   /** Whether this is the default resolver, because none is configured. */
   readonly Default: boolean;
-  /** ns. */
+  /** The connect timeout, in ns. */
   readonly ConnectTimeout: number;
   readonly Target: string;
   readonly Failover?: { readonly Targets: readonly string[] };
@@ -63,7 +63,7 @@ export interface DiscoveryChainRequest extends DCRequest {
   readonly EvaluateInNamespace?: string;
   readonly OverrideMeshGateway?: MeshGatewayConfig;
   readonly OverrideProtocol?: string;
-  /** ns. */
+  /** Overrides the connect timeout, in ns. */
   readonly OverrideConnectTimeout?: number;
 }
 

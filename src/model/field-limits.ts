@@ -8,20 +8,26 @@ export const fieldLimitExceeded = 'Field limit exceeded';
 
 /** The limits that differ between stored records and definitions. */
 interface Limits {
-  /** A name, ID, address or map key, in bytes. DNS names have at most 255. */
+  /** The maximum size of a name, ID, address or map key, in bytes. DNS names have at most 255 bytes. */
   readonly nameBytesMax: number;
-  /** The checks in one registration. */
+  /** The maximum number of checks in one registration. */
   readonly checksMax: number;
 }
 
 const storedLimits: Limits = { nameBytesMax: 4096, checksMax: 512 };
-/** The agent derives longer names, such as `service:ID:1`, and each check costs it a file and a timer. */
+/**
+ * Definitions have lower limits than stored records, because the agent derives longer names from them, such as
+ * `service:ID:1`, and needs a file and a timer for each check.
+ */
 const definedLimits: Limits = { nameBytesMax: 2048, checksMax: 128 };
-/** A description, URL, expression or key, in bytes. */
+/** The maximum size of a description, URL, expression or key, in bytes. */
 const textBytesMax = 64 * 1024;
-/** All tags of a service together, in bytes. Traefik rules need some kilobytes, and every check repeats the tags. */
+/**
+ * The maximum total size of a service's tags, in bytes. Traefik rules need several kilobytes, and every check repeats
+ * the tags.
+ */
 const tagsBytesMax = 128 * 1024;
-/** The elements of a list or the entries of a map. */
+/** The maximum number of elements in a list or entries in a map. */
 const elementsMax = 4096;
 
 const lowerCaseSet = (names: string): ReadonlySet<string> => new Set(names.toLowerCase().split(' '));
@@ -30,7 +36,10 @@ const textFields = lowerCaseSet(
   'Key Notes Description HTTP Header Body ScriptArgs Selector Filter Regexp Regex PathRegex Token BearerToken CSR State',
 );
 const tagFields = lowerCaseSet('Tags ServiceTags');
-/** These are opaque, or have a limit of their own. The size of the request limits them too. */
+/**
+ * The fields that are not checked here, because they are opaque or have their own limit. The request size limit still
+ * applies to them.
+ */
 const exemptFields = lowerCaseSet('Value Output Rules');
 /** The keys of these maps are chosen by users and must not be mistaken for field names. */
 const mapFields = lowerCaseSet('Meta NodeMeta ServiceMeta TaggedAddresses Header State Subsets');
@@ -42,7 +51,7 @@ export function storedFieldProblem(request: object): string | null {
   return problemIn(request, { path: '', field: '', limits: storedLimits });
 }
 
-/** {@link storedFieldProblem} for a service or check definition. */
+/** Like {@link storedFieldProblem}, for a service or check definition. */
 export function definedFieldProblem(definition: object): string | null {
   return problemIn(definition, { path: '', field: '', limits: definedLimits });
 }

@@ -46,7 +46,7 @@ const proxy: FilterField = {
   },
 };
 
-/** `catalog/nodes`. */
+/** The filter fields of the `catalog/nodes` endpoint. */
 export const nodeFilterFields: FilterFields = {
   ID: 'string',
   Node: 'string',
@@ -56,7 +56,7 @@ export const nodeFilterFields: FilterFields = {
   Meta: 'string-map',
 };
 
-/** `catalog/service`, `catalog/connect`. */
+/** The filter fields of the `catalog/service` and `catalog/connect` endpoints. */
 export const serviceNodeFilterFields: FilterFields = {
   ID: 'string',
   Node: 'string',
@@ -78,7 +78,7 @@ export const serviceNodeFilterFields: FilterFields = {
   ServiceConnect: connect,
 };
 
-/** `catalog/node`, `catalog/node-services` and `agent/services` (both forms have the same names). */
+/** The filter fields of `catalog/node`, `catalog/node-services` and `agent/services`, which use the same names. */
 export const nodeServiceFilterFields: FilterFields = {
   Kind: 'string',
   ID: 'string',
@@ -94,7 +94,7 @@ export const nodeServiceFilterFields: FilterFields = {
   Connect: connect,
 };
 
-/** `health/node`, `health/checks`, `health/state`, `agent/checks`. */
+/** The filter fields of `health/node`, `health/checks`, `health/state` and `agent/checks`. */
 export const healthCheckFilterFields: FilterFields = {
   Node: 'string',
   CheckID: 'string',
@@ -108,14 +108,14 @@ export const healthCheckFilterFields: FilterFields = {
   Type: 'string',
 };
 
-/** `health/service`, `health/connect`, `health/ingress`, `internal/ui/services`. */
+/** The filter fields of `health/service`, `health/connect`, `health/ingress` and `internal/ui/services`. */
 export const checkServiceNodeFilterFields: FilterFields = {
   Node: { struct: nodeFilterFields },
   Service: { struct: nodeServiceFilterFields },
   Checks: { list: healthCheckFilterFields },
 };
 
-/** `internal/ui/nodes`. */
+/** The filter fields of the `internal/ui/nodes` endpoint. */
 export const nodeInfoFilterFields: FilterFields = {
   ID: 'string',
   Node: 'string',
@@ -126,7 +126,7 @@ export const nodeInfoFilterFields: FilterFields = {
   Checks: { list: healthCheckFilterFields },
 };
 
-/** `connect/intentions`. */
+/** The filter fields of the `connect/intentions` endpoint. */
 export const intentionFilterFields: FilterFields = {
   ID: 'string',
   Description: 'string',

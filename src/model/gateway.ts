@@ -29,7 +29,7 @@ export interface ServiceInfo {
 
 export interface ServiceDumpRequest extends DCSpecificRequest {
   readonly ServiceKind?: string;
-  /** Only instances of ServiceKind. */
+  /** Whether to return only the instances whose kind is `ServiceKind`. */
   readonly UseServiceKind?: boolean;
 }
 

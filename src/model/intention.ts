@@ -11,7 +11,7 @@ export const wildcard = '*';
 export const defaultNamespace = 'default';
 
 export interface Intention extends RaftIndex {
-  /** UUID, made by the leader. */
+  /** A UUID that the leader generates. */
   readonly ID: string;
   readonly Description: string;
   readonly SourceNS: string;
@@ -21,7 +21,7 @@ export interface Intention extends RaftIndex {
   /** Always `consul`. */
   readonly SourceType: string;
   readonly Action: string;
-  /** No longer used, but on the wire. */
+  /** This field is no longer used, but it is still part of the wire format. */
   readonly DefaultAddr: string;
   readonly DefaultPort: number;
   readonly Meta: Readonly<Record<string, string>> | null;
@@ -89,7 +89,10 @@ export function intentionPrecedence(ends: IntentionEnds): number {
   return destination - (2 - exactness(ends.SourceNS, ends.SourceName));
 }
 
-/** This exceeds every precedence, so that the difference always has the same number of digits. */
+/**
+ * A bound above every precedence. Sort keys subtract the precedence from it, which always gives the same number of
+ * digits.
+ */
 const precedenceBound = 500_000;
 
 /** Returns the sort key for listing and evaluating intentions: most specific first, then by source and destination. */
@@ -132,7 +135,7 @@ export function intentionText(intention: Intention): string {
   return `${intention.Action.toUpperCase()} ${ends} (ID: ${ID}, Precedence: ${Precedence})`;
 }
 
-/** Longest description and longest value in Meta, bytes. */
+/** The maximum size of the description and of each Meta value, in bytes. */
 const textBytesMax = 512;
 const metaPairsMax = 64;
 const metaKeyBytesMax = 128;

@@ -9,7 +9,7 @@ export interface DirEntry extends RaftIndex {
   readonly Key: ByteString;
   /** An opaque value. Clients can use all 64 bits. */
   readonly Flags: bigint;
-  /** null and empty are the same on the JSON side (`null`). */
+  /** The JSON API returns `null` for both a null value and an empty one. */
   readonly Value: Uint8Array | null;
   /** ID of the session that holds the lock, "" when free. */
   readonly Session: string;

@@ -17,7 +17,7 @@ export interface Member {
   readonly DelegateCur: number;
 }
 
-/** Numbers of memberlist's and serf's protocols that every member of Consul 1.8 announces. */
+/** The memberlist and Serf protocol versions that every Consul 1.8 member announces. */
 export const consulMemberProtocol = {
   ProtocolMin: 1,
   ProtocolMax: 5,

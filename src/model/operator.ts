@@ -7,10 +7,10 @@ export interface AutopilotConfig extends RaftIndex {
   readonly CleanupDeadServers: boolean;
   /** A server is unhealthy if its last contact with the leader is older than this, in ns. */
   readonly LastContactThreshold: number;
-  /** A server whose log is further behind is unhealthy. */
+  /** A server is unhealthy if its log is more than this many entries behind the leader's. */
   readonly MaxTrailingLogs: number;
   readonly MinQuorum: number;
-  /** How long a new server must be healthy before it votes, ns. */
+  /** How long a new server must be healthy before it becomes a voter, in ns. */
   readonly ServerStabilizationTime: number;
   readonly RedundancyZoneTag: string;
   readonly DisableUpgradeMigration: boolean;
@@ -88,7 +88,7 @@ export interface OperatorCalls {
   /** Transfers leadership to the given server, or to the most up-to-date voter. Only newer Consul versions have it. */
   'Operator.TransferLeader': { request: RaftTransferRequest; reply: { readonly Success: boolean } };
   'Operator.AutopilotGetConfiguration': { request: DCSpecificRequest; reply: AutopilotConfig };
-  /** The reply is meaningful only with CAS. */
+  /** Writes the autopilot configuration. The reply is meaningful only if the request sets `CAS`. */
   'Operator.AutopilotSetConfiguration': { request: AutopilotSetConfigRequest; reply: boolean };
   'Operator.ServerHealth': { request: DCSpecificRequest; reply: OperatorHealth };
 }

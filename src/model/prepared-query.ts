@@ -18,7 +18,7 @@ export interface ServiceQuery {
   readonly OnlyPassing: boolean;
   /** The checks to ignore when evaluating health. */
   readonly IgnoreCheckIDs: readonly string[] | null;
-  /** A node, `_agent`, `_ip`, or "". */
+  /** The origin for sorting by distance: a node name, `_agent`, `_ip`, or "" for none. */
   readonly Near: string;
   /** An instance must have all these tags, and none of those prefixed with `!`. */
   readonly Tags: readonly string[] | null;
@@ -36,7 +36,7 @@ export interface QueryTemplate {
 
 export const namePrefixMatch = 'name_prefix_match';
 
-/** `TTL`: Go duration or "". */
+/** The DNS settings of a query. `TTL` is a Go duration or "". */
 export interface QueryDns {
   readonly TTL: string;
 }
@@ -46,7 +46,7 @@ export interface PreparedQuery extends RaftIndex {
   readonly Name: string;
   /** The query is deleted when this session ends. "" means no session. */
   readonly Session: string;
-  /** Used for the execution instead of the caller's. */
+  /** The ACL token that the query is executed with, instead of the caller's token. */
   readonly Token: string;
   readonly Template: QueryTemplate;
   readonly Service: ServiceQuery;
@@ -99,7 +99,7 @@ export interface PreparedQueryExecuteReply extends QueryMeta {
 
 /** Request and reply of the calls about prepared queries. */
 export interface PreparedQueryCalls {
-  /** The query's ID. */
+  /** Creates, updates or deletes a query, and returns its ID. */
   'PreparedQuery.Apply': { request: PreparedQueryRequest; reply: string };
   /** @throws CallError {@link queryNotFound} */
   'PreparedQuery.Get': {
@@ -110,7 +110,7 @@ export interface PreparedQueryCalls {
     request: DCSpecificRequest;
     reply: QueryMeta & { readonly Queries: readonly PreparedQuery[] };
   };
-  /** The query as it would be executed. */
+  /** Returns the query as it would be executed. */
   'PreparedQuery.Explain': {
     request: PreparedQueryExecuteRequest;
     reply: QueryMeta & { readonly Query: PreparedQuery };

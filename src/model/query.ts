@@ -1,16 +1,16 @@
 /** The options and metadata that all reads share. Durations are in nanoseconds, as on the wire. */
 export interface QueryOptions {
   readonly Token?: string;
-  /** > 0 blocks until the result's index is greater. */
+  /** If this is above 0, the query blocks until the result's index exceeds it. */
   readonly MinQueryIndex?: number;
-  /** Longest wait, ns; 0 = the server's default. */
+  /** The maximum wait time of a blocking query, in ns. 0 selects the server's default. */
   readonly MaxQueryTime?: number;
   readonly AllowStale?: boolean;
   readonly RequireConsistent?: boolean;
   readonly Filter?: string;
   /** This field and the following ones are for the calling agent. Servers ignore them. */
   readonly UseCache?: boolean;
-  /** A staler result is requested again from the leader, in ns. 0 accepts any staleness. */
+  /** The maximum staleness of a result, in ns. A staler result is requested again from the leader. 0 means no limit. */
   readonly MaxStaleDuration?: number;
   /** The maximum age of a cached result, in ns. */
   readonly MaxAge?: number;

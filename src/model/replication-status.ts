@@ -18,7 +18,7 @@ export interface DatacenterCalls {
     reply: {
       /** The primary datacenter. */
       readonly Primary: string;
-      /** Empty in the primary. */
+      /** The status of each kind of replicated data. The list is empty in the primary datacenter. */
       readonly Copies: readonly ReplicationState[];
     };
   };

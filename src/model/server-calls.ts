@@ -17,7 +17,7 @@ export interface ServerStats {
 
 export interface KeyringRequest extends DCRequest {
   readonly Operation: 'list' | 'install' | 'use' | 'remove';
-  /** Base64; "" for `list`. */
+  /** The gossip key in base64, or "" for the `list` operation. */
   readonly Key: string;
   /** Set by a server that has already queried its own pools, so that the receiver queries only its LAN pool. */
   readonly Forwarded: boolean;
@@ -68,7 +68,7 @@ export interface LegacyPolicyResponse extends QueryMeta {
   readonly ETag: string;
   readonly Parent: string;
   readonly Policy: unknown;
-  /** ns. */
+  /** How long the reply may be cached, in ns. */
   readonly TTL: number;
 }
 
@@ -96,7 +96,7 @@ export interface ServerCalls {
     request: DCSpecificRequest;
     reply: QueryMeta & { readonly Services: readonly { readonly Name: string }[] };
   };
-  /** PEM of an intermediate certificate, for the leader of a secondary datacenter. */
+  /** Signs an intermediate certificate for the leader of a secondary datacenter, and returns it in PEM format. */
   'ConnectCA.SignIntermediate': { request: CASignRequest; reply: string };
   'ACL.Bootstrap': { request: DCRequest; reply: LegacyACL };
   'ACL.TokenBatchRead': {
@@ -104,10 +104,10 @@ export interface ServerCalls {
     reply: QueryMeta & { readonly Tokens: readonly ACLToken[]; readonly Redacted: boolean; readonly Removed: boolean };
   };
   'ACL.PolicyBatchRead': { request: DCRequest & { readonly PolicyIDs: readonly string[] }; reply: Policies };
-  /** Only policies that the caller's token has. */
+  /** Returns the requested policies, but only those that the caller's token has. */
   'ACL.PolicyResolve': { request: DCRequest & { readonly PolicyIDs: readonly string[] }; reply: Policies };
   'ACL.RoleBatchRead': { request: DCRequest & { readonly RoleIDs: readonly string[] }; reply: Roles };
-  /** Only roles that the caller's token has. */
+  /** Returns the requested roles, but only those that the caller's token has. */
   'ACL.RoleResolve': { request: DCRequest & { readonly RoleIDs: readonly string[] }; reply: Roles };
   'ACL.GetPolicy': { request: LegacyPolicyRequest; reply: LegacyPolicyResponse };
   /** This is available only over the TLS connection type that needs no client certificate. */

@@ -11,18 +11,16 @@ export type SessionBehavior = (typeof sessionBehaviors)[number];
 
 export interface SessionServiceCheck {
   readonly ID: string;
-  /** Always "" here. */
+  /** The namespace, which is always "" in Portolan. */
   readonly Namespace: string;
 }
 
 export interface Session extends RaftIndex {
-  /** UUID, made by the leader. */
+  /** A UUID that the leader generates. */
   readonly ID: string;
   readonly Name: string;
   readonly Node: string;
-  /**
-   * How long locks cannot be reacquired after the session ends, in ns. It takes effect up to {@link lockDelayNsMax}.
-   */
+  /** How long locks cannot be reacquired after the session ends, in ns. It is capped at {@link lockDelayNsMax}. */
   readonly LockDelay: number;
   readonly Behavior: SessionBehavior;
   /** A Go duration. "" or zero means that the session does not expire. */

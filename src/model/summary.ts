@@ -38,7 +38,7 @@ export interface SummaryCalls {
   };
 }
 
-/** The number of service names that fit into a row. */
+/** The maximum number of service names in a node's summary. */
 const namesMax = 3;
 
 /** Summarizes a service, yielding after each instance. */

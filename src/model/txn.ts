@@ -37,7 +37,7 @@ export interface TxnCheckOp {
 }
 
 export interface TxnSessionOp {
-  /** `delete`. */
+  /** The only supported verb is `delete`. */
   readonly Verb: string;
   readonly Session: Partial<Session>;
 }
@@ -67,7 +67,7 @@ export interface TxnError {
   readonly What: string;
 }
 
-/** What one operation returned; reads of a tree return several, deletions none. */
+/** One result of an operation. A tree read produces several results, and a deletion produces none. */
 export type TxnResult =
   | { readonly KV: DirEntry }
   | { readonly Node: Node }

@@ -9,7 +9,7 @@ export interface UserEvent {
   /** Regular expressions that select the agents that the event is for. "" matches all. */
   readonly NodeFilter: string;
   readonly ServiceFilter: string;
-  /** Narrows ServiceFilter. */
+  /** A filter on the tags of the services that `ServiceFilter` matches. */
   readonly TagFilter: string;
   readonly Version: number;
   /** The Lamport time of the gossip message, or 0 before the event is sent. */

@@ -37,7 +37,7 @@ const { any, bool, durationNs, fullList, index, int, list, localTime, map, nulla
 const { Token: callerToken } = writeFields;
 const dcLast = { Datacenter: str, ...queryOptionsFields };
 
-/** Bytes on the wire. */
+/** An ACL hash is a string in memory and a byte array on the wire. */
 export const aclHash: Shape<ACLHash> = {
   write: (writer, hash) => (hash === null ? writer.nil() : writer.byteString(hash)),
   read: (reader) => {

@@ -85,7 +85,7 @@ const serviceFields = {
   HealthFilterType: optOmitEmpty(int),
   ...restFields,
 };
-/** Agents before Consul 1.3 send a single tag, which takes precedence. */
+/** The request on the wire. Agents before Consul 1.3 send a single tag, which takes precedence over the tag list. */
 type OnWire = ServiceSpecificRequest & { readonly ServiceTag?: string };
 export const serviceSpecific = converted<ServiceSpecificRequest, OnWire>(
   record<OnWire>({ ...serviceFields, ServiceTag: opt(str) }),

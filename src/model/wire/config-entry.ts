@@ -222,7 +222,7 @@ function sequence<T>(
   };
 }
 
-/** The request's fields around an entry whose kind is known. */
+/** Creates the shape of a request that contains a config entry of the given kind. */
 function requestShape(kind: string): Shape<ConfigEntryRequest> {
   const entry: Shape<ConfigEntryRequest['Entry']> = {
     write: (writer, value) => entryShape(kind).write(writer, { CreateIndex: 0, ModifyIndex: 0, ...value }),
