@@ -22,7 +22,7 @@ interface Waiter {
 
 export interface ApplierOptions {
   readonly log: LogStore;
-  /** Repeats failed reads. */
+  /** The disk monitor, which retries failed reads of the log. */
   readonly monitor: DiskMonitor | undefined;
   readonly stateMachine: StateMachine;
   readonly clock: Clock;

@@ -27,7 +27,10 @@ export const emptyConfiguration: Configuration = { Servers: [] };
 export type ConfigurationChange =
   | { readonly kind: 'addVoter'; readonly id: string; readonly address: string }
   | { readonly kind: 'addNonvoter'; readonly id: string; readonly address: string }
-  /** Changes only addresses. If another server has the new address, it gets the old one, which is just as outdated. */
+  /**
+   * Changes a server's address and keeps its voting rights. If another server is listed at the new address, that entry
+   * is outdated too, so the two servers swap addresses.
+   */
   | { readonly kind: 'moveServer'; readonly id: string; readonly address: string }
   | { readonly kind: 'demoteVoter'; readonly id: string }
   | { readonly kind: 'removeServer'; readonly id: string };

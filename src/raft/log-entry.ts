@@ -4,9 +4,9 @@
 export const logTypes = {
   command: 0,
   noop: 1,
-  /** Deprecated: a raw list of voters' addresses (protocol 2). */
+  /** A deprecated type of Raft protocol 2. Its data is a list of the voters' addresses. */
   addPeer: 2,
-  /** Deprecated, like {@link logTypes.addPeer}; also what protocol 2 bootstraps with. */
+  /** A deprecated type like {@link logTypes.addPeer}. Raft protocol 2 also uses it to bootstrap a cluster. */
   removePeer: 3,
   barrier: 4,
   configuration: 5,

@@ -4,7 +4,7 @@ import type { LogEntry } from './log-entry.ts';
 /** The Raft protocol version that this server sends. Version 2 is also accepted. */
 export const protocolVersion = 3;
 
-/** First byte of a request. */
+/** The type of each RPC, which is sent as the first byte of a request. */
 export const rpcTypes = {
   appendEntries: 0,
   requestVote: 1,
@@ -102,7 +102,7 @@ interface TimeoutNowResponse {
   readonly ProtocolVersion: number;
 }
 
-/** A request with its type; `installSnapshot` without its body. */
+/** A request tagged with its RPC type. An `installSnapshot` request does not include the snapshot data. */
 export type RaftRequest =
   | { readonly rpc: 'appendEntries'; readonly request: AppendEntriesRequest }
   | { readonly rpc: 'requestVote'; readonly request: RequestVoteRequest }

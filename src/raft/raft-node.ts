@@ -53,9 +53,9 @@ export interface Leadership {
   readonly leader: string;
 }
 
-/** What currently keeps a server from working normally. */
+/** The current faults that keep a server from working normally. */
 export interface RaftHealth {
-  /** The server takes no part in elections and replication while this is set. */
+  /** The current disk failure, if any. While it is set, the server takes no part in elections and replication. */
   readonly diskFailure: DiskFailure | undefined;
   readonly snapshotFailure: DiskFailure | undefined;
   /** The servers that this leader or candidate cannot reach, by ID. */
@@ -212,7 +212,7 @@ export class RaftNode {
     return this.#options.clock.monotonicMs() - this.#core.lastContactMs;
   }
 
-  /** The `raft` section of `info`. */
+  /** Returns the `raft` section of the `info` command's output. */
   stats(): Readonly<Record<string, string>> {
     const core = this.#core;
     const { configuration, index } = core.configuration;
@@ -304,7 +304,7 @@ export class RaftNode {
    * Sets the first configuration of a new cluster. Call it on one server, or on several with the same configuration.
    */
   async bootstrap(configuration: Configuration): Promise<void> {
-    // The entry commits only after some server has been elected, so this waits only until it is accepted.
+    // The entry is committed only after a leader has been elected, so this call waits only until it is appended.
     await this.#submit((id) => ({ kind: 'bootstrap', id, configuration }), true);
   }
 

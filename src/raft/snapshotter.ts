@@ -23,7 +23,7 @@ export const snapshotVersionMax = 1;
 /** The approximate time slice for writing a snapshot, in ms. */
 const snapshotSliceMs = 2;
 
-/** A failed snapshot is reported for this many snapshot intervals, which is long enough for the next attempt. */
+/** The number of snapshot intervals for which a failed snapshot is reported. It lasts until the next attempt. */
 const failureIntervals = 3;
 
 export interface SnapshotterOptions {

@@ -28,7 +28,7 @@ interface Proposal {
 /** The caller chooses the IDs, and the resulting actions refer to them. */
 export type RaftEvent =
   | { readonly kind: 'tick' }
-  /** @property failure Why the disk cannot be written, or undefined when it has recovered. */
+  /** The disk has failed or recovered. `failure` is why it cannot be written, or undefined after a recovery. */
   | { readonly kind: 'disk'; readonly failure: string | undefined }
   /** A write has become durable. */
   | { readonly kind: 'persisted'; readonly sequence: number }
@@ -40,7 +40,7 @@ export type RaftEvent =
       readonly message: RaftResponse;
       readonly sentIndex?: number | undefined;
     }
-  /** @property unsupported Whether the peer does not support this request type. */
+  /** A request got no valid response. `unsupported` is true if the peer does not support the request type. */
   | { readonly kind: 'failed'; readonly requestId: number; readonly unsupported?: boolean }
   | { readonly kind: 'propose'; readonly proposals: readonly Proposal[] }
   | { readonly kind: 'change'; readonly id: number; readonly change: ConfigurationChange; readonly prevIndex: number }
@@ -58,7 +58,7 @@ export type RaftEvent =
   | { readonly kind: 'snapshotRefused'; readonly replyId: number; readonly error: string }
   /** The application is replacing the state. No entries may be appended until `restoreEnd`. */
   | { readonly kind: 'restoreBegin'; readonly id: number; readonly archiveIndex: number }
-  /** @property position The position of the snapshot with the new state, or undefined if the restore failed. */
+  /** The restore has ended. `position` is that of the snapshot with the new state, or undefined if it failed. */
   | { readonly kind: 'restoreEnd'; readonly position: LogPosition | undefined };
 
 /** A request to send. It only references entries and snapshots, which the driver reads from the stores. */
@@ -92,7 +92,10 @@ export type Action =
       readonly message: Outgoing;
     }
   | { readonly kind: 'reply'; readonly replyId: number; readonly message: RaftResponse }
-  /** The leader at this address sent a request that no leader of this server's cluster can send. */
+  /**
+   * The leader at this address sent a request that conflicts with this server's state, which a valid leader of the same
+   * cluster never does.
+   */
   | { readonly kind: 'conflict'; readonly leader: string; readonly error: string }
   | { readonly kind: 'replyError'; readonly replyId: number; readonly error: string; readonly message: RaftResponse }
   /** The driver reads and restores the snapshot, then reports `snapshotInstalled` or `snapshotRefused`. */

@@ -6,10 +6,10 @@
 import { quorumOf } from '../configuration.ts';
 
 /**
- * The commit index that the voters' logs allow.
- * @param matches for each voter, the last entry known to be on its disk; the leader's own included.
- * @param ownTermStart index of the leader's first entry.
- * @param current commit index so far.
+ * Returns the highest commit index that the voters' logs allow.
+ * @param matches The last index that is known to be durable on each voter, including the leader.
+ * @param ownTermStart The index of the first entry of the leader's term.
+ * @param current The current commit index.
  */
 export function commitIndexFor(matches: readonly number[], ownTermStart: number, current: number): number {
   if (matches.length === 0) return current;

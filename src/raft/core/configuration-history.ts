@@ -6,7 +6,7 @@ import { invariant } from '../../lib/index.ts';
 import { type Configuration, emptyConfiguration } from '../configuration.ts';
 
 export interface IndexedConfiguration {
-  /** Index of its entry; 0 for none. */
+  /** The index of the configuration's log entry, or 0 if there is none. */
   readonly index: number;
   readonly configuration: Configuration;
 }

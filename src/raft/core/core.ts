@@ -59,11 +59,11 @@ export interface RaftCoreOptions {
   readonly timing: RaftOptions;
   readonly random: Random;
   readonly hard: HardState;
-  /** Newest snapshot; undefined for none. */
+  /** The newest snapshot, or undefined if there is none. */
   readonly snapshot: (LogPosition & { readonly configuration: IndexedConfiguration }) | undefined;
   /** Position before the first entry on the disk. */
   readonly logBase: LogPosition;
-  /** Entries on the disk, ascending. */
+  /** The log entries on disk, in ascending order. */
   readonly log: Iterable<Pick<LogEntry, 'Index' | 'Term' | 'Type' | 'Data'>>;
   /** An entry that was committed before the restart. It is ignored unless the log contains it. */
   readonly committed?: LogPosition | undefined;
@@ -173,7 +173,7 @@ export class RaftCore {
       this.#commitIndex = committed.index;
       this.#configurations.committedThrough(committed.index);
     }
-    // A follower may have stored entries of a term before the term itself.
+    // A follower may have persisted entries of a term without having persisted that term as its current term.
     this.#hard =
       this.#terms.last.term > options.hard.currentTerm
         ? { ...options.hard, currentTerm: this.#terms.last.term }
@@ -221,9 +221,9 @@ export class RaftCore {
   }
 
   /**
-   * The time until which no majority can have abandoned this leader, in monotonic ms. The followers' heartbeat timeout
-   * is longer than the lease, and half of the difference is reserved for clock drift. A tick is always due before this
-   * time.
+   * The time before which no other server can be elected, in monotonic ms. It lies after the end of the lease, because
+   * the followers' heartbeat timeout is longer than the lease. Half of that difference is reserved for clock drift. A
+   * tick is always due before this time.
    */
   get safeUntilMs(): number {
     const { heartbeatTimeoutMs, leaderLeaseMs } = this.#timing;
@@ -232,7 +232,7 @@ export class RaftCore {
     return this.#leadership.leaseDueMs + (heartbeatTimeoutMs - leaderLeaseMs) / 2;
   }
 
-  /** When a `tick` is due, monotonic ms. */
+  /** The time at which the next `tick` event is due, in monotonic ms. */
   get dueMs(): number {
     const leadership = this.#leadership;
     if (leadership === undefined) return this.#electionDueMs;
@@ -796,7 +796,8 @@ export class RaftCore {
     } else if (message.rpc === 'appendEntries' && pending.kind === 'append') {
       follower.inFlight--;
       const { Success, LastLog, NoRetryBackoff } = message.response;
-      // After a request that was cut short, the follower rejects the next one, which resets the next index.
+      // If the sender omitted entries to limit the request size, the follower rejects the next pipelined request, and
+      // that rejection corrects the next index.
       if (Success) follower.accepted(sentIndex ?? pending.through);
       else follower.rejected(pending.prevIndex, LastLog, NoRetryBackoff, this.#nowMs);
       this.#updateCommit(leadership);
@@ -1082,7 +1083,8 @@ export class RaftCore {
   #changeConfiguration(leadership: Leadership, id: number, changed: Configuration): void {
     this.#actions.push({ kind: 'accepted', id, index: this.#terms.last.index + 1 });
     this.#appendAsLeader([{ type: logTypes.configuration, data: encodeConfiguration(changed), extensions: null }]);
-    // Replicate before updating the followers, so that a removed server gets one attempt at receiving its removal.
+    // Replicate before updating the follower list, so that the leader makes one attempt to send a removed server the
+    // entry that removes it.
     this.#replicate(leadership);
     this.#syncFollowers(leadership);
     this.#replicate(leadership);

@@ -30,7 +30,7 @@ export class Follower {
   matchIndex = 0;
   /** The send time of the latest request that the follower responded to, in ms. */
   lastContactMs: number;
-  /** False until the first response. `lastContactMs` is then the time at which tracking began. */
+  /** Whether the follower has ever responded. Until it has, `lastContactMs` is the time at which tracking began. */
   hasResponded = false;
   streaming = false;
   inFlight = 0;
@@ -53,7 +53,7 @@ export class Follower {
     this.heartbeatDueMs = nowMs;
   }
 
-  /** Whether a request may go out now. */
+  /** Returns whether an AppendEntries request may be sent now. */
   mayAppend(nowMs: number): boolean {
     if (this.snapshotInFlight || nowMs < this.#retryAtMs) return false;
     return this.inFlight < (this.streaming ? pipelineMax : 1);
@@ -90,7 +90,10 @@ export class Follower {
     this.#retryAtMs = nowMs + backoffMs(this.#failures);
   }
 
-  /** The backoff stays below the heartbeat timeout, so that a follower that returns does not start an election. */
+  /**
+   * Records the result of a heartbeat. The backoff after a failure stays below the heartbeat timeout, so that a
+   * follower that comes back does not start an election.
+   */
   heartbeatCompleted(ok: boolean, nowMs: number, heartbeatTimeoutMs: number): void {
     this.heartbeatInFlight = false;
     // The follower is available again, so its entries need not wait for their backoff.
@@ -107,7 +110,7 @@ export class Follower {
     this.heartbeatDueMs = nowMs + randomTimeout(heartbeatTimeoutMs / 10, random);
   }
 
-  /** When something may have to be sent next, ms. */
+  /** Returns the next time at which a request to this follower may be due, in ms. */
   dueMs(hasEntries: boolean): number {
     const heartbeat = this.heartbeatInFlight
       ? Number.POSITIVE_INFINITY

@@ -11,8 +11,8 @@ import type { LogStore, SnapshotStore } from '../storage/stores.ts';
 import { type RaftPeer, type RaftTransport, UnsupportedRequest } from './transport.ts';
 
 /**
- * The entries of one request, in bytes. A follower refuses requests above 64 MiB, so it could never catch up with a run
- * of large entries that were all sent together.
+ * The maximum total size of the entries in one request, in bytes. A follower refuses requests above 64 MiB, so without
+ * this limit it could never catch up on a series of large entries.
  */
 const entriesBytesMax = 48 * 1024 * 1024;
 
@@ -54,13 +54,15 @@ export class Sender {
     const failed = (error: unknown): void => {
       logger.debug('raft request failed', { rpc: message.rpc, peer: to.id, address: to.address, error });
       const unsupported = error instanceof UnsupportedRequest;
-      // Entries and snapshots can fail while the heartbeats succeed, so they do not count.
+      // Failed transfers of entries and snapshots do not mark a server as unreachable, because its heartbeats may still
+      // succeed.
       const isControl = message.rpc === 'appendEntries' ? message.heartbeat : message.rpc !== 'installSnapshot';
       if (isControl && !unsupported) this.failures.set(to.id, { address: to.address, error });
       emit({ kind: 'failed', requestId, unsupported });
     };
     if (address === undefined) {
-      // The core retries its first failures at once, so a synchronous failure would run inside its current step.
+      // The failure is reported asynchronously. The core retries its first failures at once, and that retry must not
+      // run inside the core's current step.
       queueMicrotask(() => failed(new Error('another server has this address now, and gossip reports no new address')));
       return;
     }

@@ -13,13 +13,13 @@ import { decodeRequest, encodeReply, type RaftRpc, rpcOfType, validateProtocolVe
 /** The timeout of one request and its response. */
 export const requestTimeoutMs = 10_000;
 
-/** A snapshot gets one request timeout for each block of this many bytes. */
+/** A snapshot transfer may take one request timeout for each block of this many bytes. */
 export const snapshotBytesPerTimeout = 256 * 1024;
 
 /** The limit on partially received requests across all connections of one address. It equals the largest request. */
 export const unfinishedBytesMax = 64 * 1024 * 1024;
 
-/** The maximum request size, which is twice that of 64 entries of the largest usual size. */
+/** The maximum request size, in bytes. It is twice the size of 64 entries of the largest usual size. */
 const requestBytesMax = 64 * 1024 * 1024;
 
 /** The maximum number and total size of requests that await a response. Above either limit, reading pauses. */
@@ -33,7 +33,7 @@ export interface ServerConnectionOptions {
   readonly handler: (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Shared by all connections. */
+  /** The memory budget for partially received requests, which all connections share. */
   readonly unfinished: PeerBudget;
   readonly onClosed: () => void;
 }
@@ -167,8 +167,8 @@ export class ServerConnection {
   }
 
   /**
-   * Enforces the same minimum rate as the sender's timeout, because an incoming snapshot blocks the installation of any
-   * other.
+   * Closes the connection if a snapshot arrives more slowly than the sender's own timeout allows, because an incoming
+   * snapshot blocks the installation of any other.
    */
   #watchBody(body: IncomingSnapshotBody): void {
     const { missing } = body;
@@ -192,7 +192,7 @@ export class ServerConnection {
 /** The streamed body of an incoming snapshot. */
 class IncomingSnapshotBody implements SnapshotBody {
   readonly size: number;
-  /** Resolves when all of it was received. */
+  /** Resolves when the whole body has been received. */
   readonly received: Promise<void>;
   readonly #onRead: () => void;
   #resolveReceived!: () => void;

@@ -27,7 +27,7 @@ const address: Shape<string> = {
 
 const header = { ProtocolVersion: int };
 
-/** An extension that is absent from Consul's requests. */
+/** The shape of `RecipientID`, a Portolan extension that Consul's requests do not contain. */
 const recipient: Shape<string | undefined> = {
   write: (writer, value) => writer.str(value ?? ''),
   read: (reader) => reader.str(),

@@ -9,7 +9,10 @@ import { type Clock, sleep, type Timer } from '../../interfaces/index.ts';
 const timeoutMsDefault = 10_000;
 /** The pause before a failed operation is repeated, in ms. */
 const retryMsDefault = 1_000;
-/** The timeout is counted in steps, so that the time during which the whole process is paused counts as one step. */
+/**
+ * The number of steps in which the timeout is counted. A pause of the whole process counts as only one step, so it does
+ * not make an operation overdue.
+ */
 const timeoutSteps = 10;
 
 export interface DiskFailure {
@@ -100,7 +103,7 @@ export class DiskMonitor {
     }
   }
 
-  /** Makes the failing operations give up. */
+  /** Stops retrying, so that the operations that are failing are rejected. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();

@@ -27,7 +27,7 @@ const recordBytesMax = 256 * 1024 * 1024;
 /** The type of a marker record, which holds no entry and only records the durable index. */
 export const markType = 0xff;
 
-/** Bytes of `entry` as a record. */
+/** Returns the size of the record for `entry`, in bytes. */
 export function recordSize(entry: LogEntry): number {
   return prefixBytes + fixedPayloadBytes + (entry.Extensions?.length ?? 0) + (entry.Data?.length ?? 0);
 }

@@ -25,12 +25,13 @@ const segmentBytesDefault = 16 * 1024 * 1024;
  */
 const cacheBytesDefault = 4 * 1024 * 1024;
 /**
- * The maximum number of cached entries. Under load, this few are evicted before V8 promotes them to the old generation.
- * Thousands would each be copied twice, and would retain their pooled buffers until the next full garbage collection.
+ * The maximum number of cached entries. The limit is low so that, under load, entries are evicted before V8 promotes
+ * them to the old generation. With thousands, the garbage collector would copy each entry twice, and the entries would
+ * retain their pooled buffers until the next full collection.
  */
 const cacheEntriesMax = 512;
 
-/** The maximum size of one write, so that the first append in the queue does not wait for the last. */
+/** The maximum size of one write, in bytes. It keeps the first queued append from waiting for all later ones. */
 const batchBytesMax = 4 * 1024 * 1024;
 
 /**
@@ -45,7 +46,7 @@ const descriptorErrors: ReadonlySet<string | undefined> = new Set(['EMFILE', 'EN
 interface Segment {
   readonly path: string;
   readonly firstIndex: number;
-  /** Where each entry's record starts; the entry with index `firstIndex + i` at `offsets[i]`. */
+  /** The file offset of each entry's record. The entry with index `firstIndex + i` starts at `offsets[i]`. */
   readonly offsets: number[];
   /** The offset after the last record. */
   end: number;
@@ -72,7 +73,7 @@ export interface SegmentedLogOptions {
   /** The size at which a new segment is started. */
   readonly segmentBytes?: number;
   readonly cacheBytes?: number;
-  /** Repeats failed steps. Without it, the first failure is final. */
+  /** The disk monitor, which retries failed steps. Without it, the first failure is final. */
   readonly monitor?: DiskMonitor;
 }
 
@@ -199,7 +200,7 @@ export class SegmentedLog implements LogStore {
     this.#cacheBytes = 0;
     return this.#enqueueTruncation(nextIndex, async () => {
       await this.#closeFile();
-      // Oldest first, so that a crash leaves a log without holes.
+      // The segments are removed oldest first, so that a crash leaves no gap in the log.
       await this.#removeSegments(this.#segments);
       this.#segments.length = 0;
       this.#durableIndex = nextIndex - 1;
@@ -212,7 +213,8 @@ export class SegmentedLog implements LogStore {
       this.#step(async () => {
         try {
           await this.#openLastSegment();
-          // An open file remains writable after its directory has been moved or unmounted.
+          // The file is opened again by its path, because an open file stays writable after its directory has been
+          // moved or unmounted.
           await (await this.#disk.open(this.#segments.at(-1)!.path, { create: false })).close();
         } catch (error) {
           if (!descriptorErrors.has(diskFailureOf(error)?.code)) throw error;
@@ -394,7 +396,7 @@ export class SegmentedLog implements LogStore {
   async #truncateOnDisk(index: number): Promise<void> {
     await this.#closeFile();
     const removed = this.#segments.slice(1).filter(({ firstIndex }) => firstIndex >= index);
-    // Newest first, so that a crash leaves a log without holes.
+    // The segments are removed newest first, so that a crash leaves no gap in the log.
     await this.#removeSegments(removed.toReversed());
     this.#segments.length -= removed.length;
     const segment = this.#segments.at(-1)!;
@@ -570,7 +572,7 @@ async function loadSegment(
     }
     if (!isMark) segment.offsets.push(at);
     segment.end = record.end;
-    // A mark may itself be the write that failed, so it confirms nothing here.
+    // A marker record may itself belong to the failed write, so it does not confirm that earlier entries are durable.
     if (!isMark) confirmedIndex = record.durableIndex;
   }
   const lastWriteStart = segment.offsets[Math.max(0, confirmedIndex + 1 - firstIndex)] ?? 0;

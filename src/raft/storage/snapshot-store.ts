@@ -21,7 +21,7 @@ const chunkBytes = 256 * 1024;
 /** State is buffered up to this size before it is written. */
 const writeBytes = 1024 * 1024;
 
-/** Bounds the read of a corrupt meta.json. */
+/** The maximum size of `meta.json`, in bytes. It limits how much of a corrupt file is read. */
 const metaBytesMax = 1024 * 1024;
 
 export interface DirectorySnapshotStoreOptions {

@@ -95,7 +95,7 @@ export class FileStableStore implements StableStore {
     }
   }
 
-  /** It never creates the file, because a missing file means that the log may be missing too. */
+  /** Opens the file but never creates it, because a missing file means that the log may be missing too. */
   async #openFile(): Promise<DiskFile> {
     return (this.#file ??= await this.#disk.open(this.#path, { create: false, durable: true }));
   }
@@ -107,7 +107,10 @@ export class FileStableStore implements StableStore {
   }
 }
 
-/** Generation f64, current term f64, voted term f64, address length u32, checksum u32, address; zeros to a page. */
+/**
+ * Encodes one copy as generation f64, current term f64, voted term f64, address length u32, checksum u32 and address,
+ * padded with zeros to a full page.
+ */
 function encodeCopy(copy: Copy): Buffer {
   const bytes = Buffer.alloc(copyBytes);
   const address = Buffer.from(copy.votedFor, 'utf8');

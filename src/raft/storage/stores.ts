@@ -9,7 +9,10 @@ export interface RaftStores {
   readonly log: LogStore;
   readonly stable: StableStore;
   readonly snapshots: SnapshotStore;
-  /** Without it, a restarted server knows only that its snapshot is committed. */
+  /**
+   * The record of the last known commit position. Without it, a restarted server can treat only its snapshot as
+   * committed.
+   */
   readonly commitRecord?: CommitRecord;
   /** The monitor that `log` and `stable` use. Without it, a disk error stops the server. */
   readonly monitor?: DiskMonitor;
@@ -24,7 +27,7 @@ export interface LogStore {
   readonly firstIndex: number;
   /** Index of the newest entry; 0 when there is none. */
   readonly lastIndex: number;
-  /** Adds entries; the first one's index is `lastIndex + 1` (any, when the log is empty). */
+  /** Appends entries. The first one must have the index `lastIndex + 1`, unless the log is empty. */
   append(entries: readonly LogEntry[]): Promise<void>;
   /** Removes the entry with this index and all after it. */
   truncateFrom(index: number): Promise<void>;
@@ -38,7 +41,7 @@ export interface LogStore {
    * @throws LogCorruptionError if an entry is corrupt.
    */
   read(from: number, through: number, bytesMax: number): Promise<readonly LogEntry[]>;
-  /** Checks that the files of the log still exist. It fails in the same way as a change. */
+  /** Checks that the files of the log still exist. A failure is handled like a failed write. */
   checkFiles(): Promise<void>;
   close(): Promise<void>;
 }
@@ -67,9 +70,9 @@ export class LogCorruptionError extends Error {
 /** The term and vote, which must survive a restart. */
 export interface HardState {
   readonly currentTerm: number;
-  /** Term of the last vote; 0 when it never voted. */
+  /** The term of this server's last vote, or 0 if it has never voted. */
   readonly votedTerm: number;
-  /** Address voted for in that term. */
+  /** The address of the candidate that this server voted for in `votedTerm`. */
   readonly votedFor: string;
 }
 
@@ -92,9 +95,9 @@ export interface SnapshotMeta {
   readonly Peers: string;
   readonly Configuration: Configuration;
   readonly ConfigurationIndex: number;
-  /** Bytes of `state.bin`. */
+  /** The size of `state.bin`, in bytes. */
   readonly Size: number;
-  /** Base64 of CRC-64/XZ of `state.bin`, 8 bytes big-endian; absent in an archive. */
+  /** The CRC-64/XZ of `state.bin` as 8 big-endian bytes in base64. Archives omit it. */
   readonly CRC?: string;
 }
 
@@ -106,7 +109,7 @@ export interface SnapshotPoint {
   readonly configurationIndex: number;
 }
 
-/** A snapshot being written; invisible until `commit`. */
+/** A snapshot that is being written. It is not listed until `commit` succeeds. */
 export interface SnapshotSink {
   write(bytes: Uint8Array): Promise<void>;
   /** The number of bytes written so far. */
