@@ -34,9 +34,9 @@ export interface IdOwners {
 
 /** The checks that a service has now and that its new definition lacks. */
 interface OtherChecks {
-  /** Checks that a file or the API has added. */
+  /** The IDs of the checks to keep, which a configuration file or the API has added. */
   readonly keep: readonly string[];
-  /** Checks from an earlier definition. */
+  /** The IDs of the checks to remove, which come from an earlier definition. */
   readonly remove: readonly string[];
   /**
    * The service's previous ID, after its container was renamed. Its maintenance mode moves to the new service, and so

@@ -76,7 +76,7 @@ function remoteHostOptions(
   if (remoteAddress === undefined) return {};
   const family = remoteAddress.includes(':') ? 'ipv6' : 'ipv4';
   const address = { [family]: remoteAddress, source: 'endpoint of the Docker daemon' };
-  // `ip` describes the host of the first engine.
+  // The `ip` option is the address of the first engine's host, so additional engines ignore it.
   const ip = options.isAdditionalEngine ? '' : options.ip;
   return { hostAddress: () => address, ip, loopback: ip !== '' && options.loopback };
 }

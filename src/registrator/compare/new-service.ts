@@ -55,7 +55,10 @@ function isNamed(service: DesiredService): boolean {
   return /\bSERVICE_\w*NAME\b/i.test(decisionOf(service, 'name').because);
 }
 
-/** An IGNORE label applies to all protocols, bindings and names of a port, and in Compose to all replicas. */
+/**
+ * Returns whether an IGNORE label would suppress this service without affecting a registered one. The label applies to
+ * all protocols, bindings and names of a port, and in Compose to all replicas.
+ */
 function canIgnore({ mapped, service }: DesiredEntry, { pairs, unmatched, settings }: Registrations): boolean {
   const port = containerPortOf(service);
   const { name } = service.definition;

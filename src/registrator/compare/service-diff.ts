@@ -15,7 +15,10 @@ import type { Settings } from '../settings.ts';
 import type { MappedContainer } from './dry-run.ts';
 
 export interface Finding {
-  /** `service` (one side has none), `host name`, `id`, `name`, `address`, `port`, `tag`, `metadata KEY` or `check`. */
+  /**
+   * What differs: `service` (it exists on only one side), `host name`, `id`, `name`, `address`, `port`, `tag`,
+   * `metadata KEY` or `check`.
+   */
   readonly what: string;
   /** The current value, or "" if there is none. */
   readonly registered: string;
@@ -129,7 +132,7 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
       const because = isLoopbackHost(existing.address)
         ? `registrator resolved the host name to a loopback address, which other hosts cannot reach; ${portolanReason}`
         : `registrator took the address from -ip or by resolving the host name; ${portolanReason}`;
-      // Portolan does not register such an address, so that setting would remove the service.
+      // Portolan does not register an unusable address, so suggesting the current one would remove the service.
       findings.push({
         ...finding,
         because,
@@ -237,7 +240,7 @@ function diffChecks({ mapped, service, existing }: ServicePair, { scriptChecks }
     if (registeredCheck !== undefined && (registeredCheck.type === '' || registeredCheck.type === type)) continue;
     const isHealth = check.id === managedCheckId.health(service.id);
     const { because, set } = decisionOf(service, `check ${check.id}`);
-    // The check that replaces an invalid one has the reason as its output.
+    // An invalid check is replaced by a managed check whose output gives the reason.
     const output = service.managed.find(({ checkId }) => checkId === check.id)?.output ?? '';
     findings.push({
       what: 'check',

@@ -5,8 +5,9 @@ import type { ContainerInspect } from '../../interfaces/index.ts';
 const healthRetriesDefault = 3;
 
 /**
- * A daemon that restarts with live restore resets every health status to `starting` until the next probe. The previous
- * inspection shows whether the container was healthy in its current run. So does the probe log, if the daemon saved it.
+ * Restores a container's health status after a daemon restart with live restore, which resets it to `starting` until
+ * the next probe. The previous inspection, or the probe log if the daemon saved it, shows whether the container was
+ * healthy in its current run.
  */
 export function withRestoredHealth(inspect: ContainerInspect, before?: ContainerInspect['State']): ContainerInspect {
   const { State: state } = inspect;
@@ -22,8 +23,9 @@ export function withRestoredHealth(inspect: ContainerInspect, before?: Container
 }
 
 /**
- * Describes a container that waits for its restart as it will be when it runs. The engine lists no runtime ports during
- * the wait, but the configured ones are known. Returns undefined if the engine chooses a host port at each start.
+ * Returns the inspect response that a container awaiting its restart will have once it runs. The engine lists no
+ * runtime ports during the wait, so the configured ports are used. Returns undefined if the engine chooses a host port
+ * at each start.
  */
 export function asRestarted(inspect: ContainerInspect): ContainerInspect | undefined {
   if (inspect.State?.Restarting !== true) return undefined;

@@ -95,7 +95,10 @@ export class EngineInspector {
     };
   }
 
-  /** A TCP endpoint can also be a socket proxy on the agent's own host. */
+  /**
+   * Returns the address of the engine's host if it is another host. A TCP endpoint alone does not prove that, because
+   * it can be a socket proxy on the agent's own host.
+   */
   async #remoteAddress(): Promise<string | undefined> {
     if (!this.#options.usesRemoteAddress || this.#ownContainerId !== undefined) return undefined;
     const address = await this.#engine.remoteAddress?.();
@@ -201,7 +204,10 @@ export class EngineInspector {
   }
 }
 
-/** Returns undefined if the request is rejected. An outage behind a proxy must not change the engine's identity. */
+/**
+ * Returns undefined if the request is denied. An outage behind a proxy is thrown instead, because it must not change
+ * the engine's identity.
+ */
 async function unlessDenied<T>(response: Promise<T>): Promise<T | undefined> {
   try {
     return await response;

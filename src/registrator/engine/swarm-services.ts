@@ -9,7 +9,10 @@ const servicesMax = 1_000;
 
 export class SwarmServices {
   readonly #inspectService: (id: string) => Promise<ServiceInspect | undefined>;
-  /** A manager rejects requests while the swarm has no leader. That must not rename or remove any service. */
+  /**
+   * The last known state of each swarm service. A manager rejects requests while the swarm has no leader, and this
+   * fallback keeps services from being renamed or removed during that time.
+   */
   readonly #lastKnown = new Map<string, ServiceInspect>();
 
   /** @param inspectService Returns undefined if the engine rejects the request, as every worker does. */

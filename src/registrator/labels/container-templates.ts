@@ -16,7 +16,9 @@ export class ContainerTemplates {
   readonly #settings: Settings;
   readonly #notes: Notes;
   readonly #byNetwork = new Map<string, NetworkScope>();
-  /** The budgets are separate so that a label cannot disable the operator's templates. */
+  /**
+   * Label templates and the operator's templates have separate budgets, so that a label cannot exhaust the operator's.
+   */
   readonly #labelBudget = new TemplateBudget();
   readonly #operatorBudget = new TemplateBudget();
 

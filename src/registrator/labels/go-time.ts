@@ -36,7 +36,7 @@ export function timeMethods(time: Date): Readonly<Record<string, string | number
 export function formatTime(time: Date, layout: string): string {
   const [year = '', month = '', day = '', hour = '', minute = '', second = ''] = time.toISOString().split(/\D/);
   const [monthName, dayName] = [monthNames[time.getUTCMonth()]!, dayNames[time.getUTCDay()]!];
-  // An element precedes those that are a prefix of it.
+  // Longer layout elements are listed before their prefixes, so that `January` matches before `Jan`.
   const elements = new Map([
     ['2006', year],
     ['January', monthName],

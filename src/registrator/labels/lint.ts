@@ -19,7 +19,7 @@ export function lintVariables(applied: EffectiveVariables): readonly string[] {
     const check = /^check_(?:\d+_)?(.*)$/.exec(key)?.[1];
     if (check !== undefined) {
       if (checkWords.includes(check) || /^header_./.test(check)) return [];
-      // The key is certainly invalid, so any word within one edit is suggested.
+      // The key is certainly invalid, so any known check word within an edit distance of one is suggested.
       const near = checkWords.find((word) => editDistance(check, word, 1) === 1);
       const hint = near === undefined ? '' : `; did you mean ${renamed(variable, check, near)}?`;
       return [`${source}: unknown check type or option${hint}`];

@@ -25,7 +25,10 @@ export interface Variable {
   readonly name: string;
   /** The name and its origin, for messages: `label SERVICE_80_NAME`. */
   readonly source: string;
-  /** Whether the variable is a dotted label. Dotted labels parse booleans and have no legacy behaviour. */
+  /**
+   * Whether the variable is a dotted label such as `portolan.name`. Dotted labels parse booleans and have no legacy
+   * behaviour.
+   */
   readonly dotted: boolean;
   readonly scope: Scope;
 }
@@ -141,7 +144,10 @@ function isTooLong({ key, name, value, source }: Variable, notes: Notes): boolea
   return true;
 }
 
-/** A check may need the password in its command, body or headers, which are not published. */
+/**
+ * Hides URL passwords in a variable's value. Check settings other than the name and the notes keep them, because a
+ * check may need the password and its command, body and headers are not published.
+ */
 function withoutPassword(variable: Variable): Variable {
   const isPrivate = variable.key.startsWith('check_') && !/_(?:name|notes)$/.test(variable.key);
   return isPrivate ? variable : { ...variable, value: withoutUrlPasswords(variable.value) };

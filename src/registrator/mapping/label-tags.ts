@@ -55,7 +55,10 @@ export class LabelTags {
     return [...this.#common, ...(usesHostPorts ? this.#withHostPorts() : this.#traefik).map(tagOf)];
   }
 
-  /** Returns no labels if a port is not published, because Traefik would then route to another program on the host. */
+  /**
+   * Returns the Traefik labels with host ports in place of container ports. It returns no labels if a port is not
+   * published, because Traefik would then route to another program on the host.
+   */
   #withHostPorts(): readonly Label[] {
     const labels: Label[] = [];
     for (const label of this.#traefik) {
@@ -94,7 +97,10 @@ function portOf([name, value]: Label, candidates: readonly Candidate[]): Candida
   );
 }
 
-/** Returns no labels if they exceed a limit, because a router without its middleware labels could expose a service. */
+/**
+ * Returns the labels that have one of the prefixes. It returns none if they exceed a limit, because a Traefik router
+ * without its middleware labels could expose a service.
+ */
 function matchingLabels(inspect: ContainerInspect, prefixes: readonly string[], notes: Notes): readonly Label[] {
   const labels = Object.entries(labelsOf(inspect)).filter(([name]) => prefixes.some((each) => name.startsWith(each)));
   const length = labels.reduce((sum, [name, value]) => sum + name.length + value.length, 0);

@@ -135,8 +135,8 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
 }
 
 /**
- * Returns whether `SERVICE_REGISTER=true` or `SERVICE_PORT=0` requests a service without a port. A declared but
- * unreachable port does not.
+ * Returns whether `SERVICE_REGISTER=true` or `SERVICE_PORT=0` requests a service without a port. Declaring a port that
+ * is unreachable is not such a request.
  */
 function isPortlessRequested(applied: EffectiveVariables): boolean {
   if (isIgnored(applied)) return false;

@@ -189,7 +189,8 @@ export class ServiceBuilder {
   ): Generator<void, void> {
     const { candidate } = origin;
     this.#notes.addAll(located.notes);
-    // If the container has several ports, only a port-scoped label sets exactly this value.
+    // If the container has several ports, the suggested label is scoped to this port, because an unscoped label would
+    // not produce exactly this value.
     const own = (key: string, value: string): Setting =>
       labelSetting(hasSuffix && candidate !== undefined ? `SERVICE_${candidate.port}_${key}` : `SERVICE_${key}`, value);
     const push = (

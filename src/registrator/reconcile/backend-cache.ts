@@ -67,7 +67,7 @@ export class BackendCache {
     this.#written?.add(id);
   }
 
-  /** A read has shown that another owner has replaced or registered this service. */
+  /** Records a service that a read has shown to be registered or replaced by another owner. */
   recordForeign(service: RegisteredService): void {
     this.#put(service.id, { service, owner: ownershipOf(service), uncertain: false });
     this.touch(service.id);

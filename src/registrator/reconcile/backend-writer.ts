@@ -134,7 +134,7 @@ export class BackendWriter {
           `${service.id}: registered without its checks, which the agent rejected: ${(error as Error).message}`,
         );
         if (!this.#cache.isUpToDate(degraded)) {
-          // The note check has a separate check ID, which may also be in use.
+          // The check that reports the rejection has its own ID, so that ID must be tested for conflicts too.
           const holders = await this.#holders(
             service.id,
             degraded.managed.map(({ checkId }) => checkId),
@@ -260,7 +260,7 @@ export class BackendWriter {
     const samePort = context.obsoleteIds
       .flatMap((id) => this.#cache.get(id) ?? [])
       .filter((each) => ownershipOf(each)?.port === service.port);
-    // The name changes too if it is derived from the container's name.
+    // The name only breaks ties between services on one port, because renaming a container can also change the name.
     const found = samePort.length === 1 ? samePort[0] : samePort.find(({ name }) => name === service.definition.name);
     if (found === undefined) return undefined;
     const { service: current } = await this.#holders(found.id, [], context.container);

@@ -21,7 +21,7 @@ export interface Endpoint {
   readonly containerAddress: string | undefined;
 }
 
-/** A connection to the unspecified address reaches loopback too. */
+/** The addresses that reach the loopback interface, including the unspecified address. */
 const loopback = new BlockList();
 loopback.addSubnet('127.0.0.0', 8);
 loopback.addSubnet('0.0.0.0', 8);

@@ -152,8 +152,8 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
     try {
       const check = buildCheck(kind, variable, number, subject, applied, settings);
       if ('withheld' in check) {
-        // The health is unknown through no fault of the container. A warning is visible and keeps the service
-        // discoverable.
+        // The check is disabled, which is not the container's fault. The warning status shows this and keeps the
+        // service discoverable.
         const { withheld } = check;
         const checkId = managedCheckId.note(subject.serviceId, number);
         notes.push(withheld);
@@ -229,7 +229,10 @@ const defaultCheckVariable: Variable = {
   scope: { kind: 'all' },
 };
 
-/** `SERVICE_CHECK_TCP=false` opts out. A target that the agent may not connect to gets no check. */
+/**
+ * Returns whether the service gets the default TCP check. It does not if `SERVICE_CHECK_TCP` is set, even to `false`,
+ * or if the agent may not connect to the target.
+ */
 function needsDefaultCheck(subject: CheckSubject, applied: EffectiveVariables, settings: Settings): boolean {
   if (settings.defaultCheck !== 'tcp' || subject.protocol !== 'tcp') return false;
   return applied.nonEmpty('check_tcp') === undefined && typeof subject.target('tcp') === 'string';
@@ -478,7 +481,10 @@ function statusOf(variable: Variable | undefined): string | undefined {
   throw new CheckError(`${variable.source}: "${variable.value}" is not passing, warning or critical`);
 }
 
-/** Queries and the arguments of commands often hold credentials, so an explanation omits them. */
+/**
+ * Describes a check for an explanation. URL queries and command arguments are omitted, because they often hold
+ * credentials.
+ */
 function describe(kind: Kind, check: CheckDefinition): string {
   const [program, ...args] = check.scriptArgs ?? [];
   if (program !== undefined) {
@@ -493,7 +499,7 @@ function isShownInFull(check: CheckDefinition, { value }: Variable): boolean {
   return check.scriptArgs === undefined && withoutQuery(value) === value;
 }
 
-/** The query of a check's URL extends to the end of the text, even if it has spaces. */
+/** Hides the query of a check's URL. The query extends to the end of the text, even if it has spaces. */
 function withoutQuery(url: string): string {
   const [before] = withoutUrlPasswords(url).split('?', 1);
   return url.includes('?') ? `${before}?${hidden}` : before!;

@@ -7,7 +7,7 @@ import type { PortBinding } from '../../../interfaces/index.ts';
 import { isUnspecified } from '../../../lib/index.ts';
 import { isLoopbackHost } from '../addresses/ip.ts';
 
-/** At least one IP family is present. */
+/** A published port's binding on the host. At least one of the two IP families is present. */
 export interface HostBinding {
   readonly ipv4?: { readonly address: string; readonly port: number };
   readonly ipv6?: { readonly address: string; readonly port: number };
@@ -51,7 +51,9 @@ export function routedFamilyOf(bindings: readonly PortBinding[]): 4 | 6 | undefi
   return ipv4.length > 0 ? 4 : 6;
 }
 
-/** A wildcard never pairs with a specific address, and loopback never pairs with a non-loopback address. */
+/**
+ * Returns whether two addresses can be paired. A wildcard pairs only with a wildcard, and loopback only with loopback.
+ */
 function sameKind(a: string, b: string): boolean {
   return isUnspecified(a) === isUnspecified(b) && isLoopbackHost(a) === isLoopbackHost(b);
 }

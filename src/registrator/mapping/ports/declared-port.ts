@@ -10,7 +10,9 @@ import { type ContainerPort, portMatcher, parsePortList, sortPorts, formatPorts 
 import { labelSetting, type Skipped } from '../decisions.ts';
 import { type Candidate, hostPortsOf, type Reach } from './service-candidate.ts';
 
-/** One more than can be registered, so that the note about the limit appears. */
+/**
+ * The maximum number of declared ports to read. It exceeds the service limit by one, so that a note reports the excess.
+ */
 const declaredMax = servicesMax + 1;
 
 /** The user's settings that affect port selection. */
