@@ -63,7 +63,8 @@ export class ServerList {
   }
 
   /**
-   * Applies an order from {@link shuffled} with `first` at the front. Servers added or removed in the meantime stay so.
+   * Applies an order from {@link shuffled} with `first` at the front. Servers that were added since the shuffle move to
+   * the end, and servers that were removed are not added again.
    */
   reorder(order: readonly ConsulServer[], first: string): void {
     const positions = new Map(order.map(({ name }, at) => [name, name === first ? -1 : at]));

@@ -1,6 +1,6 @@
 /**
- * Tells a client whether its datacenter can serve requests, by asking the servers for their leader. Regular calls cannot
- * show this, because an idle client makes few of them and stale reads succeed without a leader.
+ * Detects whether a client's datacenter can serve requests, by querying the servers for their leader. Regular calls
+ * cannot show this, because an idle client makes few of them and stale reads succeed without a leader.
  */
 import type { ConsulServer } from '../gossip/index.ts';
 import type { Clock, ProblemReport, ProblemReporter, Timer } from '../interfaces/index.ts';
@@ -15,7 +15,7 @@ const outageProbeIntervalMs = 1_000;
 const clusterProbesPerSecondMax = 100;
 /** The timeout of one request, in ms. */
 const probeTimeoutMs = 3_000;
-/** A shorter outage is not reported, in ms. Most elections and joins finish within this time. */
+/** The minimum duration of an outage that is reported, in ms. Most elections and joins finish within this time. */
 const outageGraceMs = 8_000;
 
 export interface ServerMonitorOptions {
@@ -91,7 +91,10 @@ export class ServerMonitor {
     }
   }
 
-  /** One outage can change its diagnosis, so the grace period is counted from its start and not for each problem. */
+  /**
+   * Reports or clears the current problem. The diagnosis can change during one outage, so the grace period is counted
+   * from the start of the outage.
+   */
   #report(problem: ProblemReport | undefined): void {
     const { clock, problems } = this.#options;
     const previous = this.#outage;
