@@ -75,7 +75,7 @@ export function createRpcClient<T extends MethodTable>(options: {
   };
 }
 
-/** Makes one call on a dedicated connection (selector 0 or 7) and then closes it. */
+/** Makes one call on a dedicated connection that is not multiplexed, and then closes the connection. */
 export async function callOnce<R extends Shape<unknown, never>, S extends Shape<unknown, never>>(
   stream: Stream,
   method: { readonly name: string; readonly request: R; readonly reply: S },
@@ -175,7 +175,7 @@ async function exchange(
   onCancel(() => (cancelled = true));
   const lease = await pool.lease(to);
   if (cancelled) {
-    // Nothing was written, so the stream is either unannounced or still reusable.
+    // Nothing was written, so the stream can be reused. The server has either not seen it yet or considers it idle.
     lease.release();
     throw new RpcError('aborted', 'aborted');
   }

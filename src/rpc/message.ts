@@ -46,11 +46,9 @@ export function encodeReply<In>(method: string, seq: bigint, shape: Shape<unknow
   return writer.bytes();
 }
 
-/**
- * Responses with a list of this length are encoded in time slices, and responses of this size are decoded in time
- * slices.
- */
+/** The list length from which a response is encoded in time slices. */
 const longListMin = 1000;
+/** The size from which a response is decoded in time slices, in bytes. */
 const longBytesMin = 256 * 1024;
 /** The minimum chunk size when a large response is sent. */
 const chunkBytesMin = 64 * 1024;

@@ -5,7 +5,7 @@ export const selectors = {
   raft: 1,
   /** TLS, followed by another selector inside it. */
   tls: 3,
-  /** yamux; every stream carries net/rpc. */
+  /** A yamux session in which every stream carries net/rpc. */
   multiplex: 4,
   /** One snapshot, saved or restored. */
   snapshot: 5,

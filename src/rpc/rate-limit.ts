@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../interfaces/index.ts';
 
-/** `limits` of the configuration; a reload may change them. */
+/** The RPC rate settings from the `limits` configuration. A reload may change them. */
 export interface RpcLimits {
   /** Calls per second. A non-positive or infinite value disables the limit. */
   readonly rpcRate: number;

@@ -18,7 +18,7 @@ export type AnyCallReply<M extends AnyCallName> = M extends CallName
     ? ServerCalls[M]['reply']
     : never;
 
-/** The methods that need no client certificate. They are available only through selector 7. */
+/** The methods that need no client certificate. They are available only on connections whose first byte is 7. */
 export type InsecureCallName = 'AutoEncrypt.Sign' | 'AutoConfig.InitialConfiguration';
 
 const {
@@ -27,9 +27,9 @@ const {
   ...secureServerCallShapes
 } = serverCallShapes;
 
-/** Shapes for the RPC client and server of selectors 0 and 4. */
+/** The request and reply shapes of the methods on ordinary RPC connections, whether plain or multiplexed. */
 export const serverMethods = { ...callShapes, ...secureServerCallShapes };
-/** Shapes for the RPC client and server of selector 7. */
+/** The request and reply shapes of the methods on TLS connections without a client certificate. */
 export const insecureMethods = {
   'AutoEncrypt.Sign': autoEncryptSign,
   'AutoConfig.InitialConfiguration': initialConfiguration,

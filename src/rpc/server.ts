@@ -18,9 +18,12 @@ import { rpcErrorKindOf } from './rpc-error.ts';
 
 /** The request size limit, in bytes. It is far above real requests: a transaction or KV value has at most 512 KiB. */
 const requestBytesDefault = 8 * 1024 * 1024;
-/** List elements and map entries in one request. A registration with the most checks allowed has about 25,000. */
+/**
+ * The maximum number of list elements and map entries in one request. A registration with the most checks allowed has
+ * about 25,000.
+ */
 const requestElementsMax = 131_072;
-/** The unfinished requests of all clients may together be as large as this many requests of the largest size. */
+/** The memory limit for the partially received requests of all clients, as a multiple of the maximum request size. */
 const unfinishedLargestRequests = 4;
 /** The longest wait for a client to read the part of a response that was written, in ms. */
 const writeDeadlineMs = 60_000;
