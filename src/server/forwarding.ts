@@ -114,7 +114,10 @@ export class Forwarding {
     return !this.#stopped && (this.#isReady() || (allowStale && this.#servesStaleReads));
   }
 
-  /** The state of a server with a failed disk no longer changes, so that server uses a leader while it knows one. */
+  /**
+   * Whether this server serves stale reads itself. A server with a failed disk no longer receives updates, so it does
+   * so only while there is no leader to forward to.
+   */
   get #servesStaleReads(): boolean {
     const log = this.#log;
     return log.hasCommittedState && (log.diskFailure === undefined || log.leaderAddress === '');

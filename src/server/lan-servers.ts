@@ -54,7 +54,10 @@ export class LanServers {
     return occupant !== undefined && isAlive(occupant) ? undefined : address;
   }
 
-  /** Gossip lists a stopped server as alive for some seconds, even if another server already uses its address. */
+  /**
+   * Returns whether gossip lists another live Consul server at this server's address. Gossip lists a stopped server as
+   * alive for some seconds, even if another server already uses its address.
+   */
   #sharesAddressWithConsul({ id, address, port }: ConsulServer): boolean {
     for (const other of this.#byName.values()) {
       if (other.isPortolan || other.id === id || !isAlive(other)) continue;

@@ -2,10 +2,10 @@
 import type { RpcHandler, SnapshotHandler } from '../rpc/index.ts';
 
 export interface ServerRpc {
-  /** Handles `serverMethods` on connections whose first byte is 0 or 4. */
+  /** Handles the RPC methods on ordinary connections, whether plain (first byte 0) or multiplexed (first byte 4). */
   readonly handler: RpcHandler;
-  /** Handles `insecureMethods` on connections whose first byte is 7. */
+  /** Handles the RPC methods for clients that have no certificate yet (connections whose first byte is 7). */
   readonly insecureHandler: RpcHandler;
-  /** Handles `serveSnapshot` on connections whose first byte is 5. */
+  /** Handles snapshot saves and restores (connections whose first byte is 5). */
   readonly snapshotHandler: SnapshotHandler;
 }

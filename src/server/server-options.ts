@@ -36,7 +36,7 @@ export interface ServerOptions {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly problems?: ProblemReporter;
-  /** The index of this datacenter's servers, if Raft uses it too. The server keeps it up to date. */
+  /** The lookup table of this datacenter's servers, passed in when Raft shares it. The server keeps it up to date. */
   readonly lan?: LanServers;
   /** The state store to which `log` applies commands. */
   readonly store: StateStore;

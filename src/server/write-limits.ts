@@ -3,7 +3,10 @@ import { CallError, type CallName, storedFieldProblem } from '../model/index.ts'
 import { callKinds } from '../rpc/index.ts';
 import type { Handler, Handlers } from './endpoint-context.ts';
 
-/** Records that predate the limits must remain deletable. Federation states are written by servers, not by users. */
+/**
+ * The write calls that are exempt from the limits. Records that predate the limits must remain deletable, and
+ * federation states are written by servers, not by users.
+ */
 const exemptCall = /Delete$|Deregister$|^FederationState\./;
 
 export function withFieldLimits(handlers: Handlers): Handlers {

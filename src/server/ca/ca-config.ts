@@ -42,7 +42,7 @@ export function intermediateTtlMs(settings: StoredCaSettings): number {
   return storedMs(settings, 'IntermediateCertTTL', intermediateTtlMsDefault);
 }
 
-/** Returns how long a root is retained after a rotation, which is twice the lifetime of a leaf certificate. */
+/** Returns how long a root is retained after a rotation, in ms, which is twice the lifetime of a leaf certificate. */
 export function oldRootRetentionMs(settings: StoredCaSettings): number {
   return 2 * leafTtlMs(settings);
 }

@@ -65,7 +65,7 @@ interface ConnectCaOptions {
    * services.
    */
   readonly lazyRoot: boolean;
-  /** Defines the names that no leaf certificate may have. */
+  /** Returns the domain and datacenters that form the servers' names, which no leaf certificate may contain. */
   readonly serverNames: () => ServerNameScope;
 }
 

@@ -81,7 +81,8 @@ export class SecondaryCa implements Replicator {
     const { store, log, datacenter: Datacenter } = this.#endpoint;
     const { rootsIndex, config } = store.connectCa;
     const authority = signed ?? store.connectCa.provider;
-    // Both exist in practice, because the leader writes the CA configuration before it starts replication.
+    // The provider state and the configuration exist in practice, because the leader writes the CA configuration before
+    // it starts replication.
     if (authority === undefined || config === undefined) return;
     const ClusterID = primaryRoots.TrustDomain.slice(0, primaryRoots.TrustDomain.indexOf('.'));
     const Roots = this.#merged(primaryRoots.Roots, await withLocalIntermediate(active, authority));

@@ -2,8 +2,8 @@
 import { CallError } from '../../model/index.ts';
 
 /**
- * Labels that select a kind of DNS lookup where a server name has its datacenter. Ingress gateways, for example, need
- * certificates for `*.ingress.<domain>`.
+ * The DNS labels that name a kind of lookup. They have the position of the datacenter in a server's name, but are not
+ * datacenters. Ingress gateways, for example, need certificates for `*.ingress.<domain>`.
  */
 const lookupLabels: ReadonlySet<string> = new Set(['addr', 'connect', 'ingress', 'node', 'query', 'service']);
 /** TLS libraries disagree about names with other characters, such as NUL or a comma. */
@@ -28,7 +28,10 @@ export function rejectServerNames(dnsNames: readonly string[], scope: ServerName
   }
 }
 
-/** Also covers `<node>.server.<dc>.<domain>`, and datacenters that have not joined yet. */
+/**
+ * Returns whether a name matches a server's name, including `<node>.server.<dc>.<domain>` and the names in datacenters
+ * that have not joined yet.
+ */
 function matchesServerName(name: string, { domain, datacenters }: ServerNameScope): boolean {
   const labels = labelsOf(name).toReversed();
   const domainLabels = labelsOf(domain).toReversed();

@@ -154,8 +154,8 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
   const { store, queries, clock } = endpoint;
 
   /**
-   * An unknown node has the index 1. A client that blocks on a higher index has seen the node, so it gets the catalog's
-   * index, which the deletion has increased.
+   * Builds the query metadata for a node. An unknown node has the index 1, which would never wake a client that blocks
+   * on a higher index. That client gets the catalog's index instead, which the node's deletion has raised.
    */
   const metaOf = ({ MinQueryIndex = 0 }: QueryOptions, { index, result }: IndexedResult<unknown>): QueryMeta =>
     queryMeta(endpoint, result === null && MinQueryIndex > index ? store.dumpIndex() : index);

@@ -26,8 +26,8 @@ const executeSample: readonly string[] = ['prepared-query', 'execute'];
 const explainSample: readonly string[] = ['prepared-query', 'explain'];
 const executeRemoteSample: readonly string[] = ['prepared-query', 'execute_remote'];
 /**
- * How many results are searched for the source node in order to move it first. Sorting by distance puts it within this
- * range.
+ * The number of leading results in which the source node is searched for, so that it can be moved to the front. Sorting
+ * by distance puts it within this range.
  */
 const sourceNodeSearchMax = 10;
 

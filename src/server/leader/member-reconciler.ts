@@ -102,7 +102,7 @@ export class MemberReconciler {
     const isClient = member.Tags['role'] === clientRole && member.Tags['dc'] === this.#datacenter;
     if (!isClient && (server === undefined || server.segment !== '')) return;
     const { Status } = member;
-    // When a member fails, another member with its ID may become the current one.
+    // When a member fails, another member with the same server ID may take its place at a different address.
     if (server !== undefined) await this.#updateAddress(server.id);
     if (isReaped || Status === memberStatus.left) {
       // The next leader deregisters this server.
@@ -135,7 +135,10 @@ export class MemberReconciler {
     await this.#write({ name, address, id: '', status: 'left' });
   }
 
-  /** The ID may be in use under another node name, as with a container that was created again on its old volume. */
+  /**
+   * Removes a server from the Raft configuration unless a live server uses its ID. The ID may be in use under another
+   * node name, as when a container is recreated on its old volume.
+   */
   async #removeFromRaft(id: string): Promise<void> {
     if (id === this.#nodeId || this.#aliveWithId(id) !== undefined || this.#entryOf(id) === undefined) return;
     this.#logger.info('removing a server that has left the cluster', { id });
@@ -147,7 +150,10 @@ export class MemberReconciler {
     if (this.#entryOf(id) === undefined && server.name !== this.#nodeName) await this.#add(server, id);
   }
 
-  /** The server keeps its vote, so the change affects neither the quorum nor the leader. */
+  /**
+   * Updates a server's address in the Raft configuration. The server keeps its vote, so the change affects neither the
+   * quorum nor the leader.
+   */
   async #updateAddress(id: string): Promise<void> {
     const from = this.#entryOf(id)?.Address;
     if (from === undefined) return;
@@ -173,7 +179,7 @@ export class MemberReconciler {
     const address = raftAddress(server);
     const previous = this.#entryAt(address);
     if (previous !== undefined) await this.#updateAddress(previous.ID);
-    // The second lookup finds a server that has lost its data, or one that has not returned yet.
+    // An entry that still has this address belongs to a server that has lost its data or has not come back yet.
     const replaced = this.#entryAt(address);
     if (replaced?.ID === this.#nodeId) return;
     if (replaced !== undefined) {

@@ -23,7 +23,7 @@ interface OtherClustersDeps {
   readonly lan: LanServers;
   readonly clock: Clock;
   readonly problems: ProblemReporter | undefined;
-  /** Called when a server for which `mayAdd` was false may be added after all. */
+  /** Called when a server that `mayAdd` rejected earlier can now be added. */
   readonly onAddable: (server: ConsulServer) => void;
   /** Fetches the address of a server's leader, which is "" if it has none. */
   readonly leaderOf: (server: ConsulServer) => Promise<string>;
@@ -54,7 +54,9 @@ export class OtherClusters {
     this.#timer?.cancel();
   }
 
-  /** Returns false if the server belongs to another cluster, or if it is too slow to tell. */
+  /**
+   * Returns false if the server belongs to another cluster, or if the request that determines its cluster times out.
+   */
   async mayAdd(server: ConsulServer): Promise<boolean> {
     const mayAdd = await this.#check(server);
     if (!mayAdd) this.#deferred.add(server.name);
@@ -78,12 +80,12 @@ export class OtherClusters {
           graceMs: checkIntervalMs,
         });
       } else if (this.#foreign.has(server.name)) {
-        // The other cluster may only be holding an election.
+        // A server without a foreign leader may still be in the other cluster during an election, so check its peers.
         const peers = await peersOf(server);
         if (peers.length === 0 || peers.includes(log.leaderAddress)) this.#forget(server.name);
       }
     } catch (error) {
-      // The next check tries again.
+      // After a timeout the server is not added, and the next periodic check tries again.
       if (error instanceof RpcError && error.kind === 'timeout') return false;
     }
     return !this.#foreign.has(server.name);

@@ -85,6 +85,6 @@ export interface Consensus extends CommandLog {
   save(): Promise<SavedState>;
   /** Replaces the state of the whole cluster and resolves when a quorum has it. Only the leader can call it. */
   restore(archive: SavedState): Promise<void>;
-  /** The `raft` section of `info`. */
+  /** Returns the `raft` section of the `info` command's output. */
   stats(): Readonly<Record<string, string>>;
 }

@@ -42,7 +42,9 @@ export const noClusterLeader = 'No cluster leader';
 const snapshotPauseMs = 100;
 const snapshotAttemptsMax = 600;
 
-/** Returns the error for a call that needs a leader. Callers match its start and retry on another server. */
+/**
+ * Returns the error for a call that needs a leader. Callers match the start of its message and retry on another server.
+ */
 export function noLeaderError({ diskFailure }: Pick<Consensus, 'diskFailure'>): CallError {
   return new CallError(withDiskFailure(noClusterLeader, diskFailure));
 }
@@ -210,7 +212,7 @@ export class RaftLog implements Consensus {
     }
   }
 
-  /** A backup matters most when the disk has failed, so it must not depend on the disk. */
+  /** Takes a snapshot in memory without using the disk, because a backup matters most when the disk has failed. */
   async #saveInMemory(): Promise<SavedState> {
     const { point, chunks } = await this.#withCallErrors(this.#node.capture());
     const buffered: Uint8Array[] = [];

@@ -8,12 +8,15 @@ import { separateClustersRemedy } from '../leader/other-clusters.ts';
 const updateIntervalMs = 2_000;
 /** An election normally ends within this many election timeouts. */
 const electionTimeoutsOfGrace = 3;
-/** The bounds of the time for which a missing leader is normal, in ms. */
+/** The lower and upper bounds of the grace period before a missing leader is reported, in ms. */
 const electionGraceMsMin = 5_000;
 const electionGraceMsMax = 15_000;
 /** A server that restarts is normally reachable again within this time, in ms. */
 const peerGraceMs = 5_000;
-/** A conflicting leader repeats its request at least every 10 s, so the conflict has ended after this many ms. */
+/**
+ * A conflict counts as ended after this many ms without a request. A conflicting leader repeats its request at least
+ * every 10 s.
+ */
 const conflictExpiryMs = 30_000;
 
 const fullDiskCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);

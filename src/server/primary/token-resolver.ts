@@ -15,8 +15,8 @@ const requestTimeoutMs = 5_000;
 const resolutionMethods: ReadonlySet<string> = new Set(['ACL.TokenRead', 'ACL.PolicyResolve', 'ACL.RoleResolve']);
 
 /**
- * A resolver stops enforcing ACLs when it receives "ACL support disabled". A datacenter with ACLs enabled therefore
- * replaces that error of the primary with another one, so that its servers and clients apply `acl.down_policy`.
+ * Replaces the primary's "ACL support disabled" error for token resolution calls. A resolver that received that error
+ * would stop enforcing ACLs. With the replacement, servers and clients apply `acl.down_policy` instead.
  */
 export function resolutionFailure(method: string, error: unknown, primary: string): unknown {
   const isDisabled = error instanceof Error && error.message.includes('ACL support disabled');
@@ -50,7 +50,7 @@ export function createPrimaryTokenResolver(
     );
     try {
       const response = await primary.call(method, request, abort.signal);
-      // Older servers omit the field, and a local token of the primary must still be rejected here.
+      // Older servers omit `SourceDatacenter`, which is needed to reject the primary's local tokens in this datacenter.
       return method === 'ACL.TokenRead'
         ? Object.assign({}, response, { SourceDatacenter: primary.datacenter })
         : response;

@@ -36,7 +36,7 @@ const deletedPerCommand = 1024;
 /** The estimated size of a record without its strings, and of a link or identity, in bytes. */
 const recordBytes = 300;
 const linkBytes = 60;
-/** A new cluster has the anonymous token and the initial management token. */
+/** The number of tokens in a new cluster: the anonymous token and the initial management token. */
 const initialTokens = 2;
 
 interface AclReplicationDeps {
@@ -270,7 +270,10 @@ function tokens(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicato
   );
 }
 
-/** Returns whether the list has only initial tokens, of a cluster other than the one that was replicated so far. */
+/**
+ * Returns whether the primary's token list comes from a newly created cluster instead of the one that was replicated so
+ * far. Such a list contains only the initial tokens.
+ */
 function isFromNewCluster(store: StateStore, remote: readonly TokenFingerprint[]): boolean {
   if (remote.length > initialTokens) return false;
   const copy = store.acl.tokenRecord(anonymousTokenSecret);

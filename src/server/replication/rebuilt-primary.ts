@@ -18,7 +18,7 @@ export function rebuiltPrimaryError({ datacenter }: Primary, what: string): Call
 }
 
 /**
- * Is called before a round deletes records.
+ * Checks that the primary has not lost its data, before a replication round deletes local records.
  * @param list the name of the records and the index of the primary's list.
  * @throws CallError if the primary has never had such records, or has never had the replicated ACL policies.
  */

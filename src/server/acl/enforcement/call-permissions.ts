@@ -2,7 +2,7 @@
 import type { AnyCallName } from '../../../rpc/index.ts';
 import { filteredBy, isPublic, type Permission, provenBy, requires } from './permission.ts';
 
-/** The operations of the snapshot stream, which has a selector of its own and no method names. */
+/** The snapshot operations, which use their own connection protocol and therefore have no RPC method names. */
 export type SnapshotOperation = 'Snapshot.Save' | 'Snapshot.Restore';
 
 const aclRead = requires('acl:read');

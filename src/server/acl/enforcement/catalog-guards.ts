@@ -121,8 +121,8 @@ export function deniedCatalogOps({ authorizer, store }: CatalogCaller, ops: read
 }
 
 /**
- * A deletion of an object that does not exist needs the permission to create it: the object can appear before the
- * transaction commits, so a token without any permission must not be able to propose the deletion.
+ * Converts a transaction operation to the change to authorize. Deleting an object that does not exist needs the
+ * permission to create it, because the object can appear before the transaction commits.
  */
 function txnChange(store: StateStore, op: TxnOp): RegistrationChange | undefined {
   const verb = op.KV ? undefined : (op.Node ?? op.Service ?? op.Check)?.Verb;

@@ -20,11 +20,14 @@ import type { AclResolver } from '../index.ts';
 
 type Matching = <T extends object>(rows: readonly T[]) => readonly T[] | Promise<readonly T[]>;
 
-/** @param handlers already enforce ACLs. */
+/** @param handlers the handlers to wrap, which must already enforce ACLs. */
 export function filterAfterAcl(handlers: Handlers, resolver: AclResolver): Handlers {
   if (!resolver.enabled) return handlers;
 
-  /** @param changes returns the fields of the response that the filter changes. */
+  /**
+   * Wraps a handler so that the request's filter is applied to its response.
+   * @param changes returns the fields of the response that the filter changes.
+   */
   function deferred<M extends CallName>(
     method: M,
     fields: FilterFields,

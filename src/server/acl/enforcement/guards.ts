@@ -189,7 +189,7 @@ export const guards: Guards = {
       const { authorizer, store } = caller;
       if (Op === 'create') return mayWriteOnNode(caller, 'session:write', Session.Node ?? '');
       const found = Session.ID ? store.session(Session.ID).result : null;
-      // A session that does not exist needs no protection.
+      // No permission is required for a session that does not exist.
       return found === null || authorizer.mayIgnoringCase('session:write', found[0].Node);
     },
   },
@@ -507,7 +507,7 @@ function mayTxnOp({ authorizer, store }: Caller, op: TxnOp): boolean {
   return !op.Intention || authorizer.may('intention:write', '*');
 }
 
-/** The request can spell the name of a node differently from the catalog. */
+/** Requires the right on both the requested node name and the stored one, because they can differ in case. */
 function mayWriteOnNode({ authorizer, store }: Caller, right: 'node:write' | 'session:write', node: string): boolean {
   return [node, store.node(node)?.Node ?? node].every((name) => authorizer.mayIgnoringCase(right, name));
 }

@@ -27,7 +27,7 @@ interface CheckChange {
   readonly checkId: string;
   /** "" for a node check. */
   readonly serviceId: string;
-  /** The catalog lists a node check under this service name. */
+  /** The service name under which the catalog lists a node check. */
   readonly serviceName?: string;
   /** The service on the same node whose check results an alias check copies. */
   readonly aliasServiceId?: string;
@@ -133,7 +133,9 @@ class Requirements {
     ];
   }
 
-  /** A check belongs to its service, or to the node if it has no known service. */
+  /**
+   * Returns the permissions needed to write a check's owner, which is its service, or the node if no service is known.
+   */
   #owner(node: string, serviceId: string): readonly RequiredPermission[] {
     const service = serviceId === '' ? [] : this.#service(node, serviceId);
     return service.length > 0 ? service : this.#node(node);
@@ -157,8 +159,8 @@ class Requirements {
 }
 
 /**
- * The service ID, or "" for the node, that a built-in check ID belongs to even while the check does not exist. A
- * foreign check with such an ID would prevent maintenance mode or replace the node's gossip status.
+ * Returns the owner of a built-in check ID, even if the check does not exist: a service ID, or "" for the node. Another
+ * owner's check with such an ID would prevent maintenance mode or replace the node's gossip status.
  */
 function reservedOwnerOf(checkId: string): string | undefined {
   const id = checkId.toLowerCase();

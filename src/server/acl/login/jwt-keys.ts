@@ -13,7 +13,7 @@ import { type FetchedKeys, KeySetCache, type ResponseHeaders } from './key-set-c
 
 /** The timeout of a request for keys, including its redirects, in ms. */
 const fetchTimeoutMs = 10_000;
-/** The limit of Go's HTTP client. */
+/** The maximum number of redirects to follow, as in Go's HTTP client. */
 const redirectsMax = 10;
 const redirectStatuses: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 /** The maximum number of keys read from one key set. Issuers typically have two or three. */

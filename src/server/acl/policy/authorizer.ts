@@ -132,8 +132,8 @@ export class Authorizer {
   }
 
   /**
-   * For nodes and services, whose names the catalog compares without regard to case: a rule that restricts `db` also
-   * restricts `DB`. It never allows what {@link may} denies.
+   * Like {@link may}, for node and service names, which are case-insensitive in the catalog. A rule that restricts `db`
+   * also restricts `DB`. It never allows what {@link may} denies.
    */
   mayIgnoringCase(right: `${'node' | 'service' | 'session'}:${'read' | 'write'}`, name: string): boolean {
     if (!this.may(right, name)) return false;
