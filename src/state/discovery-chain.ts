@@ -31,7 +31,7 @@ export interface ChainRequest {
   readonly trustDomain: string;
   readonly overrideProtocol?: string;
   readonly overrideMeshGateway?: MeshGatewayConfig;
-  /** In ns. */
+  /** Overrides the connect timeout, in ns. */
   readonly overrideConnectTimeout?: number;
 }
 
@@ -40,11 +40,11 @@ const connectTimeoutDefaultNs = 5e9;
 /** Protocols with separate requests, which can be routed and split. */
 const httpLike: readonly string[] = ['http', 'http2', 'grpc'];
 /**
- * Chains are compiled while a command is applied. These limits make an oversized chain fail in the same way on every
- * server, before it exhausts the stack or the heap. The first counts splitters that lead to each other.
+ * The maximum nesting depth of splitters. Chains are compiled while a command is applied, so this limit and the next
+ * make an oversized chain fail identically on every server before it exhausts the stack or the heap.
  */
 const splitterDepthMax = 256;
-/** Splits that flattening may create: their number can double with each level of splitters. */
+/** The maximum number of splits that flattening may create. The number can double with each level of splitters. */
 const flattenedSplitsMax = 250_000;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };

@@ -389,7 +389,7 @@ export class StateStore {
     return this.#indexed(this.#rows.max('nodes', 'services', 'checks'), null).index;
   }
 
-  /** Proxies or gateways of a kind, with the index of {@link dumpIndex}. */
+  /** Returns the proxies or gateways of one kind. The result has the same index as {@link dumpIndex}. */
   healthOfKind(kind: string, watch?: WatchList): IndexedResult<readonly CheckServiceNode[]> {
     return this.#indexed(this.dumpIndex(watch), this.#catalog.ofKind(kind)?.health ?? noRows);
   }

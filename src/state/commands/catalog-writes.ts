@@ -20,7 +20,7 @@ export function writeNode({ catalog, rows }: CatalogTables, tx: Transaction, nod
   const before = existing?.node;
   const entry = catalog.putNode(node);
   tx.onRollback(() => {
-    // The rollback of a later deletion creates a new entry, so every rollback step looks its entry up by name.
+    // Undoing a later deletion creates a new node entry, so every rollback step looks up the entry by name.
     if (before === undefined) catalog.dropNode(catalog.node(node.Node)!);
     else catalog.putNode(before);
   });

@@ -45,7 +45,7 @@ export function applyKvs(tables: LockTables, tx: Transaction, request: KVSReques
   }
 }
 
-/** Keeps the lock holder but stores the request's lock index, which is 0 for a plain set. */
+/** Writes a key and keeps its lock holder. It stores the request's lock index, which is 0 for a plain set. */
 export function set(tables: KvTables, tx: Transaction, requested: RequestedEntry): void {
   write(tables, tx, requested, requested.LockIndex ?? 0, tables.kv.get(requested.Key)?.Session ?? '');
 }
@@ -149,7 +149,8 @@ export function deleteTree({ kv, rows }: KvTables, tx: Transaction, prefix: Byte
   });
   if (keys.length === 0) return;
   for (const key of keys) kv.remove(rows, tx, key);
-  // An older tombstone would hide the deletion from a longer prefix. Without one, that prefix has the table's index.
+  // Remove the older tombstones under the prefix. A query for a longer prefix would report their old index and miss
+  // this deletion. Without a tombstone, that query reports the table's index.
   for (const longer of new Set(keys.map((key) => key.slice(0, prefix.length + 1))))
     kv.removeTombstonesUnder(tx, longer);
   if (prefix !== '') kv.putTombstone(rows, tx, prefix);

@@ -54,7 +54,7 @@ const pendingChunk = record<PendingChunk>({
 });
 const pendingList = list(nullable(pendingChunk));
 type PendingMap = ReadonlyMap<bigint, readonly (PendingChunk | null)[]>;
-/** This is the only map with numeric keys. */
+/** The shape of the pending chunks by operation ID, which is the only map with numeric keys in a snapshot. */
 const pendingMap: Shape<PendingMap> = {
   write: (writer, value) => {
     writer.mapHeader(value.size);
@@ -88,14 +88,14 @@ export const recordShapes = {
   },
   key: { number: 2, shape: dirEntry },
   session: { number: 3, shape: session },
-  /** Never written. It comes from servers that have not upgraded their tokens. */
+  /** Portolan only reads this record. It comes from Consul servers that have not upgraded their legacy tokens. */
   legacyAcl: { number: 4, shape: legacyAcl },
   /** A deleted key. Only Key and ModifyIndex are used. */
   tombstone: { number: 5, shape: dirEntry },
   coordinates: { number: 6, shape: fullList(nodeCoordinate) },
   query: { number: 7, shape: preparedQuery },
   autopilot: { number: 9, shape: autopilotConfig },
-  /** Never written. Old servers use it for the index of the ACL bootstrap. */
+  /** Portolan only reads this record. Old Consul servers use it for the index of the ACL bootstrap. */
   legacyBootstrap: { number: 11, shape: record<{ readonly ModifyIndex: number }>({ ModifyIndex: index }) },
   intention: { number: 12, shape: intention },
   caRoot: { number: 13, shape: caRoot },

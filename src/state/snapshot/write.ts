@@ -10,7 +10,10 @@ import { header, type RecordName, type RecordOf, recordShapes, type SnapshotReco
 
 /** A buffer is emitted after the record that brings it to this many bytes. */
 const bufferBytes = 64 * 1024;
-/** Extra capacity for that last record. Without it, every buffer would be copied into one of twice the size. */
+/**
+ * The extra buffer capacity for the record that crosses `bufferBytes`. Without it, every buffer would be copied into
+ * one of twice the size.
+ */
 const typicalRecordBytes = 4 * 1024;
 
 /** @param chunks the chunks of incomplete commands. */

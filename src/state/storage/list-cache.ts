@@ -18,9 +18,12 @@ export interface RowMapping<V, R> {
   readonly prebuild?: (value: V) => Generator<void, void>;
 }
 
-/** Shorter lists are built in a fraction of a millisecond. */
+/** The minimum length of a list that is built in steps. Shorter lists take a fraction of a millisecond. */
 export const longListMin = 1000;
-/** A long list is discarded once one in this many rows has changed, because it may never be read again. */
+/**
+ * A cached long list is discarded when the changed rows reach 1/`discardRatio` of its length, because it may never be
+ * read again.
+ */
 const discardRatio = 4;
 /** Up to this many changes are spliced into a long list, at 0.5 ms per copy. More changes are merged in one pass. */
 const fewChangesMax = 8;

@@ -82,7 +82,7 @@ export class OrderedMap<V> implements Ordered<V> {
     return (this.#tree ?? this.values()).values();
   }
 
-  /** O(1), like {@link clone}. */
+  /** Returns a point-in-time view of the values in O(1), like {@link clone}. */
   snapshotValues(): Iterable<V> {
     const copy = this.clone();
     return { [Symbol.iterator]: () => copy.eachValue() };

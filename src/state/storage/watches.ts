@@ -7,26 +7,26 @@ import type { ByteString } from '../../lib/index.ts';
 
 /** The keys that a reader can watch. Node and service names are case-insensitive, and KV keys are case-sensitive. */
 export const watchKeys = {
-  /** Any node row. */
+  /** Notified when any node changes. */
   nodes: 'nodes',
-  /** Any service instance. */
+  /** Notified when any service instance changes. */
   services: 'services',
-  /** Any check. */
+  /** Notified when any check changes. */
   checks: 'checks',
-  /** Any deletion in the KV table. */
+  /** Notified when any KV key is deleted. */
   tombstones: 'tombstones',
-  /** Any session. */
+  /** Notified when any session changes. */
   sessions: 'sessions',
   session: (id: string): string => `session:${id.toLowerCase()}`,
   sessionsOfNode: (name: string): string => `sessions-of-node:${name.toLowerCase()}`,
-  /** A node's row and the services on it. */
+  /** Notified when the node or one of its services changes. */
   node: (name: string): string => `node:${name.toLowerCase()}`,
   checksOfNode: (name: string): string => `checks-of-node:${name.toLowerCase()}`,
   checksOfService: (name: string): string => `checks-of-service:${name.toLowerCase()}`,
   checksInState: (state: string): string => `checks-in-state:${state}`,
-  /** A service's instances, their checks, their nodes and node checks. */
+  /** Notified when the service's instances, their checks, their nodes or their node checks change. */
   service: (name: string): string => `service:${name.toLowerCase()}`,
-  /** The set of proxies and Connect-native instances of a service. */
+  /** Notified when the set of the service's proxies and Connect-native instances changes. */
   connect: (name: string): string => `connect:${name.toLowerCase()}`,
   kv: (key: ByteString): string => kvMark + key,
   kvPrefix: (prefix: ByteString): string => kvPrefixMark + prefix,

@@ -414,7 +414,10 @@ export class AclTables {
     }
   }
 
-  /** Also deletes each method's binding rules and the tokens that it issued, if they have the method's locality. */
+  /**
+   * Deletes auth methods with their binding rules. It also deletes the tokens that a method issued, if they are local
+   * or global as the method's `TokenLocality` specifies.
+   */
   deleteAuthMethods(tx: Transaction, names: readonly string[]): void {
     for (const name of names) {
       const method = this.#methods.get(lower(name));

@@ -89,7 +89,7 @@ const groupRows: RowMapping<ServiceGroup, ServiceInstances> = {
 export class NodeEntry {
   readonly key: string;
   node: Node;
-  /** By lower-cased service id. */
+  /** The node's service instances, by lower-cased service ID. */
   readonly services = new OrderedMap<Instance>();
   /** All checks of the node, by lower-cased check id. */
   readonly checks = new Rows(idOfCheck);
@@ -428,7 +428,7 @@ export class Catalog {
   /** The lower-cased names of the services that have changed since {@link #tags} was updated. */
   readonly #staleTags = new Set<string>();
   #tagsByService: OrderedMap<readonly string[]> | undefined;
-  /** The node list for which all other lists were last built. */
+  /** The node list as of the last prebuild of all lists. While it is current, nothing needs to be built again. */
   #prebuiltFor: readonly NodeInfo[] | undefined;
 
   /** Looks up a node by its case-insensitive name. */
@@ -569,7 +569,7 @@ export class Catalog {
     return entry;
   }
 
-  /** The node must have no services or checks. */
+  /** Removes a node, which must have no services or checks. */
   dropNode(entry: NodeEntry): void {
     invariant(
       entry.services.size === 0 && entry.checks.map.size === 0,
@@ -596,7 +596,7 @@ export class Catalog {
     this.#invalidateServices(entry);
   }
 
-  /** The service must have no checks. */
+  /** Removes a service instance, which must have no checks. */
   dropService(instance: Instance): void {
     invariant(instance.checks.map.size === 0, `service ${instance.key} must have no checks when it is deleted`);
     instance.on.dropInstance(instance.service.ID);

@@ -92,7 +92,7 @@ export class ConnectCaTables {
         return this.#setRoots(tx, request.Roots, request.Index ?? 0);
       case 'set-roots-config':
         if (!this.#setRoots(tx, request.Roots, request.Index ?? 0)) return false;
-        // Consul also adds 1 here, and clients can see that index in the record.
+        // Consul stores the configuration with the log index plus 1, and clients can see that index in the record.
         return this.#setConfigIfSame(tx, tx.index + 1, request.Config);
       case 'set-provider-state': {
         const { ProviderState } = request;

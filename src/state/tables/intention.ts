@@ -25,7 +25,7 @@ type WatchList = string[] | undefined;
 
 export class IntentionTable {
   readonly #table: RowTable<Intention>;
-  /** By {@link intentionOrderKey}. */
+  /** The intentions, keyed and sorted by {@link intentionOrderKey}. */
   readonly #ordered = new OrderedMap<Intention>();
   #list: readonly Intention[] | undefined;
 

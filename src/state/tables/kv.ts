@@ -55,7 +55,10 @@ export class KvTable {
     this.#entries.forPrefix(prefix, ([entry]) => visit(entry));
   }
 
-  /** Returns the entries under `prefix` in key order. The array is new, so data cached for it is freed with it. */
+  /**
+   * Returns the entries under `prefix` in key order. Each call returns a new array, so that cache entries keyed by the
+   * array can be garbage-collected with it.
+   */
   listUnder(prefix: ByteString): readonly DirEntry[] {
     const list = this.#lists.get(prefix);
     if (list !== undefined) return [...list.rows];
