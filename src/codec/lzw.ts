@@ -40,7 +40,7 @@ export function decodeLzw(input: Uint8Array, limit: number): Uint8Array {
   const offsets = new Uint32Array(tableSize);
   const lengths = new Uint16Array(tableSize);
   let width = firstWidth;
-  /** The entry that the next code completes. */
+  /** The dictionary entry that is completed when the next code is read. */
   let high = endCode;
   let lastOffset = -1;
   let lastLength = 0;

@@ -35,7 +35,7 @@ export interface TarFile {
   readonly content: Uint8Array;
   /** The file permissions. The default is 0o600. */
   readonly mode?: number;
-  /** Seconds since 1970. */
+  /** The modification time, in Unix seconds. */
   readonly mtime: number;
 }
 

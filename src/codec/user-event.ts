@@ -50,7 +50,10 @@ function bin(bytes: Uint8Array): Buffer {
   return sized(0xc4, bytes);
 }
 
-/** `first` is the marker for a 1-byte length. The markers for 2-byte and 4-byte lengths follow it. */
+/**
+ * Prefixes `bytes` with a msgpack marker and their length. `first` is the marker for a 1-byte length, and the next two
+ * values are the markers for 2-byte and 4-byte lengths.
+ */
 function sized(first: number, bytes: Uint8Array): Buffer {
   if (bytes.length < 2 ** 8) return Buffer.concat([Buffer.from([first, bytes.length]), bytes]);
   if (bytes.length < 2 ** 16) {

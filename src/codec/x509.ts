@@ -46,7 +46,7 @@ export interface CertificateOptions extends AlternativeNames {
   readonly commonName: string;
   /** The issuing CA's certificate in PEM. Without it, the certificate is self-signed. */
   readonly issuer?: string;
-  /** The extended key usages of a leaf certificate. The default is both. */
+  /** The extended key usages of a leaf certificate. The default is both client and server authentication. */
   readonly purposes?: readonly ('client' | 'server')[];
   /** Restricts a CA to names under these domains. */
   readonly permittedDomains?: readonly string[];
@@ -223,8 +223,8 @@ function subjectOf(commonName: string): { CN: { utf8String: string }[] }[] {
 }
 
 /**
- * Rewrites the dotted end of an IPv6 address, which the library would misread. As in Go, an IPv4-mapped address is
- * encoded as IPv4.
+ * Rewrites an IPv6 address that ends in dotted IPv4 notation, which the library would misread. As in Go, an IPv4-mapped
+ * address is encoded as IPv4.
  */
 function encodableAddress(address: string): string {
   const [, head, dotted] = /^(.*:)(\d+\.\d+\.\d+\.\d+)$/.exec(address) ?? [];

@@ -3,7 +3,7 @@
  * whole.
  */
 interface SoaOptions {
-  /** All in seconds. */
+  /** The SOA refresh interval. It and the following timers are in seconds. */
   readonly refresh: number;
   readonly retry: number;
   readonly expire: number;
@@ -14,9 +14,9 @@ interface SoaOptions {
 export interface DnsOptions {
   readonly nodeName: string;
   readonly datacenter: string;
-  /** With or without the final dot, in any letter case. */
+  /** The DNS domain, with or without the final dot and in any letter case. */
   readonly domain: string;
-  /** "" = none. */
+  /** The alternative DNS domain, or "" if there is none. */
   readonly altDomain: string;
   readonly nodeTtlMs: number;
   /**
@@ -33,7 +33,7 @@ export interface DnsOptions {
   readonly enableTruncate: boolean;
   readonly disableCompression: boolean;
   readonly soa: SoaOptions;
-  /** Add node metadata as TXT records to ADDITIONAL. */
+  /** Adds node metadata as TXT records to the additional section. */
   readonly nodeMetaTxt: boolean;
   /** Lets any server respond, not only the leader. */
   readonly allowStale: boolean;
@@ -69,7 +69,10 @@ export const defaultDnsOptions: Omit<DnsOptions, 'nodeName' | 'datacenter'> = Ob
   translateWanAddrs: false,
 });
 
-/** TTL of a service in whole seconds: the exact key, else the longest prefix ending in `*`, else 0. */
+/**
+ * Returns the TTL of a service in whole seconds. It uses the exact key, or else the longest matching prefix that ends
+ * in `*`, or else 0.
+ */
 export function serviceTtlSeconds(ttls: DnsOptions['serviceTtlMs'], service: string): number {
   const exact = Object.hasOwn(ttls, service) ? ttls[service] : undefined;
   if (exact !== undefined) return Math.trunc(exact / 1000);

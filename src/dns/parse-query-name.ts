@@ -15,7 +15,7 @@ export type Lookup =
   | {
       readonly kind: 'service';
       readonly service: string;
-      /** "" = any. */
+      /** The tag that instances must have, or "" for no tag filter. */
       readonly tag: string;
       readonly datacenter: string;
       readonly connect: boolean;
@@ -30,10 +30,10 @@ export type Lookup =
 
 /** The domains that the server is authoritative for, as lists of lower-cased labels from left to right. */
 export interface Domains {
-  /** With final dot. */
+  /** The primary domain, with a final dot. */
   readonly primary: string;
   readonly primaryLabels: readonly string[];
-  /** Empty = none. */
+  /** The labels of the alternative domain. The list is empty if there is no such domain. */
   readonly altLabels: readonly string[];
 }
 
@@ -87,7 +87,10 @@ export function lookupOf(labels: readonly string[], type: number, domains: Domai
   return branch(inner.slice(inner.findLastIndex((label) => label.startsWith('_')) + 1));
 }
 
-/** At most one label, the datacenter, may be between a keyword and the domain. */
+/**
+ * Returns the lookup for a name without records of its own. It is invalid if more than one label, the datacenter, is
+ * between the keyword and the domain.
+ */
 function branch(suffix: readonly string[]): Lookup {
   return suffix.length > 1 ? invalid : { kind: 'branch', datacenter: suffix[0] ?? '' };
 }

@@ -133,7 +133,8 @@ export class Responder {
   ): Promise<Buffer | null> {
     const startedMs = this.#clock.monotonicMs();
     const target = await this.#reverseZone.record(labels);
-    // Resolvers with QNAME minimization need an empty response to continue, and a recursor might return NXDOMAIN.
+    // A partial reverse name gets an empty response instead of being forwarded. A recursor might return NXDOMAIN, which
+    // would stop a resolver that uses QNAME minimization.
     const isPartialName = query.edns !== null && isAddress(query.type) && isReverseBranch(labels);
     if (target === null && !isPartialName) return await this.#forward(query, transport, client);
     const response = emptyResponse(responseCode.NOERROR);

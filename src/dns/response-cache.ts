@@ -31,7 +31,7 @@ interface CachedReply {
 
 interface CacheEntry {
   readonly replies: CachedReply[];
-  /** The number of responses that must be cached before any is served. */
+  /** The number of response variants that must be cached for this query before the cache serves any of them. */
   readonly targetCount: number;
   /** The Unix second in which the responses are valid if they contain a timestamp, otherwise null. */
   readonly second: number | null;
@@ -129,7 +129,7 @@ export class DnsResponseCache {
       this.#byQuery.set(key, entry);
       this.#size += key.length;
     }
-    // Several responses may have been built concurrently.
+    // The entry can already be full, because several responses may have been built concurrently.
     if (entry.replies.length >= entry.targetCount) return;
     entry.replies.push({ text: reply.toString('latin1'), usesLeft: details.hasVariants ? usesMax : Infinity });
     this.#size += reply.length;

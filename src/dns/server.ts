@@ -23,7 +23,7 @@ export interface DnsServerDependencies extends CatalogDependencies {
   readonly cacheGeneration?: Pick<CacheGeneration, 'ofCluster'>;
   readonly clock: Clock;
   readonly random: Random;
-  /** Named `agent.dns`. */
+  /** The logger named `agent.dns`. */
   readonly logger: Logger;
   readonly metrics: Metrics;
 }
@@ -84,7 +84,8 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
           const opened = await listen(host, port, listenerDeps);
           listeners.push(...opened);
           bound.push({ host, port: opened[0].port });
-          // `::` includes IPv4, unless the list contains specific IPv4 addresses.
+          // The address `::` covers IPv4 too, so `0.0.0.0` is also opened unless an IPv4 address is configured
+          // separately.
           if (host !== '::' || addresses.some((other) => isIPv4(other.host))) continue;
           try {
             listeners.push(...(await listen('0.0.0.0', opened[0].port, listenerDeps)));

@@ -48,7 +48,7 @@ export function validateLanMerge(local: LanIdentity, members: readonly Member[])
 }
 
 /**
- * Returns the reason why a member cannot be admitted to the LAN pool besides the current members, or null if it can.
+ * Returns the reason why a member conflicts with the current members of the LAN pool, or null if it can be admitted.
  * @param ownerOf returns the name of the live member that has a node ID.
  */
 export function validateLanMember(member: Member, ownerOf: (id: string) => string | undefined): string | null {

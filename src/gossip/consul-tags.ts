@@ -17,7 +17,7 @@ export const clientRole = 'node';
 
 export interface ClientTagOptions {
   readonly datacenter: string;
-  /** UUID. */
+  /** The node ID, which is a UUID. */
   readonly nodeId: string;
   /** The version without a leading `v`. The revision below is the start of the commit hash, or "" if there is none. */
   readonly version: string;
@@ -83,20 +83,20 @@ function commonTags({ datacenter, nodeId, version, revision, aclMode }: ClientTa
 
 /** A server as its tags describe it. */
 export interface ConsulServer {
-  /** Name in the pool it was seen in; `node.dc` in the WAN. */
+  /** The server's member name. In the WAN pool it has the form `node.dc`. */
   readonly name: string;
   readonly id: string;
   readonly datacenter: string;
   readonly address: string;
   readonly port: number;
-  /** 0 if the tag is missing. */
+  /** The port of the WAN pool, or 0 if the tag is missing. */
   readonly wanJoinPort: number;
   readonly segment: string;
   readonly bootstrap: boolean;
   readonly expect: number;
   readonly nonVoter: boolean;
   readonly useTls: boolean;
-  /** `major.minor.patch`. */
+  /** The server's version, as `major.minor.patch`. */
   readonly build: string;
   /** Whether the server runs Portolan, which supports extensions to Consul's protocol. */
   readonly isPortolan: boolean;

@@ -41,7 +41,8 @@ const changesCheck: Guard = (api, authorizer, { name }) => {
   if (name === '') return;
   const check = api.agent.checks().get(name);
   if (check === undefined) throw new HttpError(500, `Unknown check ${JSON.stringify(name)}`);
-  // The check keeps the old name when its service is registered again under another one.
+  // The service's current name is looked up, because a check keeps the old name if the service is re-registered under a
+  // new one.
   requireCheck(api, authorizer, api.agent.services().get(check.ServiceID)?.Service ?? '');
 };
 const readsService: Guard = (_, authorizer, { name }) => {
@@ -52,7 +53,10 @@ const readsServiceById: Guard = (api, authorizer, { name }) => {
   if (service !== undefined && !authorizer.may('service:read', service.Service)) throw permissionDenied();
 };
 
-/** Handlers filter lists. The agent authorizes a change to a service or check in full when it applies the change. */
+/**
+ * The guards by path pattern. Lists are filtered by their handlers instead. A change to a service or check is fully
+ * authorized later, when the agent applies it.
+ */
 const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/self': agentRead,
   '/v1/agent/host': (_, authorizer) => {

@@ -131,7 +131,7 @@ export interface LocalRecords<T> extends Iterable<readonly [id: string, record: 
 
 /** The client that requests a change to a service or check. */
 export interface Requester {
-  /** The token of the request itself; "" means the default token at the time of each sync. */
+  /** The token that the request carried. With "", each sync uses the agent's current default token. */
   readonly token: string;
   /** null while ACLs are off. */
   readonly authorizer: Authorizer | null;
@@ -183,7 +183,7 @@ export interface AgentApi {
   metrics(): MetricsSnapshot;
   /** Calls `callback` with the metrics of each completed interval. Returns a function that unsubscribes. */
   onMetrics(callback: (interval: MetricsSnapshot) => void): () => void;
-  /** Prometheus text format 0.0.4; null when the retention time is not positive. */
+  /** Returns the metrics in Prometheus text format 0.0.4, or null if the retention time is not positive. */
   prometheusMetrics(): string | null;
   /** Streams log lines (text or JSON, without line feed) at `level` and above until the returned function is called. */
   monitor(options: { readonly level: LogLevel; readonly json: boolean }, onLine: (line: string) => void): () => void;

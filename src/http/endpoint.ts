@@ -6,7 +6,7 @@ import type { HttpMethod, RoutePattern, routePermissions, RouteWith } from './ro
 
 export type Handler = (request: ApiRequest) => HttpResponse | Promise<HttpResponse>;
 
-/** Handlers for the methods that `P` declares a permission for. */
+/** One handler for each HTTP method that has an entry for the path pattern `P` in `routePermissions`. */
 export type HandlersOf<P extends RoutePattern> = { readonly [M in keyof (typeof routePermissions)[P]]: Handler };
 
 /** Either the pattern declares a permission for method `M`, or the endpoint has no handler for it. */

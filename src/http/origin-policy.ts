@@ -22,7 +22,10 @@ export interface OriginSettings {
   readonly responseHeaders: Readonly<Record<string, string>>;
 }
 
-/** `allowedOrigin` is the origin to return in `Access-Control-Allow-Origin`. Null allows the request without CORS headers. */
+/**
+ * Either the reason for rejecting a request, or the origin to return in `Access-Control-Allow-Origin`. A null origin
+ * allows the request without CORS headers.
+ */
 export type OriginDecision = { readonly refusal: string } | { readonly allowedOrigin: string } | null;
 
 const anyOrigin = '*';
@@ -83,8 +86,8 @@ export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
   if (headers['accept-language'] === undefined || headers['sec-fetch-mode'] !== undefined) return false;
   if (headers['user-agent']?.startsWith('Mozilla/') === true) return true;
-  // A page can replace `User-Agent`, so the headers that it cannot set decide. Browsers change `Accept-Encoding` only
-  // for range requests.
+  // A page can replace `User-Agent`, so a browser is also recognized by headers that pages cannot set. Browsers send a
+  // different `Accept-Encoding` only for range requests.
   const hasBrowserEncodings = /^gzip, ?deflate/.test(headers['accept-encoding'] ?? '') || headers.range !== undefined;
   return hasBrowserEncodings && headers.connection?.toLowerCase() === 'keep-alive';
 }

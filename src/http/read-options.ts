@@ -101,7 +101,7 @@ function remainingWaitMs(
   return Math.max(1, Math.min(waitMs || defaultQueryTimeMs, maxQueryTimeMs) - waitedMs);
 }
 
-/** `wait` in milliseconds; 0 = the default. */
+/** Returns the `wait` parameter in ms, or 0 to use the default wait time. */
 export function parseWaitMs(request: ApiRequest): number {
   const wait = request.query.get('wait');
   return wait === '' ? 0 : Math.max(0, durationMs(wait, 'Invalid wait time'));
@@ -160,7 +160,7 @@ export function parseSource(request: ApiRequest, agent: AgentApi): { readonly So
   return { Source: { Datacenter: agent.datacenter, Node: near === '_agent' ? agent.nodeName : near } };
 }
 
-/** `node-meta=key:value`, repeatable. */
+/** Parses the `node-meta=key:value` parameter, which can be repeated. */
 export function parseNodeMeta(request: ApiRequest): { readonly NodeMetaFilters?: Readonly<Record<string, string>> } {
   if (!request.query.has('node-meta')) return {};
   const filters: Record<string, string> = Object.create(null) as Record<string, string>;
@@ -185,7 +185,10 @@ let lastMeta: Pick<QueryMeta, 'Index' | 'KnownLeader' | 'LastContact'> = {
 };
 let lastMetaHeaders: readonly Header[] = [];
 
-/** Headers of a read: index (never 0), leader, staleness and, where the endpoint reports it, consistency. */
+/**
+ * Returns the headers of a read response: the index (never 0), the leader status, the staleness and, if given, the
+ * consistency mode.
+ */
 export function metaHeaders(meta: QueryMeta, consistency: Consistency | null): readonly Header[] {
   const { Index, KnownLeader, LastContact } = meta;
   if (Index !== lastMeta.Index || KnownLeader !== lastMeta.KnownLeader || LastContact !== lastMeta.LastContact) {

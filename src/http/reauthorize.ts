@@ -1,4 +1,4 @@
-/** Repeats a route's guard for responses that are produced long after the request was authorized. */
+/** Checks a route's ACL permission again for responses that are produced long after the request was authorized. */
 import type { Endpoint, Handler } from './endpoint.ts';
 import type { ApiRequest } from './request.ts';
 import type { HttpResponse } from './response.ts';
@@ -6,10 +6,13 @@ import type { HttpResponse } from './response.ts';
 /** Rejects if the request's token lacks the route's permission. */
 export type RouteGuard = (request: ApiRequest) => Promise<void>;
 
-/** Lines of one stream that wait for a permission check. Further lines are dropped, as for a slow reader. */
+/**
+ * The maximum number of lines per stream that wait for a permission check. Further lines are dropped, as for a slow
+ * reader.
+ */
 const pendingLinesMax = 4096;
 
-/** The same endpoint, with the guard repeated after a GET has waited and before each write to a stream. */
+/** Wraps an endpoint so that its guard runs again after a GET has blocked and before each write to a stream. */
 export function reauthorizing(endpoint: Endpoint, guard: RouteGuard): Endpoint {
   const methods: Readonly<Record<string, Handler>> = endpoint.methods;
   const read = methods['GET'];
@@ -28,7 +31,10 @@ export function reauthorizing(endpoint: Endpoint, guard: RouteGuard): Endpoint {
 
 type Stream = NonNullable<HttpResponse['stream']>;
 
-/** Sends a line only after a check that began after the line was produced. A failed check closes the stream. */
+/**
+ * Wraps a stream so that each line is sent only after a permission check that began after the line was produced. A
+ * failed check closes the stream.
+ */
 function guardedStream(stream: Stream, check: () => Promise<void>): Stream {
   return (sink) => {
     const pending: string[] = [];

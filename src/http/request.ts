@@ -32,7 +32,7 @@ export interface RequestContext {
   readonly onDisconnect: OnDisconnect;
   /** The agent's default token, for requests that carry none. */
   readonly defaultToken: () => string;
-  /** The limit of the route. */
+  /** Returns the body size limit of the request's route. */
   readonly bodyLimit: () => BodyLimit;
   readonly unfinishedBodies: SharedBudget;
 }
@@ -40,9 +40,9 @@ export interface RequestContext {
 export class ApiRequest {
   readonly #messages: HttpMessages;
   readonly #context: RequestContext;
-  /** Decoded path, bytes. */
+  /** The percent-decoded path, with one character per byte. */
   readonly path: ByteString;
-  /** What follows the endpoint's prefix, bytes; "" for exact paths. */
+  /** The part of the path after the endpoint's prefix, with one character per byte. It is "" for an exact path. */
   readonly suffix: ByteString;
   readonly query: Query;
   readonly pretty: boolean;
@@ -72,7 +72,7 @@ export class ApiRequest {
     return this.#context.clock;
   }
 
-  /** What follows the endpoint's prefix as text: a service or node name, an ID. */
+  /** The part of the path after the endpoint's prefix as text, such as a service name, a node name or an ID. */
   get name(): string {
     return byteStringToUtf8(this.suffix);
   }
@@ -94,7 +94,7 @@ export class ApiRequest {
     return length === undefined ? null : Number(length);
   }
 
-  /** ACL token of the request, else the agent's default; "" when none. */
+  /** The request's ACL token, or else the agent's default token, or else "". */
   get token(): string {
     return this.ownToken || this.#context.defaultToken();
   }

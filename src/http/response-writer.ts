@@ -21,9 +21,12 @@ import { remoteEndpointOf, hangUp, type OnDisconnect } from './transport/connect
 import { respondAndClose } from './transport/lingering-close.ts';
 import { SlowReaders } from './transport/slow-readers.ts';
 
-/** The unsent bytes of a stream above which further lines are dropped. */
+/** If a stream has more unsent bytes than this, further lines are dropped. */
 const streamBacklogBytesMax = 1024 * 1024;
-/** Shorter responses are not watched: Node.js stops reading requests when this many bytes are unsent. */
+/**
+ * The smallest response that gets a write deadline (slow-readers.ts). Smaller ones cannot accumulate, because Node.js
+ * stops reading requests when this many bytes are unsent.
+ */
 const watchedBytesMin = 16 * 1024;
 
 export class ResponseWriter {

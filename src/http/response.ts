@@ -11,7 +11,7 @@ export type Header = readonly [name: string, value: string];
 
 /** Up to this size (bytes), synchronous compression takes less time than a round trip to the thread pool. */
 const gzipSyncBytesMax = 16 * 1024;
-/** The fastest level, because common clients request compression every time. */
+/** The fastest gzip level is used, because common clients request compression for every response. */
 const gzipOptions = { level: 1 };
 
 /** The largest single write (bytes), which takes a fraction of a millisecond. */

@@ -24,7 +24,7 @@ function register(app: FastifyInstance, dispatch: Dispatcher, endpoint: Endpoint
   dispatch.route(app, guard === undefined ? endpoint : reauthorizing(endpoint, guard), guard);
 }
 
-/** `/v1/`. */
+/** Registers the endpoints below `/v1/`. */
 export const apiPlugin: FastifyPluginCallback<Deps> = (app, { api, dispatch, snapshots }, done) => {
   for (const endpoint of apiEndpoints(api, snapshots)) register(app, dispatch, endpoint, guardOf(api, endpoint));
   done();
@@ -43,7 +43,7 @@ export const uiPlugin: FastifyPluginCallback<Deps> = (app, { api, dispatch }, do
   done();
 };
 
-/** `/debug/pprof/`. */
+/** Registers the endpoints below `/debug/pprof/`. */
 export const profilingPlugin: FastifyPluginCallback<Deps> = (app, { api, dispatch }, done) => {
   const guard: RouteGuard = (request) => requireDebug(api, request);
   for (const endpoint of profilingEndpoints(api)) register(app, dispatch, endpoint, guard);

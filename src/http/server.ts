@@ -56,7 +56,9 @@ export function createHttpServer(deps: {
   return new FastifyHttpServer(deps);
 }
 
-/** Fastify loads compilers for JSON schemas at every start unless it is given some; no endpoint here has a schema. */
+/**
+ * A stub for fastify's JSON schema compilers, which it would otherwise load at every start. No endpoint has a schema.
+ */
 const noSchemas = (): never => {
   throw new Error('an endpoint with a JSON schema needs a compiler for it');
 };

@@ -9,7 +9,7 @@ export interface DockerEngine {
   remoteAddress?(): Promise<string | undefined>;
   version(signal?: AbortSignal): Promise<EngineVersion>;
   info(signal?: AbortSignal): Promise<EngineInfo>;
-  /** All containers, or running, paused and restarting ones only. */
+  /** Lists all containers if `all` is set, and otherwise only the running, paused and restarting ones. */
   listContainers(options: { readonly all: boolean }, signal?: AbortSignal): Promise<readonly ContainerSummary[]>;
   /** @throws EngineError with statusCode 404 if the container does not exist. */
   inspectContainer(id: string, signal?: AbortSignal): Promise<ContainerInspect>;
@@ -19,10 +19,10 @@ export interface DockerEngine {
   /** Inspects a Swarm service. @throws EngineError with statusCode 503 if the engine is not a manager. */
   inspectService(id: string, signal?: AbortSignal): Promise<ServiceInspect>;
   /**
-   * Subscribes to events. `onOpen` is called when the engine has accepted the subscription; listing containers after
-   * that misses nothing. If the engine does not confirm promptly, `onOpen` is called anyway, and again when it does.
-   * `onEvent` is called for each event in order. Resolves when the stream ends, and rejects if it fails or `signal`
-   * aborts.
+   * Subscribes to events. `onOpen` is called when the engine has accepted the subscription, so a caller that lists
+   * containers after that misses no change. If the engine does not confirm promptly, `onOpen` is called anyway, and
+   * again on confirmation. `onEvent` is called for each event in order. The promise resolves when the stream ends, and
+   * rejects if it fails or `signal` aborts.
    */
   events(
     options: {
@@ -103,7 +103,7 @@ export interface ContainerHealth {
 
 export interface ContainerInspect {
   readonly Id: string;
-  /** With a leading slash. */
+  /** The container name, with a leading slash. */
   readonly Name?: string;
   readonly Created?: string;
   /** Image id, `sha256:…`. */
@@ -225,12 +225,15 @@ export interface ExecOptions {
 }
 
 export interface ExecResult {
-  /** null when it timed out. */
+  /** The exit code, or null if the command timed out. */
   readonly exitCode: number | null;
   readonly output: Uint8Array;
   readonly outputBytesTotal: number;
   readonly timedOut: boolean;
-  /** After a timeout, whether the process is known to have exited, and how it was killed or why it was not. */
+  /**
+   * Set after a timeout. `gone` is whether the process is known to have exited, and `by` describes how it was killed or
+   * why that failed.
+   */
   readonly ended?: { readonly gone: boolean; readonly by: string };
 }
 

@@ -1,5 +1,5 @@
 export interface TerminalEvents {
-  /** What was typed or pasted, as the terminal sends it. */
+  /** Receives the raw text that the user typed or pasted. */
   readonly onInput: (text: string) => void;
   /** The screen must be redrawn, because it was resized or another program used it. */
   readonly onRedraw: () => void;

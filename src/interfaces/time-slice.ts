@@ -4,13 +4,19 @@ import type { Clock } from './clock.ts';
 
 /** The time in ms that a slice may block the event loop. A slice always finishes its current step. */
 export const sliceMsMax = 5;
-/** The minimum slice in ms. It is granted even if the tick's budget is spent, so that short tasks never yield. */
+/**
+ * The minimum slice in ms. A task gets it even if earlier tasks have used up the tick's time, so short tasks never
+ * yield.
+ */
 const sliceMsMin = 1;
 
 /** For each clock, when the current run of back-to-back slices began and when its last slice ended. */
 const runs = new WeakMap<Clock, { readonly beganMs: number; readonly endedMs: number }>();
 
-/** For each clock, the tasks waiting to resume. One resumes per tick, because their slices would add up. */
+/**
+ * For each clock, the tasks waiting to resume. Only one resumes per tick, because several slices in one tick would
+ * block the event loop for too long.
+ */
 const queues = new WeakMap<Clock, (() => void)[]>();
 
 /** Resolves in a later tick of the event loop that is not shared with another sliced task. */

@@ -20,7 +20,10 @@ export class CacheGeneration {
     readonly isEnabled: () => boolean;
     /** Whether this agent can currently serve a read of the replicated state without an RPC. */
     readonly canServeReads: (allowStale: boolean) => boolean;
-    /** With ACLs, a counter that grows when permissions may change. It is undefined while tokens resolve remotely. */
+    /**
+     * Returns a counter that increases whenever ACL permissions may have changed, or undefined while tokens are
+     * resolved by RPC.
+     */
     readonly aclGeneration?: () => number | undefined;
   }) {
     this.#isEnabled = deps.isEnabled;
@@ -43,7 +46,10 @@ export class CacheGeneration {
     return this.#isEnabled() ? this.#withAclGeneration(this.#ofAgent) : undefined;
   }
 
-  /** Neither counter ever decreases, so their sum is unchanged only while both are. */
+  /**
+   * Adds the ACL generation to `generation`. Neither counter ever decreases, so the sum changes whenever either one
+   * does.
+   */
   #withAclGeneration(generation: number): number | undefined {
     if (this.#aclGeneration === undefined) return generation;
     const aclGeneration = this.#aclGeneration();

@@ -1,4 +1,4 @@
-/** The result of the match is irrelevant. */
+/** Running any regular expression flattens a string, so this pattern does not need to match. */
 const pattern = /^\0/;
 
 /**

@@ -11,7 +11,7 @@ export class PeerBudget {
     this.#bytesMax = bytesMax;
   }
 
-  /** For errors and logs. */
+  /** The limit per peer, for error and log messages. */
   get bytesMax(): number {
     return this.#bytesMax;
   }

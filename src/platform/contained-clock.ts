@@ -1,4 +1,4 @@
-/** A clock whose timers log an exception instead of ending the process. */
+/** Wraps a clock so that an exception in a timer callback is logged instead of ending the process. */
 import type { Clock, Logger } from '../interfaces/index.ts';
 
 /**

@@ -99,7 +99,7 @@ export class SystemProcessRunner implements ProcessRunner {
       const ended = (exitCode: number | null, signal: NodeJS.Signals | null): void => {
         settle({ exitCode, signal, output: output.bytes(), outputBytesTotal: output.bytesTotal, timedOut });
       };
-      // `close` comes when the output has ended too: a background child keeps the check running, as in Go.
+      // `close` fires only after the output has ended too, so a background child keeps the check running, as in Go.
       child.once('close', ended);
       child.once('exit', () => {
         if (timedOut || options.signal?.aborted) stopWaitingForOutput();

@@ -1,5 +1,5 @@
 /**
- * The system clock. Node.js timers fire at once for delays above 2^31 ms. They can also fire early by
+ * The system clock. Node.js timers fire at once for delays above 2^31 ms. They can also fire early relative to
  * `performance.now`, because they count whole milliseconds from the start of the tick. `after` compensates for both and
  * never fires early.
  */
@@ -14,7 +14,10 @@ const timerDelayMsMax = 2 ** 31 - 1;
  */
 const longDelayMs = 60_000;
 const grainMs = 250;
-/** Timers typically fire this much early. Without adding it, most timers would wake the process twice. */
+/**
+ * Node.js timers typically fire this many ms early. It is added to each delay, or most timers would need a second
+ * wake-up.
+ */
 const earlyMs = 1;
 
 export class SystemClock implements Clock {

@@ -3,7 +3,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import type { Random } from '../interfaces/index.ts';
 
 export class SystemRandom implements Random {
-  /** For jitter and choice only, never for secrets. */
+  /** Returns a number that is not cryptographically secure. Use it for jitter and random choices, never for secrets. */
   next(): number {
     return Math.random();
   }

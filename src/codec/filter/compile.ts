@@ -108,7 +108,7 @@ function mapEntryPredicate(key: string, predicate: Predicate, operator: MatchOpe
   };
 }
 
-/** Builds the comparison for the field that the selector ends at. */
+/** Builds the comparison for the field that the last selector segment names. */
 function test(match: Match, field: FilterField): Predicate {
   const { operator, value } = match;
   switch (operator) {

@@ -12,7 +12,8 @@ const expressionMax = 16_384;
 const depthMax = 250;
 
 /**
- * An invalid filter expression. The message is Consul's text after `Failed to create boolean expression evaluator: `.
+ * The error for an invalid filter expression. Its message is the text that Consul prints after `Failed to create
+ * boolean expression evaluator: `.
  */
 export class FilterError extends Error {
   /** `syntax` means that parsing failed. `field` means that the expression does not fit the record's fields. */

@@ -57,7 +57,7 @@ export function parseGoDuration(text: string): number {
   return sign * total;
 }
 
-/** {@link parseGoDuration} in milliseconds (may have a fraction). */
+/** Works like {@link parseGoDuration}, but returns milliseconds, which may be fractional. */
 export function parseGoDurationMs(text: string): number {
   return parseGoDuration(text) / 1e6;
 }
@@ -79,7 +79,7 @@ export function formatGoDuration(nanoseconds: number): string {
   return minutes > 0 ? `${sign}${minutes}m${seconds}` : `${sign}${seconds}`;
 }
 
-/** {@link formatGoDuration} of milliseconds. */
+/** Works like {@link formatGoDuration}, but takes milliseconds. */
 export function formatGoDurationMs(milliseconds: number): string {
   return formatGoDuration(Math.round(milliseconds * 1e6));
 }

@@ -447,7 +447,9 @@ function write(value: unknown, depth: number, pretty: boolean): string {
   return fields === '' ? '{}' : `{${fields}${indent}}`;
 }
 
-/** These limits exceed what all record types need. They bound the cache, because users can supply objects too. */
+/**
+ * The limits of the cache of encoded field names. All record types fit, but user-supplied objects can have any names.
+ */
 const labelsMax = 4096;
 const labelCharactersMax = 64;
 const labels = new Map<string, string>();

@@ -30,7 +30,7 @@ export interface GoRegexpBudget {
   steps: number;
 }
 
-/** The budget is used up. */
+/** The error that a match throws when its instruction budget is exhausted. */
 export class GoRegexpBudgetError extends Error {}
 
 /**
@@ -447,7 +447,7 @@ function unicodeProperty(name: string): RegExp | undefined {
 type Instruction =
   | { readonly op: 'char'; readonly test: CharTest; readonly next: number }
   | { readonly op: 'assert'; readonly kind: Assertion; readonly next: number }
-  /** `next` is preferred. */
+  /** Continues at both instructions. The thread at `next` has the higher priority. */
   | { readonly op: 'fork'; next: number; other: number }
   /** Records the current position as the start of group `slot / 2`, or as its end if `slot` is odd. */
   | { readonly op: 'note'; readonly slot: number; readonly next: number }

@@ -16,15 +16,16 @@ const bytesPerSlot = 2;
 /** The budget limit for a message of any length. This many slots take at least 256 MB of memory. */
 const slotsMax = 1 << 25;
 /**
- * The most slots that one byte of encoder output can use: an empty list inside a list uses two. Records use fewer,
- * because the encoder writes their field names. This budget therefore admits every record that can be written.
+ * The maximum number of budget slots per byte of encoder output. The worst case is an empty list inside a list, with
+ * two. Records use fewer because their field names take bytes, so every record that can be written can also be read.
  */
 const storedSlotsPerByte = 2;
 
 export interface ReadOptions {
   /**
-   * The input is a log entry or a snapshot record, which a server has already accepted. The budget for values grows with
-   * the input, and an integer beyond 2^53, which a Consul server can store, is read as the nearest safe integer.
+   * Whether the input is a log entry or a snapshot record, which a server has already accepted. In that case the
+   * allocation budget grows with the input, and an integer beyond 2^53, which a Consul server can store, is read as the
+   * nearest safe integer.
    */
   readonly stored?: boolean;
   /** A negative number in an unsigned field is read as 0. */
@@ -81,7 +82,7 @@ export class MsgpackReader {
     throw this.#unexpected('a bool');
   }
 
-  /** A signed or unsigned integer; nil is 0. @throws MsgpackError beyond ±2^53. */
+  /** Reads a signed or unsigned integer; nil is 0. @throws MsgpackError if it is beyond ±2^53. */
   int(): number {
     const marker = this.#peek();
     if (marker < 0x80) {
@@ -95,7 +96,7 @@ export class MsgpackReader {
     throw new MsgpackRangeError(`the integer ${value} exceeds 2^53`);
   }
 
-  /** An integer from 0 to 2^64 - 1; nil is 0. */
+  /** Reads an integer from 0 to 2^64 - 1; nil is 0. */
   uint64(): bigint {
     const value = BigInt(this.#integer('an unsigned integer'));
     if (value >= 0n) return value;
@@ -103,12 +104,12 @@ export class MsgpackReader {
     throw new MsgpackRangeError(`the unsigned integer is negative: ${value}`);
   }
 
-  /** An integer from -2^63 to 2^64 - 1; nil is 0. */
+  /** Reads an integer from -2^63 to 2^64 - 1; nil is 0. */
   bigInt(): bigint {
     return BigInt(this.#integer('an integer'));
   }
 
-  /** A float of either width, or any integer; nil is 0. */
+  /** Reads a 32-bit or 64-bit float, or any integer; nil is 0. */
   float(): number {
     const marker = this.#peek();
     if (marker === 0xca) {
@@ -146,7 +147,7 @@ export class MsgpackReader {
     return view.length === 0 ? null : view;
   }
 
-  /** Number of values that follow; null for nil. */
+  /** Reads an array header and returns the number of elements, or null for nil. */
   arrayHeader(): number | null {
     const marker = this.#peek();
     if (marker === 0xc0) return this.#accept(null);
@@ -156,7 +157,7 @@ export class MsgpackReader {
     return count;
   }
 
-  /** Number of pairs that follow; null for nil. */
+  /** Reads a map header and returns the number of pairs, or null for nil. */
   mapHeader(): number | null {
     const marker = this.#peek();
     if (marker === 0xc0) return this.#accept(null);

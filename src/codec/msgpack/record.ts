@@ -25,13 +25,16 @@ export function optOmitEmpty<T, In>(shape: Shape<T, In>): OptionalShape<Exclude<
   return { ...opt(shape), omitEmpty: true };
 }
 
-/** `K` is optional if `{}` is assignable to `Pick<T, K>`. */
+/** The shape of field `K`. It is an optional shape if `K` is optional in `T`. */
 type FieldShape<T, K extends keyof T> =
   Partial<Pick<T, K>> extends Pick<T, K>
     ? OptionalShape<Exclude<T[K], undefined>, Exclude<T[K], undefined | null>>
     : Shape<T[K], T[K]>;
 
-/** One shape for every field of `T`, in Go's order of declaration where a peer may send arrays. */
+/**
+ * One shape for every field of `T`. If a peer may encode the struct as an array, the order must be that of the Go
+ * struct.
+ */
 export type RecordFields<T> = { readonly [K in keyof T]-?: FieldShape<T, K> };
 
 type Row = Readonly<Record<string, unknown>>;
@@ -42,7 +45,7 @@ type Row = Readonly<Record<string, unknown>>;
  */
 export function record<T extends object>(fields: RecordFields<T>, wireOnly: Fields = {}): Shape<T> {
   let cached: Required<Shape<Row>> | undefined;
-  // The shape is built lazily, as in `structAs`.
+  // The shape is built lazily, because many records are declared at startup and few are used early.
   const inner = (): Required<Shape<Row>> =>
     (cached ??= structOf(fields as Record<string, Shape<unknown> | OptionalShape<unknown>>, wireOnly));
   return {

@@ -95,7 +95,7 @@ export const uint32 = unsigned(0xffff_ffff);
 /** An unsigned integer that stays far below 2^53 in practice, such as an index. Larger values are rejected. */
 export const uint = unsigned(Number.MAX_SAFE_INTEGER);
 
-/** All 64 bits, as in KV flags. */
+/** An unsigned integer that can use all 64 bits, such as the flags of a KV entry. */
 export const uint64: Shape<bigint> = {
   write: writeUnsigned,
   read: (reader) => reader.uint64(),
@@ -114,7 +114,10 @@ export const index: Shape<number> = {
 
 const int64MaxNs = 2n ** 63n - 1n;
 
-/** Go's `time.Duration` in ns. It is exact below 104 days and rounded above; ten years occurs as a limit. */
+/**
+ * Go's `time.Duration` in ns. Values above 104 days are rounded instead of rejected, because ten years is used as a
+ * limit.
+ */
 export const durationNs: Shape<number> = {
   write: (writer, value) => {
     if (Number.isSafeInteger(value)) writer.int(value);
@@ -166,7 +169,10 @@ export const any: Shape<MsgpackValue, unknown> = {
   zero: null,
 };
 
-/** The number of items between two yields. Large items take 0.5 ms per batch, and several ms before V8 optimizes. */
+/**
+ * The number of list items that are processed between two yields. With large items, this takes 0.5 ms, or several ms
+ * before V8 has optimized the code.
+ */
 const itemsPerYield = 64;
 
 /** A Go slice. null maps to nil, which differs from an empty slice. */
@@ -186,7 +192,7 @@ export function list<T, In = T>(item: Shape<T, In>): Shape<readonly T[] | null, 
   };
 }
 
-/** A slice that is never nil here: nil is read as empty. */
+/** A Go slice that is never null in memory. A nil on the wire is read as an empty list. */
 export function fullList<T, In = T>(item: Shape<T, In>): Shape<readonly T[], readonly In[]> {
   return {
     write: (writer, value) => writeItems(writer, item, value),
@@ -252,7 +258,7 @@ export function map<T, In = T>(
   };
 }
 
-/** A map that is never nil here: nil is read as empty. */
+/** A Go map that is never null in memory. A nil on the wire is read as an empty map. */
 export function fullMap<T, In = T>(
   item: Shape<T, In>,
   key: Shape<string> = str,
@@ -313,7 +319,7 @@ export function wrapped<T, In = T>(shape: Shape<T, In>): Shape<T, In> {
   };
 }
 
-/** Writes one field of a record; an error names the field. */
+/** Writes one field of a record. An error includes `name` in its path. */
 export function writeAt<In>(name: string, shape: Shape<unknown, In>, writer: MsgpackWriter, value: In): void {
   try {
     shape.write(writer, value);

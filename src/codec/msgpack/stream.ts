@@ -27,7 +27,7 @@ export class MsgpackStream {
   #at = 0;
   /** The number of nested values that are still missing. */
   #pending = 1;
-  /** The list elements and map entries that it has announced so far. */
+  /** The total number of list elements and map entries that the headers of the current value have declared so far. */
   #elements = 0;
 
   /**

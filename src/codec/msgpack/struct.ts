@@ -15,7 +15,7 @@ type StructOf<F extends Fields> = { readonly [K in keyof F]: ShapeOf<F[K]> };
 type StructInput<F extends Fields> = { readonly [K in keyof F]?: ShapeInput<F[K]> | undefined };
 
 export interface StructShape<F extends Fields> extends Shape<StructOf<F>, StructInput<F>> {
-  /** For structs that embed this one: `struct({ Datacenter: str, ...queryOptions.fields })`. */
+  /** The field shapes, for embedding this struct in another: `struct({ Datacenter: str, ...queryOptions.fields })`. */
   readonly fields: F;
   writeSliced(writer: MsgpackWriter, value: StructInput<F>): Generator<void, void>;
   readSliced(reader: MsgpackReader): Generator<void, StructOf<F>>;
@@ -85,11 +85,14 @@ export function structAs<T>(
     }
   }
 
-  /** Returns the index of the field for the next key. Consul sorts its keys, so it is almost always `expected`. */
+  /** Returns the index of the field that the next key names. Consul sorts its keys, so `expected` is tried first. */
   const fieldAt = ({ sorted, byName }: Layout, reader: MsgpackReader, expected: number): number | undefined =>
     expected < sorted.length && reader.match(sorted[expected]!.key) ? expected : byName.get(reader.str());
 
-  /** Reads a nil or array-encoded struct completely. @returns the number of pairs that follow for a map, else 0. */
+  /**
+   * Starts reading a struct. For a map, it returns the number of pairs that follow. A nil or an array is read
+   * completely into `values`, and the result is 0.
+   */
   const begin = (reader: MsgpackReader, values: unknown[]): number => {
     reader.chargeSlots(values.length + 1);
     if (reader.peekType() !== 'array') return reader.mapHeader() ?? 0;
@@ -157,7 +160,7 @@ interface Field {
 }
 
 interface Layout {
-  /** In Go's order of declaration. */
+  /** The fields in the order in which the Go struct declares them. */
   readonly declared: readonly Field[];
   readonly sorted: readonly Field[];
   /** Maps a name to its index in `sorted`. */

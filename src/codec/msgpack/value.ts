@@ -18,7 +18,7 @@ export type MsgpackValue =
   | readonly MsgpackValue[]
   | { readonly [key: string]: MsgpackValue };
 
-/** This depth is far more than any configuration needs and far less than the stack allows. */
+/** The maximum nesting depth. It is far more than any configuration needs and far less than the stack allows. */
 const depthMax = 100;
 
 /** @throws MsgpackError if `value` contains a type that cannot be encoded, or is nested too deeply. */

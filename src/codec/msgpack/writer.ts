@@ -52,7 +52,7 @@ export class MsgpackWriter {
     this.#byte(value ? 0xc3 : 0xc2);
   }
 
-  /** Any integer from -2^63 to 2^64 - 1; a number must be a safe integer. @throws MsgpackRangeError */
+  /** Writes an integer from -2^63 to 2^64 - 1. A `number` must be a safe integer. @throws MsgpackRangeError */
   int(value: number | bigint): void {
     if (typeof value === 'bigint') {
       if (value >= -0x80000000n && value <= 0xffffffffn) this.int(Number(value));

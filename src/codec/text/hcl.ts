@@ -21,7 +21,7 @@ export interface HclObject {
 }
 
 export class HclError extends Error {
-  /** 1-based. */
+  /** The line number, starting at 1. */
   readonly line: number;
   readonly column: number;
 
@@ -102,7 +102,10 @@ const punctuation: Readonly<Record<string, TokenKind>> = {
 class Scanner {
   readonly #text: string;
   #at: number;
-  /** The end of the last name or number, and how many columns hashicorp/hcl looks ahead from there. */
+  /**
+   * The end offset of the last name or number, and the number of columns that hashicorp/hcl would have read past it.
+   * They are used to report the same error position.
+   */
   #lookahead = { from: -1, columns: 0 };
 
   constructor(text: string) {

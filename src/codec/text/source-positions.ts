@@ -5,7 +5,7 @@
 import { ShardedMap } from '../../lib/index.ts';
 
 export interface SourcePosition {
-  /** 1-based; the column counts characters. */
+  /** The line and the column start at 1, and the column counts characters. */
   readonly line: number;
   readonly column: number;
 }
@@ -30,7 +30,10 @@ export class SourcePositions {
   readonly #elements = new ShardedMap<object, number[]>();
   /** For each object, (key, start, end) triples in the order in which they were recorded. */
   readonly #values = new ShardedMap<object, (string | number)[]>();
-  /** For objects with many keys, the index of each key's last triple. It covers the first `upTo` array items. */
+  /**
+   * For each object with many keys, a map from a key to the position of its last triple in `#values`. `upTo` is the
+   * number of array items that have been indexed.
+   */
   readonly #indexes = new Map<object, { upTo: number; readonly byKey: Map<string | number, number> }>();
   readonly #repeated: { readonly key: string; readonly first: number; readonly last: number }[] = [];
   /** The start offset of each line, computed lazily. */

@@ -8,7 +8,7 @@ import { Composer, type CST, type Document, isMap, isSeq, Lexer, type ParsedNode
 const options = { version: '1.2', merge: false, prettyErrors: false, uniqueKeys: true } as const;
 /** The number of tokens between two yields. They take far less than a millisecond. */
 const tokensPerYield = 200;
-/** The minimum number of elements that are worth composing as a batch. */
+/** Finished list elements are converted to nodes only once at least this many have accumulated. */
 const elementsMin = 50;
 
 export interface YamlDocument {
@@ -32,7 +32,7 @@ export function* parseYamlDocumentsSliced(text: string): Generator<void, readonl
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) compose(token);
     if (++count % tokensPerYield !== 0) continue;
-    // Directives define tags for a whole document, so its elements cannot be composed separately.
+    // Directives define tags for a whole document, so a document with directives is composed in one piece.
     if (!hasDirectives) elements.at(-1)!.takeFrom(parser.stack);
     yield;
   }

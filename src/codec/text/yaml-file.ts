@@ -10,11 +10,14 @@ import { parseYamlDocumentsSliced, type YamlDocument } from './yaml-documents.ts
 
 /** Deepest nesting of maps and lists. */
 const depthMax = 128;
-/** This limit is higher than {@link depthMax}, because strings and comments may contain unclosed brackets. */
+/**
+ * The maximum bracket depth of the raw text. It exceeds {@link depthMax}, because strings and comments may contain
+ * unclosed brackets.
+ */
 const bracketsMax = 400;
 /** The maximum number of values that aliases may add. It prevents a "billion laughs" expansion. */
 const aliasedValuesMax = 100_000;
-/** The key whose value is only read by people, so that typographic characters in it are harmless. */
+/** The value of this key is free text, so typographic characters in it are allowed. */
 const proseKey = 'notes';
 
 export class YamlFileError extends Error {

@@ -11,10 +11,10 @@ const questionFieldBytes = 4;
 /** The type, class, TTL and data length of a record. */
 const recordFieldBytes = 10;
 
-/** A number is that many opaque bytes, and `text` is a length-prefixed string. */
+/** One field of a record's data: a number of opaque bytes, a length-prefixed string (`text`) or a domain name. */
 type DataField = number | 'text' | 'name';
 
-/** The start of the data of each type whose names may be compressed (RFC 3597 §4), by type number. */
+/** The leading data fields of each record type that may contain compressed names (RFC 3597 §4), by type number. */
 const layouts: Readonly<Record<number, readonly DataField[]>> = {
   2: ['name'], // NS
   3: ['name'], // MD

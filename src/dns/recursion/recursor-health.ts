@@ -1,7 +1,7 @@
 /**
- * Tracks whether a recursor responds. An unresponsive recursor is tried last, and probes that no client waits for detect
- * its recovery. A recursor that is only slow for some names keeps its position, because the next one may not know its
- * private zones.
+ * Tracks whether a recursor responds. An unresponsive recursor is tried last, and background probes detect its
+ * recovery. A recursor that is slow only for some names keeps its position, because the next recursor may not serve the
+ * same private zones.
  */
 import type { Clock, Logger } from '../../interfaces/index.ts';
 
@@ -38,9 +38,10 @@ export class RecursorHealth<Query> {
   }
 
   /**
+   * Records a query that got no response.
    * @param sentMs when the failed query was sent.
-   * @returns a query to send as a probe if the recursor has just become unresponsive. The recursor has answered this
-   *   query before, so a response shows at once that only the failed names are slow.
+   * @returns a query to send as a probe if the recursor has just been marked unresponsive. The recursor has answered
+   * that query before, so the probe shows at once whether it is down or only slow for some names.
    */
   recordFailure(sentMs: number): Query | undefined {
     if (this.#respondedMs > sentMs || ++this.#failures !== failuresMax) return undefined;

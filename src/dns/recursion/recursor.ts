@@ -25,7 +25,7 @@ const evictionAgeMs = 250;
 export interface Recursor {
   readonly host: string;
   readonly port: number;
-  /** As configured, for messages. */
+  /** The recursor's address as it was configured, for log and error messages. */
   readonly text: string;
 }
 
@@ -89,7 +89,7 @@ interface Exchange {
 
 /** The state of one recursor for one transport. A firewall may block only one of the transports. */
 interface Upstream {
-  /** Oldest first. */
+  /** The exchanges in progress, oldest first. */
   readonly open: Set<Exchange>;
   readonly health: RecursorHealth<OutgoingQuery>;
 }
@@ -107,8 +107,8 @@ export class RecursorClient {
   }
 
   /**
-   * Returns the recursors in the order in which to try them: as configured, but with the unresponsive ones last. These
-   * occasionally receive a copy of the query as a probe.
+   * Returns the recursors in their configured order, but with the unresponsive ones last. As a side effect, it
+   * occasionally sends a copy of the query to an unresponsive recursor as a probe.
    */
   order(
     recursors: readonly Recursor[],

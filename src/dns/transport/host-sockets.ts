@@ -14,8 +14,8 @@ import { type OnPacket, openUdpSocket, type UdpSocket } from './udp-socket.ts';
 /** The scan interval in ms. Address changes are not signaled, and a scan takes 30 ms with a thousand addresses. */
 const scanIntervalMs = 60_000;
 /**
- * A query to an address without a socket triggers a scan, except within this time (ms) after a scan that found nothing.
- * It is shorter than the retry timeout of clients.
+ * After a scan that found no new address, queries to the wildcard socket trigger no further scan for this many ms. The
+ * time is shorter than the retry timeout of clients.
  */
 const scanCooldownMs = 3_000;
 /** The limit on per-address sockets, each of which takes a file descriptor. Load balancers can have thousands. */
@@ -32,7 +32,7 @@ export interface HostSocketsDependencies {
 interface ScanResult {
   /** The addresses that got a socket in this scan. */
   readonly added: readonly string[];
-  /** See {@link connectedLoopback}. */
+  /** The loopback address that each local client is connected to, by source port (see {@link connectedLoopback}). */
   readonly loopbackByPort: ReadonlyMap<number, string>;
 }
 
@@ -108,7 +108,7 @@ class HostSockets implements UdpSocket {
     if (this.#scanning === null && clock.monotonicMs() < this.#cooldownUntilMs) return this.#wildcard;
     const { added, loopbackByPort } = await this.#scan();
     if (added.length === 0) this.#cooldownUntilMs = clock.monotonicMs() + scanCooldownMs;
-    // With several new addresses the queried one is unknown, so the client may have to retry.
+    // If the scan found several new addresses, it is unknown which one was queried, so the client may have to retry.
     const at =
       (isLoopback(address) ? loopbackByPort.get(port) : undefined) ?? (added.length === 1 ? added[0] : undefined);
     return (at === undefined ? undefined : this.#byAddress.get(at)) ?? this.#wildcard;

@@ -20,7 +20,7 @@ import { DnsFormatError, type Name } from './name.ts';
 export const messageBytesMax = 65_535;
 /** Extra space after the largest message, so that single fields need no bounds check. */
 const slackBytes = 1024;
-/** Pointers have 14 bits. */
+/** The largest offset that a compression pointer can hold in its 14 bits. */
 const pointerOffsetMax = 0x3fff;
 /** RFC 2181 §8: the largest TTL that resolvers honour, in seconds. */
 const ttlMax = 0x7fff_ffff;
@@ -34,7 +34,7 @@ export interface Sections {
 
 export interface OptRecord {
   readonly udpSize: number;
-  /** RDATA. */
+  /** The record's data (RDATA). */
   readonly data: Uint8Array;
 }
 

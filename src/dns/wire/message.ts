@@ -33,13 +33,15 @@ export const flagBit = { QR: 0x8000, AA: 0x0400, TC: 0x0200, RD: 0x0100, RA: 0x0
 const ednsOptionClientSubnet = 8;
 
 export interface ResourceRecord {
-  /** null means the question's name, so that one record can serve queries in any letter case. */
+  /**
+   * The record's name. null stands for the question's name, so that one record can serve queries in any letter case.
+   */
   readonly owner: Name | null;
   readonly type: number;
   readonly class: number;
-  /** Seconds. */
+  /** The TTL, in seconds. */
   readonly ttl: number;
-  /** RDATA: bytes, then names, then bytes. */
+  /** The record's data (RDATA) consists of these leading bytes, then the names, then the trailing bytes. */
   readonly head: Uint8Array;
   readonly names: readonly Name[];
   readonly tail: Uint8Array;
@@ -47,7 +49,7 @@ export interface ResourceRecord {
 
 /** The client subnet option of a query (RFC 7871). */
 export interface ClientSubnet {
-  /** 1 IPv4, 2 IPv6. */
+  /** The address family: 1 for IPv4 and 2 for IPv6. */
   readonly family: number;
   readonly sourcePrefix: number;
   /** The prefix's bytes, `ceil(sourcePrefix / 8)` of them. */

@@ -17,7 +17,9 @@ export interface Name {
   readonly text: string;
   /** Uncompressed wire form with the root's zero byte. */
   readonly wire: Uint8Array;
-  /** Text of the name from each label on; `suffixes[0]` is `text`. Empty for the root. */
+  /**
+   * For each label, the text from that label to the end, so `suffixes[0]` is `text`. The list is empty for the root.
+   */
   readonly suffixes: readonly string[];
   /** Offset in `wire` of each label's length byte. */
   readonly starts: readonly number[];

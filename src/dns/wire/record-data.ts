@@ -6,14 +6,14 @@ const typeAt = 13;
 const classAt = 15;
 const ttlAt = 17;
 const dataAt = 23;
-/** The data length field has 16 bits. */
+/** A reused buffer that fits the largest record, whose data length field has 16 bits. */
 const scratch = Buffer.allocUnsafe(dataAt + 65_535);
 
 /** A record without its owner. */
 export interface RecordBody {
   readonly type: number;
   readonly class: number;
-  /** Seconds. */
+  /** The TTL, in seconds. */
   readonly ttl: number;
   readonly data: Buffer;
 }

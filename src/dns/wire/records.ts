@@ -25,7 +25,7 @@ function record(
   return { owner, type, class: classIN, ttl, head, names, tail };
 }
 
-/** A or AAAA, by the number of bytes. */
+/** Builds an A record for a 4-byte address or an AAAA record for a 16-byte address. */
 export function addressRecord(owner: Name | null, ttl: number, address: Uint8Array): ResourceRecord {
   return record(owner, addressType(address), ttl, address, []);
 }
@@ -56,7 +56,7 @@ export function ptrRecord(owner: Name | null, target: Name): ResourceRecord {
   return record(owner, recordType.PTR, 0, noBytes, [target]);
 }
 
-/** Priority is always 1. */
+/** Builds an SRV record. Its priority is always 1. */
 export function srvRecord(ttl: number, weight: number, port: number, target: Name): ResourceRecord {
   const numbers = { priority: 1, weight: weight & 0xffff, port: port & 0xffff };
   const { data } = recordBody({ type: 'SRV', data: { ...numbers, target: '.' } });
@@ -72,8 +72,9 @@ export function soaRecord(domain: string, soa: DnsOptions['soa'], unixSeconds: n
 }
 
 /**
- * Node metadata as TXT records, `key=value` in RFC 1464's quoting; a key `rfc1035-…` gives the value alone.
- * Pairs that do not fit are omitted, because optional records must not fail a response.
+ * Builds a TXT record for each node metadata pair, as `key=value` with the quoting of RFC 1464. For a key that starts
+ * with `rfc1035-`, the record holds only the value. Pairs that are too long are omitted, because optional records must
+ * not fail a response.
  */
 export function metaRecords(
   owner: Name | null,
@@ -95,7 +96,7 @@ export function metaRecords(
 
 /** Returns null if the pair is too long for a TXT string. */
 function metaText(key: string, value: string): Buffer | null {
-  // Quoting takes quadratic time in the number of spaces, so it only sees short keys.
+  // Quoting takes quadratic time in the number of spaces, so long input is rejected first.
   if (key.length > textBytesMax || value.length > textBytesMax) return null;
   const text = key.toLowerCase().startsWith('rfc1035-') ? value : `${quoteKey(key)}=${value.replaceAll('`', '``')}`;
   const bytes = Buffer.from(text, 'utf8');

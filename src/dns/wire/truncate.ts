@@ -11,16 +11,19 @@ export type Transport = 'udp' | 'tcp';
 
 /** The size that every resolver accepts (RFC 1035 §2.3.4). */
 const udpBytesDefault = 512;
-/** A UDP datagram carries 65,507 bytes, less than a client can advertise. The difference is for the OPT record. */
+/**
+ * The size limit of a UDP response with EDNS. A datagram carries 65,507 bytes, which is less than a client can
+ * advertise, and the rest of it is reserved for the OPT record.
+ */
 const datagramBytesMax = 65_460;
 /** The upper bound for `udp_answer_limit` in a 512-byte response. More records would not help the client. */
 const udpRecordsMax = 8;
 /** The bytes left unused in UDP messages, as in Consul. */
 const udpSpareBytes = 7;
-/** 65535 minus Consul's allowance for the header. */
+/** The size limit of a TCP response: 65,535 bytes minus the space that Consul reserves for the header. */
 const tcpBytesMax = 65_523;
 const tcpRecordsMax = 4096;
-/** More SRV records than that never fit. */
+/** An upper bound on the number of SRV records that fit into a TCP response. */
 const tcpSrvRecordsMax = 1024;
 /** If a response exceeds the limit by more than this, a binary search replaces removing records one by one. */
 const searchAboveBytes = 100;
@@ -45,7 +48,9 @@ function udpRecordLimit(edns: Edns | null, udpAnswerLimit: number): number {
 /** The smallest possible record: a compressed owner, the type, class, TTL and length, and an IPv4 address. */
 const recordBytesMin = 16;
 
-/** Returns how many records are worth building. {@link limitSections} would discard any further ones. */
+/**
+ * Returns the maximum number of records to build for a response. {@link limitSections} would discard any further ones.
+ */
 export function usefulRecordsMax(
   transport: Transport,
   { type, edns }: Pick<LimitedQuestion, 'type' | 'edns'>,

@@ -57,7 +57,7 @@ export class Authority {
     this.#nodeTtl = Math.trunc(options.nodeTtlMs / 1000);
   }
 
-  /** NS records and glue of up to three healthy servers, in random order. */
+  /** Returns the NS records and their address (glue) records for up to three healthy servers, in random order. */
   async nameServers(): Promise<{ readonly records: ResourceRecord[]; readonly glue: ResourceRecord[] }> {
     const { datacenter } = this.#options;
     const records: ResourceRecord[] = [];

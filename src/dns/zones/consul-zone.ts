@@ -274,7 +274,7 @@ export class ConsulZone {
     depth: number,
   ): Promise<DnsResponse> {
     const response = emptyResponse(responseCode.NOERROR);
-    // Any records after the first one over the limit would be truncated anyway.
+    // Building stops at the first record over the limit, because the rest would be truncated anyway.
     const recordsMax = usefulRecordsMax(transport, question, this.#options.udpAnswerLimit);
     if (question.type === recordType.SRV) await this.#collectSrv(question, prepared, ttl, depth, recordsMax, response);
     else await this.#collectAddresses(question, prepared, ttl, depth, recordsMax, response);

@@ -12,7 +12,7 @@ const cacheTtlMs = 10_000;
 
 interface CachedSuffixes {
   readonly untilMs: number;
-  /** `dom.example` and `example` for a node `n8.dom.example`. */
+  /** The domain suffixes of all names, such as `dom.example` and `example` for a node `n8.dom.example`. */
   readonly suffixes: ReadonlySet<string>;
 }
 

@@ -29,11 +29,12 @@ export interface Instance {
   /** The node, address and port, used to deduplicate SRV records. */
   readonly srvKey: string;
   /**
-   * For `address`, the records are complete. For `hostName`, the name must be resolved for every response. `first` is
-   * the SRV or CNAME record that points to it, and `self` is used instead if that name is the queried name.
+   * The instance's records. For an IP address they are complete, whereas a host name must be resolved for every
+   * response. For a host name, `first` is the SRV or CNAME record that points to it, and `self` replaces `first` if the
+   * host name is the queried name.
    */
   readonly target: Target | HostName;
-  /** Node metadata for ADDITIONAL, SRV only. */
+  /** The TXT records with node metadata for the additional section. Only SRV responses have them. */
   readonly meta: readonly ResourceRecord[];
 }
 
@@ -63,7 +64,7 @@ function isHealthy({ Checks }: CheckServiceNode, onlyPassing: boolean): boolean 
   return Checks.every(({ Status }) => (onlyPassing ? Status === 'passing' : Status !== 'critical'));
 }
 
-/** SRV weight by the worst status; no checks count as passing. */
+/** Returns the SRV weight for the instance's worst check status. An instance without checks counts as passing. */
 function weightOf({ Service, Checks }: CheckServiceNode): number {
   const warning = Checks.some((check) => check.Status === 'warning');
   return Service.Weights === null ? 1 : warning ? Service.Weights.Warning : Service.Weights.Passing;
@@ -166,7 +167,10 @@ function metaOf(
 /** The maximum number of cached variants per list. Variants differ by query type and TTL. */
 const variantsMax = 8;
 
-/** Longer lists are prepared lazily, because a response holds few instances and preparing all would block others. */
+/**
+ * The longest instance list whose records are all built at once. For a longer list they are built on demand, because a
+ * response holds few instances and building all would block the event loop.
+ */
 const preparedMax = 2000;
 
 /** Caches prepared records by the instance list that they were built from. */
@@ -219,7 +223,10 @@ function* healthyOf(instances: Iterable<CheckServiceNode>, onlyPassing: boolean)
   for (const instance of instances) if (isHealthy(instance, onlyPassing)) yield instance;
 }
 
-/** Maps query types with identical responses to one variant. 0 covers all types that services have no records for. */
+/**
+ * Returns the query type under which records are cached. Types with identical responses share one value, and 0 stands
+ * for all types that services have no records for.
+ */
 export function preparedType(type: number): number {
   switch (type) {
     case recordType.A:

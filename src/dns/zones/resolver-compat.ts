@@ -14,6 +14,6 @@ export function adaptForResolvers(response: DnsResponse, type: number, soa: () =
     record.type === type || type === recordType.ANY || (record.type === recordType.CNAME && type !== recordType.CNAME);
   if (!response.answer.every(matches)) response.answer = response.answer.filter(matches);
   if (type === recordType.CNAME) response.answer.splice(1);
-  // The queried name is always inside the forwarded zone, so it is a safe owner for the SOA record.
+  // The queried name is always inside the zone that the resolver forwards, so the SOA record uses it as its owner.
   if (response.answer.length === 0 && !response.truncated) response.authority = [{ ...soa(), owner: null }];
 }

@@ -1,7 +1,7 @@
 /** A lazy Fisher-Yates shuffle, which draws only as many items as the caller reads. */
 import type { Random } from '../../interfaces/index.ts';
 
-/** Longer lists are not copied. Few of their items are read, so only the swapped positions are stored. */
+/** The longest list that is copied for shuffling. Few items of a longer list are read, so only its swaps are stored. */
 const copiedMax = 2000;
 
 export function* inRandomOrder<T>(items: readonly T[], random: Random): Generator<T> {

@@ -11,7 +11,7 @@ export class Awareness {
     this.#max = max;
   }
 
-  /** 0 is healthy. */
+  /** The current score, where 0 means healthy. */
   get score(): number {
     return this.#score;
   }

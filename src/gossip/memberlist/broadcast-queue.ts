@@ -65,7 +65,10 @@ export class BroadcastQueue {
     if (this.#length > this.#lengthMax) this.prune(this.#lengthMax);
   }
 
-  /** Returns the messages for one packet and counts them as sent. Their lengths plus `overhead` each fit in `limit`. */
+  /**
+   * Returns the messages for one packet and counts them as sent. Their total size, with `overhead` bytes per message,
+   * is at most `limit`.
+   */
   take(overhead: number, limit: number): Uint8Array[] {
     const taken: Uint8Array[] = [];
     if (this.#length === 0) return taken;

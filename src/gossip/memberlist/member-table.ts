@@ -36,7 +36,7 @@ export class MemberRecord {
     return isPresent(this.#member);
   }
 
-  /** Only the table may call this, because it maintains the count of present members. */
+  /** Replaces the member. Only `MemberTable` may call this, because the table counts the alive and suspect members. */
   replace(member: MemberlistMember): void {
     this.#member = member;
   }
@@ -76,7 +76,7 @@ export function versionBytesOf({ protocol, delegate }: MemberlistMember): Uint8A
 export class MemberTable {
   readonly #random: Random;
   readonly #byName = new Map<string, MemberRecord>();
-  /** Unordered. `choose` shuffles it in place. */
+  /** All records, in no particular order. `choose` shuffles this array in place. */
   readonly #all: MemberRecord[] = [];
   #round: MemberRecord[] = [];
   #roundIndex = 0;
@@ -116,7 +116,8 @@ export class MemberTable {
     record.position = this.#all.length;
     this.#all.push(record);
     if (record.isPresent) this.#present++;
-    // A random position in the round keeps members that joined together from being probed in a burst by the whole pool.
+    // A new member gets a random position in the probe order. Otherwise the whole pool would probe members that joined
+    // together at the same time.
     const at = this.#integer(this.#round.length + 1);
     this.#round.push(record);
     const last = this.#round.length - 1;

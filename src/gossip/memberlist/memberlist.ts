@@ -208,9 +208,7 @@ class MemberlistNode implements Memberlist {
     this.#transitions.addKnown(this.#options.knownMembers ?? []);
   }
 
-  /**
-   * Starts the tickers. They are idle while the local member is alone, because there is no peer to probe or gossip to.
-   */
+  /** Starts the probe, gossip and push/pull tickers. They are idle while the local member has no peers. */
   #wakeTickers(): void {
     this.#prober.wake();
     for (const ticker of this.#tickers) ticker.wake();
@@ -509,7 +507,7 @@ class MemberlistNode implements Memberlist {
     const reply = await this.#streams.exchange(to, this.#pushPull.localState(isJoin));
     if (this.#isShutDown) throw new Error('memberlist: shut down');
     if (reply.type !== 'pushPull') throw new Error(`received invalid msgType (${reply.type})`);
-    // The reply echoes the join flag, but the local value is authoritative.
+    // The peer's reply has its own join flag, which is overridden by the flag of this node's request.
     this.#pushPull.merge({ ...reply, join: isJoin });
   }
 

@@ -115,7 +115,7 @@ export class Prober {
 
     acks.expect(
       sequence,
-      // The entry needs no lifetime because `#finish` removes it.
+      // The pending ack needs no expiry time, because `#finish` removes it.
       undefined,
       (payload) => {
         if (isDirect) delegate.notifyPingComplete?.(record.member, clock.monotonicMs() - sentMs, payload);

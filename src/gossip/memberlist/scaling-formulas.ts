@@ -34,7 +34,7 @@ export function retransmitLimit(multiplier: number, n: number): number {
   return multiplier * Math.ceil(Math.log10(n + 1));
 }
 
-/** Time between two push/pull exchanges, ms. */
+/** Returns the interval between push/pull exchanges for a pool of `n` members, in ms. */
 export function pushPullScaledMs(intervalMs: number, n: number): number {
   if (n <= pushPullScaleThreshold) return intervalMs;
   return intervalMs * (Math.ceil(Math.log2(n) - Math.log2(pushPullScaleThreshold)) + 1);

@@ -33,8 +33,8 @@ const incarnationMax = 0xffff_ffff;
 const broadcastsMax = recordsMax;
 
 /**
- * The maximum number of direct refutations per gossip interval. It exceeds the normal need but prevents traffic
- * amplification.
+ * The maximum number of alive messages that are sent directly to accusers per gossip interval. It exceeds the normal
+ * need but prevents traffic amplification.
  */
 const directRefutationsMax = 8;
 
@@ -199,7 +199,7 @@ export class StateTransitions {
       this.#refuteDirectly(message.From);
       return;
     }
-    // A higher incarnation means that the node refuted the earlier suspicion and we missed it, so a new suspicion
+    // A higher incarnation means that this node missed a refutation of the earlier suspicion, so a new suspicion
     // starts.
     this.#endSuspicion(record);
     this.#metrics.count(['memberlist', 'msg', 'suspect']);
@@ -253,7 +253,7 @@ export class StateTransitions {
         case 'left':
           this.dead({ Incarnation, Node, From: Node });
           break;
-        // A peer's dead state is treated only as a suspicion, so that the node can refute it here too.
+        // A member that the peer reports as dead is only marked suspect here, so that it has a chance to refute.
         case 'dead':
         case 'suspect':
           this.suspect({ Incarnation, Node, From: this.#selfName });
@@ -263,7 +263,8 @@ export class StateTransitions {
 
   /** Adds a member that is not in the table yet. */
   #addNew(reported: MemberlistMember): void {
-    // A new record would start at incarnation 0, and only a higher incarnation counts as an update.
+    // An alive message must exceed the known incarnation, which is 0 for an unknown member, so incarnation 0 is
+    // ignored.
     if (reported.incarnation === 0 || !this.#addressAllowed(reported)) return;
     if (this.table.size >= recordsMax) {
       this.#metrics.count(['memberlist', 'records', 'dropped']);
@@ -276,8 +277,8 @@ export class StateTransitions {
   }
 
   /**
-   * Returns whether a message refers to an earlier incarnation. If it is about the local node, the sender missed our
-   * refutation, which is resent.
+   * Returns whether a message refers to an earlier incarnation. If such a message accuses the local node, its sender
+   * missed the refutation, so the refutation is sent again.
    */
   #isOutdated(message: Suspect | Dead, record: MemberRecord): boolean {
     if (message.Incarnation >= record.member.incarnation) return false;

@@ -24,7 +24,7 @@ export function suspicionTimes(
   n: number,
 ): SuspicionTimes {
   const { suspicionMultiplier, suspicionMaxMultiplier, probeIntervalMs } = profile;
-  // The accuser and the accused cannot confirm.
+  // The suspected member and its first accuser cannot confirm the suspicion, which leaves `n - 2` members.
   const k = n - 2 < suspicionMultiplier - 2 ? 0 : suspicionMultiplier - 2;
   const minMs = suspicionMinMs(suspicionMultiplier, n, probeIntervalMs);
   return { minMs, maxMs: suspicionMaxMultiplier * minMs, k };

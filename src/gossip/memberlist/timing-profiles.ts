@@ -5,7 +5,7 @@
 export interface MemberlistProfile {
   /** The timeout of a whole stream exchange including the connect, in ms. */
   readonly streamTimeoutMs: number;
-  /** One member is probed each interval, ms. */
+  /** The interval between probes, in ms. Each probe targets one member. */
   readonly probeIntervalMs: number;
   /** The time to wait for a direct ack before indirect probes start, in ms. */
   readonly probeTimeoutMs: number;
@@ -21,7 +21,7 @@ export interface MemberlistProfile {
   readonly gossipNodes: number;
   /** How long a dead member is kept and still receives gossip, in ms. It may be alive and need to refute its death. */
   readonly gossipToTheDeadMs: number;
-  /** Base of the push/pull interval, ms; 0 turns it off. */
+  /** The push/pull interval before it is scaled by the pool size, in ms. 0 disables push/pull. */
   readonly pushPullIntervalMs: number;
   /** The exclusive upper bound of the health score. */
   readonly awarenessMax: number;

@@ -32,7 +32,7 @@ export interface MemberlistMember {
   /** The wire form of the address, 4 or 16 bytes. Peers compare these bytes, so they must never be normalised. */
   readonly addressBytes: Uint8Array;
   readonly port: number;
-  /** At most {@link metaBytesMax} bytes, opaque here. */
+  /** The delegate's metadata, at most {@link metaBytesMax} bytes. memberlist does not interpret it. */
   readonly meta: Uint8Array;
   readonly state: MemberState;
   readonly protocol: VersionRange;
@@ -52,11 +52,14 @@ export interface MemberlistDelegate {
   nodeMeta(limit: number): Uint8Array;
   /** Receives a user message from a packet or stream, without its type byte. The delegate may keep the buffer. */
   notifyMessage(message: Uint8Array): void;
-  /** Returns non-empty user messages for an outgoing packet. Their lengths plus `overhead` each must fit in `limit`. */
+  /**
+   * Returns non-empty user messages for an outgoing packet. Their total size, with `overhead` bytes per message, must
+   * be at most `limit`.
+   */
   broadcasts(overhead: number, limit: number): readonly Uint8Array[];
-  /** State for a push/pull exchange; empty when there is none. */
+  /** Returns the delegate's state for a push/pull exchange, or no bytes if it has none. */
   localState(isJoin: boolean): Uint8Array;
-  /** The peer's state of a push/pull exchange; not called when the peer sent none. */
+  /** Merges the state that a peer sent in a push/pull exchange. It is not called if the peer sent none. */
   mergeRemoteState(state: Uint8Array, isJoin: boolean): void;
   /** Called when a member joins or rejoins, including the local member. */
   notifyJoin(member: MemberlistMember): void;
@@ -80,15 +83,18 @@ export interface MemberlistDelegate {
 }
 
 export interface MemberlistOptions {
-  /** Unique in the pool, not empty. */
+  /** The node name. It must be unique in the pool and not empty. */
   readonly name: string;
   /** The UDP and TCP listen address. Port 0 selects a free port. */
   readonly bind: Endpoint;
   /** The address advertised to peers. It defaults to the bind address and is required if that is a wildcard. */
   readonly advertise?: Endpoint;
-  /** Timing; start from `lanProfile`, `wanProfile` or `localProfile`. */
+  /** The timing settings, usually based on `lanProfile`, `wanProfile` or `localProfile`. */
   readonly profile: MemberlistProfile;
-  /** Version range of the layer above; default 0, 0, 0. Serf agents: 2, 5, 5, Consul: 2, 5, 4. */
+  /**
+   * The delegate's protocol versions (min, max, current). The default is 0, 0, 0. Serf agents use 2, 5, 5 and Consul
+   * uses 2, 5, 4.
+   */
   readonly delegateVersions?: VersionRange;
   readonly delegate?: Partial<MemberlistDelegate>;
   /** Turns encryption on. */
@@ -97,7 +103,10 @@ export interface MemberlistOptions {
   readonly verifyIncoming?: boolean;
   /** Whether to encrypt outgoing messages. The default is true. It has no effect without a keyring. */
   readonly verifyOutgoing?: boolean;
-  /** Pool label of memberlist 0.3 and later, at most 255 bytes; default none, as Consul 1.8 has none. */
+  /**
+   * The pool label that memberlist 0.3 and later support, at most 255 bytes. By default there is none, as in Consul
+   * 1.8.
+   */
   readonly label?: string;
   /** The CIDR ranges that members must be in, such as `10.0.0.0/8`. An empty or missing list allows all addresses. */
   readonly allowedNetworks?: readonly string[];
@@ -131,7 +140,7 @@ export interface Memberlist {
   readonly localMember: MemberlistMember;
   /** Keys in use; undefined without encryption. Changes take effect at once. */
   readonly keyring: Keyring | undefined;
-  /** 0 (healthy) to awarenessMax − 1. */
+  /** The local health score, from 0 (healthy) to `awarenessMax` − 1. */
   readonly healthScore: number;
   /** The number of alive or suspect members, including the local member. */
   readonly numAlive: number;

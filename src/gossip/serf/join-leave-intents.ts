@@ -11,8 +11,8 @@ import type { Intent, MemberTable } from './member-table.ts';
 import { encodeMessage, joinIntent, leaveIntent, messageType } from './messages.ts';
 
 /**
- * The maximum number of members that a leaving node notifies directly. It covers all of a small pool, and in a large
- * pool it is no more packets than a busy second has.
+ * The maximum number of members that a leaving node notifies directly. This covers every member of a small pool. In a
+ * large pool, a busy node sends at least this many packets per second anyway.
  */
 const directLeaveRecipientsMax = 64;
 

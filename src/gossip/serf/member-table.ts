@@ -14,9 +14,9 @@ import { decodeTags } from './tags.ts';
 /** How long an intent for an unknown node is buffered, in ms. */
 const intentTtlMs = 5 * 60_000;
 /**
- * A member that is still reachable after being in the leaving state for this many ms is shown as alive again. A real
- * leave takes seconds, so this member was force-removed with a Lamport time that it had already seen and cannot refute.
- * Serf shows it as leaving forever. Only the local view differs.
+ * A member that is still reachable after this many ms in the leaving state is shown as alive again. A real leave takes
+ * seconds, so such a member was force-removed by an intent that it ignored as old and therefore never refutes. Serf
+ * would show it as leaving forever. The change affects only the local member list.
  */
 const leavingMsMax = 60_000;
 /** The maximum number of buffered intents. Further intents are dropped and arrive again with the next push/pull. */
@@ -40,7 +40,7 @@ interface Entry {
   addressBytes: Uint8Array;
   /** The Lamport time of the last intent. */
   statusTime: number;
-  /** When it began to leave, left or failed (monotonic ms). */
+  /** The time at which the member began to leave, left or failed, in monotonic ms. */
   departedAtMs: number;
 }
 
@@ -65,7 +65,7 @@ export class MemberTable {
     readonly metrics: Metrics;
     /** Whether this node itself has begun to leave. */
     readonly isLeaving: () => boolean;
-    /** The time that a pruned member that is still reachable gets to finish leaving, in ms. */
+    /** The delay before a pruned member that is still reachable is removed, so that it can finish leaving, in ms. */
     readonly pruneDelayMs: number;
     readonly reconnectTimeoutMs: number;
     readonly tombstoneTimeoutMs: number;
@@ -167,7 +167,8 @@ export class MemberTable {
       if (Status === memberStatus.leaving) this.#setStatus(entry, memberStatus.alive);
       return 'spread';
     }
-    // This is an old intent from before a restart, or a forced removal. The node is alive, so it refutes the intent.
+    // A leave intent for this node, which is not leaving, predates a restart or is a forced removal, so the node
+    // refutes it.
     if (intent.node === this.#self && !this.#isLeaving()) return 'refute';
     entry.statusTime = intent.lTime;
     if (Status === memberStatus.alive) {

@@ -17,7 +17,7 @@ export const messageType = {
   relay: 9,
 } as const;
 
-/** Values above 2^53 are rejected. */
+/** The shape of a Lamport time. Values above 2^53 are rejected. */
 const lTime = shapes.uint;
 
 export const joinIntent = shapes.struct({ LTime: lTime, Node: shapes.str });
@@ -95,7 +95,7 @@ const memberRecord = shapes.struct({
   DelegateMax: shapes.uint8,
   DelegateCur: shapes.uint8,
 });
-/** nil means that the member is unknown. */
+/** The response to a name conflict query. It is nil if the responder does not know the member. */
 export const conflictResponse = shapes.nullable(memberRecord);
 
 export const keyRequest = shapes.struct({ Key: shapes.bytes });

@@ -42,15 +42,15 @@ const relayFactorMax = 255;
 export const internalQueryPrefix = '_serf_';
 
 export interface QueryParameters {
-  /** Only these nodes; all when missing or empty. */
+  /** Restricts the query to these nodes. If the list is missing or empty, all nodes match. */
   readonly nodes?: readonly string[];
-  /** Only nodes whose tags match these regular expressions (RE2, unanchored). */
+  /** Restricts the query to nodes whose tags match these regular expressions (RE2, unanchored). */
   readonly tags?: Readonly<Record<string, string>>;
   /** Whether members should acknowledge receipt of the query. */
   readonly wantsAcks?: boolean;
   /** The number of extra copies of each response that are relayed through other members, 0 to 255. */
   readonly relayFactor?: number;
-  /** The default grows with the pool size and is 3.2 s in a small pool. */
+  /** The query timeout. The default grows with the pool size and is 3.2 s in a small pool. */
   readonly timeoutMs?: number;
   readonly onAck?: (from: string) => void;
   readonly onResponse?: (response: QueryResponse) => void;
@@ -275,8 +275,8 @@ export class Queries {
   /** Sends a response to the originator, both directly and through the requested number of relays. */
   #reply({ SourceNode, Addr, Port, RelayFactor }: QueryMessage, response: Uint8Array): void {
     if (SourceNode === this.#self) {
-      // A response to a local query is delivered in-process, because a packet to our own address may be lost behind
-      // NAT.
+      // A response to a local query is delivered in-process, because a packet to this node's own address may be lost
+      // behind NAT.
       this.#clock.after(0, () => this.handleResponse(response.subarray(1)));
       return;
     }

@@ -6,7 +6,9 @@
 
 /** The size of the ring buffer. Serf sends the event buffer in every push/pull, so all members use the same size. */
 export const recentBufferSize = 512;
-/** The maximum number of messages per Lamport time. Further ones are dropped. Concurrent senders pick the same time. */
+/**
+ * The maximum number of messages per Lamport time, which concurrent senders can share. Further messages are dropped.
+ */
 const messagesPerTimeMax = 256;
 
 export interface RecentSlot<T> {

@@ -42,7 +42,7 @@ import { UserEvents } from './user-events.ts';
 /** The hard limit of a broadcast queue, which applies between the periodic queue checks. */
 const queueLengthMax = 32_768;
 
-/** The status with which a member of a joining peer's list is validated, by its state in that list. */
+/** Maps the memberlist states in a joining peer's member list to the Serf statuses that merge validation sees. */
 const mergeStatus = {
   alive: memberStatus.none,
   suspect: memberStatus.none,
@@ -60,7 +60,7 @@ export interface SerfOptions {
   readonly advertise?: Endpoint;
   /** Timing of memberlist. */
   readonly profile: MemberlistProfile;
-  /** Default {@link serfSettings}. */
+  /** The limits and timeouts of the pool. The default is {@link serfSettings}. */
   readonly settings?: SerfSettings;
   /** Turns encryption on. */
   readonly keyring?: Keyring;
@@ -79,7 +79,9 @@ export interface SerfOptions {
    * member.
    */
   readonly validateMerge?: (members: readonly Member[]) => string | null;
-  /** Like `validateMerge`, but it is called only for single members, so it never rejects the others of a join. */
+  /**
+   * Validates a single member. Unlike with `validateMerge`, a rejection does not affect the other members of a join.
+   */
   readonly validateMember?: (member: Member) => string | null;
   /** Persists the keyring after a change. @throws Error, which is reported to the originator of the change. */
   readonly saveKeyring?: (keys: readonly Uint8Array[]) => Promise<void>;
@@ -631,8 +633,8 @@ class SerfNode implements Serf {
       this.#logger.info(`serf: Attempting re-join to previously known node: ${name}: ${address}`);
       const { joined } = await this.#enqueueJoin(() => this.#memberlist.join([`${name}/${address}`]));
       if (joined > 0) {
-        // Serf sends no join intent here. Without one, a member that received only our earlier leave intent shows this
-        // node as leaving, and as left once it fails.
+        // Unlike Serf, this node broadcasts a join intent after a rejoin. Otherwise a member that received only its
+        // earlier leave intent would show it as leaving, and as left if it later fails.
         if (this.#state === 'alive') this.#intents.broadcastJoin();
         this.#logger.info(`serf: Re-joined to previously known node: ${name}: ${address}`);
         return;

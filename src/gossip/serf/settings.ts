@@ -25,7 +25,7 @@ export interface SerfSettings {
   readonly queueDepthMax: number;
   /** If positive, a queue is pruned to twice the number of members, but not below this value. */
   readonly queueDepthMin: number;
-  /** The size limit in bytes, applied both to name plus payload and to the encoded message. */
+  /** The size limit of a user event in bytes. It applies both to the name plus payload and to the encoded message. */
   readonly userEventBytesMax: number;
   readonly queryBytesMax: number;
   readonly queryResponseBytesMax: number;

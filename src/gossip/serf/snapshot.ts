@@ -16,7 +16,7 @@ const compactBytesPerMember = 256;
 export interface SnapshotState {
   /** The `ip:port` address of each member by name, ordered by its latest `alive` line. */
   readonly alive: ReadonlyMap<string, string>;
-  /** Last Lamport time seen of each kind; 0 = none. */
+  /** The last Lamport times of member intents, user events and queries. Each is 0 if none was recorded. */
   readonly memberTime: number;
   readonly eventTime: number;
   readonly queryTime: number;
@@ -78,7 +78,7 @@ export class Snapshot {
     readonly clock: Clock;
     readonly logger: Logger;
     readonly rejoinAfterLeave: boolean;
-    /** Time that the next intent will carry. */
+    /** Returns the Lamport time that the next intent will carry. */
     readonly memberClock: () => number;
   }) {
     this.#file = options.file;
@@ -112,7 +112,7 @@ export class Snapshot {
     this.#append(`alive: ${name} ${address}\n`);
   }
 
-  /** A member left or failed. */
+  /** Records that a member has left or failed. */
   memberNotAlive(name: string): void {
     if (this.#leaving || name.includes('\n')) return;
     this.#alive.delete(name);
@@ -165,7 +165,7 @@ export class Snapshot {
       `event-clock: ${this.#eventTime}\n`,
       `query-clock: ${this.#queryTime}\n`,
     );
-    // The line has no effect with `rejoinAfterLeave`, so it is omitted in that case.
+    // The `leave` line has no effect with `rejoinAfterLeave`, so it is omitted in that case.
     if (this.#leaving && !this.#rejoinAfterLeave) lines.push('leave\n');
     const text = lines.join('');
     this.#size = text.length;

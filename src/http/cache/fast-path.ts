@@ -23,9 +23,9 @@ import { type CacheableRequest, type CacheEntry, ResponseCache } from './respons
 const queryCounter: readonly string[] = ['rpc', 'query'];
 
 /**
- * If a client half-closes its connection, its coalesced request still runs if it has waited less than this (ms),
- * because the response may be imminent. The limit avoids a state read per client when thousands of long-waiting clients
- * disconnect.
+ * If a client half-closes its connection while its request waits for a shared response, the request still runs if it
+ * has waited less than this many ms, because the response may be imminent. Older requests are dropped, so that
+ * thousands of disconnecting clients do not each cause a state read.
  */
 const halfCloseGraceMs = 100;
 
@@ -119,7 +119,8 @@ class ResponseSharer implements ResponseObserver {
   onWritten({ status, headers, body, closesConnection, metric }: WrittenResponse): void {
     const request = this.#request;
     const { cache, coalescer: queries, clock, metrics } = this.#deps;
-    // These responses are not shared. Each waiter gets its own, one after another.
+    // A large response, or one that closes the connection, is not shared. The waiting requests then run one after
+    // another.
     if (closesConnection || (body?.length ?? 0) > singleWriteBytesMax) return void queries.respond(request, null);
     const bytes = body?.bytes ?? null;
     // Most responses are neither cached nor shared with waiters.
@@ -174,7 +175,7 @@ class FastPathConnection implements Waiter {
   readonly #batch: WriteBatch;
   /** The chunk being parsed, if it is exactly one GET. */
   #parsing: RawRequest | null = null;
-  /** The parser's result for that chunk. */
+  /** The request that the HTTP parser produced from the chunk in `#parsing`. */
   #parsed: IncomingMessage | null = null;
   #isParserIdle = false;
   #response: ServerResponse | null = null;

@@ -66,14 +66,14 @@ export class QueryCoalescer {
   begin(request: CacheableRequest, response: ServerResponse): void {
     const { text, waitedMs, wasWaiter } = request.rawRequest;
     if (request.index === 0 || request.kind !== 'cluster') return;
-    // Start a new flight if the open one is from an older cache generation, or if this request inherits waiters, whose
-    // wait times expire before those of newer requests.
+    // An open flight of the same cache generation is kept. The exception is a request that was a waiter itself: it
+    // needs a new flight for the remaining waiters, whose wait times expire before those of newer requests.
     if (!wasWaiter && this.#open.get(text)?.generation === request.generation) return;
     const flight = new Flight(request, this.#clock.monotonicMs() - waitedMs);
     this.#open.set(text, flight);
     this.#flightsByRequest.set(request, flight);
     this.#flights.add(flight);
-    // This also fires after a normal response, when it has no effect.
+    // The `close` event also fires after a normal response, in which case this call has no effect.
     response.once('close', () => this.#settle(request, null));
   }
 
@@ -81,8 +81,8 @@ export class QueryCoalescer {
   join(waiter: Waiter, bytes: Buffer): boolean {
     if (this.#open.size === 0) return false;
     const flight = this.#open.get(bytes.toString('latin1'));
-    // In an older generation, the response may predate a write that this client has seen, or the token may have been
-    // deleted.
+    // A flight from an older cache generation cannot be joined, because its response may predate a write that this
+    // client has seen, or the token may have been deleted since.
     if (flight === undefined || flight.generation !== this.#cache.generation('cluster')) return false;
     this.#addWaiter(flight, waiter, this.#clock.monotonicMs());
     return true;

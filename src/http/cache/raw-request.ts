@@ -12,7 +12,10 @@ export interface RawRequest {
   readonly text: string;
   /** How long the request waited before the parser received it (ms). */
   readonly waitedMs: number;
-  /** Whether the request was a waiter in a flight that gave it no response. */
+  /**
+   * Whether the request has already waited for an identical query (see query-coalescer.ts) without getting its
+   * response.
+   */
   readonly wasWaiter: boolean;
 }
 
@@ -55,7 +58,7 @@ export function matchesParsed(text: string, { method, url = '', headers, rawHead
   return rawHeaders.length === (lines - 2) * 2;
 }
 
-/** Most clients send fewer headers, the token included. */
+/** The maximum number of headers that {@link isOnlyInputSoFar} accepts. Most clients send fewer, even with a token. */
 const plainHeadersMax = 6;
 
 /**

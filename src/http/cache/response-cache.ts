@@ -14,7 +14,9 @@ import type { ApiRequest } from '../request.ts';
 import type { RawRequest } from './raw-request.ts';
 import { httpDate, type RawResponse } from './raw-response.ts';
 
-/** Query parameters that only select from the state that a cache generation covers. */
+/**
+ * The query parameters that keep a response cacheable, because they only select data that the cache generation tracks.
+ */
 const cacheableParameters: ReadonlySet<string> = new Set([
   'dc',
   'filter',
@@ -39,7 +41,7 @@ const entriesMax = 4096;
  * cost.
  */
 const responseBytesMax = 256 * 1024;
-/** All cached requests and responses together (bytes). */
+/** The total size limit of all cached requests and responses, in bytes. */
 const bytesMax = 16 * 1024 * 1024;
 
 export type HttpCacheGeneration = Pick<CacheGeneration, 'ofCluster' | 'ofAgent'>;
@@ -170,7 +172,8 @@ export class ResponseCache {
     const { rawRequest, kind, generation, settings, index } = request;
     if (!this.shouldStore(request, answer.status, answer.bytes) || (index > 0 && answer.index <= index)) return;
     if (this.#generations[kind] !== generation) {
-      // Most entries are stale now, and the rest are cheap to rebuild.
+      // The generation has changed, so most entries are stale. The rest are cheap to rebuild, so the whole cache is
+      // cleared.
       this.clear();
       this.#generations[kind] = generation;
     }

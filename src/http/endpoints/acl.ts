@@ -117,7 +117,7 @@ export function aclEndpoints(api: EndpointContext): readonly Endpoint[] {
       pattern: '/v1/acl/logout',
       methods: {
         POST: async (request) => {
-          // Without a token there is no login to end, so no RPC is needed.
+          // A request without a token has nothing to log out, so it is rejected without an RPC.
           if (request.token === '') throw new HttpError(403, 'ACL not found');
           await api.caller.call('ACL.Logout', target(api, request));
           return json(request, true);
@@ -385,7 +385,7 @@ function isNull(bytes: Uint8Array): boolean {
   return parseGoJson(bytes) === null;
 }
 
-/** Requires `acl:read`, although it does not read stored rules. */
+/** Translates the legacy rules in the request body. It requires `acl:read`, although it reads no stored rules. */
 async function translate(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const authorizer = await authorize(api, request);
   if (authorizer !== null && !authorizer.maySingle('acl:read')) throw permissionDenied();
@@ -396,7 +396,7 @@ function translated(rules: string): string {
   try {
     return translateRules(rules);
   } catch (error) {
-    // The error text differs for rules that do not belong to a stored policy.
+    // These rules are not part of a stored policy, so the error says "parse rules" instead of "parse ACL rules".
     if (error instanceof CallError) throw badRequest(error.message.replace('parse ACL rules', 'parse rules'));
     throw error;
   }

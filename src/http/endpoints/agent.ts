@@ -265,7 +265,7 @@ function withFilterErrors<T>(filter: () => T): T {
 }
 
 const contentHashes = new WeakMap<NodeService, string>();
-/** The number of hex digits, which gives 64 bits like Consul's hash. */
+/** The number of hex digits in a content hash, which gives 64 bits as in Consul. */
 const contentHashDigits = 16;
 
 /** Returns an opaque hash that changes whenever the service definition changes. */
@@ -287,7 +287,7 @@ function contentHash(service: NodeService): string {
  */
 async function readService(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const id = request.name;
-  // Only these two read parameters are validated.
+  // As for other reads, `wait` and `index` are validated. The remaining read parameters are ignored.
   parseWaitMs(request);
   parseIndex(request.query.get('index'));
   const knownHash = request.query.get('hash');
@@ -301,7 +301,7 @@ async function readService(api: EndpointContext, request: ApiRequest): Promise<H
     await waitForLocalChange(api, request, () => api.agent.services().get(id) !== service && find().hash !== knownHash);
     const authorizer = await authorize(api, request);
     ({ service, hash } = find());
-    // The ID can belong to another service now.
+    // The permission is checked again, because another service may have taken the ID during the wait.
     if (authorizer?.may('service:read', service.Service) === false) throw permissionDenied();
   }
   return json(request, agentServiceView(service, hash), [['X-Consul-Contenthash', hash]]);

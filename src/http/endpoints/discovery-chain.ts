@@ -51,7 +51,7 @@ async function readOverrides(request: ApiRequest): Promise<Overrides> {
   let given: Overrides;
   try {
     const value = parseGoJson(await request.body());
-    // The field table defines the types.
+    // `chainOverrideFields` determines the types of the decoded fields.
     given = value === null ? {} : decodeLoosely(chainOverrideFields, anyMap(value, ''));
   } catch (error) {
     if (!(error instanceof GoJsonError || error instanceof DecodeError || error instanceof ConfigEntryError))

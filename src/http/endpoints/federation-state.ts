@@ -51,7 +51,8 @@ async function get(api: EndpointContext, request: ApiRequest): Promise<HttpRespo
   if (request.name === '') throw badRequest('Missing datacenter name');
   const signal = readSignal(request, options);
   const { reply } = await readWithMeta(options, (query) =>
-    // As in Consul, `Datacenter` is the subject of this RPC and `TargetDatacenter` is its destination.
+    // As in Consul, `Datacenter` names the datacenter whose state is read, and `TargetDatacenter` is where the RPC is
+    // sent.
     api.caller.call(
       'FederationState.Get',
       { ...query, Datacenter: request.name, TargetDatacenter: query.Datacenter },

@@ -1,9 +1,16 @@
-/** The permission check for intention requests that have nothing to change, and so make no call that would check it. */
+/**
+ * Checks the write permission for an intention request that changes nothing. Such a request makes no write RPC, which
+ * would normally do the check.
+ */
 import { CallError, type WriteRequest } from '../../model/index.ts';
 import { permissionDenied } from '../agent-acl.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 
-/** The servers decide, because the rights of a token differ between datacenters. @throws HttpError, CallError */
+/**
+ * Asks the servers whether the token may write intentions for `destination`. The agent cannot decide this, because a
+ * token's permissions differ between datacenters.
+ * @throws HttpError, CallError
+ */
 export async function requireIntentionWrite(
   api: EndpointContext,
   target: WriteRequest,

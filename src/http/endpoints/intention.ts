@@ -122,7 +122,7 @@ async function read(api: EndpointContext, request: ApiRequest): Promise<HttpResp
   } catch (error) {
     if (!(error instanceof CallError)) throw error;
     if (error.message === 'Intention not found') return text(404, error.message);
-    // RPC errors carry no status code. This one is a client error.
+    // RPC errors carry no status code, so an invalid ID is recognized by the error text and reported as 400.
     if (error.message.includes('UUID')) throw badRequest(error.message);
     throw error;
   }

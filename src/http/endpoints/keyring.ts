@@ -8,7 +8,7 @@ import { parseBool, parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, badRequest, empty, HttpError, json } from '../response.ts';
 
-/** The maximum number of other members that also relay each response. */
+/** The maximum number of members through which each response to a keyring query is also relayed. */
 const relayFactorMax = 5;
 
 const keyringBody = struct<{ readonly Key: string }>({ Key: ['Key', string] });

@@ -143,7 +143,9 @@ export function parseUint64(text: string): bigint {
   return BigInt(text);
 }
 
-/** Clamps to 2^53 - 1. Real indexes are lower, so the clamped value matches none of them either. */
+/**
+ * Converts a requested index to a number, clamped to 2^53 - 1. No real index is that high, so the result is unaffected.
+ */
 export function toIndex(number: bigint): number {
   return number > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : Number(number);
 }

@@ -20,7 +20,7 @@ import { boundedKey } from '../../server/index.ts';
 import type { AgentApi } from '../agent-api.ts';
 
 export interface LeafCertificate extends IssuedCert {
-  /** PEM. */
+  /** The private key in PEM. */
   readonly PrivateKeyPEM: string;
 }
 
@@ -28,13 +28,16 @@ export interface LeafCertificate extends IssuedCert {
 const certificatesMax = 4096;
 /** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.8;
-/** While the servers' clocks are ahead, a certificate is replaced at most once in this many ms. */
+/**
+ * The minimum interval between replacements of a certificate that is not yet valid because the servers' clocks are
+ * ahead, in ms.
+ */
 const skewRetryMs = 60_000;
 
 interface CachedLeaf {
   readonly leaf: LeafCertificate;
   readonly rootId: string;
-  /** The monotonic time from which the certificate is replaced if it is not yet valid, in ms. */
+  /** The earliest time at which the certificate is replaced for not being valid yet, in monotonic ms. */
   readonly skewRetryAtMs: number;
 }
 

@@ -162,7 +162,7 @@ async function autopilotState(api: EndpointContext, request: ApiRequest): Promis
   const state = {
     Healthy,
     FailureTolerance,
-    // This differs only with redundancy zones, which are not supported.
+    // The two failure tolerances differ only with redundancy zones, which are not supported.
     OptimisticFailureTolerance: FailureTolerance,
     Servers: new Map(
       Servers.map((server) => [

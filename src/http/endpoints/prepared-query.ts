@@ -119,7 +119,7 @@ const queryView = (query: PreparedQuery): Readonly<Record<string, unknown>> => (
 
 const queries = new ListEncoder(queryView);
 
-/** Unlike other views, this one preserves the difference between null and []. */
+/** Formats one instance of a query result. Unlike in other responses, null lists are not converted to []. */
 const resultNodeView = ({ Node, Service, Checks }: CheckServiceNode): unknown => ({
   Node: nodeView(Node),
   Service: { ...serviceView(Service), Tags: Service.Tags },
@@ -291,7 +291,7 @@ async function orNotFound<T>(read: () => Promise<T>): Promise<T> {
     return await read();
   } catch (error) {
     const cause = error instanceof FailedRead ? error.cause : error;
-    // An error that other servers forwarded has a prefix.
+    // The message is matched as a substring, because servers add a prefix when they forward an error.
     if (cause instanceof CallError && cause.message.includes(queryNotFound)) throw new HttpError(404, cause.message);
     throw error;
   }

@@ -50,7 +50,8 @@ export async function setIntentionsTo(
 ): Promise<void> {
   const { Intentions } = await api.caller.call('Intention.List', target);
   const changes = [...intentionChanges(intentionsTo(name, Intentions), wanted)];
-  // The list is filtered, so a token without rights also finds nothing to change.
+  // ACLs filter the existing intentions, so an unauthorized request can appear to change nothing. It must still be
+  // denied.
   if (changes.length === 0) await requireIntentionWrite(api, target, name);
   for (const change of changes) {
     await api.caller.call('Intention.Apply', { ...target, ...change });

@@ -11,7 +11,7 @@ interface Summary {
   kind: string;
   readonly tags: Set<string>;
   readonly nodes: string[];
-  /** Allocated lazily, because few services need them and there may be 100,000 services. */
+  /** These two sets are allocated lazily, because few services need them and there may be 100,000 services. */
   proxyFor: Set<string> | null;
   externalSources: Set<string> | null;
   readonly addresses: string[];

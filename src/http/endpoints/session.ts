@@ -24,7 +24,7 @@ import { nodeName } from './catalog.ts';
 
 /** The default lock delay of a session (ns). */
 const lockDelayNsDefault = 15e9;
-/** Numbers below this limit are seconds, and the others are nanoseconds. */
+/** A numeric `LockDelay` below this value is in seconds. Any other number is in nanoseconds. */
 const lockDelaySecondsEnd = 1000;
 
 const sessions = new ListEncoder<Session>((session) => ({

@@ -69,7 +69,7 @@ function txnResponse(
   return json(request, formatted, headers, reply.Errors === null ? 200 : 409);
 }
 
-/** Unlike other views, this one preserves the difference between null and []. */
+/** Formats one result of a transaction. Unlike in other responses, null lists are not converted to []. */
 function resultView(result: TxnResult): unknown {
   if ('KV' in result) return { KV: kvView(result.KV) };
   if ('Node' in result) return { Node: nodeView(result.Node) };

@@ -98,7 +98,7 @@ async function summaryOfRecords(
   query: ReadOptions['query'],
   signal: AbortSignal | undefined,
 ): Promise<QueryMeta & Summary> {
-  // Both RPCs have the same index, so the second one must not block.
+  // Both RPCs have the same index, so only the first one blocks.
   const { Dump, ...meta } = await api.caller.call('Internal.NodeDump', query, signal);
   const { MinQueryIndex: _, ...now } = query;
   const { Nodes: instances } = await api.caller.call('Internal.ServiceDump', now, signal);

@@ -7,8 +7,8 @@ import { ClientDisconnectedError } from '../request.ts';
 import { Body, type JsonLayout } from '../response.ts';
 
 /**
- * The number of characters that are converted to bytes at a time. Until then they form a rope of small strings, which
- * the garbage collector has to copy.
+ * The number of characters that are collected before they are converted to bytes. Until then V8 keeps them as many
+ * small strings, which the garbage collector has to copy.
  */
 const sliceCharsMin = 64 * 1024;
 

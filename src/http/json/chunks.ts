@@ -12,7 +12,10 @@ type Chunks = Generator<string, undefined>;
 export type ChunkedField = (layout: JsonLayout, depth: number) => Chunks;
 
 interface RecordEncoderOptions<T> {
-  /** See {@link ShardedWeakMap.get}. The default is the record's `ModifyIndex`. */
+  /**
+   * Returns the hash that selects the record's cache shard (see {@link ShardedWeakMap.get}). The default is
+   * `ModifyIndex`.
+   */
   readonly numberOf?: (record: T) => number;
   /**
    * Returns the fields of a record that is too large to encode at once, some of them as {@link ChunkedField}. Returns
@@ -50,7 +53,7 @@ export class RecordEncoder<T extends object> {
     this.numberOf = numberOf;
   }
 
-  /** @param number null if the record's JSON must not be cached. */
+  /** Encodes `before` and then the record. @param number the record's cache hash, or null to skip the cache. */
   *chunks(before: string, record: T, number: number | null, layout: JsonLayout, depth: number): Chunks {
     const fields = this.#longView(record);
     if (fields !== null) {

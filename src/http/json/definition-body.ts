@@ -109,7 +109,10 @@ const upstreamStruct = struct<Upstream>({
   Config: ['Config', freeMap],
   MeshGateway: ['MeshGateway', meshGateway],
 });
-/** The agent defaults `DestinationType` to `service`, whereas the catalog stores it as given. */
+/**
+ * Creates the decoder of an upstream. Agent registrations default `DestinationType` to `service`, whereas the catalog
+ * stores it as given.
+ */
 const upstream =
   (typeDefault: string): Decode<Upstream> =>
   (value, field) => {
@@ -170,7 +173,7 @@ function proxy(upstreamTypeDefault: string): Decode<ConnectProxyConfig> {
   return (value, field) => ({ MeshGateway: {}, Expose: {}, ...decode(value, field) });
 }
 
-/** Proxy of a catalog registration. */
+/** Decodes the `Proxy` field of a catalog registration. */
 export const catalogProxy = proxy('');
 export { address as serviceAddress, weights as serviceWeights };
 
@@ -181,8 +184,8 @@ interface ServiceBody extends Omit<ServiceDefinition, 'connect'> {
 }
 
 /**
- * A nested sidecar is rejected later with a specific message. Deeper nesting is not a plausible mistake and is rejected
- * here.
+ * The maximum nesting depth of sidecar definitions. A sidecar inside a sidecar is decoded, so that validation can
+ * reject it with a specific message. Deeper nesting is not a plausible mistake and fails here.
  */
 const sidecarDepthMax = 2;
 

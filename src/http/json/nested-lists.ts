@@ -75,7 +75,7 @@ export class ServiceRowEncoder extends ListEncoder<RowWithNodes> {
 }
 
 const services = new RecordEncoder(serviceView);
-/** Unlike other views, a node dump preserves the difference between null and []. */
+/** Encodes the services of a node dump. Unlike in other responses, null lists are not converted to []. */
 const dumpedServices = new RecordEncoder<NodeService>((service) => ({ ...serviceView(service), Tags: service.Tags }));
 const dumpedChecks = new RecordEncoder<HealthCheck>((check) => ({
   ...checkView(check),

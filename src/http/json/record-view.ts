@@ -35,7 +35,7 @@ function nonEmptyMap<T extends object>(value: T | null | undefined): T | undefin
   return value == null || Object.keys(value).length === 0 ? undefined : value;
 }
 
-/** The JSON encoder sorts the keys of a Map. */
+/** Converts an object to a Map, because the JSON encoder sorts the keys of a Map. */
 function sorted<T>(value: Readonly<Record<string, T>> | null): ReadonlyMap<string, T> | null {
   return value === null ? null : new Map(Object.entries(value));
 }
@@ -96,7 +96,7 @@ export function agentServiceView(service: NodeService, contentHash?: string): Re
   };
 }
 
-/** The agent accepts other kinds but gives them no meaning. */
+/** The service kinds that have proxy settings. The agent accepts other kinds but gives them no meaning. */
 const kindsWithProxy: readonly string[] = ['connect-proxy', 'mesh-gateway', 'terminating-gateway', 'ingress-gateway'];
 
 function proxyView(proxy: ConnectProxyConfig, { terse } = { terse: false }): unknown {
@@ -252,7 +252,7 @@ export const nodeInfoView: View<NodeInfo> = (node) => ({
   Address: node.Address,
   TaggedAddresses: sorted(node.TaggedAddresses),
   Meta: sorted(node.Meta),
-  // Unlike other views, this one preserves the difference between null and [].
+  // Unlike in other responses, null lists are not converted to [] here.
   Services: node.Services.map((service) => ({ ...serviceView(service), Tags: service.Tags })),
   Checks: node.Checks.map((check) => ({ ...checkView(check), ServiceTags: check.ServiceTags })),
 });

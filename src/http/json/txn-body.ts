@@ -32,7 +32,7 @@ import { serviceLocality, serviceWeights } from './definition-body.ts';
 
 const stringMap = map(string, '');
 
-/** Real indexes are below 2^53, so a clamped value matches none of them. */
+/** Decodes an index. Values are clamped below 2^53, which is safe because no real index is that high. */
 const index = uint;
 
 const base64: Decode<Uint8Array> = (value, field) => {
@@ -76,7 +76,10 @@ const kv: Decode<TxnKVOp> = (value, field) => {
   };
 };
 
-/** Fields of the client library's records that transactions ignore are mapped to CreateIndex, which is then dropped. */
+/**
+ * The table entry for a field that clients send but transactions ignore. Its value is discarded, so `CreateIndex` is
+ * only a placeholder target.
+ */
 const unused = ['CreateIndex', ignored] as const;
 
 const nodeStruct = struct<Node>({

@@ -4,17 +4,24 @@ import type { HttpOptions } from '../options.ts';
 const kib = 1024;
 const mib = 1024 * kib;
 
-/** The default, in bytes. Large registrations and config entries have tens of kilobytes. */
+/** The default body limit, in bytes. Large registrations and config entries have tens of kilobytes. */
 const defaultBytesMax = mib;
-/** For bodies with ACL rules (512 KiB before JSON escaping) or the untruncated output of a check, in bytes. */
+/**
+ * The limit for bodies with ACL rules (512 KiB before JSON escaping) or the untruncated output of a check, in bytes.
+ */
 const largeBytesMax = 4 * mib;
-/** For bodies with a few short fields, in bytes. The longest such field is a bearer token of 64 KiB. */
+/** The limit for bodies with a few short fields, in bytes. The longest such field is a bearer token of 64 KiB. */
 const smallBytesMax = 128 * kib;
-/** Array elements and object members in one JSON body. Decoding costs memory and CPU time for each of them. */
+/**
+ * The maximum number of array elements and object members in one JSON body. Each costs memory and CPU time to decode.
+ */
 export const jsonElementsMax = 16_384;
-/** For all bodies that are still arriving, in bytes. */
+/** The minimum memory budget for all request bodies that are still arriving, in bytes. */
 const unfinishedBytesMin = 32 * mib;
-/** The budget for unfinished bodies holds at least this many values or transactions of the configured size. */
+/**
+ * The budget for incomplete bodies is raised if necessary to hold this many KV values or transactions of the maximum
+ * size.
+ */
 const unfinishedLargestBodies = 4;
 
 export interface BodyLimit {

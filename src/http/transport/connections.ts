@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
 
-/** Longer than the idle timeout of clients, so that the client closes the connection first. */
+/** The idle timeout of a keep-alive connection. It is longer than that of clients, so that the client closes first. */
 export const keepAliveTimeoutMs = 600_000;
 /**
  * The maximum number of over-limit connections that stay open to receive a 429. Further ones are closed immediately.
@@ -17,7 +17,7 @@ const warningIntervalMs = 60_000;
 
 interface Client {
   open: number;
-  /** On the monotonic clock. */
+  /** The time of the last warning about this client, in monotonic ms. */
   warnedAtMs: number;
 }
 
@@ -34,7 +34,10 @@ export class Connections {
   /** The maximum number of connections per address, or 0 for no limit. After a reload it applies to new connections. */
   readonly #perClientMax: () => number;
   readonly #clients = new Map<string, Client>();
-  /** Keyed by {@link remoteEndpointOf}, because a TLS socket is a different object from its TCP socket. */
+  /**
+   * The over-limit connections. They are keyed by {@link remoteEndpointOf}, because a TLS socket is a different object
+   * from its TCP socket.
+   */
   readonly #refused = new Set<string>();
   readonly #callbacksBySocket = new Map<Socket, Set<() => void>>();
   #ended = false;

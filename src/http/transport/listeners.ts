@@ -161,7 +161,8 @@ export class Listeners {
         connectionsCheckingInterval: timeoutCheckMs,
         keepAliveTimeout: keepAliveTimeoutMs,
         keepAlive: true,
-        // Node.js would reject such a request before it has sent the responses to earlier ones.
+        // The Host header is checked in `createFirst`, because Node.js would send its rejection before the responses to
+        // earlier requests.
         requireHostHeader: false,
         keepAliveInitialDelay: tcpKeepAliveMs,
       },
@@ -173,7 +174,7 @@ export class Listeners {
     });
     server.on('connection', (socket) => {
       socket.once('end', () => {
-        // The parser reports this too, but not while it is paused for a slow reader.
+        // The parser also reports an incomplete request, but not while it is paused for a slow reader.
         if (this.#pipelining?.isWithinRequest(socket))
           this.onClientError(new Error('the request is incomplete'), socket);
       });

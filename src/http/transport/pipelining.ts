@@ -17,7 +17,7 @@ export class Pipelining {
   readonly #serve: Serve;
   /** The most recently started response of each connection. */
   readonly #last = new WeakMap<Duplex, ServerResponse>();
-  /** The latest response that was still unsent when the next one started. */
+  /** For each connection, the latest response that was still unsent when the next request started. */
   readonly #unsent = new WeakMap<Duplex, ServerResponse>();
   readonly #waiting = new WeakMap<Duplex, Waiting>();
 

@@ -25,7 +25,10 @@ export async function readBody(source: BodySource, limit: BodyLimit, budget: Sha
   return body;
 }
 
-/** Uses events, because an async iterator costs a third of the time of a short write. */
+/**
+ * Collects the body from stream events, because an async iterator would take a third of the time of a small write
+ * request.
+ */
 function collect(source: BodySource, limit: BodyLimit, budget: SharedBudget): Promise<Uint8Array | null> {
   const { incoming, contentLength, client } = source;
   if (incoming.readableEnded) return Promise.resolve(new Uint8Array());

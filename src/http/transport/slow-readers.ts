@@ -9,12 +9,17 @@ import { remoteEndpointOf } from './connections.ts';
 
 /** The longest time without write progress, in ms. */
 const writeDeadlineMs = 60_000;
-/** Shorter deadlines for the connections that hold memory, by the total size of unsent responses. Largest first. */
+/**
+ * The shorter write deadlines that apply when all unsent responses together exceed a size. The largest size is first.
+ */
 const pressureDeadlines = [
   { aboveBytes: 96 * 1024 * 1024, deadlineMs: 500 },
   { aboveBytes: 32 * 1024 * 1024, deadlineMs: 5_000 },
 ] as const;
-/** Stalls are counted in sweeps and not by the clock, so that a busy agent does not blame its clients. In ms. */
+/**
+ * The interval between checks for write progress, in ms. A stall is measured in checks instead of elapsed time, so that
+ * clients are not disconnected because the agent itself was busy.
+ */
 const sweepIntervalMs = 250;
 
 /** The memory that a response holds until it is sent. Responses that share one object count once. */

@@ -13,7 +13,7 @@ export interface TlsOptions {
   readonly key: string;
   /** The CAs that may sign client certificates (PEM). */
   readonly ca: readonly string[];
-  /** `tls10` … `tls13`. */
+  /** The minimum TLS version, from `tls10` to `tls13`. */
   readonly minVersion: string;
   /** IANA names of cipher suites for versions before TLS 1.3. An empty list selects the defaults. */
   readonly cipherSuites: readonly string[];
@@ -26,12 +26,12 @@ export interface TlsOptions {
 }
 
 const versions: Readonly<Record<string, SecureVersion>> = nodeTlsVersions;
-/** These are not configurable, as in Consul. */
+/** The TLS 1.3 cipher suites. As in Consul, they are not configurable. */
 const suitesOfTls13 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
 /** These versions sign with SHA-1, which OpenSSL allows only at security level 0. */
 const oldVersions: readonly string[] = ['tls10', 'tls11'];
 
-/** First byte of every handshake. */
+/** The first byte of every TLS handshake. */
 const handshakeRecord = 0x16;
 const plainHttpResponse =
   'HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n' +

@@ -9,7 +9,10 @@ const blockBytes = 32_768;
 
 export class ByteQueue {
   readonly #chunks: Uint8Array[] = [];
-  /** The last chunk if it is a block that the queue allocated, and the number of bytes used in it. */
+  /**
+   * The queue's own buffer into which small chunks are currently copied, if any. `#filled` is the number of bytes used
+   * in it.
+   */
   #block: Uint8Array | undefined;
   #filled = 0;
   #bytes = 0;

@@ -1,5 +1,5 @@
 /**
- * Only short lists are frozen against accidental changes. V8 copies a long list item by item to freeze it, and again
+ * The longest list that is frozen against accidental changes. V8 copies a list item by item to freeze it, and again
  * whenever a frozen list is copied, which blocks the event loop for 25 ms at 100,000 items.
  */
 const frozenItemsMax = 1000;

@@ -8,7 +8,7 @@ const shardKeysMax = 32 * 1024;
 
 export class ShardedMap<K, V extends object | true> {
   readonly #shards = [new Map<K, V>()];
-  /** The shard of the last search hit. The next lookup is usually for a neighboring key. */
+  /** The shard in which the last lookup found its key. The next lookup is usually for a key in the same shard. */
   #lastHit = this.#shards[0]!;
 
   get size(): number {

@@ -10,7 +10,7 @@ export class TailBuffer {
     this.#bytesMax = bytesMax;
   }
 
-  /** All bytes ever pushed, those dropped included. */
+  /** The total number of bytes that were pushed, including dropped ones. */
   get bytesTotal(): number {
     return this.#total;
   }

@@ -1,7 +1,7 @@
 /**
- * Reads the Docker context that `docker context use` selected, which the installers of rootless Docker and Docker
- * Desktop also do. `config.json` names the context, `contexts/meta/<sha256 of the name>/meta.json` has its address, and
- * `contexts/tls/<sha256 of the name>/docker/` has its certificates.
+ * Reads the current Docker context, which is selected by `docker context use` or by the installers of rootless Docker
+ * and Docker Desktop. `config.json` names the context, `contexts/meta/<sha256 of the name>/meta.json` has its address,
+ * and `contexts/tls/<sha256 of the name>/docker/` has its certificates.
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';

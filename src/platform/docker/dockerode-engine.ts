@@ -268,7 +268,8 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
         fail(error);
       };
       const timer = timeoutMs === Infinity ? undefined : this.#clock.after(timeoutMs, onTimeout);
-      // dockerode does not report a connection that closes during a response, so the abort itself rejects.
+      // dockerode does not report a connection that closes during a response, so this listener rejects the promise on
+      // abort.
       cancel.signal.addEventListener('abort', () => fail(cancel.signal.reason), { once: true });
       start({ abortSignal: cancel.signal }).then((data) => {
         timer?.cancel();
@@ -341,7 +342,8 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     };
     if (statusCode !== undefined) {
       let text = (json?.message ?? message).trim();
-      // An engine behind a proxy can be upgraded without any failed connection.
+      // The API version is negotiated again, because an engine behind a proxy can be upgraded without any failed
+      // connection.
       if (/client version .* is too (old|new)/.test(text)) this.#client = undefined;
       if (request !== undefined && json?.message === undefined && proxyDenials.has(statusCode)) {
         text = `${this.endpoint} denied ${describeRequest(request)} with status ${statusCode}; allow this request in the socket proxy`;
@@ -418,7 +420,7 @@ function isMissing(path: string): boolean {
   }
 }
 
-/** A bind mount keeps a file visible after it has been deleted on the host. */
+/** Returns whether the file was deleted on the host. A bind mount keeps such a file visible in the container. */
 function isUnlinked(path: string): boolean {
   try {
     return statSync(path).nlink === 0;

@@ -35,7 +35,7 @@ interface RawEvent {
 
 /** Returns undefined for a line that is not an event, such as an empty line or an error object. */
 export function parseEvent(line: string): EngineEvent | undefined {
-  // A JSON text sequence (newer engines, on request) starts each record with RS.
+  // Newer engines can send a JSON text sequence, in which each record starts with the record separator (0x1e).
   const text = line.startsWith('\u001e') ? line.slice(1) : line;
   if (text.trim() === '') return undefined;
   let raw: RawEvent;

@@ -42,7 +42,8 @@ const killRoundsMax = 5;
 /** The number of containers whose shell detection and orphaned commands are cached. The oldest are evicted first. */
 const cachedContainersMax = 4096;
 /**
- * The number of orphaned commands that are tracked per container. More indicate a broken container, and each is logged.
+ * The maximum number of commands per container that are tracked because they could not be killed. More indicate a
+ * broken container, and each is logged.
  */
 const orphansMax = 16;
 /**
@@ -128,7 +129,8 @@ export class DockerExec {
       return await this.#runCreated({ containerId, execId, mark, onTerminal }, options, signal);
     } catch (error) {
       if (!(error instanceof EngineError && error.statusCode === 404)) throw error;
-      // A daemon forgets its execs when it restarts, which is an outage. A removed container fails the next run.
+      // The 404 is reported as an outage, because the daemon loses its execs when it restarts. If the container was
+      // removed instead, the next run fails.
       throw new EngineError(error.message, undefined, { cause: error });
     }
   }
@@ -464,7 +466,10 @@ export class DockerExec {
   }
 }
 
-/** Kills all processes whose environment holds $1, until no further one is found. Shell builtins only. */
+/**
+ * A script that repeatedly kills all processes whose environment contains $1, until none is left. It uses only shell
+ * builtins.
+ */
 const killScript = `
 seen=' '
 round=0
@@ -507,7 +512,10 @@ function wrapEngineError(
   return new EngineError(known ?? texts.other(status, message), statusCode, { cause: error });
 }
 
-/** Reads the frames of a stream without terminal: 8 bytes of header (stream, 0, 0, 0, length), then the payload. */
+/**
+ * Reads the output of a command that has no terminal. Each frame is an 8-byte header (stream, 0, 0, 0, length) and a
+ * payload.
+ */
 async function readFrames(stream: AsyncIterable<unknown>, output: TailBuffer): Promise<void> {
   const header = Buffer.alloc(8);
   let headerBytes = 0;

@@ -32,8 +32,8 @@ export class EngineAgent extends Agent {
   }
 
   /**
-   * docker-modem formats every request for a debug line, even if debugging is off. Without this method, that included
-   * all open connections and took most of the agent's CPU time.
+   * Returns a short description for `util.inspect`. docker-modem inspects every request for a debug line, even if
+   * debugging is off. Without this method, it formatted all open connections, which took most of the agent's CPU time.
    */
   [inspect.custom](): string {
     return `EngineAgent(${this.#endpoint.url})`;

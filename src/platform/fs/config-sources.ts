@@ -56,7 +56,10 @@ function readEnvironmentFragment(name: string): { readonly path: string; readonl
   return { path: `$${name}`, text };
 }
 
-/** Includes idle interfaces, which can be bound but not advertised. */
+/**
+ * Lists the interfaces for address templates. It includes those without a carrier, which can be bound but not
+ * advertised.
+ */
 function interfacesOfTemplates(): readonly InterfaceAddress[] {
   const listed = listInterfaces();
   try {

@@ -24,19 +24,24 @@ const pendingName = /^agent-[0-9a-f]{16}\.bind$/;
 const socketPathBytesMax = 103;
 /** Every user who can enter the directory must be able to test the socket, including one that root left behind. */
 const socketMode = 0o666;
-/** Processes that publish at the same moment all withdraw, and retry after a random pause of up to this many ms. */
+/**
+ * The maximum random pause before a retry, in ms. Processes that try to lock at the same moment all give up and retry.
+ */
 const retryPauseMsMax = 100;
-/** Bounds the retries; two processes almost never collide twice. */
+/** The maximum number of attempts to take the lock. Two processes almost never collide twice. */
 const attemptsMax = 50;
-/** What `bind` reports on file systems without sockets, such as SMB shares and the shared folders of virtual machines. */
+/**
+ * The error codes of `bind` on file systems without sockets, such as SMB shares and the shared folders of virtual
+ * machines.
+ */
 const unsupportedCodes: ReadonlySet<string> = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM', 'EINVAL']);
-/** A server must start on a full disk, because it can still serve stale reads. */
+/** The error codes of a full disk. They do not prevent a start, because a server can still serve stale reads. */
 const fullDiskCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
 
 export interface DataDirectoryLock {
   /** Set if the directory cannot hold a lock, in which case nothing prevents a second process from using it. */
   readonly warning?: string;
-  /** The exit of the process has the same effect. */
+  /** Releases the lock. It is also released when the process exits. */
   release(): void;
 }
 
@@ -127,7 +132,10 @@ class SocketDirectory {
     return { name, release };
   }
 
-  /** Deletes what crashed processes left behind. A process that loses its unpublished socket tries again. */
+  /**
+   * Deletes the sockets that crashed processes left behind. If this deletes a socket that a live process has not
+   * published yet, that process retries.
+   */
   async removeOthers(own: string): Promise<void> {
     for (const name of await readdir(this.#path)) {
       if (pendingName.test(name) || (name !== own && publishedName.test(name) && !(await this.#isListening(name)))) {
@@ -148,7 +156,8 @@ class SocketDirectory {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'ECONNREFUSED' || code === 'ENOENT' || code === 'ENOTSOCK') return false;
-      // The backlog of a stopped process is full, or the process closed the connection at once.
+      // Both errors prove that a listener exists: a stopped process has a full backlog, or a process closed the
+      // connection at once.
       if (code === 'EAGAIN' || code === 'ECONNRESET') return true;
       throw new Error(
         `cannot test the lock ${join(this.#path, name)} (${code}): delete it if no other agent uses this data_dir`,

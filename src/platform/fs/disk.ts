@@ -13,7 +13,8 @@ export function nodeDisk(root: string): Disk {
     async open(path, { create, durable = false }) {
       const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0) | (durable ? constants.O_DSYNC : 0);
       const handle = await open(join(root, path), flags, fileMode);
-      // Some network file systems report no links for any file.
+      // A link count of 0 later indicates deletion. That check is disabled on network file systems that report 0 for
+      // every file.
       return new NodeFile(handle, durable && fstatSync(handle.fd).nlink > 0 ? join(root, path) : undefined);
     },
     async list(directory) {

@@ -2,11 +2,13 @@
 import type { LogFields } from '../../interfaces/index.ts';
 import { hidden, isSecretField, withoutSecrets } from './redact.ts';
 
-/** The length of a message or field, in characters. It is enough for a stack trace or the output of a check. */
+/** The maximum length of a message or field, in characters. It is enough for a stack trace or the output of a check. */
 export const logValueLengthMax = 8 * 1024;
-/** Redaction reads this many characters beyond the cut, so that it recognizes a secret that the cut divides. */
+/**
+ * Redaction scans this many characters past the truncation point, so that it recognizes a secret that spans that point.
+ */
 const redactionMargin = 8 * 1024;
-/** The nesting depth of a field. Records of the API have fewer levels. */
+/** The maximum nesting depth of a field. API records have fewer levels. */
 const depthMax = 8;
 const omitted = '...';
 
@@ -14,7 +16,8 @@ export function safeText(text: string, secrets: readonly string[], lengthMax = l
   const scanned = text.slice(0, lengthMax + redactionMargin);
   const safe = withoutSecrets(scanned, secrets);
   if (safe.length <= lengthMax && scanned.length === text.length) return safe;
-  // The end of a partly scanned text can hold an incomplete secret, even if redaction has moved it before the cut.
+  // If only part of the text was scanned, that part can end in an incomplete, unredacted secret. Redaction may have
+  // shortened the text enough to bring it within the limit, so the end is always dropped.
   const end = scanned.length === text.length ? lengthMax : Math.min(lengthMax, safe.length - redactionMargin / 2);
   return `${safe.slice(0, Math.max(0, end))}${omitted}(${text.length} characters)`;
 }

@@ -48,7 +48,7 @@ function withoutControls(text: string): string {
   });
 }
 
-/** A line of JSON as `2026-…Z [INFO]  agent.http: message: key=value`, without line feed. */
+/** Converts a JSON log line to the text form `2026-…Z [INFO]  agent.http: message: key=value`, without a line feed. */
 export function textLine(json: string, options: { readonly color: boolean }): string {
   const {
     [lineKeys.level]: level,

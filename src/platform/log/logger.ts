@@ -31,7 +31,7 @@ export interface LoggerOptions {
   readonly stdout: LogStdout;
   readonly clock: Clock;
   readonly file?: LogFileOptions;
-  /** Colour of the level word; by default on a terminal, unless `NO_COLOR` is set and not empty. */
+  /** Whether the level label is coloured. By default it is on a terminal, unless `NO_COLOR` is set and not empty. */
   readonly color?: boolean;
   /** Runs a function asynchronously. It defaults to `setImmediate`, and tests override it. */
   readonly defer?: (callback: () => void) => void;
@@ -46,7 +46,7 @@ export interface LogSystem {
   /** The logger named `agent`. */
   readonly logger: Logger;
   readonly level: () => LogLevel;
-  /** Changes the level of stdout and file, at once and for all named loggers (`log_level` on reload). */
+  /** Changes the level of stdout and the log file for all loggers. A reload uses it to apply `log_level`. */
   readonly setLevel: (level: LogLevel) => void;
   /**
    * Streams lines at `level` and above, independent of the level of stdout, until the returned function is called.

@@ -9,7 +9,9 @@ export const hidden = '<hidden>';
 /** Most values contain none of these words and need no further scan. */
 const suspicious = /token|secret|passw|access_key|authorization|bearer|\/v1\/acl\//i;
 
-/** Names of fields that hold a secret. Lower-case `token` is not one of them: it names the kind of a token. */
+/**
+ * The names of fields that hold a secret. Lower-case `token` is excluded, because that field holds the kind of a token.
+ */
 const secretName = String.raw`(?:Token|BearerToken|X-Consul-Token|Authorization|(?=[\w-]*?(?:[Ss]ecret|[Pp]assword))[\w-]+)`;
 const secretField = new RegExp(`^${secretName}$`);
 
@@ -20,7 +22,7 @@ const secretField = new RegExp(`^${secretName}$`);
 const patterns: readonly RegExp[] = [
   // `?token=x`, `--password=x`, `secret_access_key="x y"`, also percent-encoded in a path
   /(?<![\w-])(?=[\w-]*?(?:token|secret|passw|access_key))([\w-]+(?:=|%3d))(?:\\?"[^"]*"?|[^\s&;,"]+)/gi,
-  // `-token x`; a word without a digit is text about the flag.
+  // Matches `-token x`. The value must contain a digit, so that prose about the flag is not redacted.
   /(\s-[\w-]*(?:token|secret|password)\s+)(?=[^\s"]*\d)[^\s"]{8,}/gi,
   // `Authorization: Bearer x`, `X-Consul-Token: x`
   /((?:authorization|x-consul-token|x-vault-token)\s*:\s*)(?:(?:bearer|basic)\s+)?[^\s"]+/gi,

@@ -11,7 +11,7 @@ import type { Clock, MetricLabels } from '../../interfaces/index.ts';
 const quantileWindowMs = 10_000;
 /** The number of observations kept per series. It is enough for the 0.99 quantile and cheap to sort on each scrape. */
 const quantileObservationsMax = 512;
-/** At the series limit, the minimum interval between two scans for expired series, in ms. */
+/** The minimum interval between scans for expired series while the series limit is reached, in ms. */
 const expiryScanIntervalMs = 1000;
 const quantiles = [0.5, 0.9, 0.99] as const;
 

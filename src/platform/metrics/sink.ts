@@ -21,7 +21,7 @@ export interface MetricsOptions {
   readonly logger?: Logger;
   /** First part of each name, `metrics_prefix`; default `consul`. */
   readonly prefix?: string;
-  /** Follows the prefix in gauge names. With null it is omitted (`disable_hostname`). */
+  /** The host name that follows the prefix in gauge names, or null to omit it (`disable_hostname`). */
   readonly hostName: string | null;
   /** `prefix_filter`: `+name` allows and `-name` blocks. The longest rule that matches the full dotted name applies. */
   readonly prefixFilter?: readonly string[];
@@ -49,7 +49,7 @@ export interface MetricOutlet {
   sample(name: readonly string[], value: number, labels: MetricLabels): void;
 }
 
-/** Structurally the `MetricsSnapshot` of http/agent-api.ts. */
+/** The metrics of one interval. It has the same structure as `MetricsSnapshot` in http/agent-api.ts. */
 interface IntervalSnapshot {
   /** Start of the interval, `2026-11-20 10:22:20 +0000 UTC`. */
   readonly Timestamp: string;
@@ -87,7 +87,7 @@ export interface MetricsSystem {
   readonly onInterval: (callback: (interval: IntervalSnapshot) => void) => () => void;
   /** Adds a function that sets gauges. It runs before each interval ends and before each Prometheus scrape. */
   readonly addCollector: (collect: () => void) => void;
-  /** Prometheus text 0.0.4; null when the retention time is not positive. */
+  /** Returns the metrics in Prometheus text format 0.0.4, or null if the retention time is not positive. */
   readonly prometheus: () => string | null;
   /** Stops the timer. */
   readonly stop: () => void;
@@ -388,7 +388,7 @@ export function prefixFilter(rules: readonly string[], passDefault: boolean): (n
     return { prefix: rule.slice(1), pass: rule.startsWith('+') };
   });
   if (parsed.length === 0) return () => passDefault;
-  // Longest first: the first match decides. Of two equal prefixes the dropping one wins.
+  // The longest prefix comes first, because the first match decides. If two prefixes are equal, the blocking rule wins.
   parsed.sort((a, b) => b.prefix.length - a.prefix.length || Number(a.pass) - Number(b.pass));
   return (name) => parsed.find(({ prefix }) => name.startsWith(prefix))?.pass ?? passDefault;
 }

@@ -21,7 +21,10 @@ export interface StatsdOptions {
   readonly dogTags?: readonly string[];
 }
 
-/** Lines `name:value|c`, `|g`, `|ms`. Plain statsd has no labels: their values become further parts of the name. */
+/**
+ * Creates an exporter that writes `name:value|c`, `|g` and `|ms` lines. Plain statsd has no labels, so label values are
+ * appended to the name.
+ */
 export function createStatsdOutlet({ clock, send, dogTags }: StatsdOptions): MetricOutlet & { flush(): void } {
   let waiting = '';
   let timer: Timer | undefined;

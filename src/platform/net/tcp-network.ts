@@ -99,7 +99,7 @@ export class TcpStream implements Stream {
 
   /**
    * @param socket a connected, paused socket.
-   * @param ends the addresses, for a socket that does not report them.
+   * @param ends the local and remote addresses, if the socket does not report them.
    */
   constructor(socket: Socket, ends: Pick<Stream, 'local' | 'remote'> = endsOf(socket)) {
     this.#socket = socket;

@@ -10,9 +10,9 @@ import { TcpStream } from './tcp-network.ts';
 export interface TlsIdentity {
   /** The CAs for verifying peers as PEM, or "" for none. */
   readonly ca: string;
-  /** PEM, with the chain; "" when there is none. */
+  /** The certificate and its chain in PEM, or "" if there is none. */
   readonly cert: string;
-  /** PEM; "" when there is none. */
+  /** The private key in PEM, or "" if there is none. */
   readonly key: string;
 }
 
@@ -66,7 +66,7 @@ export function createTlsServer(settings: TlsSettings): TlsServer {
     accept: async (stream, { clientCertificate, alpn, timeoutMs }) => {
       const identity = settings.identity();
       const kind = JSON.stringify([identity, clientCertificate, alpn]);
-      // Servers with a replaced identity are no longer needed.
+      // Idle servers that were created with a previous certificate are discarded.
       for (const other of idleServers.keys())
         if (!other.startsWith(`[${JSON.stringify(identity)}`)) idleServers.delete(other);
       const waiting = idleServers.get(kind) ?? [];

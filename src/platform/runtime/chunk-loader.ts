@@ -1,7 +1,7 @@
 /**
  * Lazily loads the chunks of the bundle (see deploy/build/build.mjs). Compilation dominates the start-up time, so V8's
- * compiled code is cached for the next start. Short commands need only the first chunk, so the Node.js modules for
- * loading are required only with the second.
+ * compiled code is cached for the next start. Short commands need only the first chunk, so the Node.js modules that the
+ * loader uses are not loaded until a second chunk is needed.
  *
  * This file and the code cache build paths without node:path. Its per-character loops start V8's optimising compiler,
  * which takes longer than a short command runs.
@@ -47,7 +47,7 @@ export function loadPart(folder: string, name: string): unknown {
   if (known !== undefined) return known.exports;
   const filename = `${folder}/${name}`;
   const source = readChunk(filename, name);
-  // The first chunk loads other chunks either immediately or never.
+  // The first chunk loads other chunks either immediately or never, so they need not be opened in advance.
   if (loaded.size > 0) openReferencedChunks(folder, source);
   if (cache === undefined) {
     cache = new CodeCache(cacheFoldersOf(folder, process.env));

@@ -17,8 +17,8 @@ import {
 } from 'node:fs';
 
 /**
- * Up to this size, the integrity trailer is a copy of the source and the code. Loading node:crypto for a checksum would
- * take longer than the cache saves.
+ * For a source up to this size, a cache file is verified against a stored copy of the source and the code instead of a
+ * checksum. Loading node:crypto would take longer than the cache saves.
  */
 const smallSourceBytesMax = 128 * 1024;
 /** The size of the checksum that larger sources use. */
@@ -117,8 +117,8 @@ function trailerOf(source: Uint8Array, code: Uint8Array): readonly Uint8Array[] 
 }
 
 /**
- * Computes a GMAC with a public key. It only detects corruption, and file ownership is checked separately. SHA-256
- * would take a tenth of the start-up time on CPUs without SHA instructions.
+ * Computes a GMAC with a key that is not secret. It only detects corruption, and file ownership is checked separately.
+ * SHA-256 would take a tenth of the start-up time on CPUs without SHA instructions.
  */
 function checksum(source: Uint8Array, code: Uint8Array): Uint8Array {
   const { createCipheriv } = process.getBuiltinModule('node:crypto');

@@ -18,22 +18,22 @@ export const idleSamples = 10;
 export const lowMemoryBytesMax = 64 * 1024 * 1024;
 
 /**
- * Two major GCs within this window indicate a bulk load and end low-memory mode at once, in ms. Otherwise they would
- * continue three times a second, for up to 35 ms each, until the load samples react.
+ * If two major GCs occur within this many ms, a bulk load is assumed and low-memory mode ends at once. Otherwise major
+ * GCs would continue three times a second, for up to 35 ms each, until the utilization samples end the mode.
  */
 export const bulkLoadWindowMs = 1_000;
 
 /**
  * The maximum size of the young generation as a fraction of the used heap. V8 grows it by the cumulative survivor size
- * and does not shrink it, so every busy agent would reach 64 MB. A large heap needs a larger one, because many objects
- * survive at once and collecting them in a small space takes several times as long.
+ * and does not shrink it, so every busy agent would reach 64 MB. A large heap needs a larger young generation, because
+ * many objects survive at once and collecting them in a small space takes several times as long.
  */
 const youngShareMax = 1 / 8;
 /** The young generation may always grow to this size, in bytes. With 4 MB, a write costs up to 20% more. */
 const youngBytesMin = 16 * 1024 * 1024;
 /**
- * Its upper limit, in bytes, as on Node.js 20. While a long list is built, all objects survive and are copied in one
- * pause. That takes about 15 ms at this size, and up to 60 ms at the size that Node.js 24 allows.
+ * The maximum size of the young generation, in bytes, as on Node.js 20. While a long list is built, all objects survive
+ * and are copied in one pause. That takes about 15 ms at this size, and up to 60 ms at the size that Node.js 24 allows.
  */
 const youngBytesMax = 32 * 1024 * 1024;
 
@@ -47,7 +47,10 @@ export function isGcTuningEnabled(nodeVersion: string, env: NodeJS.ProcessEnv): 
 }
 
 export type HeapMode = 'small' | 'fast';
-/** `short pauses` never uses low-memory mode, in which a sudden bulk load would cause a long collection. */
+/**
+ * What the heap is tuned for. With `short pauses`, low-memory mode is never used, because a sudden bulk load in that
+ * mode causes a long collection.
+ */
 export type HeapGoal = 'little memory' | 'short pauses';
 
 /**
@@ -72,8 +75,8 @@ const growthPercent = 100;
 export function flagsOf(mode: HeapMode, nodeMajor: number): readonly string[] {
   const isFast = mode === 'fast';
   const flags = [`--${isFast ? 'no-' : ''}optimize-for-size`, `--heap-growing-percent=${isFast ? growthPercent : 0}`];
-  // V8 runs a major GC for every 64 MB of buffers regardless of the heap size, which is several times for one long list
-  // from another server. On Node.js 24, it can count buffers towards the heap limit instead.
+  // V8 runs a major GC for every 64 MB of buffers regardless of the heap size, so receiving one long list from another
+  // server causes several. On Node.js 24, a flag makes it count buffers towards the heap limit instead.
   return nodeMajor === 24 ? [...flags, `--${isFast ? '' : 'no-'}external-memory-accounted-in-global-limit`] : flags;
 }
 
@@ -112,7 +115,7 @@ export function mayYoungGrow(youngBytes: number, usedBytes: number): boolean {
   return youngBytes * 2 <= Math.min(Math.max(youngBytesMin, usedBytes * youngShareMax), youngBytesMax);
 }
 
-/** `NODE_PERFORMANCE_GC_MAJOR` */
+/** The value of Node's `NODE_PERFORMANCE_GC_MAJOR` constant. */
 const majorKind = 4;
 
 function isMajorGc(collection: object): boolean {

@@ -58,7 +58,7 @@ export class StandardOutput {
 
   #writeToFile(bytes: Uint8Array): boolean {
     try {
-      // After a short write, the next one fails with the reason.
+      // A short write reports no error, so the loop continues until the next write throws the cause.
       for (let offset = 0; offset < bytes.length;) offset += writeSync(this.descriptor, bytes, offset);
       return true;
     } catch (error) {

@@ -10,7 +10,7 @@ export type EncryptionVersion = 0 | 1;
 const nonceBytes = 12;
 const tagBytes = 16;
 const blockBytes = 16;
-/** What encryption (version 1) adds to a message, bytes. */
+/** The number of bytes that encryption version 1 adds to a message. */
 export const encryptionOverhead = 1 + nonceBytes + tagBytes;
 
 /** A decryption failure. Its message is sent back to the peer. */

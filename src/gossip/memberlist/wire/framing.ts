@@ -10,10 +10,10 @@ import { compress, decodeBody, encodeMessage, messageType } from './messages.ts'
 export const compoundHeaderBytes = 2;
 /** The overhead of each part of a compound message, in bytes. */
 export const compoundPartBytes = 2;
-/** The maximum number of parts per compound message. More overflow the count in memberlist before 0.3.2. */
+/** The maximum number of parts per compound message. A higher count overflows in memberlist versions before 0.3.2. */
 export const compoundPartsMax = 127;
 
-/** Bytes of type and checksum. */
+/** The size of the checksum header in bytes, which holds the message type and the checksum. */
 export const crcHeaderBytes = 5;
 /** The maximum label length, which is encoded in one byte. */
 export const labelBytesMax = 255;
@@ -28,7 +28,7 @@ export class FramingError extends Error {
   }
 }
 
-/** @param parts 1 to {@link compoundPartsMax}, none empty or longer than 65,535 bytes. */
+/** Builds a compound message. @param parts 1 to {@link compoundPartsMax} messages of 1 to 65,535 bytes each. */
 export function makeCompound(parts: readonly Uint8Array[]): Uint8Array {
   let length = compoundHeaderBytes;
   for (const part of parts) length += compoundPartBytes + part.length;

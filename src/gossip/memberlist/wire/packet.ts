@@ -24,8 +24,8 @@ import { messageType } from './messages.ts';
 /** The maximum nesting of compound and compress layers. Real peers use at most two. */
 const nestingMax = 4;
 /**
- * The maximum decompressed size of one packet: twice the largest datagram, and peers send smaller ones. A few
- * compressed bytes can expand to thousands, so this bounds the cost of a flood (0.4 ms per packet).
+ * The maximum decompressed size of one packet. It is twice the largest UDP datagram, which is more than any peer sends.
+ * A few compressed bytes can expand to thousands, so the limit bounds the cost of a flood to 0.4 ms per packet.
  */
 const expandedBytesMax = 1 << 17;
 /** The maximum number of messages per packet. A full packet of the smallest messages has fewer. */
@@ -41,7 +41,9 @@ export interface Security {
   readonly label: Uint8Array;
 }
 
-/** Bytes left for broadcasts in a packet that holds `directBytes` of a direct message (0: none). */
+/**
+ * Returns the number of bytes available for broadcasts in a packet that already holds `directBytes`, which may be 0.
+ */
 export function packetBudget(packetBytesMax: number, security: Security, directBytes: number): number {
   // Like memberlist, reserve the overhead whenever a keyring exists, even if outgoing packets are not encrypted.
   const encryption = security.keyring === undefined ? 0 : encryptionOverhead;
@@ -107,8 +109,8 @@ export function openPacket(
     }
     if (depth === nestingMax) throw new FramingError(`more than ${nestingMax} layers in a packet`);
     if (type === messageType.compress) {
-      // A part that fails to decompress uses up the whole budget, so a packet full of such parts costs the budget only
-      // once.
+      // The budget is set to 0 first. If decompression throws, it stays 0, so that further invalid parts cannot repeat
+      // the work.
       const limit = budget.expandedBytes;
       budget.expandedBytes = 0;
       const expanded = expandMessage(message.subarray(1), limit);

@@ -98,7 +98,10 @@ export class StreamMessageReader {
   #labelPending: boolean;
   /** Unparsed bytes: first the start of the stream, then an encrypted frame. */
   #head = new Chunks();
-  /** Length of the encrypted frame with its header; undefined while unknown, and for a plain message. */
+  /**
+   * The length of the encrypted frame with its header. It is undefined until the header arrives, and for a plaintext
+   * message.
+   */
   #frameBytes: number | undefined;
   #plain: PlainReader | undefined;
 

@@ -11,7 +11,9 @@ export const localProtocol: VersionRange = { min: 1, max: 5, current: 2 };
  */
 export const featureVersion = { streamPing: 3, nack: 4, crc: 5 } as const;
 
-/** Version bytes on the wire: min, max, current of memberlist, then of the layer above. */
+/**
+ * The number of version bytes on the wire: the min, max and current version of memberlist, then those of the delegate.
+ */
 export const versionBytesLength = 6;
 
 /** @param bytes exactly {@link versionBytesLength}. */
