@@ -3,7 +3,8 @@
 // begin to use such a module.
 
 const excludedModules = [
-  // The agent refuses ssh:// endpoints and builds no images. These two bring ssh2, protobuf and a native addon.
+  // The agent rejects ssh:// endpoints and builds no images. These two modules would load ssh2, protobuf and a native
+  // addon.
   'docker-modem/lib/ssh.js',
   'dockerode/lib/session.js',
   // The agent gives fastify no JSON schemas, no logger and no third-party plug-ins, and does not call `inject`.

@@ -57,7 +57,7 @@ const retryMsMax = 60_000;
 const idlePauseMs = 1_000;
 const nsPerMs = 1e6;
 
-/** Set by `cache` in the configuration; a reload may change it. */
+/** The limits from the `cache` block of the configuration. A reload may change them. */
 interface AgentCacheLimits {
   /** The maximum fetches per second of one entry, or Infinity for no limit. */
   readonly entryFetchRate: number;
@@ -80,7 +80,10 @@ export interface AgentCacheOptions {
 /** The reply of any cached call. The entry's method determines the actual type. */
 type Reply = CallReply<CachedCall>;
 
-/** What a token resolves to. `unresolved` is a token that this datacenter rejects, such as a deleted one. */
+/**
+ * The permissions of a token. The value is `unresolved` if this datacenter rejects the token, for example after its
+ * deletion.
+ */
 type Permissions = Authorizer | null | 'unresolved';
 
 /** Aborts the readers of an entry when the permissions of its token have changed. */
@@ -99,10 +102,10 @@ interface Entry {
   value: { readonly reply: Reply; readonly index: number; readonly fetchedMs: number } | null;
   /** The fetch in flight. */
   fetching: Promise<void> | null;
-  /** The time since which the value may be stale, or null while the refresh query is open. */
+  /** The time at which the entry lost contact with the servers, or null while its refresh query is open. */
   lostContactMs: number | null;
   lastReadMs: number;
-  /** The time at which the entry's token bucket is full again. */
+  /** The time at which the token bucket that limits the entry's fetch rate is full again. */
   bucketFullMs: number;
 }
 
@@ -171,7 +174,10 @@ export class AgentCache implements CachedCaller {
     for (const entry of this.#entries.values()) this.#drop(entry, stopped());
   }
 
-  /** Falls back to the servers if the entry is unusable. They can also resolve tokens local to another datacenter. */
+  /**
+   * Reads an entry with the permissions of the request's token. If the entry is unusable, the request goes to the
+   * servers, which can also resolve tokens that are local to another datacenter.
+   */
   async #readAuthorized<M extends CachedCall>(
     key: string,
     method: M,
@@ -379,7 +385,7 @@ export class AgentCache implements CachedCaller {
         if (entry.value!.index <= MinQueryIndex) pauseMs = idlePauseMs;
       } catch (error) {
         if (signal.aborted) return;
-        // A token that the servers reject must not read the old value either.
+        // If the servers reject the token, the entry is dropped, so that the token cannot read the cached value either.
         if (isAclDenial(error as Error)) return this.#drop(entry, error as Error);
         entry.lostContactMs ??= clock.monotonicMs();
         pauseMs = backoff.next();
@@ -401,7 +407,10 @@ export class AgentCache implements CachedCaller {
   }
 }
 
-/** `down_policy = "allow"` grants these permissions during an outage, which must not empty the cache. */
+/**
+ * Returns whether the permissions cover all nodes, services and intentions. `down_policy = "allow"` grants such
+ * permissions during an outage, and that change must not evict cache entries.
+ */
 function isUnrestricted(rights: Authorizer | null): boolean {
   return (
     rights === null ||

@@ -37,7 +37,10 @@ export interface AgentIo {
   readonly isTTY: boolean;
 }
 
-/** The source locations of the settings are dropped, because they take more memory than the settings. */
+/**
+ * The part of the loaded configuration that the agent keeps. The source locations of the settings are omitted, because
+ * they take more memory than the settings.
+ */
 type StartupConfig = Pick<LoadedConfig, 'config' | 'warnings' | 'restartSettings'>;
 
 type OnStarted = (role: { readonly copiesPrimary: boolean }) => void;
@@ -71,7 +74,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
   }
   try {
     const read = (): Iterator<void, LoadedConfig> => readConfigSliced(parsed.values, paths);
-    // The lock precedes the logger, because the log file can be in the data directory.
+    // The data directory is locked before the logger is created, because the log file can be in that directory.
     const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
     if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };
     const code = await new RunningAgent(loaded, read, io, onStarted).run();
@@ -100,7 +103,7 @@ class RunningAgent {
   readonly #warnings: readonly string[];
   readonly #settings: CurrentConfig;
   readonly #systemClock = new SystemClock();
-  /** Logs the exceptions of its timers. Only Raft and the log itself use the system clock directly. */
+  /** A clock that logs exceptions in timer callbacks. Only Raft and the logger use the system clock directly. */
   readonly #clock: Clock;
   readonly #random = new SystemRandom();
   readonly #log: LogSystem;
@@ -190,7 +193,8 @@ class RunningAgent {
       reload: () => this.#lifecycle.reload(components),
       leave: async () => {
         signals.leave();
-        // The response confirms that the leave was announced. The listener sends it before it closes.
+        // The HTTP response waits until the leave has been announced. The HTTP server sends the response before it
+        // closes.
         await this.#lifecycle.waitForLeave();
       },
     });

@@ -53,7 +53,8 @@ export class CurrentConfig {
   /** Reads and validates the next configuration in time slices. @throws ConfigError */
   async readNext(clock: Clock): Promise<PendingConfig> {
     const reading = this.#reading.then(() => runSliced(clock, this.#read()));
-    // The promise must not retain the result, which contains the source locations of thousands of settings.
+    // The stored promise discards the result, so that the source locations of thousands of settings can be
+    // garbage-collected.
     const end = (): void => undefined;
     this.#reading = reading.then(end, end);
     const loaded = await reading;

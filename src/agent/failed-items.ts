@@ -1,11 +1,12 @@
 /**
- * A failed request ends a round of anti-entropy, because the servers are probably unreachable. The cause can also be the
- * item itself. Later rounds therefore send the items that have failed after all others, the latest failure last.
+ * Postpones the services and checks whose last sync failed. A failed request ends an anti-entropy round, because the
+ * servers are probably unreachable. The cause can also be the item itself, so later rounds send failed items after all
+ * others, in the order in which they failed.
  */
 type Send = () => Promise<void>;
 
 export class FailedItems {
-  /** In the order of their last failure. */
+  /** The keys of the failed items, in the order of their last failure. */
   readonly #keys = new Set<string>();
   readonly #postponed = new Map<string, Send>();
 

@@ -71,7 +71,7 @@ export class AgentLifecycle {
   readonly #print: (line: string) => void;
   readonly #exited: Promise<number>;
   #resolveExit: (code: number) => void = () => undefined;
-  /** Once this is set, no further component is started. */
+  /** Whether the agent is stopping. No further component is started then. */
   #stopping = false;
   /** Whether gossip has started. */
   #isMember = false;
@@ -140,7 +140,10 @@ export class AgentLifecycle {
     return code;
   }
 
-  /** First waits for the host address if the engine was too busy to report it at start-up. */
+  /**
+   * Starts the registrators. If the engine was too busy to report the host address at start-up, the method first waits
+   * for it.
+   */
   async #registerContainers({ addresses, reachabilityWarning, membership, registrators }: Components): Promise<void> {
     const onChange = (): void => {
       for (const registrator of registrators) registrator.reconcile();
@@ -170,7 +173,7 @@ export class AgentLifecycle {
     const logger = this.#logger;
     const steps: readonly (() => Promise<void> | void)[] = [
       () => tokens.load(),
-      // An invalid certificate can block the next step, so it is reported first.
+      // Certificate problems are reported first, because an invalid certificate can block the next step.
       () => components.certificates.check(),
       () => role.prepare(),
       async () => {
@@ -238,7 +241,7 @@ export class AgentLifecycle {
     this.#stopping = true;
     this.#logger.info('Requesting shutdown');
     await (this.#leaving ??= this.#stopTasksAndLeave(components, mode));
-    // These stop concurrently, because each has its own timeout and a supervisor would not wait for their sum.
+    // These components stop concurrently, because a process supervisor would not wait for the sum of their timeouts.
     await Promise.all([registry.stop(), dns.stop(), http.stop(), membership.shutdown()]);
     cache.stop();
     components.certificates.stop();
@@ -257,7 +260,8 @@ export class AgentLifecycle {
     const { registry, state, tokens, certificates, dns, http, watches, sync, cacheGeneration } = components;
     const read = await this.#settings.readNext(this.#clock);
     const { config: next, warnings, needsRestart } = read;
-    // Settings that only a restart applies are validated too: a configuration that reloads must also start.
+    // Settings that only a restart applies are validated too, so that the agent can also start with the reloaded
+    // configuration.
     requireStartableSettings(next);
     const nextHttp = this.#httpOptions(next);
     const activateDns = await dns.prepareReload(dnsOptions(next));

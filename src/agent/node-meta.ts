@@ -10,13 +10,18 @@ export class NodeMeta {
   readonly #configured: () => Readonly<Record<string, string>>;
   readonly #version: string;
   readonly #onChange: () => void;
-  /** This is never reset, so that the metadata does not flap during a rolling replacement of the servers. */
+  /**
+   * Whether a Consul server of version 1.9 or later has been seen. The flag is never reset, so that the metadata does
+   * not flap during a rolling replacement of the servers.
+   */
   #hasNewerServers = false;
 
   constructor(options: {
     /** Returns the currently configured metadata. */
     readonly configured: () => Readonly<Record<string, string>>;
-    /** The version that gossip announces, which is also the one that the leader writes. */
+    /**
+     * The version that this agent announces through gossip. The leader writes the same version to the node's metadata.
+     */
     readonly version: string;
     readonly onChange: () => void;
   }) {
@@ -41,7 +46,7 @@ export class NodeMeta {
   }
 }
 
-/** A Consul server of 1.9 or later. */
+/** Returns whether the member is a Consul server of version 1.9 or later. */
 function isNewerServer(member: Member): boolean {
   const server = parseConsulServer(member);
   if (server === null || server.isPortolan) return false;

@@ -123,7 +123,8 @@ export function installSignalHandlers(handler: SignalHandler): () => void {
   const interrupt = (): void => handler.end('SIGINT');
   const terminate = (): void => handler.end('SIGTERM');
   const ignore = (): void => undefined;
-  // Node.js ignores SIGPIPE until a listener for it is removed, and `cli/process-main.ts` ignores SIGUSR1 in every command.
+  // SIGPIPE and SIGUSR1 need no listener here. Node.js ignores SIGPIPE by default, and `cli/process-main.ts` ignores
+  // SIGUSR1.
   process.on('SIGHUP', hangup).on('SIGINT', interrupt).on('SIGTERM', terminate).on('SIGUSR2', ignore);
   return () => {
     process.off('SIGHUP', hangup).off('SIGINT', interrupt).off('SIGTERM', terminate).off('SIGUSR2', ignore);

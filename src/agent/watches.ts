@@ -12,7 +12,7 @@ import { hostPort, redactUrl } from '../lib/index.ts';
 
 /** The amount of handler output that is logged, in bytes, as in Consul. */
 const outputBytesMax = 4096;
-/** The next change waits for the handler. A handler that still runs after a day is considered hung, in ms. */
+/** The timeout of a script handler, in ms. The next change waits for the handler, so it must not hang forever. */
 const scriptTimeoutMs = 24 * 3600 * 1000;
 
 /** How to reach this agent's API. */
@@ -30,7 +30,7 @@ export interface WatchesOptions {
 
 interface RunningWatch {
   readonly definition: WatchDefinition;
-  /** Ends the queries. A running handler is not affected. */
+  /** Aborts the watch's queries. A running handler is not affected. */
   readonly stop: AbortController;
   readonly deliveredEvents: Set<string>;
 }
@@ -55,7 +55,7 @@ export class Watches {
     const added = [...definitions];
     this.#running = [];
     for (const watch of previous) {
-      // An unchanged event watch keeps running, so that its handler still processes events in order.
+      // An unchanged event watch is not restarted, so that its handler still processes events in order.
       const index = added.findIndex((one) => one.type === 'event' && isDeepStrictEqual(one, watch.definition));
       if (index < 0) {
         watch.stop.abort();

@@ -13,7 +13,7 @@ const invalidTokenCharacter = /[^\t\u0020-\u007e\u0080-\u00ff]/;
 
 /** The values of the client flags. A flag that was not given is undefined or "". */
 export interface ClientFlags {
-  /** `host:port`, `http://…`, `https://…`, `unix://PATH`. */
+  /** The agent's address, as `host:port`, `http://…`, `https://…` or `unix://PATH`. */
   readonly httpAddr?: string | undefined;
   readonly token?: string | undefined;
   readonly tokenFile?: string | undefined;

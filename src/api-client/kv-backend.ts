@@ -55,7 +55,8 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
 
     async list(signal) {
       const values = new Map((await readAll(signal)).map(({ Key, Value }) => [Key, Value]));
-      // A key that was changed or deleted is listed without an address, so that the reconciler writes it again.
+      // A service whose key was changed or deleted is listed without an address, so that the reconciler writes the key
+      // again.
       return new Map(
         [...services].map(([id, service]) => {
           const isIntact = values.get(keyOf(service)) === Buffer.from(valueOf(service)).toString('base64');

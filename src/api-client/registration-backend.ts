@@ -102,7 +102,8 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
 
     async register(definition: ServiceDefinition, signal, others) {
       const maintenance = others?.previousId === undefined ? undefined : await maintenanceOf(others.previousId, signal);
-      // The API replaces either all other checks or none.
+      // The API can delete only all of a service's other checks. If some must be kept, the rest are removed
+      // individually.
       const replacesAll = others === undefined || others.keep.length === 0;
       await put('/v1/agent/service/register', signal, {
         query: replacesAll ? { 'replace-existing-checks': 'true' } : {},
@@ -134,8 +135,8 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
 }
 
 /**
- * Selects the entries in which one of the fields has its value. The filter only shortens the response, so it is omitted
- * for values that would need quoting.
+ * Builds a filter for the entries that match at least one of the field-value pairs. The filter only shortens the
+ * response, so it is omitted if a value would need quoting.
  */
 function filterFor(terms: readonly (readonly [field: string, value: string])[]): ClientRequest {
   if (terms.length > filterTermsMax || terms.some(([, value]) => !/^\w[\w.:-]*$/.test(value))) return {};

@@ -36,7 +36,7 @@ export type RemoteExecEvent =
   | { readonly kind: 'output'; readonly node: string; readonly output: Buffer }
   | { readonly kind: 'exit'; readonly node: string; readonly code: number };
 
-/** Acknowledgements are read first and exit codes last. */
+/** Returns the sort rank of a result key, so that acknowledgements are read first and exit codes last. */
 const readOrder = (key: string): number => Number(key.endsWith('/exit')) - Number(key.endsWith('/ack'));
 
 /** One remote execution, consisting of a session and its KV folder. */

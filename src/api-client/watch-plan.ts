@@ -32,7 +32,7 @@ export interface WatchPlan {
   readonly path: string;
   readonly query: ClientQuery;
   readonly extract: (result: unknown) => unknown;
-  /** The result is the agent's list of recent events, of which each is delivered only once. */
+  /** Set if the result is the agent's list of recent events. Each event is delivered to the handler only once. */
   readonly isEventList?: true;
 }
 

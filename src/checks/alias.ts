@@ -34,7 +34,7 @@ export interface AliasSource {
 
 export interface AliasTarget {
   readonly checkId: string;
-  /** The service the alias check itself belongs to; "" makes it a node-level check. */
+  /** The ID of the service that the alias check belongs to, or "" for a node-level check. */
   readonly ownServiceId: string;
   /** The target node, or "" for the local node. */
   readonly node: string;
@@ -120,7 +120,8 @@ export class AliasCheck {
     this.#timer = this.#clock.after(reevaluateMs, () => this.#evaluate());
     if (this.#view === undefined) return;
     const { status, output: fullOutput } = evaluateAlias(this.#target, this.#view);
-    // Two checks that alias each other quote each other's output, which would grow without this limit.
+    // The output is truncated, because two checks that alias each other quote each other's output, which would grow
+    // indefinitely.
     const output = Buffer.from(fullOutput, 'utf8').subarray(0, this.#outputBytesMax).toString('utf8');
     if (this.#last?.status === status && this.#last.output === output) return;
     this.#last = { status, output };

@@ -38,15 +38,15 @@ export const runsMaxPerType = 64;
 const stopWaitMs = 1_500;
 
 interface ChecksOptions {
-  /** `check_output_max_size`, bytes. Default 4096. */
+  /** The value of `check_output_max_size`, in bytes. The default is 4096. */
   readonly outputMaxSize?: number;
-  /** `discard_check_output`: statuses only. */
+  /** The value of `discard_check_output`. If it is true, only statuses are reported. */
   readonly discardOutput?: boolean;
-  /** Default `Consul Health Check`. */
+  /** The User-Agent header of checks. The default is `Consul Health Check`. */
   readonly userAgent?: string;
-  /** For HTTP and gRPC checks. */
+  /** The TLS settings for HTTP and gRPC checks. */
   readonly tls?: CheckTls;
-  /** Default {@link runsMaxPerType}. */
+  /** The limit of concurrent runs for each check type. The default is {@link runsMaxPerType}. */
   readonly runsMax?: number;
 }
 
@@ -56,7 +56,7 @@ export interface ChecksDeps {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly processRunner: ProcessRunner;
-  /** A Docker check runs on the engine that has its container. */
+  /** The container engines. A Docker check runs on the engine that has its container. */
   readonly engines: readonly DockerEngine[];
   readonly aliasSource: AliasSource;
   readonly options?: ChecksOptions;
@@ -236,8 +236,8 @@ class CheckManager implements Checks {
   }
 
   /**
-   * The limit prevents 200 containers that start together from causing 200 simultaneous execs. Each check type has its
-   * own limiter, so that hung checks of one type do not starve the others.
+   * Returns the concurrency limiter of a check type. It prevents 200 containers that start together from causing 200
+   * simultaneous execs. Each type has its own limiter, so that hung checks of one type do not starve the others.
    */
   #limiter(type: string): Limiter {
     const limiter = this.#limiters.get(type) ?? new Limiter(this.#deps.options?.runsMax ?? runsMaxPerType);

@@ -7,9 +7,12 @@ import type { Schedule } from './schedule.ts';
 import { superviseRun } from './supervised-run.ts';
 import type { Thresholds } from './thresholds.ts';
 
-/** A run releases its slot after this time, so that checks with very long timeouts cannot starve the others, in ms. */
+/**
+ * The maximum time that a run counts against the concurrency limit, in ms, so that checks with very long timeouts
+ * cannot starve the others.
+ */
 export const slotHoldMsMax = 30_000;
-/** The next run waits at most this long for the process of a run that timed out to exit, in ms. */
+/** How long the next run waits for the process of a timed-out run to exit, in ms. */
 export const cleanupWaitMsMax = 60_000;
 
 export interface IntervalCheckDeps {
@@ -80,7 +83,8 @@ export class IntervalCheck {
     });
     if (run === undefined) return;
     await run.settled;
-    // A removed check has no next run, and the agent's shutdown has its own limit.
+    // The wait needs no timeout if the check was removed, because no run follows and the agent's shutdown has its own
+    // timeout.
     await (signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));
     metrics.sample(['checks', 'run'], clock.monotonicMs() - run.startMs, [{ name: 'type', value: type }]);
   }

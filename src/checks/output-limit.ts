@@ -4,10 +4,10 @@
  */
 import { formatGoDurationMs } from '../codec/index.ts';
 
-/** `check_output_max_size`, bytes. */
+/** The default of `check_output_max_size`, in bytes. */
 export const outputBytesDefault = 4096;
 
-/** The smaller of the agent's and the check's limit; a check cannot raise the agent's. */
+/** Returns the smaller of the agent's and the check's output limit, so that a check cannot exceed the agent's limit. */
 export function outputLimit(agentBytesMax: number, checkBytesMax: number | undefined): number {
   return checkBytesMax === undefined || checkBytesMax <= 0 ? agentBytesMax : Math.min(agentBytesMax, checkBytesMax);
 }

@@ -4,14 +4,19 @@ import type { CheckStatus } from '../model/index.ts';
 export interface CheckResult {
   readonly status: CheckStatus;
   readonly output: string;
-  /** Bypasses the thresholds. Script timeouts and start failures use this. */
+  /**
+   * Whether the result applies at once, regardless of the success and failure thresholds. Script timeouts and start
+   * failures set this.
+   */
   readonly bypassesThresholds?: boolean;
   /** The run could not observe its target. A check that has an earlier result keeps its status. */
   readonly isInconclusive?: boolean;
 }
 
 export interface CheckRunner {
-  /** The time beyond the timeout that the runner may need to report, in ms, if the default is too short. */
+  /**
+   * The time after the check's timeout that the runner may need to report a result, in ms. It overrides the default.
+   */
   readonly graceMs?: number;
   /**
    * Runs the check once and calls `report` once, possibly before the promise settles. The promise settles when the run
@@ -20,7 +25,7 @@ export interface CheckRunner {
   run(report: (result: CheckResult) => void, signal: AbortSignal): Promise<void>;
 }
 
-/** Exit codes of programs: 0 passing, 1 warning, all else critical. */
+/** Maps a program's exit code to a status: 0 is passing, 1 is warning, and any other is critical. */
 export function statusOfExitCode(exitCode: number | null): CheckStatus {
   if (exitCode === 0) return 'passing';
   return exitCode === 1 ? 'warning' : 'critical';

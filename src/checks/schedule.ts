@@ -12,8 +12,8 @@ export const intervalMsMin = 1000;
 /** The minimum pause between two runs, as a fraction of the interval. */
 const pauseFractionMin = 0.5;
 /**
- * The delays of an eager check until it passes, in ms. Many programs listen right after their container starts, and
- * most within a few seconds. Delays that are not shorter than the interval are skipped.
+ * The delays between the first runs of an eager check, until it passes, in ms. Many programs listen right after their
+ * container starts, and most within a few seconds. Only delays below the check's interval are used.
  */
 const eagerWaitsMs: readonly number[] = [0, 250, 1000, 2000, 4000];
 

@@ -21,7 +21,7 @@ export interface SupervisedRunOptions {
   readonly onResult: (result: CheckResult) => void;
 }
 
-/** Neither promise rejects. */
+/** The two promises of one check run. Neither of them rejects. */
 export interface SupervisedRun {
   /** Resolves when the runner has finished, the deadline has passed or the check was removed. */
   readonly settled: Promise<void>;
@@ -67,5 +67,5 @@ export function superviseRun(options: SupervisedRunOptions): SupervisedRun {
   return { settled, finished: execute() };
 }
 
-/** One shared reason avoids capturing a stack trace in every run. */
+/** The abort reason of all runs. It is shared, so that no stack trace is captured for each run. */
 const runEnded = new Error('the run of the check has ended');

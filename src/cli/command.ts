@@ -45,7 +45,7 @@ export interface CliDependencies {
 }
 
 export interface VersionInfo {
-  /** Portolan's own version, `0.1.0`. */
+  /** Portolan's own version, such as `0.1.0`. */
   readonly version: string;
   /** The commit of this build, or "" if unknown. */
   readonly revision: string;
@@ -253,7 +253,10 @@ export function expectNoArgs(args: readonly string[]): void {
   if (args.length > 0) throw new CliError(`Too many arguments (expected 0, got ${args.length})`);
 }
 
-/** The longest help, in lines, that does not scroll the error message off a typical screen. */
+/**
+ * The maximum length of a help text that is printed after an error, in lines. A longer one would scroll the error off a
+ * typical screen.
+ */
 const shortHelpLinesMax = 60;
 
 /** Formats a flag error as Go's message, followed by the usage and a "Did you mean" hint. */

@@ -13,7 +13,7 @@ import { runCli } from './run.ts';
 
 /** 128 + SIGPIPE, the exit code that a shell reports for a process killed by that signal. */
 const sigpipeExitCode = 141;
-/** A command that runs longer than this, in ms, is treated as long-running. */
+/** The time after which a command counts as long-running and its startup phase ends, in ms. */
 const longRunMs = 1_000;
 /** The time that a started agent needs to inspect its containers and serve its first requests, in ms. */
 const warmUpMs = 1_000;
@@ -48,7 +48,8 @@ export function createEntryPoint(commandsAtHand: readonly Command[]): RunProcess
 async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () => void): Promise<void> {
   // Without a listener, SIGUSR1 makes Node.js open its debugger port, on which any local user can run code.
   process.on('SIGUSR1', () => undefined);
-  // This listener is the first, so the agent's log and Node's own report both show source files.
+  // This listener is registered first, so that both the agent's log and the crash report of Node.js show source file
+  // names.
   process.on('uncaughtExceptionMonitor', (error: unknown) => {
     if (error instanceof Error && error.stack !== undefined) error.stack = withSourcePositions(error.stack);
   });
@@ -56,7 +57,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
   let errorOutput: LogOutput | undefined;
   const openLog = (): LogOutput => (logOutput ??= openLogOutput(process.stdout));
   let writeErrorExitCode: number | undefined;
-  /** Set while a command must clean up before it exits. */
+  /** The handler for a failed write. It is set while a command must clean up before it exits. */
   let onWriteError: (() => void) | undefined;
   const openOutput = (descriptor: number, name: 'stdout' | 'stderr'): StandardOutput => {
     const onError = (error: NodeJS.ErrnoException): void => {
@@ -71,7 +72,7 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
   const argv = process.argv.slice(2);
   const invalidIndex = findInvalidArgument(argv);
   if (invalidIndex >= 0) {
-    // The value is not shown, because it can be a secret.
+    // The message omits the argument's value, because it can be a secret.
     stderr.write(
       `Error: argument ${invalidIndex + 1} is not valid UTF-8. Pass a binary value as @FILE or on standard input, and use the HTTP API for a binary key.\n`,
     );

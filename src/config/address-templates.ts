@@ -158,7 +158,7 @@ function call([name, ...args]: readonly Argument[], piped: Value | undefined, ho
 const addressesOf = (entries: Addresses): string => entries.map((entry) => entry.address).join(' ');
 const named = (host: TemplateHost, name: string): Addresses => host.interfaces.filter((entry) => entry.name === name);
 
-/** RFCs whose address blocks can be selected; 6890 is every special-purpose block. */
+/** The address blocks that a template can select by RFC number. RFC 6890 covers all special-purpose blocks. */
 const rfcBlocks: Readonly<Record<string, readonly string[]>> = {
   1918: ['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16'],
   3927: ['169.254.0.0/16'],
@@ -260,7 +260,7 @@ function selector(kind: string, parameter: string, fail: Fail): (entry: Interfac
       return (entry) => entry.prefixLength === bits;
     }
     case 'port':
-      // Interface addresses have no port.
+      // The `port` selector matches nothing, because interface addresses have no port.
       return () => false;
     default:
       throw fail(`unknown selector ${JSON.stringify(kind)}`);
@@ -293,7 +293,7 @@ function sortRanks(key: string, host: TemplateHost): ((entry: InterfaceAddress) 
     case 'name':
       return (entry) => entry.name;
     case 'size':
-      // This is the size of the network, so a longer prefix is smaller.
+      // The `size` key sorts by network size, so a longer prefix ranks lower.
       return (entry) => BigInt(ipBits(entry.family) - entry.prefixLength);
     case 'type':
       return (entry) => BigInt(entry.family);

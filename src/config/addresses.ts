@@ -64,7 +64,10 @@ export function buildAddresses(
   };
 }
 
-/** Consul reports every problem as "cannot be empty". This function adds the real reason on a second line. */
+/**
+ * Resolves the bind address. Consul reports every problem with it as "cannot be empty", so the error adds the real
+ * reason on a second line.
+ */
 function bindAddress(text: string, host: TemplateHost): string {
   const empty = (reason: string): ConfigError =>
     new ConfigError(

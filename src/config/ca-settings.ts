@@ -27,7 +27,10 @@ export function caSettings(c: FilledConfig): Readonly<Record<string, unknown>> {
   return Object.fromEntries(entries.flatMap(([key, value]) => [[nameOf(key) ?? '', value]]).filter(([key]) => key));
 }
 
-/** Returns the unsupported settings. Another provider gets its own warning, so its settings are not listed. */
+/**
+ * Returns the unsupported `ca_config` keys. The list is empty for a CA provider other than the built-in one, which
+ * causes its own warning.
+ */
 export function unsupportedCaSettings(c: FilledConfig): readonly string[] {
   return usesBuiltinProvider(c)
     ? Object.keys(c.connect?.ca_config ?? {}).filter((key) => nameOf(key) === undefined)

@@ -2,7 +2,7 @@
 import { redactUrl, redactUrlPasswords } from '../lib/index.ts';
 
 const hidden = 'hidden';
-/** Names of settings whose values are secrets, without `_` and `-`. */
+/** Matches the names of settings whose values are secrets. `_` and `-` are removed from a name before it is matched. */
 const secretName = /token|secret|password|authorization|credential|cookie|accesskey|privatekey|apikey/i;
 /** The fields of checks and watch handlers that often contain credentials under arbitrary names. */
 const opaqueFields = new Set(['header', 'body', 'scriptArgs', 'args', 'command']);
@@ -33,7 +33,10 @@ export function sanitizedDefinition(value: unknown): unknown {
   });
 }
 
-/** Maps the elements of a list, which have the key "", or the fields of an object. Other values are unchanged. */
+/**
+ * Applies `map` to each field of an object, or to each element of a list with the key "". Other values are returned
+ * unchanged.
+ */
 function mapChildren(value: unknown, map: (key: string, child: unknown) => unknown): unknown {
   if (Array.isArray(value)) return value.map((element) => map('', element));
   if (typeof value !== 'object' || value === null) return value;

@@ -42,7 +42,7 @@ export function formatIp({ family, value }: IpNumber): string {
   return `${before}::${after.replace(/^:/, '')}`;
 }
 
-/** First address of the network. */
+/** Returns the first address of the network that contains `ip`. */
 export function networkOf(ip: IpNumber, prefixLength: number): IpNumber {
   const host = BigInt(bits[ip.family] - prefixLength);
   return { family: ip.family, value: (ip.value >> host) << host };

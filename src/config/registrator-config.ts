@@ -4,7 +4,7 @@ import { ConfigError } from './schema/schema.ts';
 
 /** The default interval of the full reconciliation, as a Go duration. */
 const resyncDefault = '60s';
-/** Five starts in five minutes are a restart loop. */
+/** By default, five container starts within five minutes count as a restart loop. */
 const flapCountDefault = 5;
 const flapWindowDefault = '5m';
 
@@ -26,7 +26,7 @@ export interface RegistratorConfig {
   readonly internal: boolean;
   /** Registers only ports that have a service name label or environment variable. */
   readonly explicit: boolean;
-  /** Label that holds the address; "" = none. */
+  /** The container label that holds the service address, or "" for none. */
   readonly useIpFromLabel: string;
   /** A template of tags to add to every service. */
   readonly tags: string;
@@ -42,7 +42,7 @@ export interface RegistratorConfig {
   readonly cleanup: boolean;
   /** Networks in order of preference for container addresses. */
   readonly networks: readonly string[];
-  /** When `-<port>` is appended to a service name. */
+  /** Controls when `-<port>` is appended to a service name. */
   readonly naming: (typeof namings)[number];
   /** The source of the default service name. `orchestrator` uses whichever orchestrator manages the container. */
   readonly nameFrom: (typeof nameSources)[number];
@@ -55,7 +55,7 @@ export interface RegistratorConfig {
   /** Registers ports bound to loopback, too. */
   readonly loopback: boolean;
   readonly checkTarget: (typeof checkTargets)[number];
-  /** The check of TCP services that have no other check. */
+  /** The check that a TCP service gets if it has no other check. */
   readonly defaultCheck: (typeof defaultChecks)[number];
   /** The check status while a container's HEALTHCHECK is still starting. */
   readonly healthStarting: (typeof statuses)[number];

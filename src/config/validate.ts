@@ -34,7 +34,7 @@ const cipherSuites = new Set(
 
 export function validateLimits(c: FilledConfig, devMode: boolean, host: ConfigHost): void {
   const { server } = c;
-  // One expected server is the same as bootstrap.
+  // `bootstrap_expect = 1` is equivalent to `bootstrap = true`.
   const bootstrap = c.bootstrap || c.bootstrap_expect === 1;
   const expect = c.bootstrap_expect === 1 ? 0 : c.bootstrap_expect;
   const reject = (text: string, key: string): never => {

@@ -37,7 +37,10 @@ export interface DoctorReport {
   /** The address of the host's published ports. */
   readonly hostAddress: HostAddressDecision;
   readonly pool: NonNullable<DoctorSettings['pool']> | null;
-  /** Null if the agent is not behind NAT or the published ports are unknown. */
+  /**
+   * The results of the published port checks. It is null if the agent is not behind NAT or the published ports are
+   * unknown.
+   */
   readonly ports: readonly PortCheck[] | null;
   readonly cgroup: { readonly version: 1 | 2 | null; readonly memoryMaxBytes: number | null };
   readonly dns: { readonly nameservers: readonly string[]; readonly search: readonly string[] };
@@ -128,7 +131,9 @@ function parseOpenFiles(text: string): DoctorReport['fileDescriptors'] {
   return { soft: count(soft), hard: count(hard) };
 }
 
-/** Returns no warning while the engine is unreachable, because `engineWarnings` reports that. */
+/**
+ * Returns a warning if the host address is missing, unless the engine is unreachable, which `engineWarnings` reports.
+ */
 function missingWarnings({ missing }: HostAddressDecision): EnvironmentWarning[] {
   if (missing === undefined || missing.waits) return [];
   return [{ text: `published ports are not registered: ${missing.reason}`, fix: missing.hint }];

@@ -52,7 +52,10 @@ export interface ContainerNetwork {
   readonly address: string;
   /** `bridge`, `macvlan`, etc., or empty if the engine does not report the driver. */
   readonly driver: string;
-  /** The host for a bridge, a LAN router for macvlan, or empty if the network has no gateway. */
+  /**
+   * The network's gateway address. It belongs to the host for a bridge and to a LAN router for macvlan, and it is empty
+   * if there is no gateway.
+   */
   readonly gateway: string;
   readonly gatewayV6: string;
 }
@@ -68,7 +71,7 @@ export interface DockerFacts {
   readonly desktop: boolean;
   /** `Swarm.NodeAddr`, empty outside a swarm. */
   readonly swarmAddress: string;
-  /** Null if the engine recognizes none of the candidate IDs. */
+  /** The container whose network this process uses, or null if the engine recognizes none of the candidate IDs. */
   readonly container: {
     readonly id: string;
     readonly name: string;

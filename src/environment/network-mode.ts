@@ -51,7 +51,8 @@ export function detectNetworkMode(facts: EnvironmentFacts): NetworkModeVerdict {
       case 'host':
         return { mode: 'host', why };
       case 'none':
-        // The pause container of a Kubernetes pod is in mode none as well: the network is attached from outside.
+        // A Kubernetes pod also has the network mode `none`, because its network is attached to the pause container
+        // from outside.
         return facts.variables['KUBERNETES_SERVICE_HOST'] === undefined
           ? { mode: 'none', why }
           : { mode: 'pod', why: 'KUBERNETES_SERVICE_HOST is set' };

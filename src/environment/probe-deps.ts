@@ -22,7 +22,7 @@ export interface ProbeDeps {
   readonly readFile: (path: string) => Promise<string | undefined>;
   readonly fileExists: (path: string) => Promise<boolean>;
   readonly http: HttpRequest;
-  /** Null if no engine is configured. */
+  /** The container engine, or null if none is configured. */
   readonly docker: DockerEngine | null;
   readonly interfaces: () => readonly InterfaceAddress[];
   readonly hostname: () => string;

@@ -66,7 +66,8 @@ const longMetadataTimeoutMs = 3_000;
 export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
   const limitMs = options.waitLonger === true ? longTimeoutMs + probesTotalMs : probesTotalMs;
-  // On a busy machine, the local files can use up most of this time. The engine then also counts as slow, not as missing.
+  // On a busy machine, reading local files can use up most of the total timeout. The abort is a ProbeTimeoutError, so
+  // that the engine then counts as slow and not as missing.
   const onTimeout = (): void => total.abort(new ProbeTimeoutError(`no response within ${limitMs} ms`));
   const timer = startProbeTimer(deps.clock, limitMs, onTimeout);
   try {
@@ -146,7 +147,10 @@ async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortCon
   return { ...facts, cloud, metadataTokenTimedOut: tokenTimedOut };
 }
 
-/** Returns false if a higher-priority source has provided the address, or if the host's address would not be usable. */
+/**
+ * Returns whether cloud metadata could affect the chosen address. It cannot if a higher-priority source has provided
+ * the address, or if the host's address would not be usable.
+ */
 function cloudCanMatter(facts: EnvironmentFacts, { gossipPort, hostAddress }: CollectOptions): boolean {
   const { mode } = detectNetworkMode(facts);
   if (hostAddress === undefined ? !isBehindNat(mode) : mode === 'host') return false;
@@ -302,7 +306,7 @@ function containerDocument(
     networks,
     publishIgnored: first?.driver
       ? lanDrivers.includes(first.driver)
-      : // Without a driver, the only evidence is that ports are exposed but none is in effect.
+      : // If the network driver is unknown, publishing counts as ignored when the container exposes ports but has no port bindings.
         Object.keys(inspect.Config?.ExposedPorts ?? {}).length > 0 && Object.keys(effective).length === 0,
     isSwarmTask: inspect.Config?.Labels?.['com.docker.swarm.task.id'] !== undefined,
     publishedPorts: Object.entries(effective).flatMap(([port, bindings]) => portBindings(port, bindings ?? [])),
@@ -315,7 +319,7 @@ function portBindings(
 ): PublishedPort[] {
   const [number, protocol] = port.split('/');
   if (protocol !== 'tcp' && protocol !== 'udp') return [];
-  // The wildcard is `0.0.0.0` and `::` with Docker, empty with Podman.
+  // Docker reports the wildcard host address as `0.0.0.0` or `::`, and Podman reports it as an empty string.
   return bindings
     .map(({ HostIp = '', HostPort = '' }): PublishedPort => ({
       containerPort: Number(number),

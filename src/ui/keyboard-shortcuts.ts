@@ -30,7 +30,7 @@ const chordMs = 1_500;
 
 export function listenToKeys(actions: {
   readonly open: (dialog: 'find' | 'keys') => void;
-  /** Returns the page URLs for the keys `hsntko`, in that order. */
+  /** Returns the URLs of the pages that `g` followed by h, s, n, t, k or o opens, in that order. */
   readonly pages: () => readonly string[];
   readonly go: (target: string) => void;
 }): void {

@@ -1,7 +1,7 @@
 /** The display states of a service and their sort order, with problems first. */
 export type State = 'passing' | 'unchecked' | 'warning' | 'critical' | 'stopping' | 'none';
 
-/** Returns whether a service is discoverable without a known problem. A service without a check always is. */
+/** Returns whether a service is discoverable and has no known problem. This includes services without a check. */
 export const isHealthy = (state: State): boolean => state === 'passing' || state === 'unchecked';
 
 const stateNames: Readonly<Partial<Record<State, string>>> = { unchecked: 'no check', none: 'not registered' };

@@ -3,7 +3,10 @@ import type { AgentProblem } from '../model/index.ts';
 
 export type DisplayedProblem = Omit<AgentProblem, 'since'>;
 
-/** Shown if the problem list cannot be read, but `/v1/status/leader`, which needs no token, reports no leader. */
+/**
+ * The problem that is shown if the problem list cannot be read and `/v1/status/leader`, which needs no token, reports
+ * no leader.
+ */
 export const leaderlessProblem: DisplayedProblem = {
   code: 'no_leader',
   severity: 'critical',

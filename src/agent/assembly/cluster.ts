@@ -229,7 +229,7 @@ async function openRole(context: AgentContext, deps: RoleDeps): Promise<OpenedRo
     },
     ...rpcTlsLimits(config),
   };
-  // A server connects only to servers, and the mesh CA cannot vouch for those.
+  // A server connects only to other servers, so it trusts only the configured CAs and not the mesh CA.
   const configuredIdentity = () => ({ ...settings.tlsFiles, ca: settings.tlsFiles.ca.join('\n') });
   const tlsClient = createTlsClient(
     config.server.enabled && config.tls.verifyServerHostname
@@ -308,8 +308,8 @@ function createRetryJoins(
   discover: Discover,
 ): readonly RetryJoin[] {
   const isIsolated = {
-    // A server without a leader may know some servers and still miss those that have moved. Clients do not join in
-    // that case, because thousands of joins would slow down the servers' recovery.
+    // A server without a leader joins again, because it may lack the new addresses of servers that have moved. A client
+    // joins again only if it knows no server, because thousands of joins would slow down the servers' recovery.
     LAN: () => (settings.config.server.enabled ? !role.hasLeader() : knownServers.count === 0),
     WAN: () => knownServers.hasLostOtherDatacenters,
   };

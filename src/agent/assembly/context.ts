@@ -19,9 +19,9 @@ import { resolveNodeId } from '../startup/node-id.ts';
 export interface ProcessContext {
   readonly settings: CurrentConfig;
   readonly env: NodeJS.ProcessEnv;
-  /** Logs the exceptions of its timers. */
+  /** The general-purpose clock. It catches and logs exceptions in timer callbacks. */
   readonly clock: Clock;
-  /** The clock for Raft. An exception in one of its timers ends the process. */
+  /** The clock for Raft. It does not catch exceptions in timer callbacks, so they end the process. */
   readonly systemClock: Clock;
   readonly random: Random;
   readonly log: LogSystem;
@@ -30,11 +30,11 @@ export interface ProcessContext {
 }
 
 export interface AgentContext extends ProcessContext {
-  /** The configuration at start-up. Reloadable settings must be read from `settings`. */
+  /** The configuration at start-up. Reloadable settings must be read from `settings` instead. */
   readonly config: Config;
   readonly telemetry: Telemetry;
   readonly metrics: Metrics;
-  /** Components receive this list as a `ProblemReporter`. */
+  /** The agent's current problems. Components receive this list as a `ProblemReporter`. */
   readonly problems: ProblemList;
   /** The data directory, if there is one. */
   readonly files: FileStore | undefined;
@@ -70,7 +70,7 @@ function createEngines(
   metrics: Metrics,
 ): readonly DockerEngine[] {
   const { enabled, dockerHosts } = settings.config.registrator;
-  // Docker checks need an engine whether or not containers are watched.
+  // At least one engine client is created, because Docker checks need it even if the registrator is disabled.
   const urls = dockerHosts.length > 0 && enabled !== false ? dockerHosts : [dockerHosts[0]];
   return urls.map(
     (url) =>

@@ -57,7 +57,7 @@ export interface MembershipHooks {
 
 export interface MembershipIdentity {
   readonly nodeName: string;
-  /** UUID. */
+  /** The node ID, which is a UUID. */
   readonly nodeId: string;
   /** The Consul version that this agent is compatible with. */
   readonly version: string;
@@ -210,7 +210,7 @@ export class Membership {
   async join(addresses: readonly string[], { wan }: { readonly wan: boolean }): Promise<JoinResult> {
     const pool = wan ? this.wan : this.lan;
     if (pool === undefined) {
-      // On a client, the message matches Consul's.
+      // On a client agent, the error message is the same as Consul's.
       const server = this.#isServer ? 'a server with a WAN port' : 'a server';
       throw new Error(`Must be ${server} to join WAN cluster`);
     }
@@ -247,7 +247,8 @@ export class Membership {
     try {
       this.lan.userEvent(name, payload, false);
     } catch (error) {
-      // An event that is too long once encoded is the caller's mistake, not an internal error.
+      // An event that exceeds the size limit after encoding is reported as an invalid request, not as an internal
+      // error.
       throw error instanceof SerfError ? new CallError(error.message, { cause: error }) : error;
     }
   }

@@ -1,7 +1,7 @@
 /**
- * Keeps an agent from overwriting the catalog entry of a live node with the same name, as a clone of a whole machine
- * would. Gossip reports the conflict to both agents, and the catalog shows which of them the cluster has admitted. An
- * agent that has only changed its address waits until its former address is marked as failed.
+ * Prevents an agent from overwriting the catalog entry of a live node with the same name, for example after a machine
+ * was cloned. Gossip reports the conflict to both agents, and the catalog shows which of them the cluster has admitted.
+ * An agent that has only changed its address waits until its former address is marked as failed.
  */
 import type { Clock, ProblemReporter } from '../../interfaces/index.ts';
 import { type NamedCaller, serfHealthCheckId } from '../../model/index.ts';
@@ -35,7 +35,7 @@ export class NameConflictGuard {
 
   /** Called when gossip finds this agent's name at another address. */
   conflict(address: string): void {
-    // The catalog cannot tell two agents on one host apart.
+    // A conflict with an agent on the same host is ignored, because the catalog cannot distinguish the two.
     if (address === this.#options.nodeAddress) return;
     const isNew = this.#otherAddress === undefined;
     this.#otherAddress = address;
@@ -78,7 +78,8 @@ export class NameConflictGuard {
       const isAlive = HealthChecks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
       return isAlive ? 'taken' : 'available';
     } catch (error) {
-      // An invalid agent token cannot overwrite the node either, and anti-entropy must run to report it.
+      // An ACL denial counts as available: the rejected token cannot overwrite the node, and anti-entropy must run to
+      // report the denial.
       return error instanceof Error && isAclDenial(error) ? 'available' : 'unknown';
     }
   }

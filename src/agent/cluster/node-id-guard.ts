@@ -8,7 +8,10 @@ import type { Clock, ProblemReporter, Timer } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
 import { type Member, memberStatus } from '../../model/index.ts';
 
-/** A duplicate ID stays reported for this long after it was last seen, in ms. A clone retries its join every 30 s. */
+/**
+ * How long a duplicate node ID stays reported after it was last seen, in ms. A cloned agent retries its join every 30
+ * s.
+ */
 const sightingLifetimeMs = 90_000;
 
 export interface NodeIdGuardOptions {
@@ -22,7 +25,7 @@ export interface NodeIdGuardOptions {
 
 export class NodeIdGuard {
   readonly #options: NodeIdGuardOptions;
-  /** The names of the live members, including this agent, by node ID, and the reverse. */
+  /** Maps the node ID of each live member, including this agent, to its name. The next field is the reverse map. */
   readonly #owners = new Map<string, string>();
   readonly #ids = new Map<string, string>();
   #expiry: Timer | undefined;
@@ -69,12 +72,15 @@ export class NodeIdGuard {
     this.#scheduleExpiry();
   }
 
-  /** Called after a join succeeded. The peer's member list then contained no live member with this agent's ID. */
+  /** Clears the duplicate ID problem after a successful join, which proves that no live member has this agent's ID. */
   joined(): void {
     if (this.#ids.size > 1) this.#options.problems.clear('duplicate_node_id');
   }
 
-  /** A rejected agent that does not retry its join sees no further conflict, but its problem remains. */
+  /**
+   * Schedules the removal of the duplicate ID problem. The problem stays while there is no leader, because a rejected
+   * agent that does not retry its join sees no further conflict.
+   */
   #scheduleExpiry(): void {
     const { clock, problems, hasLeader } = this.#options;
     this.#expiry?.cancel();

@@ -26,7 +26,7 @@ export interface KeyringOptions {
 }
 
 const keyringPaths = { lan: 'serf/local.keyring', wan: 'serf/remote.keyring' } as const;
-/** This marker file exists as long as the key is unconfirmed. */
+/** Returns the path of the marker file that exists until another member has been reached with the key. */
 const markerPathOf = (keyringPath: string): string => `${keyringPath}.untried`;
 const unconfirmedMarkerText =
   'The key in this keyring comes from the configuration and has not been used to join another agent yet.\n';
@@ -93,7 +93,10 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
   }
 }
 
-/** A server starts both pools with one key, and they must not end up with different keys. */
+/**
+ * Returns whether the other gossip pool has confirmed one of these keys. A server starts its LAN and WAN pools with the
+ * same key, and a corrected configuration must not replace the key in only one of them.
+ */
 async function isConfirmedByOtherPool(keyring: Keyring, { pool, files }: KeyringOptions): Promise<boolean> {
   const path = keyringPaths[pool === 'lan' ? 'wan' : 'lan'];
   const stored = await files?.read(path);
@@ -101,7 +104,7 @@ async function isConfirmedByOtherPool(keyring: Keyring, { pool, files }: Keyring
   try {
     return parseKeyringFile(stored).some((key) => keyring.has(key));
   } catch {
-    // The other pool reports its damaged file.
+    // A damaged keyring file is reported when the other pool opens it.
     return false;
   }
 }

@@ -34,10 +34,10 @@ interface RaftBackingOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-/** A server's log and the resources behind it. */
+/** A server's replicated log, with the function that releases its resources. */
 export interface LogBacking {
   readonly log: Consensus;
-  /** It is absent for an in-memory log. */
+  /** The reporter of Raft problems. It is absent for an in-memory log. */
   readonly problems?: RaftProblems;
   close(): Promise<void>;
 }

@@ -14,7 +14,7 @@ export const remoteExecEvent = '_rexec';
 /** As in Consul, output is written in chunks of this many bytes, or after this idle time in ms. */
 const outputBytes = 4096;
 const outputIdleMs = 500;
-/** Above this amount of buffered output, in bytes, the command's output is not read, so its writes block. */
+/** The maximum buffered output, in bytes. Above it, the agent stops reading, which blocks the command's writes. */
 const outputWaitingBytesMax = 256 * 1024;
 /** The limit of a command's output, in bytes. The servers keep all of it in memory until the job ends. */
 const outputTotalBytesMax = 128 * 1024 * 1024;
@@ -49,7 +49,7 @@ export interface RemoteExecOptions {
   readonly storeScript: (script: Uint8Array) => Promise<{ readonly path: string; remove(): Promise<void> }>;
   /** The shell that runs command lines. */
   readonly shell: string;
-  /** `disable_remote_exec`. */
+  /** The value of `disable_remote_exec`. */
   readonly disabled: boolean;
 }
 

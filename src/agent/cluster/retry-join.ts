@@ -6,7 +6,10 @@
 import type { JoinResult } from '../../gossip/index.ts';
 import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 
-/** A joined agent checks whether it must join again at the retry interval, within these bounds in ms. */
+/**
+ * The bounds of the interval at which a joined agent checks whether it must join again, in ms. Within them, the retry
+ * interval is used.
+ */
 const isolationCheckMsMin = 1_000;
 const isolationCheckMsMax = 5_000;
 
@@ -62,7 +65,7 @@ export class RetryJoin {
       if (entries().length === 0 || !isIsolated()) continue;
       logger.info('Running retry_join again to find servers', { cluster });
       const addresses = await this.#addresses();
-      // The membership logs the result.
+      // `Membership.join` logs the result, so it is not logged here.
       if (addresses.length > 0 && !signal.aborted) await this.#join(addresses);
       pauseMs = Math.max(intervalMs, checkMs);
     }

@@ -22,7 +22,10 @@ export interface ClusterRole {
   resolveToken(secret: string): Promise<Authorizer | null>;
   /** Returns the accessor ID of a token for the log, or "" if it is unknown. */
   accessorOf(secret: string): Promise<string>;
-  /** Increases whenever a token's permissions may have changed. It is undefined while tokens are resolved remotely. */
+  /**
+   * Returns a counter that increases whenever a token's permissions may have changed, or undefined while tokens are
+   * resolved remotely.
+   */
   aclGeneration(): number | undefined;
   /**
    * Returns the PEM roots to trust in addition to the configured CAs: the mesh roots, if they sign client certificates.

@@ -27,7 +27,9 @@ import { remoteExecEvent } from './remote-exec.ts';
 /** The number of stored events. The oldest is dropped first. */
 export const userEventsMax = 256;
 
-/** The regular expression step budget for the filters of one event. It is enough for thousands of services. */
+/**
+ * The maximum number of regular expression steps for the filters of one event. It is enough for thousands of services.
+ */
 const filterStepsMax = 5_000_000;
 
 export class UserEvents implements EventApi {
@@ -42,7 +44,7 @@ export class UserEvents implements EventApi {
 
   constructor(options: {
     readonly nodeName: string;
-    /** Services of this agent by ID. */
+    /** Returns this agent's services with their IDs. */
     readonly services: () => Iterable<readonly [id: string, service: NodeService]>;
     readonly caller: NamedCaller;
     readonly random: Random;

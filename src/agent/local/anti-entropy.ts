@@ -38,7 +38,9 @@ const fullSyncIntervalMs = 60_000;
  * added.
  */
 const retryMs = 3_000;
-/** The maximum backoff, in ms. The first retry is early enough that a leader election goes unnoticed. */
+/**
+ * The maximum backoff, in ms. The first retry comes much earlier, so that a leader election causes no noticeable delay.
+ */
 const retryMsMax = 15_000;
 /** The maximum random delay after the set of servers changes, so that the agents do not all sync at once, in ms. */
 const serversChangedMs = 3_000;
@@ -49,7 +51,7 @@ const syncWaitMs = 2_000;
  * of the streams that a connection keeps open, which leaves streams for other calls.
  */
 const concurrentCallsMax = 16;
-/** Above this cluster size, the jitter factor grows by one for each doubling. */
+/** The cluster size above which the jitter of full syncs is scaled up. The factor grows by one for each doubling. */
 const scaleThreshold = 128;
 
 /** The node's own catalog data. */
@@ -89,7 +91,7 @@ export class AntiEntropy {
   #nodeInfoInSync = false;
   /** Counts changes of the node's info. */
   #nodeVersion = 0;
-  /** The work that is pending for the current or the next run. */
+  /** Whether a partial sync is pending. The next field is the same for a full sync. */
   #changesDue = false;
   #fullDue = false;
   #running: Promise<void> | undefined;
@@ -152,8 +154,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Sends the local changes first and then runs a full sync, because the comparison adopts some fields from the
-   * catalog.
+   * Sends the local changes and then runs a full sync. The order matters, because a full sync copies some fields from
+   * the catalog into the local state.
    */
   async sendAndCompare(): Promise<void> {
     await this.syncChanges();
@@ -255,13 +257,13 @@ export class AntiEntropy {
         if (this.#stopped.signal.aborted) break;
         const what = full ? 'failed to sync remote state' : 'failed to sync changes';
         this.#logger.named('anti_entropy').error(what, { error });
-        // The servers reject even the comparison if the agent token has been deleted.
+        // If the agent token has been deleted, the servers also reject the catalog read of a full sync.
         if (error instanceof CallError && isAclDenial(error)) this.#reportBlocked('node', error, '');
         this.#failures++;
         this.#schedule();
       }
     }
-    // This is reset in the same tick as the idle check, so that later work starts a new run.
+    // `#running` is reset in the same tick in which no pending work was found, so that later work starts a new run.
     this.#running = undefined;
   }
 
@@ -353,14 +355,15 @@ export class AntiEntropy {
         return;
       }
       if (local.check.ServiceID !== check.ServiceID) moved.push(check.CheckID);
-      // An output whose write is deferred does not count as a difference.
+      // The output is not compared while an output-only update of the check is deferred.
       const ignoreOutput = local.deferred !== undefined;
       if (sameCheck(local.check, check, ignoreOutput)) {
         if (local.deferred === undefined) state.markCheckInSync(check.CheckID, local.check);
         this.#logger.trace('Check in sync', { check: check.CheckID });
       } else state.markCheckDirty(check.CheckID);
     });
-    // The token of a check's new owner may not replace the previous owner's check, so that one is removed first.
+    // A check that has moved to another service is deregistered first, because its new token may lack permission to
+    // replace it.
     await this.#sendEach(moved, async (id) => {
       await this.#deregister('check', id, { token: '', origin: 'api', isRejected: false });
       state.markCheckDirty(id);
@@ -382,7 +385,7 @@ export class AntiEntropy {
     });
     const retries = items.retries();
     await this.#sendEach(retries, (send) => send());
-    // These items were sent out of order, so a full sync verifies the result.
+    // The retried items were sent out of order, so a full sync verifies the result.
     if (retries.length > 0) this.#fullDue = true;
   }
 
@@ -468,7 +471,7 @@ export class AntiEntropy {
     // The service was registered after this round sent the services. The next round sends both.
     if (state.services.get(check.ServiceID)?.inSync === false) return;
     const token = this.#tokenOf(local);
-    // The service is not sent along, because its tags may have been overridden in the catalog.
+    // The check is sent without its service, because the service's tags may have been overridden in the catalog.
     const rejection = await this.#attempt(() => this.#register({ Checks: [check] }, token));
     if (rejection?.message.includes(missingService) === true && state.services.get(check.ServiceID)?.inSync === true) {
       state.markServiceDirty(check.ServiceID);
@@ -568,8 +571,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Logs a rejection. Retrying is pointless until the permissions or the registration change, so only the next full
-   * sync retries. It logs a repeated rejection at debug level.
+   * Logs a rejection, at debug level if it is repeated. Only the next full sync retries the item, because a retry
+   * cannot succeed until the permissions or the registration change.
    */
   async #logRejected(key: string, what: string, fields: Fields, rejection: CallError, token: string): Promise<void> {
     const reason = originalErrorText(rejection.message);
@@ -625,7 +628,8 @@ function serverAssignedAddresses({ TaggedAddresses }: NodeService): NodeService[
 const missingService = 'Missing service registration';
 
 /**
- * Returns 1 up to 128 members and one more for each doubling, so that a large cluster does not overload its servers.
+ * Returns the factor for the sync jitter: 1 up to 128 members, plus one for each doubling. It prevents a large cluster
+ * from overloading its servers.
  */
 export function scaleFactor(members: number): number {
   return members <= scaleThreshold ? 1 : Math.ceil(Math.log2(members) - Math.log2(scaleThreshold)) + 1;

@@ -3,7 +3,7 @@ import type { ProblemReporter } from '../../interfaces/index.ts';
 
 export class BlockedRegistrations {
   readonly #problems: ProblemReporter;
-  /** The blocked items, and whether each was rejected again since the current full sync began. */
+  /** Maps each item that ACLs have blocked to whether it was rejected again since the current full sync began. */
   readonly #blocked = new Map<string, boolean>();
 
   constructor(problems: ProblemReporter) {
@@ -46,7 +46,10 @@ export class BlockedRegistrations {
     for (const item of this.#blocked.keys()) this.#blocked.set(item, false);
   }
 
-  /** A full sync retries every difference, so an item that was not rejected again is in sync or no longer exists. */
+  /**
+   * Clears the items that the full sync did not reject again. It retried every difference, so they are in sync or no
+   * longer exist.
+   */
   endFullSync(): void {
     for (const [item, isStillBlocked] of this.#blocked) if (!isStillBlocked) this.resolved(item);
   }

@@ -1,6 +1,7 @@
 /**
- * Earlier versions, like Consul, stored the default token with a registration that came without a token. Their files do
- * not tell such a token from an explicit one, so after a rotation the registration could never be synced again.
+ * Handles persisted registrations that may contain a former default token. Consul and earlier Portolan versions stored
+ * the default token with a registration that had no token. Their files do not distinguish it from an explicit token, so
+ * after a token rotation the registration could never be synced again.
  */
 import { CallError, type NamedCaller } from '../../model/index.ts';
 
@@ -13,7 +14,10 @@ export class CapturedTokens {
     this.#defaultToken = defaultToken;
   }
 
-  /** The token for a registration from such a file: "" if it is the default token, so that it follows a rotation. */
+  /**
+   * Returns the token to use for a stored token. The result is "" if it equals the default token, so that the
+   * registration always uses the current default token.
+   */
   restore(stored: string): string {
     if (stored === this.#defaultToken()) return '';
     this.#candidates.add(stored);
@@ -21,8 +25,8 @@ export class CapturedTokens {
   }
 
   /**
-   * Repeats a call with the default token if the servers no longer know such a stored token. This grants nothing new:
-   * every client of the agent can register with the default token.
+   * Wraps `caller` so that a call is repeated with the default token if its restored token no longer exists. This
+   * grants no additional access, because every client of the agent can register with the default token.
    */
   withFallback(caller: NamedCaller): NamedCaller {
     return {

@@ -14,7 +14,7 @@ import {
 
 const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
 
-/** The service record of a definition; indexes are 0 until a server has stored it. */
+/** Returns the catalog record of a service definition. Its Raft indexes are 0 until a server has stored it. */
 export function serviceRecord(definition: ServiceDefinition): NodeService {
   return {
     Kind: definition.kind ?? '',
@@ -37,8 +37,9 @@ export function serviceRecord(definition: ServiceDefinition): NodeService {
 }
 
 /**
- * An IP address becomes the LAN and WAN address unless the definition overrides them. The result is never null: servers
- * distinguish null from empty, so Consul and Portolan agents would keep correcting each other's value.
+ * Returns a service's tagged addresses. An IP address becomes the LAN and WAN address unless the definition overrides
+ * them. The result is never null, because servers distinguish null from empty, and Consul and Portolan agents would
+ * keep overwriting each other's value.
  */
 function taggedAddresses({
   address,

@@ -1,6 +1,6 @@
 /**
- * Validates the services and checks of configuration files against the state that results from them, before any of
- * them is registered. A start, a reload and `validate` share it.
+ * Validates the services and checks of configuration files before any of them is registered. The validation considers
+ * the state that would result from them. Start-up, reload and the `validate` command all use it.
  */
 import type { Config } from '../../config/index.ts';
 import { ShardedSet } from '../../lib/index.ts';
@@ -20,7 +20,7 @@ const scriptsDisabled =
 
 export interface DefinitionProblem {
   readonly text: string;
-  /** The definition as a path of the configuration: `services[2]`. */
+  /** The path of the definition in the configuration, such as `services[2]`. */
   readonly key: string;
 }
 
@@ -32,7 +32,7 @@ export function scriptCheckProblem(check: CheckDefinition, scripts: boolean): st
 
 /** The settings that decide which definitions are valid. They change only with a restart. */
 export interface FileRules {
-  /** Whether checks of files may run programs. */
+  /** Whether checks from configuration files may run programs. */
   readonly scripts: boolean;
   readonly sidecarPorts: { readonly min: number; readonly max: number };
 }
@@ -46,14 +46,14 @@ export interface FileContext extends FileRules {
   readonly registered: ReadonlyMap<string, LocalService>;
   /** Whether a sidecar keeps its assigned port, as it does in a reload but not in a restart. */
   readonly keepsPorts: boolean;
-  /** Whether a check may name this service although it is neither registered nor defined by a file. */
+  /** Returns whether a check may refer to this service although it is neither registered nor defined in a file. */
   readonly isExpected: (serviceId: string) => boolean;
 }
 
 export interface FilePlan {
   /** The IDs of the services and sidecars that the files define. */
   readonly serviceIds: Pick<ReadonlySet<string>, 'has'>;
-  /** The sidecar of each service, by the service's position. */
+  /** The sidecar of each service, at the same index as the service. */
   readonly sidecars: readonly (ServiceDefinition | undefined)[];
 }
 
@@ -126,7 +126,7 @@ function serviceProblem(service: ServiceDefinition, scripts: boolean): string | 
   );
 }
 
-/** The services from other origins that the files neither replace nor remove. */
+/** Collects the services from the API or the registrator that the configuration files neither replace nor remove. */
 function* collectRemainingServices(
   registered: FileContext['registered'],
   fileIds: FilePlan['serviceIds'],

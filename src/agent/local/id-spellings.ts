@@ -1,6 +1,8 @@
 /** Finds IDs without regard to case. The agent distinguishes IDs by case, but the catalog does not. */
 export class IdSpellings {
-  /** Lower-case ID → its other spellings. Most IDs are lower-case and need no entry. */
+  /**
+   * Maps a lower-case ID to its spellings that contain upper-case letters. Most IDs are lower-case and need no entry.
+   */
   readonly #others = new Map<string, Set<string>>();
 
   add(id: string): void {

@@ -14,14 +14,17 @@ export interface LocalStateOptions {
   readonly discardCheckOutput: boolean;
 }
 
-/** The source of a registration. Those from `file` are reloaded, and the others are persisted. */
+/**
+ * The source of a registration. Registrations from `file` are read from the configuration again, and the others are
+ * persisted.
+ */
 export type Origin = 'file' | 'api' | 'registrator';
 
 export interface LocalService {
   readonly service: NodeService;
   readonly token: string;
   readonly origin: Origin;
-  /** Whether the servers are known to have exactly this. */
+  /** Whether the catalog is known to contain exactly this record. */
   inSync: boolean;
 }
 
@@ -31,7 +34,7 @@ export interface LocalCheck {
   readonly token: string;
   readonly origin: Origin;
   inSync: boolean;
-  /** Monotonic time since when the check has been critical. */
+  /** The monotonic time at which the check became critical, in ms. */
   criticalSinceMs: number | undefined;
   deferred: Timer | undefined;
 }
@@ -60,13 +63,13 @@ export class LocalState {
   readonly #checks = new Map<string, LocalCheck>();
   readonly #serviceSpellings = new IdSpellings();
   readonly #checkSpellings = new IdSpellings();
-  /** The bare records, which the HTTP API reads. */
+  /** The service records without their sync state, for the HTTP API. */
   readonly #serviceRecords = new SnapshotMap<NodeService>();
   readonly #checkRecords = new SnapshotMap<HealthCheck>();
   readonly #checksOfService = new Map<string, Set<string>>();
   /** The number of services on each port. */
   readonly #ports = new Map<number, number>();
-  /** IDs that differ from the servers or whose removal the servers have not seen. */
+  /** The IDs of the services and checks with unsynced changes, followed by the removals that have not been synced. */
   readonly dirtyServices = new Set<string>();
   readonly dirtyChecks = new Set<string>();
   readonly removedServices = new Map<string, Removal>();
@@ -103,12 +106,12 @@ export class LocalState {
     return this.#checks;
   }
 
-  /** The services that the catalog stores under this ID. */
+  /** Returns the services whose ID equals `id` if case is ignored. The catalog stores them all under one ID. */
   servicesIgnoringCase(id: string): readonly LocalService[] {
     return this.#serviceSpellings.find(this.#services, id);
   }
 
-  /** The checks that the catalog stores under this ID. */
+  /** Returns the checks whose ID equals `id` if case is ignored. The catalog stores them all under one ID. */
   checksIgnoringCase(id: string): readonly LocalCheck[] {
     return this.#checkSpellings.find(this.#checks, id);
   }
@@ -127,7 +130,7 @@ export class LocalState {
     return this.#checkRecords.snapshot;
   }
 
-  /** The keys are the ports that services use. */
+  /** A map whose keys are the ports that services use. */
   get ports(): ReadonlyMap<number, unknown> {
     return this.#ports;
   }
@@ -311,7 +314,10 @@ export class LocalState {
     this.#changed(false, id);
   }
 
-  /** The service stays in the catalog, so the checks that its removal would have deleted are removed one by one. */
+  /**
+   * Cancels the pending removal of a service. The checks that the removal would have deleted are then removed
+   * individually.
+   */
   #cancelRemoval(serviceId: string): void {
     for (const [id, removal] of this.removedServices.get(serviceId)?.checks ?? []) {
       if (!this.#checks.has(id)) this.removedChecks.set(id, removal);

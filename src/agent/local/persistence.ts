@@ -20,7 +20,10 @@ import {
 
 interface PersistedToken {
   readonly token: string;
-  /** Set for files of Consul and of earlier versions, which stored the default token like an explicit one. */
+  /**
+   * Set if the file is from Consul or an earlier Portolan version, which stored the default token as if it were
+   * explicit.
+   */
   readonly tokenMayBeDefault?: true;
 }
 
@@ -42,7 +45,10 @@ export interface PersistedCheck extends PersistedToken {
 export interface PersistedCheckState {
   readonly status: CheckStatus;
   readonly output: string;
-  /** The wall time at which a TTL check expires, in ms. The result of other checks is valid until their next run. */
+  /**
+   * The wall time at which a TTL check expires, in ms. It is undefined for other checks, whose result is valid until
+   * their next run.
+   */
   readonly expiresAtMs: number | undefined;
 }
 
@@ -218,7 +224,10 @@ export class Persistence {
     return states;
   }
 
-  /** The services from the API or from containers that checks of configuration files belong to. */
+  /**
+   * Returns the IDs of the services that were registered through the API or for containers and that have a check from a
+   * configuration file.
+   */
   async foreignServiceIds(): Promise<readonly string[]> {
     try {
       const ids = object(parseGoJson((await this.#files.read(foreignServicesFile)) ?? '{}'))['ServiceIDs'];
@@ -291,7 +300,8 @@ export class Persistence {
       try {
         const content = await this.#files.read(path);
         if (content === undefined) continue;
-        // Registrations hold no bigint: a long integer in a file was a float when it was written.
+        // Large integers are converted to floats, because registrations contain no bigints and the value was a float
+        // when it was saved.
         found.push(decode(object(withFloats(parseGoJson(content)))));
       } catch (error) {
         // One corrupt file must not prevent the agent from starting or from loading the other registrations.
@@ -314,7 +324,7 @@ function text(value: unknown): string {
   return typeof value === 'string' ? value : '';
 }
 
-/** Consul ignores the additional field. */
+/** Returns the token fields of a persisted registration. Consul ignores the field that is specific to Portolan. */
 function tokenDocument(token: string): object {
   return { Token: token, ...(token === '' ? {} : { TokenIsExplicit: true }) };
 }
@@ -324,7 +334,7 @@ function tokenOf(document: Readonly<Record<string, unknown>>): PersistedToken {
   return token === '' || document['TokenIsExplicit'] === true ? { token } : { token, tokenMayBeDefault: true };
 }
 
-/** Consul's `CheckType` document; durations in ns. */
+/** Converts a check definition to Consul's `CheckType` document, with durations in ns. */
 function checkTypeDocument(definition: CheckDefinition): object {
   const duration = (ms: number | undefined): number => Math.round((ms ?? 0) * nanosecondsPerMs);
   return {

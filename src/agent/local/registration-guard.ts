@@ -27,7 +27,7 @@ export interface ScriptPermissions {
   readonly fromFiles: boolean;
 }
 
-/** Everything that one request changes, nested definitions included. */
+/** All changes that one request makes, including those of nested definitions. */
 export interface LocalChanges {
   readonly services?: readonly NodeService[];
   readonly checks?: readonly CheckRegistration[];
@@ -54,7 +54,8 @@ export class RegistrationGuard {
       nodeNameById: () => undefined,
       serviceNames: (_, id) => [
         ...state.servicesIgnoringCase(id).map(({ service }) => service.Service),
-        // The leader registers this service, so the local state does not contain it.
+        // The `consul` service is added explicitly, because the leader registers it and the local state does not
+        // contain it.
         ...(id.toLowerCase() === consulServiceId ? [consulServiceName] : []),
       ],
       checkServiceIds: (_, id) => state.checksIgnoringCase(id).map(({ check }) => check.ServiceID),
@@ -94,7 +95,7 @@ export class RegistrationGuard {
     for (const { check, definition } of changes.checks ?? []) {
       const aliasServiceId = definition.aliasNode ? '' : (definition.aliasService ?? '');
       yield { kind: 'set-check', node, checkId: check.CheckID, serviceId: check.ServiceID, aliasServiceId };
-      // Such a check can deregister its service, which removes the sidecar too.
+      // This check can deregister its service when it stays critical, which also removes the service's sidecar.
       const sidecarId = sidecarIdOf(check.ServiceID);
       if ((definition.deregisterCriticalServiceAfterMs ?? 0) > 0 && this.#state.isSidecar(sidecarId)) {
         yield { kind: 'delete-service', node, serviceId: sidecarId };

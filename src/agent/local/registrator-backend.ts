@@ -61,7 +61,8 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
       const { id = '' } = definition;
       const moving =
         others?.previousId !== undefined && state.services.has(id) ? moveChecks(others.previousId, id) : [];
-      // Their promises also wait for the servers. The local state has already changed, and persistence logs its errors.
+      // The check moves are not awaited, because their promises also wait for the servers. The local state has already
+      // changed, and the persistence layer logs its own errors.
       void Promise.allSettled(moving);
       await registering.catch(rethrowWithStatus);
     },
@@ -77,7 +78,10 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
   };
 }
 
-/** This agent is always reachable. An error without a status would suspend the registration of all containers. */
+/**
+ * Rethrows an error with an HTTP status. The registrator treats an error without a status as an unreachable agent and
+ * would suspend the registration of all containers.
+ */
 function rethrowWithStatus(error: unknown): never {
   throw error instanceof AgentRequestError ? error : new AgentRequestError(500, String(error));
 }

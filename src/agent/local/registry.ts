@@ -82,11 +82,17 @@ export class Registry {
   readonly #options: RegistryOptions;
   readonly #guard: RegistrationGuard;
   readonly #capturedTokens: CapturedTokens | undefined;
-  /** Services from other origins that checks of files belong to. They can be gone at the next start or reload. */
+  /**
+   * The services from the API or the registrator that have a check from a configuration file. They may no longer exist
+   * at the next start or reload.
+   */
   #foreignServiceIds: ReadonlySet<string> = new Set();
   #reaper: Timer | undefined;
   #stopped = false;
-  /** The latest replacement of the file definitions. They are serialized, because concurrent ones would mix. */
+  /**
+   * The promise of the latest `replaceFileDefinitions` call. Calls are serialized, so that their changes do not
+   * interleave.
+   */
   #replacement: Promise<void> = Promise.resolve();
   /**
    * The check results from before the restart, until each check is registered again. Undefined before they are loaded.
@@ -99,7 +105,10 @@ export class Registry {
     readonly state: LocalState;
     readonly checks: Checks;
     readonly antiEntropy: AntiEntropy;
-    /** If undefined, nothing survives a restart, as with `-dev` without a data directory. */
+    /**
+     * Saves registrations to disk. If it is undefined, as with `-dev` without a data directory, they are lost on
+     * restart.
+     */
     readonly persistence: Persistence | undefined;
     readonly clock: Clock;
     readonly logger: Logger;
@@ -172,7 +181,10 @@ export class Registry {
       : failure;
   }
 
-  /** The registrator does not wait for the sync, because that would delay its next container. */
+  /**
+   * Syncs a change to the servers. Calls from the registrator do not wait for the sync, because that would delay the
+   * next container.
+   */
   async #syncChange(origin: Origin): Promise<void> {
     if (origin === 'registrator') this.#antiEntropy.trigger();
     else await this.#antiEntropy.waitForSync();
@@ -183,7 +195,8 @@ export class Registry {
     { replaceExistingChecks, origin, keepsCheck }: Omit<RegisterOptions, 'token'>,
   ): Promise<void> {
     const state = this.#state;
-    // The checks of a container would fail the service that replaces it as soon as the container ends.
+    // If another service replaces a container's service, the container's checks are dropped. They would otherwise fail
+    // when the container exits.
     const replacesContainer =
       isContainerService(state.services.get(service.ID)?.service) && !isContainerService(service);
     const isDropped = (id: string): boolean =>
@@ -235,8 +248,9 @@ export class Registry {
   }
 
   /**
-   * Registers the definitions of the files and what was registered before a restart; a file's definition wins.
-   * Persisted services come first, because a check of a file can belong to one.
+   * Registers the definitions from configuration files and the registrations that were persisted before a restart. A
+   * file's definition takes precedence. Persisted services are registered first, because a check from a file can belong
+   * to one.
    * @throws AgentRequestError naming the definition.
    */
   async restore(services: readonly ServiceDefinition[] = [], checks: readonly CheckDefinition[] = []): Promise<void> {
@@ -262,7 +276,10 @@ export class Registry {
     await this.#restoreChecks(persistence);
   }
 
-  /** @param saveWithoutToken rewrites the file of a registration that had stored the default token. */
+  /**
+   * Returns the token to use for a persisted registration.
+   * @param saveWithoutToken rewrites the registration's file if it contains the default token.
+   */
   async #restoreToken(
     { token: stored, tokenMayBeDefault }: Pick<PersistedService, 'token' | 'tokenMayBeDefault'>,
     saveWithoutToken: () => Promise<void>,
@@ -481,7 +498,7 @@ export class Registry {
     return plan;
   }
 
-  /** Applies a validated plan. No step may fail, because the steps before it would stay. */
+  /** Applies a validated plan. No step may fail, because the earlier steps would not be rolled back. */
   async #applyFileDefinitions(
     services: readonly ServiceDefinition[],
     checks: readonly CheckDefinition[],
@@ -612,7 +629,9 @@ export class Registry {
   }
 }
 
-/** The persistence layer has logged the failure, and the next start handles what remains on the disk. */
+/**
+ * Ignores a disk error. The persistence layer has already logged it, and the next start handles the files that remain.
+ */
 async function tolerateDiskError(work: Promise<unknown> | undefined): Promise<void> {
   try {
     await work;

@@ -1,7 +1,7 @@
 /** Reports the connection state of one Docker daemon to the list of problems. */
 import type { ProblemReporter } from '../../interfaces/index.ts';
 
-/** A daemon usually restarts within this time, in ms. */
+/** The delay before an unreachable daemon is reported, in ms. A daemon usually restarts within this time. */
 const graceMs = 5_000;
 
 export class DockerProblem {
@@ -9,7 +9,10 @@ export class DockerProblem {
   readonly #endpoint: string;
   #isExpected: boolean;
 
-  /** @param isRequired False if the host may have no Docker, as with `-dev`. Only a lost daemon is a problem then. */
+  /**
+   * @param isRequired False if the host may have no Docker, as with `-dev`. A failure is then reported only after a
+   * successful connection.
+   */
   constructor(problems: ProblemReporter, endpoint: string, isRequired: boolean) {
     this.#problems = problems;
     this.#endpoint = endpoint;

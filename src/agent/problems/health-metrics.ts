@@ -7,7 +7,7 @@ import type { CertificateMonitor } from '../security/certificate-monitor.ts';
 import { problemKinds } from './kinds.ts';
 import type { ProblemList } from './problem-list.ts';
 
-/** Every series is set each time, also with the value 0, so that none keeps an outdated value or expires. */
+/** Sets every gauge, including those with the value 0, so that no series keeps an outdated value or expires. */
 export function setHealthGauges(
   { metrics, problems, clock }: { readonly metrics: Metrics; readonly problems: ProblemList; readonly clock: Clock },
   {

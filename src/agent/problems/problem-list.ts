@@ -3,7 +3,10 @@ import type { Clock, Logger, ProblemCode, ProblemReport, ProblemReporter, Timer 
 import type { AgentProblem } from '../../model/index.ts';
 import { problemKinds } from './kinds.ts';
 
-/** The limit is per code, so that many blocked registrations cannot hide the loss of the leader. */
+/**
+ * The maximum number of problems with one code. The limit is per code, so that many blocked registrations cannot hide
+ * the loss of the leader.
+ */
 const problemsPerCodeMax = 32;
 /** The maximum length of a cause or remedy, in characters. Causes quote errors from other programs. */
 const textLengthMax = 1000;
@@ -11,7 +14,7 @@ const textLengthMax = 1000;
 interface Entry {
   problem: AgentProblem;
   readonly raisedAtMs: number;
-  /** Set while the problem is hidden by its grace period. */
+  /** The timer of the grace period, during which the problem is not yet listed. */
   grace?: Timer | undefined;
 }
 
@@ -32,7 +35,9 @@ export class ProblemList implements ProblemReporter {
     return entries.filter(({ grace }) => grace === undefined).map(({ problem }) => problem);
   }
 
-  /** A problem beyond the limit of its code is dropped. It is listed when it is raised again and there is room. */
+  /**
+   * Adds or updates a problem. If its code has reached the limit, a new problem is dropped until it is raised again.
+   */
   raise({ code, subject = '', cause, remedy, graceMs = 0 }: ProblemReport): void {
     const bySubject = this.#entries.get(code)!;
     const texts = { cause: truncate(cause), remedy: truncate(remedy) };

@@ -24,7 +24,10 @@ const firstPauseMs = 1_000;
 const longestPauseMs = 60_000;
 /** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.7;
-/** The interval between checks of the certificate, in ms. A timer for the renewal would miss a step of the wall clock. */
+/**
+ * The interval between checks for a due renewal, in ms. A single timer for the renewal time would miss a jump of the
+ * wall clock.
+ */
 const checkIntervalMs = 30_000;
 
 /** A placeholder for the trust domain, which the agent does not know yet. The servers replace it. */
@@ -35,7 +38,7 @@ export interface AutoEncryptOptions {
   readonly nodeName: string;
   readonly datacenter: string;
   readonly dnsNames: readonly string[];
-  /** `auto_encrypt.ip_san`. Invalid addresses are omitted with a warning. */
+  /** The addresses from `auto_encrypt.ip_san`. Invalid addresses are omitted with a warning. */
   readonly ipAddresses: readonly string[];
   /** Returns the addresses of the servers to try. */
   readonly servers: () => Promise<readonly string[]>;
@@ -49,7 +52,7 @@ export interface AutoEncryptOptions {
 
 export interface SigningRequest {
   readonly Datacenter: string;
-  /** PEM. */
+  /** The certificate signing request, as PEM. */
   readonly CSR: string;
   readonly Token?: string;
 }
@@ -80,7 +83,7 @@ export class AutoEncrypt {
     });
   }
 
-  /** Undefined until {@link obtain} has succeeded. */
+  /** The signed certificate with its key and CAs. It is undefined until {@link obtain} has succeeded. */
   get identity(): AutoEncryptIdentity | undefined {
     return this.#identity;
   }
@@ -115,7 +118,7 @@ export class AutoEncrypt {
         await sleep(clock, checkIntervalMs, signal);
         const { fromMs, toMs } = this.#validity;
         const nowMs = clock.wallMs();
-        // The servers reject an invalid certificate, so it cannot authenticate its own renewal.
+        // An expired or not yet valid certificate cannot authenticate its own renewal, because the servers reject it.
         if (nowMs >= toMs || isIssuedInFuture(fromMs, nowMs)) {
           await this.obtain();
           continue;
@@ -220,7 +223,7 @@ export function createRemoteSigner(
   };
 }
 
-/** The hosts of join addresses, `host`, `host:port` or `[v6]:port`, as IP addresses. */
+/** Resolves join addresses (`host`, `host:port` or `[v6]:port`) to the IP addresses of their hosts. */
 export async function serverHosts(
   addresses: readonly string[],
   resolve: (host: string) => Promise<readonly string[]>,

@@ -11,7 +11,7 @@ import {
 import { serverNameWarnings } from './server-name.ts';
 import { readTlsFiles, type TlsFiles } from './tls-files.ts';
 
-/** The interval between checks, in ms. A timer for the expiry itself would miss a step of the wall clock. */
+/** The interval between checks, in ms. A single timer for the expiry time would miss a jump of the wall clock. */
 const checkIntervalMs = 10_000;
 
 export interface CertificateMonitorOptions {

@@ -4,7 +4,10 @@ import type { ProblemReport } from '../../interfaces/index.ts';
 
 /** A certificate is reported when less than this time remains, in ms (30 days). */
 const expiryWarningMs = 30 * 24 * 3_600_000;
-/** The limit for short-lived certificates, as a fraction of the lifetime. Automatic renewal happens before it. */
+/**
+ * A short-lived certificate is reported only when less than this fraction of its lifetime remains. Automatic renewal
+ * happens earlier.
+ */
 const expiryWarningFraction = 0.2;
 
 const pemBlock = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]+-----END (?:TRUSTED |X509 )?CERTIFICATE-----/g;
@@ -13,7 +16,7 @@ const pemBlock = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]+-----END (?
 export interface CertificateSource {
   readonly cert: string;
   readonly ca: readonly string[];
-  /** The settings from which they come, such as `cert_file`. */
+  /** The names of the settings that provide the certificate and the CAs, such as `cert_file`. */
   readonly certSetting: string;
   readonly caSetting: string;
 }
@@ -27,8 +30,9 @@ export interface CertificateValidity {
 }
 
 /**
- * Returns the periods of the certificates that the agent depends on. A bundle of CAs can contain unused or replaced
- * ones, so only the issuer counts, or any CA if there is no issuer. Among several candidates the best one counts.
+ * Returns the validity periods of the agent's certificate and of its CA. A CA bundle can contain unused or replaced
+ * certificates, so only the issuer is considered, or all CAs if none is the issuer. Among several candidates, a CA
+ * whose validity has begun is preferred, and then the one that expires last.
  */
 export function readValidity(source: CertificateSource, nowMs: number): readonly CertificateValidity[] {
   const chain = parseCertificates(source.cert);
@@ -37,7 +41,7 @@ export function readValidity(source: CertificateSource, nowMs: number): readonly
   const [authority] = (issuers.length > 0 ? issuers : authorities)
     .map((cert) => validityOf(cert, 'ca', source.caSetting))
     .sort((a, b) => Number(a.notBeforeMs > nowMs) - Number(b.notBeforeMs > nowMs) || b.notAfterMs - a.notAfterMs);
-  // Intermediate certificates limit the validity of the chain.
+  // The chain is only as valid as its most limited certificate, which may be an intermediate one.
   const [own] = chain
     .map((cert) => validityOf(cert, 'agent', source.certSetting))
     .sort((a, b) => Number(b.notBeforeMs > nowMs) - Number(a.notBeforeMs > nowMs) || a.notAfterMs - b.notAfterMs);

@@ -30,7 +30,10 @@ export function requireServerCertificate(
   }
 }
 
-/** Verifies every signature again, because the peer can send certificates that the handshake did not use. */
+/**
+ * Returns whether the chain leads to one of the authorities. Every signature is verified again, because the peer can
+ * send certificates that the handshake did not use.
+ */
 function leadsToAuthority(chain: readonly X509Certificate[], authorities: readonly X509Certificate[]): boolean {
   for (const [index, certificate] of chain.entries()) {
     if (authorities.some((authority) => authority.raw.equals(certificate.raw) || isIssuer(authority, certificate))) {

@@ -32,7 +32,10 @@ export interface Addresses {
    * agent's container publishes them on other host ports.
    */
   readonly advertisedPorts: Readonly<Record<'lan' | 'wan', AgentPorts>>;
-  /** The address of published ports. It may be unknown until the watch has been started. */
+  /**
+   * Tracks the host address at which published ports are reachable. The address may be unknown until the watch has been
+   * started.
+   */
   readonly hostAddress: HostAddressWatch;
 }
 

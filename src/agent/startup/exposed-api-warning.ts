@@ -1,11 +1,11 @@
-/** Detects an HTTP API that other hosts or containers can use without credentials. */
+/** Detects whether other hosts or containers can use the HTTP API without credentials. */
 import type { Config } from '../../config/index.ts';
 import { isLoopbackLiteral } from '../../environment/index.ts';
 import type { Logger } from '../../interfaces/index.ts';
 import { hostPort } from '../../lib/index.ts';
 import { httpListeners } from '../component-options.ts';
 
-/** Logs a warning if a listener beyond loopback is protected by neither ACLs nor client certificates. */
+/** Logs a warning if a listener on a non-loopback address is protected by neither ACLs nor client certificates. */
 export function warnOfExposedApi(config: Config, logger: Logger): void {
   const { acl, tls } = config;
   if (acl.enabled && acl.defaultPolicy === 'deny') return;

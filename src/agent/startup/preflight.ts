@@ -15,7 +15,11 @@ import { remoteAclSettings } from '../security/acl.ts';
 import { connectCaSettings } from '../security/ca-settings.ts';
 import { readTlsFiles } from '../security/tls-files.ts';
 
-/** Returns the warnings that the start would log in addition to those of the loader. @throws ConfigError */
+/**
+ * Validates the configuration as start-up would, and returns the warnings that start-up logs in addition to those of
+ * the loader.
+ * @throws ConfigError
+ */
 export function requireStartable(config: Config): readonly string[] {
   requireStartableSettings(config);
   const { dataDir } = config;

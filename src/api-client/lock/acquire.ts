@@ -1,7 +1,7 @@
 /**
  * Acquires a lock or a semaphore and monitors it. The holder has a lease: if a consistent read that started at time T
  * shows the lock as held, no other client can acquire it before T plus the lock delay, even if the session ends in the
- * meantime. The holder therefore knows when it must have stopped without hearing from the agent.
+ * meantime. The holder can therefore compute its deadline for stopping even while the agent is unreachable.
  */
 import { type Clock, sleep, type Timer } from '../../interfaces/index.ts';
 import type { AgentClient } from '../agent-client.ts';
@@ -78,7 +78,8 @@ export async function acquireLock(
   } finally {
     timer?.cancel();
     if (heldAtMs === undefined) {
-      // A write without a response may have succeeded. Releasing the lock spares the other contenders the lock delay.
+      // A write without a response may have acquired the lock. It is released, so that other clients need not wait for
+      // the lock delay.
       if (protocol.hasWritten()) await protocol.release().catch(() => undefined);
       await session.destroy();
     }
@@ -106,7 +107,7 @@ async function contend(
       timeoutMs: requestTimeoutMs + (index === '0' ? 0 : contenderWaitMs),
       signal: index === '0' ? signal : waitSignal,
     });
-    // After a slow attempt, too little of the lease is certain. The next attempt confirms the lock.
+    // A slow attempt has used up too much of the lease, so the loop confirms the lock with another attempt.
     if (state.held && !signal.aborted && clock.monotonicMs() - startMs < holderTimeoutMs) return startMs;
     index = state.held ? '0' : state.index;
     if (state.shouldDelay) await sleep(clock, retryMs, waitSignal);

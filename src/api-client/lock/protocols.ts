@@ -40,7 +40,7 @@ interface LockState {
   readonly held: boolean;
   /** The index for the next query. */
   readonly index: string;
-  /** A lock delay is in effect. Its end changes no key, so the caller must poll. */
+  /** Whether a lock delay is in effect. No key changes when the delay ends, so the caller must poll. */
   readonly shouldDelay?: boolean;
 }
 
@@ -136,8 +136,9 @@ export function semaphoreProtocol(client: AgentClient, prefix: string, limit: nu
   const acquireContenderKey = (owner: string): Promise<boolean> =>
     writeKey(client, 'PUT', folder + owner, { acquire: session, flags: semaphoreFlags });
   /**
-   * Returns the expired holders that may still be running. The servers apply no lock delay to a slot of the semaphore,
-   * but they apply it to the holder's contender key, so an attempt to acquire that key shows whether it has passed.
+   * Returns the holders whose session has expired but whose process may still be running. The servers apply the lock
+   * delay to a holder's contender key and not to its semaphore slot, so the function tries to acquire that key to find
+   * out whether the delay has passed.
    */
   const inLockDelay = async (expired: readonly string[]): Promise<string[]> => {
     const delayed: string[] = [];

@@ -2,7 +2,7 @@
  * Docker checks run a command inside a container. Unlike in Consul, the output includes stderr, the timeout applies and
  * kills the command, and TLS endpoints work. platform/docker/exec.ts produces error messages that match Consul's.
  *
- * A daemon that is unreachable or hung says nothing about the container, so such a run is inconclusive.
+ * If the daemon is unreachable or hung, the container's health is unknown, so the run is inconclusive.
  */
 import { type Clock, type DockerEngine, EngineError, withTimeout } from '../../interfaces/index.ts';
 import { programOutput, timeoutOutput } from '../output-limit.ts';
@@ -11,7 +11,9 @@ import { type CheckResult, type CheckRunner, statusOfExitCode } from '../runner.
 /** The default timeout, in ms. It is the same as for scripts. Consul has none and can hang indefinitely. */
 export const dockerTimeoutMsDefault = 30_000;
 
-/** The timeout applies to the command. A busy engine needs this much more time to create, inspect or kill it, in ms. */
+/**
+ * The time in addition to the command's timeout that a busy engine needs to create, inspect or kill the command, in ms.
+ */
 const engineGraceMs = 5_000;
 /** The timeout of the request that tests whether the daemon itself responds, in ms. */
 const probeTimeoutMs = 2_000;
@@ -45,7 +47,9 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
     }
   };
 
-  /** A run is overdue because either the container or the daemon hangs. */
+  /**
+   * Returns the result of an overdue run. It probes the daemon to find out whether the daemon or the container hangs.
+   */
   const explainDelay = async (signal: AbortSignal): Promise<CheckResult> => {
     const probes = (located === undefined ? engines : [located]).map((engine) => {
       const timeout = (): Error => new Error(`the Docker daemon at ${engine.endpoint} does not respond`);
@@ -61,7 +65,7 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
   };
 
   return {
-    // The supervisor's deadline must come after the probe's.
+    // The grace period is long enough for the daemon probe to time out before the run's deadline.
     graceMs: engineGraceMs + 2 * probeTimeoutMs,
     async run(report, signal) {
       if (engines.length === 0) {

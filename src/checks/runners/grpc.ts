@@ -34,11 +34,13 @@ const codeNames = [
 const serving = 1;
 /** The library always sends an SNI name, and Node.js rejects an IP address as that name. */
 const placeholderServerName = 'localhost';
-/** A health response has 2 bytes; the rest is room for fields of later versions. */
+/**
+ * The maximum response size, in bytes. A health response has 2 bytes, and the rest allows for fields of later versions.
+ */
 const responseBytesMax = 64 * 1024;
 
 export function grpcRunner(options: {
-  /** `host:port[/service]` */
+  /** The target, as `host:port[/service]`. */
   readonly target: string;
   readonly timeoutMs: number;
   readonly useTls: boolean;
@@ -148,14 +150,17 @@ function trackSockets(credentials: ChannelCredentials): () => void {
   };
 }
 
-/** `message HealthCheckRequest { string service = 1; }` */
+/** Encodes `message HealthCheckRequest { string service = 1; }`. */
 export function encodeHealthRequest(service: string): Buffer {
   const name = Buffer.from(service, 'utf8');
   if (name.length === 0) return Buffer.alloc(0);
   return Buffer.concat([Buffer.from([0x0a]), varint(name.length), name]);
 }
 
-/** `message HealthCheckResponse { ServingStatus status = 1; }`; other fields are skipped, absent is 0 (UNKNOWN). */
+/**
+ * Decodes `message HealthCheckResponse { ServingStatus status = 1; }`. Other fields are skipped, and a missing status
+ * is 0 (UNKNOWN).
+ */
 export function decodeHealthStatus(bytes: Uint8Array): number {
   let at = 0;
   let status = 0;

@@ -10,7 +10,7 @@ const statuses: Readonly<Record<string, CheckStatus>> = {
   activating: 'warning',
   deactivating: 'warning',
 };
-/** One word is expected. */
+/** The output limit, in bytes. `systemctl is-active` prints only one word. */
 const outputBytesMax = 512;
 
 export function osServiceRunner(options: {

@@ -38,7 +38,7 @@ export function openHttp2Session(
   secure: TargetTls | undefined,
   onError: (error: Error) => void,
 ): { readonly session: ClientHttp2Session; readonly close: () => void } {
-  // Most agents have no such check and never load the module.
+  // The HTTP/2 module is loaded lazily, because most agents have no HTTP/2 check.
   const http2 = process.getBuiltinModule('node:http2');
   const origin = `${secure === undefined ? 'http' : 'https'}://${hostPort(address.host || 'localhost', address.port)}`;
   let socket: Socket | undefined;

@@ -16,7 +16,7 @@ export interface ChildOptions {
   readonly inheritStdin?: boolean;
   /** Variables to add to the inherited environment. */
   readonly env: Readonly<Record<string, string>>;
-  /** A new tree, which tracks the child and the processes that it starts. */
+  /** A new process tree, which tracks the child and the processes that it starts. */
   readonly tree: ProcessTree;
 }
 

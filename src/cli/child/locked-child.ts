@@ -16,7 +16,7 @@ const pollMsMax = 500;
 interface LockedChildOptions {
   readonly start: (tree: ProcessTree) => Child;
   readonly held: HeldLock;
-  /** Terminates the child. */
+  /** Aborting this signal terminates the child. */
   readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly warn: (line: string) => void;
@@ -73,7 +73,7 @@ export async function runLockedChild(options: LockedChildOptions): Promise<Locke
   const failure = await child.ended.catch((error: unknown) => (error as Error).message);
   const wasTerminated = killTimer !== undefined;
   if (!tree.isEmpty()) {
-    // The watchdog must forget the child's ID, which another process can now get.
+    // Setting the deadline again removes the exited child's PID from the watchdog, because the PID can now be reused.
     watchdog.setDeadline(held.leaseLeftMs());
     if (child.wasKilled()) terminate('Child was killed, killing its remaining processes');
     let hasWarned = false;
@@ -89,7 +89,7 @@ export async function runLockedChild(options: LockedChildOptions): Promise<Locke
   killTimer?.cancel();
   heartbeatTimer?.cancel();
   watchdog.stop();
-  // After a suspension, the exit of a child that the watchdog killed can be reported before the lost lock.
+  // If this process was suspended, the watchdog may have killed the child before the loss of the lock is reported.
   if (held.leaseLeftMs() < killGraceMs) lostReason ??= 'the lock was not confirmed in time';
   return { failure: wasTerminated ? undefined : failure, lostReason };
 }

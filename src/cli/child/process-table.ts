@@ -8,7 +8,10 @@ const psTimeoutMs = 2000;
 export interface ProcessEntry {
   readonly pid: number;
   readonly parent: number;
-  /** The session ID. `ps` has no portable column for it, so it is the process group ID there. */
+  /**
+   * The session ID. Where `ps` is used, this is the process group ID, because `ps` has no portable column for the
+   * session.
+   */
   readonly session: number;
   /** The start time, which distinguishes processes that had the same ID. */
   readonly started: string;

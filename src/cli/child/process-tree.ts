@@ -8,14 +8,17 @@
 import { randomUUID } from 'node:crypto';
 import { environmentIncludes, listProcesses, type ProcessEntry } from './process-table.ts';
 
-/** The variable that holds the markers. It is a list, because `lock` and `watch` can be nested. */
+/**
+ * The environment variable that marks the processes of a tree. It holds a list, because `lock` and `watch` can be
+ * nested.
+ */
 const markerVariable = 'PORTOLAN_PROCESS_TREE';
 
 export class ProcessTree {
   readonly marker = randomUUID();
   /** The ID of the child while it runs. */
   root: number | undefined;
-  /** The members of the previous scan. */
+  /** The processes that the previous scan found in the tree. */
   #known = new Set<string>();
   #hasSignalled = false;
 
@@ -39,7 +42,8 @@ export class ProcessTree {
     );
     // The iteration also visits the members that it adds.
     for (const { pid } of members) for (const entry of processes) if (entry.parent === pid) members.add(entry);
-    // After a signal, a member in another session must be remembered too, because its parent may exit first.
+    // Once a signal has been sent, processes in other sessions are remembered too, because their parent may exit before
+    // them.
     const remembered = [...members].filter((entry) => entry.session === session || this.#hasSignalled);
     this.#known = new Set(remembered.map(identity));
     const pids = [...members].map(({ pid }) => pid);

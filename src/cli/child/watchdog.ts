@@ -8,8 +8,9 @@ import { listProcesses } from './process-table.ts';
 import type { ProcessTree } from './process-tree.ts';
 
 /**
- * The arguments are the tree's marker and session. The search is repeated because a process can fork while it runs.
- * Each shell waits for its own children, because an orphan would remain a zombie in a container without an init process.
+ * The watchdog's shell script. Its arguments are the tree's marker and session ID. It repeats the search for processes,
+ * because a process can fork during the search. Each shell waits for its own children, because an orphan would remain a
+ * zombie in a container without an init process.
  */
 const script = `
 marker=$1 session=$2 root= timer=

@@ -131,7 +131,8 @@ export const compare = command({
 const keyOf = (difference: Difference): string => `${difference.service} ${causeKey(difference)}`;
 
 function markReported(reported: Set<string>, cause: string): void {
-  // Reinsertion marks the cause as the newest, so that a persisting difference is not evicted and reported again.
+  // The cause is inserted again to make it the newest entry, so that a persisting difference is not evicted and
+  // reported again.
   reported.delete(cause);
   reported.add(cause);
   const [oldest] = reported;

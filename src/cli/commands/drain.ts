@@ -66,7 +66,7 @@ export const drain = command({
 
     const clock = new SystemClock();
     for (const container of containers) {
-      // The time must not precede the container's start, even if this host's clock is behind the engine's.
+      // The drain's timestamp must not precede the container's start, even if this host's clock is behind the engine's.
       const reason = drainReason(Math.max(clock.wallMs(), Date.parse(container.startedAt) || 0));
       for (const { ID } of container.services) {
         await setMaintenance(agent, ID, { enable: 'true', reason });
@@ -116,7 +116,7 @@ async function findContainers(
   return containers;
 }
 
-/** Ends only the maintenance that a drain has started. */
+/** Ends the maintenance mode of services, but only if a drain has enabled it. */
 async function undoDrain(
   agent: AgentClient,
   services: readonly NodeService[],

@@ -12,7 +12,7 @@ const prefixDefault = '_rexec';
 const waitMsDefault = 2000;
 /** The default time for the job to replicate to all servers before the event is fired, in ms. */
 const replicationMsDefault = 200;
-/** Exit code when a command failed on some node. */
+/** The exit code if the command failed on at least one node. */
 const failedExitCode = 2;
 
 export const exec = command({

@@ -7,7 +7,7 @@ const path = '/v1/operator/keyring';
 /** The maximum number of members that relay a response. */
 const relayFactorMax = 5;
 
-/** Keys of one pool, with the number of members that have each. */
+/** The keys of one gossip pool, with the number of members that have each key. */
 interface KeyringPool {
   readonly WAN: boolean;
   readonly Datacenter: string;

@@ -18,7 +18,7 @@ const shutdownSignals = [
   'SIGXCPU',
   'SIGVTALRM',
 ] as const;
-/** Exit code with -child-exit-code when the child failed. */
+/** The exit code if the child failed and -child-exit-code is set. */
 const childFailedExitCode = 2;
 
 export const lock = command({

@@ -63,7 +63,7 @@ export const maint = command({
         out(`Service maintenance is now ${state} for ${JSON.stringify(id)}`);
       };
       const applyByName = async (error: unknown): Promise<void> => {
-        // With ACLs, the response to an unknown ID has another status.
+        // The error text is tested too, because with ACLs enabled an unknown service ID does not cause a 404.
         const isUnknownId =
           error instanceof UnexpectedResponseError && (error.status === 404 || /unknown service/i.test(error.text));
         const ids = isUnknownId ? await serviceIdsOf(agent, service) : [];

@@ -115,7 +115,10 @@ async function statusFilter(pattern: string): Promise<(status: string) => boolea
   }
 }
 
-/** Returns undefined for a Consul agent, which lacks the endpoint. Its members are still listed. */
+/**
+ * Returns the status of each datacenter, or undefined for a Consul agent, which lacks the endpoint. The command still
+ * lists its members.
+ */
 async function statesOf(client: AgentClient): Promise<readonly DatacenterState[] | undefined> {
   // The import is lazy, because this option is rare and the command must start quickly.
   const { datacenterStates } = await import('../shared/datacenter-status.ts');

@@ -127,7 +127,8 @@ export const registrator = command({
         logger,
         metrics: noMetrics,
         onEngineUp: () => context.hostAddress.onEngineConnected(),
-        // gliderlabs/registrator exits too, and its users rely on the container's restart policy.
+        // The process exits if the engine is down, like gliderlabs/registrator, whose users rely on the container's
+        // restart policy.
         onEngineDown: (error) => {
           if (!hasStaleSocketMount(context.engine)) return;
           fatalError = error;
@@ -179,7 +180,10 @@ function checkTtl(ttl: number, refresh: number): void {
   if (ttl > 0 && ttl <= refresh) throw new CliError('-ttl must be greater than -ttl-refresh');
 }
 
-/** A key cannot be critical, so a stopping container's keys are deleted. The checks are never run. */
+/**
+ * Adapts the options to the KV backend. A key has no health status, so a stopping container's keys are deleted. Script
+ * checks are accepted, because this backend never runs checks.
+ */
 function forKvBackend(options: RegistratorOptions): RegistratorOptions {
   return { ...options, scriptChecks: true, onStop: options.onStop === 'critical' ? 'deregister' : options.onStop };
 }
@@ -193,7 +197,7 @@ async function removeStaleKeys(
   logger: Logger,
   signal: AbortSignal,
 ): Promise<void> {
-  // The other modes keep the services of some exited containers.
+  // Deregistration modes other than `always` keep the services of some exited containers, so their keys are not stale.
   if (deregister.kind !== 'always' && !importLeftovers) return;
   const isLeftover = (id: string): boolean => importLeftovers && leftoverContainer(id, hostname) !== undefined;
   while (!signal.aborted) {

@@ -2,7 +2,10 @@
 import type { State } from '../../views/index.ts';
 
 export interface Glyphs {
-  /** The status glyph that replaces the divider, for each state. For `none` the divider continues. */
+  /**
+   * The glyph that replaces the table's vertical divider in a row, for each state. For `none`, it is the divider
+   * itself.
+   */
   readonly status: Readonly<Record<State, string>>;
   readonly divider: string;
   /** The horizontal rule. The next two fields are its junctions with a divider below it and above it. */

@@ -11,7 +11,7 @@ export const tagsOf = ({ service, own: agentService }: HostRow): readonly string
 export const styleOf = (state: string): TextStyle | undefined =>
   state === 'critical' || state === 'warning' ? state : undefined;
 
-/** Matches skip reasons that can follow "port N is". */
+/** Matches the skip reasons that complete the sentence "port N is …". */
 const portReason = /^(?:not published|published|bound) /;
 
 /** Returns why the row is not registered, as a sentence without a full stop. */

@@ -17,7 +17,7 @@ import { type SplitTable, type Column, drawSplitTable, type RenderOptions } from
 /** The minimum width, in cells, at which the image, age, tags and check output get columns. */
 const wideWidthMin = 140;
 
-/** Output of unlimited width, such as a pipe, uses the narrow layout. */
+/** Returns whether the wide layout applies. Output of unlimited width, such as a pipe, uses the narrow layout. */
 export const isWide = (width: number): boolean => width >= wideWidthMin && width !== Infinity;
 
 const port: Column<HostRow> = { head: 'PORT', text: (line) => line.port };

@@ -4,7 +4,7 @@ import { count, problemHeading } from '../../views/index.ts';
 import type { Host } from './fetch-host.ts';
 import { type Line, printable, styled, wrapText } from './styled-text.ts';
 
-/** Further problems are only counted, so that the containers stay visible. */
+/** The maximum number of problems shown. The rest are only counted, so that the containers stay visible. */
 const shownProblemsMax = 3;
 
 /** Renders each problem with its cause and remedy, followed by a blank line. */

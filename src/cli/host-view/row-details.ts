@@ -35,7 +35,10 @@ export interface RowDetailsOptions {
 const textWidthMax = 100;
 /** The minimum width of the reason column, in cells. */
 const reasonWidthMin = 20;
-/** A value wider than this, in cells, gets its own line so that it does not push the reason column to the right. */
+/**
+ * The maximum width of the value column, in cells. A wider value gets its own line, so that it does not push the reason
+ * column to the right.
+ */
 const valueWidthMax = 32;
 
 export type Section = readonly Line[];

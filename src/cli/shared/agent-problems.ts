@@ -8,7 +8,7 @@ const timeoutMs = 10_000;
 
 export interface AgentProblems {
   readonly problems: readonly DisplayedProblem[];
-  /** The reason why an agent that responds did not return its list. */
+  /** The error message if the agent responded but did not return its problems. */
   readonly error?: string;
 }
 
@@ -19,7 +19,7 @@ export async function fetchAgentProblems(connect: () => AgentClient): Promise<Ag
   } catch (error) {
     if (!(error instanceof UnexpectedResponseError)) return { problems: [] };
     const problems = (await lacksLeader(connect())) ? [leaderlessProblem] : [];
-    // Consul and earlier versions have no problem list.
+    // A 404 is not an error, because Consul and earlier Portolan versions have no problem list.
     return error.status === 404 ? { problems } : { problems, error: error.message };
   }
 }

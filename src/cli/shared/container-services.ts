@@ -9,7 +9,10 @@ const idPrefixLengthMin = 12;
 
 export interface ContainerServices {
   readonly services: readonly NodeService[];
-  /** The IDs that the container should have but that the agent did not list, for example because of the ACL token. */
+  /**
+   * The IDs of the container's services that the agent did not list, for example because the ACL token cannot read
+   * them.
+   */
   readonly unlistedIds: readonly string[];
   /** The start time of the container in the engine's format, or "" if it is unknown. */
   readonly startedAt: string;

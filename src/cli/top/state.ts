@@ -166,7 +166,7 @@ function editFilter(state: TopState, key: string): TopState {
 }
 
 function moveOrScroll(state: TopState, by: number): TopState {
-  // The screen limits the offset, because only it has the number of lines.
+  // The offset has no upper limit here. `clampScroll` applies it, because only the renderer has the number of lines.
   return state.isOpen ? { ...state, above: Math.max(0, state.above + by) } : moveSelection(state, by);
 }
 

@@ -65,7 +65,7 @@ export function hostListing(host: Host): Listing {
       const { container, port, state, service, own: agentService, skipped } = line;
       const tags = service?.tags ?? agentService?.Tags ?? [];
       const status = state === 'none' ? 'not registered' : state;
-      // This is the setting that would register the port, or else the one that changes the service name.
+      // The entry offers the setting that would register a skipped port, or else the one that changes the service name.
       const set = skipped?.set[0] ?? service?.decisions.find((decision) => decision.set.length > 0)?.set[0];
       return {
         key: line.key,

@@ -17,11 +17,14 @@ export interface DecodeOptions {
   /** The file path, for error messages. */
   readonly path: string;
   readonly positions: SourcePositions;
-  /** False for a single line whose values may be quoted, because positions add nothing there. */
+  /**
+   * Whether errors include the line and column. It is false for a single line of input that errors may quote, where a
+   * position adds nothing.
+   */
   readonly reportsPositions: boolean;
   /** Whether to omit suggested fixes, which quote the value. */
   readonly isSecret: boolean;
-  /** Extra spellings inside check definitions. */
+  /** The alternative key spellings that are accepted inside check definitions. */
   readonly checkAliases: Aliases;
   readonly format: 'json' | 'hcl' | 'yaml';
   /** Receives the source location of each decoded setting. */
@@ -30,7 +33,7 @@ export interface DecodeOptions {
   readonly hintForKey: (path: string, isNamed: boolean) => string | undefined;
 }
 
-/** A file with more unknown keys than this is probably not an agent config, so further keys get no hints. */
+/** The maximum number of unknown keys that get a hint. A file with more is probably not an agent configuration. */
 const explainedKeysMax = 100;
 
 /**
@@ -182,7 +185,8 @@ class Decoder {
     if (spec === 'float' && typeof value === 'number') return value;
     if (spec === 'int' && typeof value === 'number') return Math.trunc(value);
     if (this.#options.format === 'yaml') {
-      // In YAML the expected type decides: a version 1.20 is the string "1.20", and `yes` is true.
+      // A YAML scalar is interpreted according to the schema type: 1.20 is the string "1.20" for a string key, and
+      // `yes` is true for a boolean key.
       const written = this.#options.positions.sourceText(container, key) ?? '';
       if (spec === 'string' && typeof value !== 'object') return written;
       if (spec === 'bool' && /^(?:yes|on)$/i.test(written)) return true;

@@ -101,7 +101,10 @@ export function rejectUnsafeSettings(c: FilledConfig): void {
   }
 }
 
-/** Hints by path for removed keys and for definition keys that only newer Consul versions have. */
+/**
+ * Maps the path of an unsupported key to a hint. It covers removed keys and definition keys that only newer Consul
+ * versions have.
+ */
 const hints: Readonly<Record<string, string>> = {
   'check.script': 'use args, which is a list: args = ["/bin/sh", "-c", "…"]',
   recursor: 'use recursors, which is a list',

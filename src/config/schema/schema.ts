@@ -4,25 +4,25 @@ import type { Origins } from '../sources/source-locations.ts';
 export type Spec =
   | 'string'
   | 'bool'
-  /** A fraction is truncated. */
+  /** An integer. The fractional part of a number is truncated. */
   | 'int'
   | 'float'
   | 'strings'
-  /** string → string */
+  /** A map from strings to strings. */
   | 'map'
-  /** string → list of strings */
+  /** A map from strings to lists of strings. */
   | 'multimap'
   | 'any'
   /** A map with arbitrary keys, such as a proxy's config. */
   | 'freeform'
-  /** A list of such maps. */
+  /** A list of maps with arbitrary keys. */
   | 'freeforms'
   | { readonly block: Schema; readonly whole?: boolean }
-  /** `alone` means that there is usually one block, so error messages omit its index. */
+  /** A list of blocks. `alone` means that the list usually has one block, so error messages omit its index. */
   | { readonly blocks: Schema; readonly alone?: boolean }
   | { readonly mapOf: Schema };
 
-/** snake_case key → type. */
+/** Maps each snake_case key to its type. */
 export type Schema = { readonly [key: string]: Spec };
 
 type RawOf<P> = P extends 'string'

@@ -18,7 +18,7 @@ const off = (value: unknown): boolean => value === false || value === '' || valu
 
 /** Maps a key to a suggested alternative, or "". A setting at its default value causes no warning. */
 const reasons: Readonly<Record<string, Reason>> = {
-  // This agent never does what these keys disable.
+  // These keys cause no warning, because Portolan does not have the features that they disable.
   disable_update_check: unless(() => true),
   disable_anonymous_signature: unless(() => true),
 

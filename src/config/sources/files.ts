@@ -66,7 +66,7 @@ export function* parseConfigFileSliced(
     reportsPositions: isSecret || text.trim().includes('\n'),
     isSecret,
     checkAliases,
-    // HCL that opens with a brace is JSON, as in HCL 1's own parser: `-hcl '{"datacenter": "dc2"}'`.
+    // HCL text that starts with a brace is parsed as JSON, as in HCL 1's own parser: `-hcl '{"datacenter": "dc2"}'`.
     format: format === 'hcl' && isJsonInHcl(text) ? 'json' : format,
     origins,
     hintForKey,
@@ -122,7 +122,10 @@ function* parseSliced(
   }
 }
 
-/** Every setting has a `:` or `=`. Text without one outside comments, such as an extra `}`, can be ignored safely. */
+/**
+ * Returns whether the text has a `:` or `=` outside comments, as every setting does. Other text, such as an extra `}`,
+ * can be ignored safely.
+ */
 function mayContainSettings(text: string): boolean {
   const leadingComments = /^[\t },;\]]*(?:(?:\/\/|#).*|\/\*[^]*?(?:\*\/|$(?![^])))/gm;
   return /[:=]/.test(text.replaceAll(leadingComments, ''));
@@ -133,7 +136,10 @@ function settingsOf(path: string, value: unknown): unknown {
   return value ?? {};
 }
 
-/** A top-level `name` most likely means that the file contains a definition written for the HTTP API. */
+/**
+ * Returns a hint for an unknown key. A top-level `name` most likely means that the file contains a definition written
+ * for the HTTP API.
+ */
 function hintForKey(path: string, isNamed: boolean): string | undefined {
   if (!path.includes('.') && isNamed) {
     if (path.toLowerCase() === 'name') {

@@ -13,7 +13,7 @@ import { parseGoDurationMs } from '../../codec/index.ts';
  */
 export type FlagKind = 'bool' | 'string' | 'int' | 'duration' | 'list' | 'map' | 'colon-map';
 
-/** Flag name (no dashes) → kind. */
+/** Maps each flag name, without leading dashes, to its kind. */
 export type FlagTable = Readonly<Record<string, FlagKind>>;
 
 interface FlagTypes {
@@ -49,7 +49,10 @@ export class FlagError extends Error {
   }
 }
 
-/** Compares by name, because the agent is a separate bundle with its own copy of the class (deploy/build/build.mjs). */
+/**
+ * Recognizes a FlagError by its name. `instanceof` would fail, because the agent's chunk has its own copy of the class
+ * (deploy/build/build.mjs).
+ */
 export function isFlagError(error: unknown): error is FlagError {
   return error instanceof Error && error.name === 'FlagError';
 }

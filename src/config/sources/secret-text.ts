@@ -2,7 +2,10 @@
 import { agentKeys } from '../schema/keys.ts';
 import type { Schema } from '../schema/schema.ts';
 
-/** Shorter words of a value are not redacted separately, because they also occur in the text of messages. */
+/**
+ * The minimum length of a word of a secret value that is redacted on its own. Shorter words also occur in ordinary
+ * message text.
+ */
 const wordLengthMin = 4;
 /** Matches a source position, which is kept, or a quoted string. */
 const positionOrQuoted = String.raw`(line \d+, column \d+)|"((?:[^"\\\n]|\\.)+)"`;

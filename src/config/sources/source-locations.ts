@@ -8,7 +8,7 @@ import { ShardedMap } from '../../lib/index.ts';
 /** The file or fragment that settings came from. */
 export interface SettingsFile {
   readonly path: string;
-  /** Undefined if the text has only one line. */
+  /** The source positions of the file's settings, or undefined if the text has only one line. */
   readonly positions: SourcePositions | undefined;
 }
 
@@ -23,9 +23,12 @@ interface Origin extends ParsedContainer {
 }
 
 export class Origins {
-  /** The sources of blocks and lists whose keys are unchanged from the file, so that no per-key entry is needed. */
+  /**
+   * Maps a block or list to the parsed container that it came from. Its keys are unchanged, so they need no entries of
+   * their own.
+   */
   readonly #sources = new ShardedMap<object, ParsedContainer>();
-  /** The origins of single settings, which take precedence. */
+  /** The origins of individual settings. They take precedence over `#sources`. */
   readonly #origins = new ShardedMap<object, Map<string | number, Origin>>();
 
   /**

@@ -9,7 +9,10 @@ import type { ProbeDeps } from '../probe-deps.ts';
 /** Every Linux bridge joins the multicast group "all snoopers" (RFC 4286); these are the group's MAC addresses. */
 const allSnoopers = /\s(01005e|333300)00006a$/;
 
-/** The interface with the default route leads to other hosts, whatever its name or type. */
+/**
+ * Returns whether the interface leads only to local containers or virtual machines. The interface with the default
+ * route never does, whatever its name or type.
+ */
 export function isContainerBridge(facts: EnvironmentFacts, name: string): boolean {
   return name !== facts.defaultInterface && (isHostOnlyInterface(name) || facts.isolatedBridges.includes(name));
 }

@@ -12,8 +12,8 @@ import type { HostAddressDecision } from './host-address.ts';
  */
 const refreshIntervalMs = 30_000;
 /**
- * The refresh interval while the address is unknown, in ms. While the engine is unreachable, it backs off to the normal
- * interval: no containers are waiting then, and refreshes are most of the work of an agent without an engine.
+ * The refresh interval while the address is unknown, in ms. While the engine is unreachable, the interval backs off to
+ * the normal one, because no containers need the address and refreshes would be most of the agent's work.
  */
 const missingIntervalMs = 3_000;
 /** The sources that report an instance's primary address, which does not change while the instance runs. */
@@ -32,7 +32,7 @@ export class HostAddressWatch {
   #shouldWarn = false;
 
   constructor(dependencies: {
-    /** The result from startup. */
+    /** The host address that was detected at startup. */
     readonly first: HostAddressDecision;
     /**
      * Detects the address again, with a timeout long enough for a busy engine. Omitted if a setting determines the

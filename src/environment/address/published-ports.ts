@@ -11,14 +11,17 @@ export interface EnvironmentWarning {
   readonly text: string;
   /** The command or setting that fixes the problem. */
   readonly fix: string;
-  /** The warning matters only if the pool has an agent on another host. */
+  /** Set if the warning applies only when the gossip pool has an agent on another host. */
   readonly forOthers?: true;
 }
 
 export interface AgentPorts {
-  /** 0 or less if gossip does not use this address, for example if it serves only the published ports of containers. */
+  /**
+   * The LAN gossip port. It is 0 or less if the address is not used for gossip, but only for the published ports of
+   * containers.
+   */
   readonly serfLan: number;
-  /** 0 or less if WAN gossip is disabled, as on client agents. */
+  /** The WAN gossip port. It is 0 or less if WAN gossip is disabled, as on client agents. */
   readonly serfWan: number;
   /** The server RPC port. It is 0 or less on client agents, which do not listen on it. */
   readonly server: number;
@@ -28,7 +31,7 @@ export interface PortCheck {
   readonly name: 'LAN gossip' | 'WAN gossip' | 'server RPC';
   readonly port: number;
   readonly tcp: PublishedPort | undefined;
-  /** Always undefined for server RPC, which does not use UDP. */
+  /** The published UDP port. It is always undefined for server RPC, which does not use UDP. */
   readonly udp: PublishedPort | undefined;
   /** The host port that other agents must use, or null if no usable port is published. */
   readonly hostPort: number | null;

@@ -14,7 +14,9 @@ export interface TagFilter {
 const apiVersion = '2016-11-15';
 /** The number of instances per page, which limits a response to about 500 kB. */
 const pageSize = 100;
-/** A tag that matches more than 10,000 instances is not suitable for finding a few servers. */
+/**
+ * The maximum number of pages. A tag that matches more than 10,000 instances is not suitable for finding a few servers.
+ */
 const pagesMax = 100;
 
 /**

@@ -97,7 +97,7 @@ async function callEcs(client: AwsClient, action: string, parameters: Document):
     const document: unknown = JSON.parse(body);
     if (typeof document === 'object' && document !== null) return document as Document;
   } catch {
-    // The error is thrown below.
+    // Invalid JSON causes the same error as a non-object, which is thrown below.
   }
   throw new Error(`${client.endpoint} returned a response to ${action} that is not a JSON object`);
 }

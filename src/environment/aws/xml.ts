@@ -13,7 +13,7 @@ export interface XmlElement {
   readonly text: string;
 }
 
-/** The responses that Portolan reads are at most about ten levels deep. */
+/** The maximum nesting depth. The responses that Portolan reads are at most about ten levels deep. */
 const depthMax = 64;
 
 const entities: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };

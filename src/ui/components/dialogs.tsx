@@ -94,7 +94,7 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
   /** Whether Enter was pressed, possibly before the names were loaded. */
   const [isEntered, setEntered] = useState(false);
   const { data, error, refetch: renew } = useSummary();
-  // The summary may be stale, because its blocking query returns for service and node changes but not for containers.
+  // The summary is fetched again when the dialog opens, because container changes do not wake its blocking query.
   useEffect(renew, []);
   const all = useMemo(() => (data === undefined ? pages() : [...hitsOf(data), ...pages()]), [data]);
   const searchText = text.trim().toLowerCase();

@@ -4,12 +4,13 @@ import type { ProblemsView } from '../../http/index.ts';
 import { type DisplayedProblem, leaderlessProblem, problemHeading } from '../../views/index.ts';
 import { useLive } from '../data/live-query.ts';
 
-/** Further problems are collapsed, so that the page stays visible. */
+/** The maximum number of problems shown. The rest are collapsed, so that the page stays visible. */
 const shownProblemsMax = 3;
 
 export function ProblemBanner(): JSX.Element | null {
   const { data, error } = useLive<ProblemsView>('/v1/agent/problems');
-  // A user without agent:read must still learn that the data may be outdated.
+  // If the problem list cannot be read, as without agent:read, the leader is queried so that the banner can still warn
+  // about outdated data.
   const leader = useLive<string>(error === undefined ? undefined : '/v1/status/leader');
   const problems = data?.problems ?? (leader.data === '' ? [leaderlessProblem] : []);
   if (problems.length === 0) return null;

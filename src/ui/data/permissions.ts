@@ -4,7 +4,7 @@ import { datacenter } from '../router.ts';
 import { apiRequest, token } from './api.ts';
 
 export interface Permission {
-  /** `key`, `acl`, `intention`, `session`, `query`, `operator`, … */
+  /** The ACL resource, such as `key`, `acl`, `intention`, `session`, `query` or `operator`. */
   readonly resource: string;
   readonly segment?: string;
 }

@@ -218,7 +218,8 @@ function HostTableRow({
         on={on}
         cells={[
           containerCell,
-          // Narrow layouts keep this port, but show the address instead of the port for a registered service.
+          // Narrow layouts also show the port of a skipped row. For a registered service, they show the address
+          // instead.
           {
             place: 'port only',
             children: port !== '' && (

@@ -176,7 +176,7 @@ function InstanceRow({ instance, selected }: { readonly instance: Instance; read
   const { Node, Service, Checks } = instance;
   const status = stateOfInstance(instance);
   const since = stateChanges.record(`${datacenter.value}/${Node.Node}/${Service.ID}`, status, Date.now());
-  // A node's checks do not show whether this instance works.
+  // An instance with only node-level checks is shown as unchecked, because those checks do not test the service.
   const state = status === 'passing' && Checks.every(({ ServiceID }) => !ServiceID) ? 'unchecked' : status;
   const worst = [...Checks].sort((a, b) => bySeverity(stateOf(a.Status), stateOf(b.Status)))[0];
   const containerPort = Service.Meta?.['portolan-port'];

@@ -38,7 +38,7 @@ function Timeline(props: {
   const recent = events.filter(({ at }) => at > from);
   const started = recent.filter(({ kind }) => kind === 'started').length;
   const ended = recent.filter(({ kind }) => kind === 'ended').length;
-  // Registrations of containers are not counted, because the container starts already are.
+  // Only registrations without a container are counted, because the others are already counted as container starts.
   const registered = recent.filter(({ kind, container }) => kind === 'registered' && container === '').length;
   const turned = new Set(recent.filter(({ to: state }) => state === 'critical').map(({ service }) => service)).size;
   const words = [
