@@ -31,11 +31,11 @@ const grpcClientsMax = 10_000;
 
 /** The handler of each protocol. Connections for a protocol without a handler are closed. */
 interface RpcProtocolHandlers {
-  /** net/rpc: connections of selector 0 and every stream of a multiplexed one. */
+  /** Handles net/rpc on a plain RPC connection (first byte 0) or on one stream of a multiplexed connection. */
   readonly rpc: (stream: Stream) => void;
   readonly raft?: (stream: Stream) => void;
   readonly snapshot?: (stream: Stream) => void;
-  /** net/rpc with only the methods for clients that have no certificate yet. */
+  /** Handles net/rpc for clients that have no certificate yet, which may call only a few methods. */
   readonly insecure?: (stream: Stream) => void;
 }
 
@@ -120,8 +120,8 @@ export class RpcAcceptor {
   }
 
   /**
-   * Warns that the agent's blocking and cached health queries will fail. The agent keeps reconnecting, so it warns only
-   * once per address.
+   * Warns that the blocking and cached health queries of an agent that uses gRPC will fail. The agent keeps
+   * reconnecting, so the warning is logged only once per address.
    */
   #logGrpcRejection(from: string): void {
     const isKnown = this.#grpcClients.has(from);

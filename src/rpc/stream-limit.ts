@@ -1,6 +1,6 @@
 /**
- * Limits the multiplexed streams of each client address across its connections. A limit for each connection would not
- * do: a Consul agent uses one connection for all its calls, with one stream for each blocking query.
+ * Limits the multiplexed streams of each client address across its connections. A per-connection limit is unsuitable,
+ * because a Consul agent uses one connection for all its calls, with one stream for each blocking query.
  */
 import type { Clock, Logger, Stream } from '../interfaces/index.ts';
 

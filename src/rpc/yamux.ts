@@ -56,8 +56,8 @@ const unacknowledgedMax = 256;
 const lastStreamId = 0xffff_ffff;
 
 /**
- * The maximum number of concurrent streams, unless `admitsStream` decides. A client opens another connection beyond it,
- * because older servers accept no more.
+ * The maximum number of concurrent streams. `admitsStream`, if set, replaces this limit for incoming streams. A client
+ * that needs more streams opens another connection, because older servers accept no more.
  */
 const yamuxStreamsMax = 2048;
 /** The limit on received but unread bytes across all streams of a session. A well-behaved client has almost none. */
@@ -100,8 +100,8 @@ export class YamuxSession {
   readonly #ready = new Set<YamuxStream>();
   readonly #parser: FrameParser;
   /**
-   * The target of the current payload. It is not looked up by ID, because a stream opened later with that ID has
-   * reserved no window for it.
+   * The stream that receives the payload of the current data frame. It is stored instead of being looked up by ID,
+   * because a stream that is opened with that ID during the frame has reserved no window for the payload.
    */
   #receiving: YamuxStream | undefined;
   #nextId: number;
@@ -177,7 +177,7 @@ export class YamuxSession {
     if (this.#nextId > lastStreamId || this.crowded || this.#streams.size >= yamuxStreamsMax) {
       throw new YamuxError('streams exhausted');
     }
-    // The stream is counted now rather than on announcement, because many may be opened before the first is written to.
+    // The stream counts as unacknowledged before its SYN is sent, because many may be opened before the first write.
     this.#unacknowledged++;
     const stream = new YamuxStream(this, this.#nextId, this.#connection, 'local');
     this.#nextId += 2;
@@ -485,7 +485,7 @@ class YamuxStream implements Stream {
     return this.#queued > 0 && this.#sendWindow > 0 && !this.#closed;
   }
 
-  /** Takes at most `max` bytes off the queue and the window. */
+  /** Removes at most `max` bytes from the send queue and subtracts them from the send window. */
   takeToSend(max: number): Uint8Array {
     const first = this.#outbox[0];
     if (first === undefined || this.#closed) return new Uint8Array();
