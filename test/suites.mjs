@@ -8,7 +8,10 @@ const checks = [
   { name: 'format', command: ['oxfmt', '--check', ...sourceFolders] },
   { name: 'unused code', command: ['knip'] },
 ];
-/** One process transforms each source file once. Without the flag, vitest would use only one of two cores. */
+/**
+ * The unit tests run in one process, so that each source file is transformed once. Without the worker flag, vitest
+ * would use only one of two cores.
+ */
 const unit = { name: 'unit/', command: ['vitest', 'run', 'test/unit/', '--maxWorkers=100%'] };
 const smokeFiles = ['smoke', 'lazy-loading', 'containers/registration'].map((name) => `test/e2e/${name}.test.ts`);
 const smoke = { name: 'e2e smoke', command: ['vitest', 'run', ...smokeFiles, '--no-file-parallelism'] };
@@ -44,7 +47,7 @@ const tiers = {
     steps: [unit, suite('simulation/'), ...shards('golden/', 3), smoke, ...checks],
   },
   system: {
-    // With more than three on two cores, real programs miss each other's deadlines.
+    // With more than three concurrent steps on two cores, the real programs in the tests run into timeouts.
     concurrency: 3,
     steps: [
       ...interleave(shards('chaos/', 3), shards('engine/', 3), shards('interop/', 3)),

@@ -16,9 +16,9 @@ import type { RunningSubject } from './support/subject.ts';
 const containers = 2_000;
 const quickContainers = 200;
 const samples = 10;
-/** The number of concurrent containers. */
+/** The number of containers that run concurrently. */
 const parallel = 4;
-/** Heap growth up to this many bytes per cycle in the second half is noise. A leaked record would be larger. */
+/** The tolerated heap growth per container in the second half of the run, in bytes. A leaked record is larger. */
 const heapSlopeMax = 500;
 /** The time for the runtime to release pages after the forced collection (ms). */
 const settleMs = 2_000;

@@ -15,7 +15,7 @@ import type { Context } from './support/context.ts';
 import { count, progress, type Row, type Section, show } from './support/report.ts';
 import { portolan, RunningSubject, type SubjectOptions } from './support/subject.ts';
 
-/** Ten times the usual maximum for an agent or a catalog. */
+/** The number of records to measure with, which is ten times the usual maximum of an agent or a catalog. */
 const recordsOfMany = 100_000;
 const quickRecords = 3_000;
 /** The maximum number of operations that servers accept in one transaction. */
@@ -23,9 +23,9 @@ const operationsMax = 64;
 const tokensOfTeam = 10;
 const port = 22_200;
 const portsEach = 10;
-/** The time for background work of the previous response, such as compressing a cached body, to finish (ms). */
+/** The pause between requests (ms). It lets the agent finish background work, such as compressing a cached body. */
 const settleMs = 300;
-/** The time for the sync that continues after the response to a reload (ms). */
+/** The wait after a reload (ms). The agent keeps syncing to the catalog after it has responded. */
 const syncMs = 3_000;
 /** The timeout for an agent to register all services from its config file (ms). */
 const registeredMs = 300_000;

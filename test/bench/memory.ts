@@ -54,7 +54,7 @@ interface Figures {
   readonly residentMb: number;
   readonly highestMb: number;
   readonly heapMb: number;
-  /** A fraction of one core. */
+  /** The CPU usage, as a fraction of one core. */
   readonly cpuShare: number;
 }
 

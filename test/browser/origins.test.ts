@@ -9,7 +9,7 @@ import { browserSkipReason, openBrowser } from './support.ts';
 /** A host name that resolves to this machine, as it would after DNS rebinding. */
 const rebound = 'rebound.example.com';
 
-describe.skipIf(browserSkipReason() !== undefined)('a third-party page', () => {
+describe.skipIf(browserSkipReason() !== undefined)('access from a third-party page', () => {
   let agent: AgentProcess;
   let browser: Browser;
   let thirdParty: Server;
@@ -55,7 +55,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a third-party page', () => {
     }
   }
 
-  test('cannot read or write from another origin', async () => {
+  test('a third-party page cannot read or write from another origin', async () => {
     const target = `http://127.0.0.1:${ports.http}`;
     const got = await tryEverything(`http://127.0.0.1:${thirdPartyPort}/`, target);
     // An opaque no-cors response has status 0 and no body.
@@ -63,7 +63,7 @@ describe.skipIf(browserSkipReason() !== undefined)('a third-party page', () => {
     expect((await agent.request('GET', '/v1/kv/written')).status).toBe(404);
   });
 
-  test('cannot read or write through DNS rebinding, and the error page explains why', async () => {
+  test('a third-party page cannot read or write through DNS rebinding, and the error page explains why', async () => {
     const target = `http://${rebound}:${ports.http}`;
     expect(await tryEverything(`${target}/ui/`, target)).toEqual(Array.from({ length: 4 }, () => [403, false]));
     expect((await agent.request('GET', '/v1/kv/written')).status).toBe(404);

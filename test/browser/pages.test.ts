@@ -263,7 +263,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await expect.poll(() => page.url()).toBe(`${base}/ui/main/operate`);
   });
 
-  // This agent has no token for its own node, so the following tests also cover the banner.
+  // This agent has no token for its own node, so the problem banner is also visible in the following tests.
   test("a banner on every page shows the agent's problems", async () => {
     for (const path of ['', 'dc1/services', 'dc1/kv', 'setting']) {
       await page.goto(`${base}/ui/${path}`);

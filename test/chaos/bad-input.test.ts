@@ -28,7 +28,7 @@ function startWith(name: string, text: string): Promise<{ readonly code: number;
   });
 }
 
-describe('an invalid configuration fails start-up with a helpful error', () => {
+describe('invalid configuration', () => {
   test.each([
     ['key.json', '{"log_lvl": "x"}', ['key.json', 'invalid config key log_lvl', 'line 1: did you mean log_level?']],
     ['type.json', '{"log_level": 5}', ['type.json', "'log_level' expected type 'string'"]],
@@ -48,7 +48,7 @@ describe('an invalid configuration fails start-up with a helpful error', () => {
     ['broken.yaml', 'service:\n  name: x\n   port: 3\n', ['broken.yaml', 'line 2']],
     ['level.hcl', 'datacenter = "dc1"\nlog_level = "loud"\n', ['Invalid log level: loud', 'level.hcl, line 2']],
     ['port.json', '{"ports": {"server": 70000}}', ['ports.server: invalid port: 70000']],
-  ])('%s', async (name, text, expected) => {
+  ])('start-up with %s fails with a helpful error', async (name, text, expected) => {
     const { code, stderr } = await startWith(name, text);
     for (const part of expected) expect(stderr).toContain(part);
     expect(code).toBe(1);

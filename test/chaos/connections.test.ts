@@ -7,9 +7,9 @@ import { expectHealthy, HeapGauge, residentBytes } from './support/fuzz.ts';
 
 const ports = { http: 21_720, dns: 21_721 } as const;
 const idleConnections = 5_000;
-/** Connections from one address; the default limit is 200. */
+/** The number of connections that the test opens from one address. The agent's default limit is 200. */
 const perAddress = 150;
-/** Memory that the process may hold for each idle connection (bytes): socket, parser, bookkeeping. */
+/** The memory limit for each idle connection, including its socket and parser (bytes). */
 const idleBytesMax = 40 * 1024;
 /** The tolerated variation in heap size after garbage collection (bytes). */
 const heapNoiseBytes = 4 * 2 ** 20;

@@ -19,9 +19,9 @@ import {
 
 const ports = { http: 21_710, dns: 21_711 } as const;
 const packets = fuzzRequests * 10;
-/** One in this many bursts is sent over a single TCP connection. */
+/** One burst in every `tcpShare` is sent over a single TCP connection instead of UDP. */
 const tcpShare = 20;
-/** The packets sent before each probe, which is about what a default receive buffer holds. */
+/** The number of packets that are sent before each probe query. A default receive buffer holds about this many. */
 const burst = 64;
 /** The number of concurrent bursts. */
 const parallel = 2;
@@ -125,7 +125,7 @@ function overTcp(sent: readonly Buffer[]): Promise<void> {
 }
 
 test(
-  `survives ${packets} packets derived from ${recordedQueries.length} queries`,
+  `the DNS server survives ${packets} packets derived from ${recordedQueries.length} queries`,
   async () => {
     const workers = await Promise.all(
       Array.from({ length: parallel }, async (_, at) => {

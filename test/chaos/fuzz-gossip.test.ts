@@ -32,11 +32,11 @@ import {
   internalErrorPattern,
 } from './support/fuzz.ts';
 
-/** The packets of each run. There is one plain run and one encrypted run. */
+/** The number of packets in each of the two runs, plain and encrypted. */
 const packets = fuzzRequests * 5;
 /** The number of packets that Node.js reads from a socket before it serves timers and other sockets. */
 const packetsPerIteration = 32;
-/** One in this many inputs is a stream. */
+/** One input in every `streamShare` is a TCP stream instead of a packet. */
 const streamShare = 50;
 /**
  * The maximum CPU time of one event loop iteration (ms). An iteration takes under 25 ms, but garbage collection of the
@@ -239,7 +239,7 @@ describe.each([
   ['plain', undefined],
   ['encrypted', new Keyring([key])],
 ] as const)('a gossip member (%s)', (kind, keyring) => {
-  test('survives mutated packets and streams', { timeout: fuzzLimitMs }, async () => {
+  test('the member survives mutated packets and streams', { timeout: fuzzLimitMs }, async () => {
     const draw = new FuzzRandom(fuzzSeed);
     const network = new FakeNetwork();
     const internalErrors: string[] = [];
@@ -297,7 +297,7 @@ describe.each([
     await serf.shutdown();
   });
 
-  test('receives messages from other peers while one peer floods it', async () => {
+  test('the member receives messages from other peers while one peer floods it', async () => {
     const draw = new FuzzRandom(fuzzSeed);
     const network = new FakeNetwork();
     const received: string[] = [];

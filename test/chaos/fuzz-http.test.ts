@@ -61,7 +61,10 @@ async function call(method: string, path: string, body?: unknown): Promise<unkno
 const list = async <T>(path: string): Promise<readonly T[]> => ((await call('GET', path)) ?? []) as readonly T[];
 const part = (name: string): string => encodeURIComponent(name);
 
-/** Enough for two member reconciliations by the leader, or one full sync by the agent (ms). */
+/**
+ * The timeout for repairing the node record (ms). It covers two member reconciliations by the leader, or one full sync
+ * by the agent.
+ */
 const repairLimitMs = 150_000;
 
 /** Deletes every record that requests may have made. */
@@ -126,7 +129,7 @@ async function clear(): Promise<void> {
 }
 
 test(
-  `survives ${fuzzRequests} requests over ${routes.length} routes`,
+  `the agent survives ${fuzzRequests} requests over ${routes.length} routes`,
   async () => {
     expect(routes.length).toBeGreaterThan(100);
     const heaps: number[] = [];

@@ -62,7 +62,7 @@ const inputLimitMs = 500;
 /** Inputs that take longer (ms) are reported but do not fail the test, because a busy machine causes them too. */
 const noticeableMs = 50;
 const victim = '10.0.0.77';
-/** The step of virtual time when both ends of a connection must make progress (ms). */
+/** The amount by which virtual time advances between two deliveries of bytes (ms). */
 const stepMs = 5_000;
 
 setFlagsFromString('--expose-gc');
@@ -149,10 +149,10 @@ async function advanceTime(clock: VirtualClock, streams: readonly MemoryStream[]
   }
 }
 
-describe('shapes', () => {
+describe('RPC body decoding', () => {
   const inputs = fuzzRequests * 4;
   test(
-    `decode ${inputs} mutated bodies of ${recordedCalls.length} calls or throw a decoding error`,
+    `each of ${inputs} mutated bodies of ${recordedCalls.length} calls is decoded or causes a decoding error`,
     () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('shapes');
@@ -227,10 +227,10 @@ function createInMemoryServer() {
   return { clock, server, acceptor };
 }
 
-describe('a server', () => {
+describe('the RPC server', () => {
   const connections = Math.ceil(fuzzRequests / 2);
   test(
-    `keeps serving valid clients during ${connections} hostile connections`,
+    `the server keeps serving valid clients during ${connections} hostile connections`,
     async () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('server');
@@ -307,10 +307,10 @@ describe('a server', () => {
 /** The maximum wait of a blocking query with jitter, plus the RPC timeout, plus the time for retrying other servers. */
 const callLimitMs = 600_000 * (1 + 1 / 16) + 60_000 + 20_000;
 
-describe('a client', () => {
+describe('the RPC client', () => {
   const calls = Math.ceil(fuzzRequests / 10);
   test(
-    `completes ${calls} calls in time regardless of the servers' responses`,
+    `the client completes ${calls} calls in time regardless of the servers' responses`,
     async () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('client');
@@ -418,7 +418,7 @@ function createRouterOver(clock: VirtualClock, draw: FuzzRandom, dialled: (to: R
   };
 }
 
-/** Allows for three servers and for connections that are closing. */
+/** The limit for open connections. It allows for three servers and for connections that are closing. */
 const openConnectionsMax = 40;
 
 function serverMember(at: number, tags: Readonly<Record<string, string>> = {}): Member {
@@ -444,7 +444,7 @@ function serverMember(at: number, tags: Readonly<Record<string, string>> = {}): 
 describe('snapshots', () => {
   const attempts = Math.ceil(fuzzRequests / 50);
   test(
-    `are restored or rejected in ${attempts} mutated forms, and the server keeps running`,
+    `the server restores or rejects ${attempts} mutated snapshots and keeps running`,
     async () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('snapshots, restoring');
@@ -487,7 +487,7 @@ describe('snapshots', () => {
   );
 
   test(
-    `are saved or fail in time in each of ${attempts} requests`,
+    `each of ${attempts} requests to save a snapshot succeeds or fails in time`,
     async () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('snapshots, saving');
@@ -575,7 +575,7 @@ function mutatedTar(draw: FuzzRandom, tar: Buffer): Buffer {
 describe('servers discovered through gossip', () => {
   const members = fuzzRequests;
   test(
-    `with invalid tags (${members} updates) do not stop calls from reaching the valid server`,
+    `invalid server tags (${members} updates) do not stop calls from reaching the valid server`,
     async () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('gossiped servers');
@@ -636,7 +636,7 @@ describe('servers discovered through gossip', () => {
 describe('TLS', () => {
   const attempts = Math.ceil(fuzzRequests / 20);
   test(
-    `works for a valid client after ${attempts} invalid or aborted handshakes`,
+    `a valid client can connect after ${attempts} invalid or aborted handshakes`,
     async () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('TLS');
@@ -728,10 +728,10 @@ function attempt(port: number, bytes: Buffer, how: number): Promise<void> {
   });
 }
 
-describe('the Raft transport', () => {
+describe('Raft', () => {
   const connections = Math.ceil(fuzzRequests / 2);
   test(
-    `survives ${connections} hostile connections`,
+    `the transport survives ${connections} hostile connections`,
     async () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('raft, accepting');
@@ -822,7 +822,7 @@ describe('the Raft transport', () => {
 
   const calls = Math.ceil(fuzzRequests / 10);
   test(
-    `completes ${calls} requests in time regardless of the peers' responses`,
+    `the transport completes ${calls} requests in time regardless of the peers' responses`,
     async () => {
       const draw = new FuzzRandom(fuzzSeed);
       const meter = new Meter('raft, sending');

@@ -37,7 +37,7 @@ const remoteClients = 32;
 const localLimitMs = 10_000;
 /** The time limit for an RPC (ms): its timeout, one retry and a margin for a busy machine. */
 const callLimitMs = 90_000;
-/** Twice the largest response that the agent reads, plus its normal memory. */
+/** The limit for resident memory: twice the largest response that the agent reads, plus its normal usage. */
 const residentBytesMax = 900 * 2 ** 20;
 
 const draw = new FuzzRandom(fuzzSeed);
@@ -130,7 +130,7 @@ async function timed(method: string, path: string, body?: unknown) {
 }
 
 test(
-  `survives ${attackMs / 1000} s with a hostile server`,
+  `a client agent survives ${attackMs / 1000} s with a hostile server`,
   async () => {
     const untilMs = performance.now() + attackMs;
     const heaps: number[] = [];

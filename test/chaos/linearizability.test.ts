@@ -26,11 +26,12 @@ const loadMs = 3_500;
 /** The time limit for the cluster to recover after a fault (ms). */
 const recoveryLimitMs = 60_000;
 /**
- * How often a round is attempted if clients get no responses. On a busy machine, an election can take a whole round.
+ * A round in which the clients get no responses is repeated, up to this many attempts. On a busy machine, an election
+ * can take a whole round.
  */
 const attemptsMax = 4;
 const diskMegabytes = 64;
-/** Larger than the space that the Raft log has preallocated. */
+/** The size of the value that hits the full disk. It exceeds the space that the Raft log has preallocated. */
 const longValueBytes = 300_000;
 const diskFullMessage = 'no space left on device';
 /** A Consul server may exit when it cannot write, and is restarted after this delay (ms). Portolan must keep running. */
@@ -97,12 +98,13 @@ const faults: Readonly<Record<string, Fault>> = {
 function fillDisk({ disks }: Scenario, victim: Member, leader: Member): () => Promise<void> {
   const logStart = victim.log.length;
   disks.get(victim)!.fill();
-  // The clients' small writes would all fit into the log's preallocated space.
+  // A long value is needed, because the clients' small writes would all fit into the log's preallocated space.
   const writeLongValue = (): Promise<unknown> =>
     leader.put('/v1/kv/long', 'x'.repeat(longValueBytes)).catch(() => undefined);
   let written = writeLongValue();
   return async () => {
-    // On a busy machine, the write may not have reached the victim yet. Consul's database can have room for it.
+    // On a busy machine, the write may not have reached the victim yet. A Consul server is not checked, because its
+    // database may have room for the value.
     const hasFailed = async (): Promise<boolean> => {
       if (victim.kind === 'consul' || victim.log.includes(diskFullMessage, logStart)) return true;
       if ((await written) === undefined) written = writeLongValue();
@@ -181,13 +183,17 @@ describe.skipIf(needs === undefined).each(wantedKinds())('histories of three %s 
   }
 
   const timeout = attemptsMax * recoveryLimitMs;
-  test.each(schedule)(`round $round: $fault (seed ${seed})`, { timeout }, async ({ round, fault }) => {
-    // A round without responses proves nothing.
-    let responses = 0;
-    for (let attempt = 0; attempt < attemptsMax && responses <= 1; attempt++)
-      responses = await runRound(round, fault, attempt);
-    expect(responses).toBeGreaterThan(1);
-  });
+  test.each(schedule)(
+    `round $round: histories are linearizable despite $fault (seed ${seed})`,
+    { timeout },
+    async ({ round, fault }) => {
+      // A round without responses proves nothing.
+      let responses = 0;
+      for (let attempt = 0; attempt < attemptsMax && responses <= 1; attempt++)
+        responses = await runRound(round, fault, attempt);
+      expect(responses).toBeGreaterThan(1);
+    },
+  );
 
   test.runIf(rounds >= names.length)('at least one server ran out of disk space', () => {
     expect(scenario.cluster.servers.some(({ log }) => log.includes(diskFullMessage))).toBe(true);

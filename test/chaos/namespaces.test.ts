@@ -20,7 +20,7 @@ function reaches(from: Host, to: { readonly address: string }): boolean {
   return status === 0;
 }
 
-describe.skipIf(reason !== undefined)('a network of namespaces', () => {
+describe.skipIf(reason !== undefined)('the test network of namespaces', () => {
   let network: Network;
   let hosts: readonly [Host, Host, Host];
 
@@ -31,7 +31,7 @@ describe.skipIf(reason !== undefined)('a network of namespaces', () => {
 
   afterAll(() => network?.close());
 
-  test('partitions and heals hosts, and keeps the test process reachable', () => {
+  test('hosts can be partitioned and reconnected, and the test process stays reachable', () => {
     const [a, b, c] = hosts;
     const links = (): readonly boolean[] => [reaches(a, b), reaches(b, a), reaches(a, c), reaches(b, c)];
     expect(links()).toEqual([true, true, true, true]);
@@ -44,12 +44,12 @@ describe.skipIf(reason !== undefined)('a network of namespaces', () => {
     expect(links()).toEqual([true, true, true, true]);
   });
 
-  test('has no route to the outside', () => {
+  test('the network has no route to the outside', () => {
     expect(hosts[0].run('ip', 'route').split('\n').filter(Boolean)).toHaveLength(1);
     expect(hosts[0].run('ip', 'route')).not.toContain('default');
   });
 
-  test('fills a disk and frees it', () => {
+  test('a disk can be filled and freed', () => {
     const path = join(network.directory, 'disk');
     const disk = network.mountDisk(path, 1);
     const write = (): void => writeFileSync(join(path, 'file'), Buffer.alloc(8_192));
@@ -60,8 +60,8 @@ describe.skipIf(reason !== undefined)('a network of namespaces', () => {
     write();
   });
 
-  test('removes the resources of a dead process', async () => {
-    // The owner lives until the resources are complete, because other test processes also remove orphans.
+  test('the network resources of a dead process are removed', async () => {
+    // The owner process runs until all resources are created, because other test processes also remove orphans.
     const owner = spawn('sleep', ['600'], { stdio: 'ignore' });
     onTestFinished(() => void owner.kill());
     const left = `ptl-${owner.pid}-0`;

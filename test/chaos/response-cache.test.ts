@@ -47,7 +47,7 @@ interface ExpectedResponse {
   /** Whether the server closes the connection after the response. */
   readonly isLast: boolean;
 }
-/** The expected responses by world state and request. */
+/** The expected responses, by simulated server state and request. */
 const expectedResponses = new Map<string, Map<string, ExpectedResponse>>();
 
 async function recordExpected(requests: Iterable<string>): Promise<void> {
@@ -82,7 +82,7 @@ class Client {
   #requestsBytes = 0;
   /** The chunks to send in this round. */
   #chunks: readonly Buffer[] = [];
-  /** The requests that this round's chunks complete. */
+  /** The requests whose last byte is sent in this round. */
   due: readonly string[] = [];
   #hasFinished = false;
   /** Whether the last response should have closed the connection. */
@@ -182,12 +182,12 @@ const closedMarker = '(closed)';
 const closedMarkerOf = ({ isClosed: isOver }: MemorySocket): string => (isOver ? closedMarker : '');
 
 /**
- * Removes "100 Continue", whose presence depends on timing. It is sent once the earlier responses are, and by then a
- * client that does not wait for it may have made the request invalid.
+ * Removes "100 Continue", whose presence depends on timing. The server sends it only after all earlier responses, and
+ * by then the client may have sent bytes that make the request invalid.
  */
 const withoutContinue = (text: string): string => text.replaceAll('HTTP/1.1 100 Continue\r\n\r\n', '');
 
-/** Randomly changes the world, independently of the clients. */
+/** Randomly changes the simulated server state, independently of the clients. */
 function change(draw: FuzzRandom): void {
   if (draw.chance(0.15)) world.write();
   if (draw.chance(0.05)) world.register();

@@ -20,7 +20,7 @@ const seed = seedOr(1 + (Date.now() % 1_000_000));
  * because three servers, the test and possibly other work share the machine.
  */
 const recoveryLimitMs = 10_000;
-/** Clients do not notice an election, because servers hold their requests for 7 s (rpc_hold_timeout). */
+/** The time limit for an election (ms). Servers hold requests for 7 s (rpc_hold_timeout), so clients get no error. */
 const electionLimitMs = 7_000;
 /** The time limit for a membership change (ms). Autopilot runs every 10 s, and a graceful leave takes time too. */
 const changeLimitMs = 60_000;
@@ -115,7 +115,7 @@ async function untilResponds(server: Member): Promise<number> {
   return performance.now() - startMs;
 }
 
-describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (kind: Kind) => {
+describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s servers', (kind: Kind) => {
   let cluster: Cluster;
 
   beforeEach(async ({ onTestFailed }) => {
@@ -129,30 +129,34 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     await cluster?.close();
   });
 
-  test(`lose no writes in ${kills} kills (seed ${seed})`, { timeout: 60_000 + kills * 20_000 }, async () => {
-    const random = new SeededRandom(seed);
-    const load = new WriteLoad({ targets: () => cluster.servers.filter(({ running }) => running), prefix: 'load' });
-    const recoveries: number[] = [];
-    for (let kill = 0; kill < kills; kill++) {
-      await new Promise((resolve) => setTimeout(resolve, random.next() * 500));
-      const victim = cluster.servers[Math.floor(random.next() * cluster.servers.length)]!;
-      await victim.kill();
-      victim.start();
-      const starved = cluster.servers.map((server) => (server === victim ? 0 : server.cpuWaitMs));
-      const took = await untilResponds(victim);
-      recoveries.push(took - Math.max(...cluster.servers.map((server, at) => server.cpuWaitMs - starved[at]!)));
-    }
-    await load.stop();
-    expect(load.acknowledged).toBeGreaterThan(kills);
-    await untilEqual(cluster.servers);
-    for (const server of cluster.servers) expect(await load.missingAt(server)).toEqual([]);
-    expect(Math.max(...recoveries), recoveries.map(Math.round).join(' ')).toBeLessThan(recoveryLimitMs);
-    console.log(
-      `servers: ${kind}: ${kills} kills, ${load.acknowledged} writes, slowest recovery ${Math.round(Math.max(...recoveries))} ms`,
-    );
-  });
+  test(
+    `no acknowledged write is lost in ${kills} kills (seed ${seed})`,
+    { timeout: 60_000 + kills * 20_000 },
+    async () => {
+      const random = new SeededRandom(seed);
+      const load = new WriteLoad({ targets: () => cluster.servers.filter(({ running }) => running), prefix: 'load' });
+      const recoveries: number[] = [];
+      for (let kill = 0; kill < kills; kill++) {
+        await new Promise((resolve) => setTimeout(resolve, random.next() * 500));
+        const victim = cluster.servers[Math.floor(random.next() * cluster.servers.length)]!;
+        await victim.kill();
+        victim.start();
+        const starved = cluster.servers.map((server) => (server === victim ? 0 : server.cpuWaitMs));
+        const took = await untilResponds(victim);
+        recoveries.push(took - Math.max(...cluster.servers.map((server, at) => server.cpuWaitMs - starved[at]!)));
+      }
+      await load.stop();
+      expect(load.acknowledged).toBeGreaterThan(kills);
+      await untilEqual(cluster.servers);
+      for (const server of cluster.servers) expect(await load.missingAt(server)).toEqual([]);
+      expect(Math.max(...recoveries), recoveries.map(Math.round).join(' ')).toBeLessThan(recoveryLimitMs);
+      console.log(
+        `servers: ${kind}: ${kills} kills, ${load.acknowledged} writes, slowest recovery ${Math.round(Math.max(...recoveries))} ms`,
+      );
+    },
+  );
 
-  test('replace a permanently failed server with one at another address', { timeout: 180_000 }, async () => {
+  test('a server at another address replaces a permanently failed server', { timeout: 180_000 }, async () => {
     const [s1, s2, gone] = cluster.servers as [Member, Member, Member];
     await s1.put('/v1/kv/before', 'kept');
     await gone.kill();
@@ -190,7 +194,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
     await untilEqual(now);
   });
 
-  test('recover from a lost quorum with peers.json', { timeout: 180_000 }, async () => {
+  test('peers.json recovers the cluster from a lost quorum', { timeout: 180_000 }, async () => {
     const [s1, s2, s3] = cluster.servers as [Member, Member, Member];
     const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load' });
     await waitUntil('some writes', () => load.acknowledged > 200);
@@ -215,7 +219,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('three %s servers', (ki
   });
 
   test.skipIf(kind === 'consul')(
-    'report a flipped bit in the log and never serve the corrupt data',
+    'a server reports a flipped bit in its log and never serves the corrupt data',
     { timeout: 120_000 },
     async () => {
       const load = new WriteLoad({ targets: () => cluster.servers, prefix: 'load', restMs: 0 });
@@ -297,23 +301,27 @@ describe.skipIf(needs === undefined).each(migrations)(
       [1, 2, 3].map((number) => ({ kind, old: `${'ab'[way]!}${number}`, name: `${'bc'[way]!}${number}s` })),
     );
 
-    test.each(steps)('$name replaces $old', { timeout: 180_000 }, async ({ kind, old, name }) => {
-      const client = cluster.member('c1');
-      const load = new WriteLoad({ targets: () => [client, ...current], prefix: `load-${name}` });
-      const leaves = current.find((server) => server.name.startsWith(old))!;
-      const joins = cluster.add({ name, kind, server: true });
-      joins.start();
-      await untilVoters([...current, joins]);
-      current = [...current.filter((server) => server !== leaves), joins];
-      expect(await cluster.cli(leaves, leaves.kind, ['leave'])).toMatchObject({ code: 0 });
-      await leaves.kill();
-      await untilVoters(current);
-      await load.stop();
-      expect(load.acknowledged).toBeGreaterThan(100);
-      expect(load.longestGapMs, load.errors.join('\n')).toBeLessThan(electionLimitMs);
-      await untilEqual(current);
-      for (const server of current) expect(await load.missingAt(server)).toEqual([]);
-    });
+    test.each(steps)(
+      'the new server $name replaces the server $old',
+      { timeout: 180_000 },
+      async ({ kind, old, name }) => {
+        const client = cluster.member('c1');
+        const load = new WriteLoad({ targets: () => [client, ...current], prefix: `load-${name}` });
+        const leaves = current.find((server) => server.name.startsWith(old))!;
+        const joins = cluster.add({ name, kind, server: true });
+        joins.start();
+        await untilVoters([...current, joins]);
+        current = [...current.filter((server) => server !== leaves), joins];
+        expect(await cluster.cli(leaves, leaves.kind, ['leave'])).toMatchObject({ code: 0 });
+        await leaves.kill();
+        await untilVoters(current);
+        await load.stop();
+        expect(load.acknowledged).toBeGreaterThan(100);
+        expect(load.longestGapMs, load.errors.join('\n')).toBeLessThan(electionLimitMs);
+        await untilEqual(current);
+        for (const server of current) expect(await load.missingAt(server)).toEqual([]);
+      },
+    );
 
     test('snapshots can be restored across implementations in both directions', { timeout: 180_000 }, async () => {
       const other = newCluster();

@@ -12,7 +12,10 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([client?.close(), server?.close()]));
 
-/** Shorter than the interval of full syncs, which would repair the catalog too. */
+/**
+ * The timeout of a sync. It is shorter than the interval of full syncs, which would repair the catalog and hide a
+ * failure.
+ */
 const syncTimeoutMs = 20_000;
 
 const register = (agent: TestAgent, body: unknown) => agent.put('/v1/agent/service/register', body);

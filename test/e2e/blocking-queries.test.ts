@@ -37,27 +37,30 @@ test('checks that are filtered by node metadata follow that metadata', async () 
   expect(await afterChange('/v1/health/checks/meta?node-meta=k:1', change)).toEqual([]);
 });
 
-test('an instance is renamed', async () => {
+test('a blocking health query returns when an instance is renamed', async () => {
   for (const ID of ['a', 'b']) await register('renamed', { Service: { ID, Service: 'before' } });
   const rename = (ID: string) => () => register('renamed', { Service: { ID, Service: 'after' } });
   expect(await afterChange('/v1/health/service/before', rename('a'))).toHaveLength(1);
   expect(await afterChange('/v1/health/service/before', rename('b'))).toEqual([]);
 });
 
-test('a check moves to another service', async () => {
+test('a blocking health query returns when a check moves to another service', async () => {
   await register('moved', { Service: { Service: 'to' } });
   await register('moved', { Service: { Service: 'from' }, Check: { Name: 'c', ServiceID: 'from' } });
   const change = () => register('moved', { Check: { Name: 'c', ServiceID: 'to' } });
   expect(await afterChange('/v1/health/service/from', change)).toMatchObject([{ Checks: [] }]);
 });
 
-test.each(['node', 'node-services'])('the node of /v1/catalog/%s is deleted', async (route) => {
-  await register('deleted');
-  const change = () => agent.put('/v1/catalog/deregister', { Node: 'deleted' });
-  expect(JSON.stringify(await afterChange(`/v1/catalog/${route}/deleted`, change))).not.toContain('deleted');
-});
+test.each(['node', 'node-services'])(
+  'a blocking query on /v1/catalog/%s returns when its node is deleted',
+  async (route) => {
+    await register('deleted');
+    const change = () => agent.put('/v1/catalog/deregister', { Node: 'deleted' });
+    expect(JSON.stringify(await afterChange(`/v1/catalog/${route}/deleted`, change))).not.toContain('deleted');
+  },
+);
 
-test.each(['tree', ''])('the tree "%s" is deleted above the prefix', async (tree) => {
+test.each(['tree', ''])('a blocking KV query returns when the tree "%s" above its prefix is deleted', async (tree) => {
   await agent.put('/v1/kv/tree/sub/old', '1');
   await agent.request('DELETE', '/v1/kv/tree/sub/old');
   await agent.put('/v1/kv/tree/sub/key', '1');
@@ -65,7 +68,7 @@ test.each(['tree', ''])('the tree "%s" is deleted above the prefix', async (tree
   expect(await afterChange('/v1/kv/tree/sub/?recurse', change)).toBeUndefined();
 });
 
-test('a proxy is removed or gets another destination', async () => {
+test('a blocking Connect query returns when a proxy is removed or gets another destination', async () => {
   await register('mesh', proxy('p1', 'first-proxy', 'db'));
   await register('mesh', proxy('p2', 'second-proxy', 'db'));
   const remove = () => agent.put('/v1/catalog/deregister', { Node: 'mesh', ServiceID: 'p2' });

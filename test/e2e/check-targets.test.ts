@@ -60,7 +60,7 @@ async function firstResult(definition: object): Promise<Check & { id: string }> 
   return { ...check, id };
 }
 
-describe.concurrent('a check reports a result and closes its connection', () => {
+describe.concurrent('misbehaving targets', () => {
   const silent = (): Server => onRequest(() => undefined);
   const resetting = (): Server => onRequest((socket) => socket.resetAndDestroy());
   const sending = (text: string) => (): Server => onRequest((socket) => socket.write(text));
@@ -93,14 +93,17 @@ describe.concurrent('a check reports a result and closes its connection', () => 
     ['GRPC', 'responds endlessly', endlessMessage, {}, /^critical .*ResourceExhausted/],
     ['GRPC', 'resets the stream', () => onStream((stream) => stream.close(8)), {}, /^critical .*Canceled/],
     ['GRPC', 'resets', resetting, {}, /^critical .*Unavailable/],
-  ])('when the %s target %s', async ([kind, , createTarget, options, expected], context) => {
-    const { address, open } = await listen(createTarget());
-    const target = kind === 'HTTP' ? `http://${address}/` : address;
-    const { id, Status, Output } = await firstResult({ [kind]: target, ...options });
-    context.expect(`${Status} ${Output}`).toMatch(expected);
-    await waitUntil('the connections to close', () => open.size === 0);
-    await agent.put(`/v1/agent/check/deregister/${id}`);
-  });
+  ])(
+    'a check reports a result and closes its connection when the %s target %s',
+    async ([kind, , createTarget, options, expected], context) => {
+      const { address, open } = await listen(createTarget());
+      const target = kind === 'HTTP' ? `http://${address}/` : address;
+      const { id, Status, Output } = await firstResult({ [kind]: target, ...options });
+      context.expect(`${Status} ${Output}`).toMatch(expected);
+      await waitUntil('the connections to close', () => open.size === 0);
+      await agent.put(`/v1/agent/check/deregister/${id}`);
+    },
+  );
 });
 
 test('passwords in URLs appear in no response and no log line', async () => {

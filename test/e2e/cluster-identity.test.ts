@@ -1,4 +1,5 @@
-// Who gets a certificate and who may speak Raft, on a cluster that is configured as in docs/guides/security.md.
+// Tests which callers get a certificate and which may open Raft connections, on a cluster that is configured as in
+// docs/guides/security.md.
 import { execFile } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -41,7 +42,7 @@ const read = (name: string): string => readFileSync(join(directory, name), 'utf8
 const pair = (stem: string): KeyPair => ({ cert: read(`${stem}.pem`), key: read(`${stem}-key.pem`) });
 const newKey = () => generateKeyPairSync('ec', { namedCurve: 'P-256' });
 
-/** The first HCL block of the manual that contains `text`, as a flag. */
+/** Returns the first HCL block of the manual that contains `text`, as a command-line flag. */
 function manualBlock(text: string): string {
   const block = [...manual.matchAll(/```hcl\n([^`]*)```/g)].find(([, hcl]) => hcl!.includes(text))![1]!;
   return `-hcl=${block.replaceAll('/etc/portolan', directory)}`;
@@ -55,7 +56,7 @@ async function startServer(config: object, extraArgs: readonly string[] = []): P
   return agent;
 }
 
-/** A client that asks the follower for its certificate. */
+/** Creates a client agent that requests its certificate from the follower. */
 async function createClient(name: string, token: string): Promise<TestAgent> {
   const client = await TestAgent.create({
     mode: 'client',
@@ -154,7 +155,7 @@ beforeAll(async () => {
     tls('', 'cert', 'create', '-client'),
     tls('', 'cert', 'create', '-server', '-dc=dc2'),
   ]);
-  // The test knows the key of the mesh CA, so that it can issue what the servers refuse to sign.
+  // The test supplies the key of the mesh CA, so that it can issue certificates that the servers refuse to sign.
   const mesh = pair('mesh/consul-agent-ca');
   leader = await startServer({
     acl: { tokens: { master: managementToken } },
@@ -212,18 +213,18 @@ test.each([serverName, 'SERVER.Dc1.consul.', '*.dc1.consul', 'server.dc2.consul'
   },
 );
 
-describe.each(['selector', 'ALPN'] as const)('Raft by %s', (way) => {
-  test('accepts a server certificate, also one from an intermediate CA', async () => {
+describe.each(['selector', 'ALPN'] as const)('Raft connections by %s', (way) => {
+  test('a server accepts a server certificate, including one from an intermediate CA', async () => {
     expect(await answersVote(leader, way, pair('dc1-server-consul-0'))).toBe(true);
     expect(await answersVote(leader, way, await issue(await issue(pair('consul-agent-ca'), true), false))).toBe(true);
   });
 
-  test('refuses a client certificate and a server of another datacenter', async () => {
+  test('a server refuses a client certificate and a server of another datacenter', async () => {
     expect(await answersVote(leader, way, pair('dc1-client-consul-0'))).toBe(false);
     expect(await answersVote(leader, way, pair('dc2-server-consul-0'))).toBe(false);
   });
 
-  test('refuses certificates of the mesh CA, even with the server name', async () => {
+  test('a server refuses certificates of the mesh CA, even with the server name', async () => {
     const { reply, key } = await signAgent('web-1', nodeToken);
     expect(await answersVote(leader, way, { cert: reply.IssuedCert.CertPEM, key })).toBe(false);
     const named = await issue(pair('mesh/consul-agent-ca'), false);
@@ -233,7 +234,7 @@ describe.each(['selector', 'ALPN'] as const)('Raft by %s', (way) => {
   });
 });
 
-test('verify_server_hostname restricts Raft without verify_incoming too', async () => {
+test('verify_server_hostname restricts Raft connections even without verify_incoming', async () => {
   const server = await startServer({}, ['-hcl=verify_incoming_rpc = false']);
   expect(await answersVote(server, 'selector', pair('dc1-server-consul-0'))).toBe(true);
   expect(await answersVote(server, 'plain')).toBe(false);

@@ -43,7 +43,7 @@ async function rpc(method: string, body: object): Promise<string> {
 
 describe('filter expressions', () => {
   const hidden = 'ab'.repeat(250);
-  /** Exhausts the regular expression budget on the hidden value, and is cheap on short ones. */
+  /** Returns a filter that exhausts the regular expression budget on the hidden value, but is cheap on short values. */
   const expensive = (selector: string): string =>
     Array.from({ length: 40 }, (_, number) => `${selector} matches "(.?){900}z${number}"`).join(' or ');
   const get = (path: string, filter: string, token: string) =>
@@ -85,7 +85,7 @@ describe('filter expressions', () => {
     expect([response.status, response.json]).toEqual([200, {}]);
   });
 
-  test('the expression of the previous tests fails for a token that can read the records', async () => {
+  test('the expensive filter expression fails for a token that can read the hidden records', async () => {
     expect((await get('/v1/health/checks/db', expensive('Notes'), managementSecret)).text).toContain('too expensive');
   });
 
@@ -145,7 +145,7 @@ describe('keys with dot segments', () => {
     },
   );
 
-  test('the CLI does not follow such a key to another endpoint', async () => {
+  test('the CLI does not resolve a key with dot segments to another endpoint', async () => {
     const { AccessorID } = await createToken(agent, {});
     const connection = [`-http-addr=127.0.0.1:${agent.ports.http}`, `-token=${managementSecret}`];
     const argv = [bundle, 'kv', 'delete', ...connection, `../acl/token/${AccessorID}`];

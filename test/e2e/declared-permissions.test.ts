@@ -1,4 +1,4 @@
-/** Walks the tables of declared permissions and verifies each entry on an agent whose ACLs deny by default. */
+/** Verifies each entry of the tables of declared permissions on an agent whose ACLs deny by default. */
 import { generateKeyPairSync } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeCertificateRequest } from '../../src/codec/index.ts';
@@ -105,7 +105,7 @@ function tokenWithAllBut(rights: readonly string[]): Promise<string> {
   return tokenWith(
     rulesFor((resource) => {
       if (rights.includes(`${resource}:read`)) return 'deny';
-      // acl:write shows all prepared queries.
+      // The token must also lack acl:write, which would let it read all prepared queries.
       return rights.includes(`${resource}:write`) || (resource === 'acl' && rights.includes('query:read'))
         ? 'read'
         : 'write';
@@ -135,7 +135,10 @@ function state(): Promise<unknown[]> {
 
 describe('HTTP routes', () => {
   type Sample = readonly [suffix: string, body?: unknown];
-  /** Valid requests for existing objects, by pattern or by method and pattern. The default names `classified`. */
+  /**
+   * Returns valid requests for existing objects, keyed by pattern or by method and pattern. Routes without an entry
+   * request the object `classified`.
+   */
   const samples = (): Readonly<Record<string, Sample>> => ({
     '/': [''],
     '/debug/pprof/': [''],
@@ -288,7 +291,7 @@ describe('HTTP routes', () => {
     [['agent:read'], []],
     [['agent:read', 'service:read'], ['service-output']],
     [['agent:read', 'node:read'], ['node-output']],
-  ])('with %j the timeline shows the outputs %j', async (rights, outputs) => {
+  ])('with the permissions %j, the timeline shows the check outputs %j', async (rights, outputs) => {
     const { text } = await agent.get('/v1/agent/timeline', await tokenWithOnly(rights));
     expect(['service-output', 'node-output'].filter((output) => text.includes(output))).toEqual(outputs);
   });

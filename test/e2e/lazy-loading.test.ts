@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { AgentProcess } from '../helpers/agents/agent-process.ts';
 import { waitUntil } from '../helpers/wait.ts';
 
-/** Nothing listens here. */
+/** An address on which nothing listens. */
 const closed = '127.0.0.1:1';
 const check = `check { id = "grpc" name = "grpc" grpc = "${closed}" interval = "1s" }`;
 const agent = new AgentProcess({

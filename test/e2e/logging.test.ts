@@ -14,26 +14,26 @@ describe('an agent with a readable log', () => {
   });
   afterAll(() => agent?.close());
 
-  test('redacts a long path in linear time and truncates it', async () => {
+  test('the agent redacts a long path in linear time and truncates it', async () => {
     expect((await agent.put(`/v1/agent/check/pass/${'token'.repeat(20_000)}`)).status).toBeGreaterThanOrEqual(400);
     await waitUntil('the truncated path', () => /\.\.\.\(\d+ characters\)/.test(agent.log));
     expect(agent.log).not.toContain('token'.repeat(2_000));
   });
 
-  test('keeps a line feed in a check ID on the same log line', async () => {
+  test('the agent keeps a line feed in a check ID on the same log line', async () => {
     const ID = 'x\n    2026-01-01T00:00:00.000Z [INFO]  agent: forged';
     await agent.put('/v1/agent/check/register', { ID, Name: 'x', TTL: '10ms', Status: 'passing' });
     await waitUntil('the log line', () => agent.log.includes('agent: forged'));
     expect(agent.log).not.toMatch(/^\s*2026-01-01T/m);
   });
 
-  test('logs a check name that looks like a JSON key of a secret', async () => {
+  test('the agent logs a check name that looks like the JSON key of a secret', async () => {
     await agent.put('/v1/agent/check/register', { Name: 'x"Token":', TTL: '10ms', Status: 'passing' });
     await waitUntil('the expiry', () => !agent.isRunning || agent.log.includes('critical: check=x"Token":'));
     expect(agent.isRunning).toBe(true);
   });
 
-  test('does not open the debugger on SIGUSR1', async () => {
+  test('the agent does not open the debugger on SIGUSR1', async () => {
     process.kill(agent.pid!, 'SIGUSR1');
     process.kill(agent.pid!, 'SIGHUP');
     await waitUntil('the reload', () => agent.log.includes('Configuration reloaded'));
@@ -65,7 +65,7 @@ describe('an agent with a readable log', () => {
   });
 });
 
-describe('an agent keeps serving when its standard output', () => {
+describe('an agent with unusable standard output', () => {
   async function start(stdout: 'pipe' | number): Promise<{ agent: TestAgent; child: ChildProcess }> {
     const agent = await TestAgent.create({ mode: 'dev' });
     const child = spawn(process.execPath, agent.argv, { stdio: ['ignore', stdout, 'ignore'] });
@@ -85,7 +85,7 @@ describe('an agent keeps serving when its standard output', () => {
     for (let n = 0; n < count; n++) await agent.put(`/v1/agent/check/pass/${'x'.repeat(8_000)}`);
   }
 
-  test('is closed', async () => {
+  test('the agent keeps serving when its standard output is closed', async () => {
     const { agent, child } = await start('pipe');
     child.stdout!.destroy();
     await once(child.stdout!, 'close');
@@ -93,15 +93,18 @@ describe('an agent keeps serving when its standard output', () => {
     expect((await agent.get('/v1/agent/self')).status).toBe(200);
   });
 
-  test.skipIf(!existsSync('/dev/full'))('is a full disk', async () => {
-    const full = openSync('/dev/full', 'w');
-    onTestFinished(() => closeSync(full));
-    const { agent } = await start(full);
-    await logErrors(agent, 3);
-    expect((await agent.get('/v1/agent/self')).status).toBe(200);
-  });
+  test.skipIf(!existsSync('/dev/full'))(
+    'the agent keeps serving when its standard output is on a full disk',
+    async () => {
+      const full = openSync('/dev/full', 'w');
+      onTestFinished(() => closeSync(full));
+      const { agent } = await start(full);
+      await logErrors(agent, 3);
+      expect((await agent.get('/v1/agent/self')).status).toBe(200);
+    },
+  );
 
-  test('is not read, and reports the dropped lines later', async () => {
+  test('the agent keeps serving when its standard output is not read, and reports the dropped lines later', async () => {
     const { agent, child } = await start('pipe');
     await logErrors(agent, 200);
     let log = '';

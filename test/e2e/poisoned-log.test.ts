@@ -1,4 +1,4 @@
-// Requests that once stopped a server at every restart, and the data that such a server left on disk.
+// Tests requests that used to crash a server at every restart, and the data that such a server left on disk.
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { encodeMsgpack, type MsgpackValue } from '../../src/codec/index.ts';
@@ -24,7 +24,7 @@ describe.each(['server', 'dev'] as const)('in %s mode', (mode) => {
     ['NumRetries', '/v1/config', router({ NumRetries: -1 })],
     ['RetryOnStatusCodes', '/v1/config', router({ RetryOnStatusCodes: [-1] })],
     ['OutputMaxSize', '/v1/catalog/register', node('n', { Check: { Name: 'c', Definition: { OutputMaxSize: -1 } } })],
-  ])('a negative %s is refused by name', async (field, path, body) => {
+  ])('a negative %s is refused with an error that names the field', async (field, path, body) => {
     const response = await agent.put(path, body);
     expect(response.status).toBeGreaterThanOrEqual(400);
     expect(response.text).toContain(field);

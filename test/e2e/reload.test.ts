@@ -18,7 +18,7 @@ afterAll(() => agent?.close());
 const idsOf = async (target: TestAgent, list: string): Promise<string[]> =>
   Object.keys((await target.get(`/v1/agent/${list}`)).json as object);
 
-describe('a failed reload changes nothing', () => {
+describe('failed reloads', () => {
   test.each<[string, object, string]>([
     ['a check of a renamed service', { checks: [checkOf('web')] }, 'ServiceID "web" does not exist'],
     ['a check of a removed sidecar', { checks: [checkOf('web-sidecar-proxy')] }, 'does not exist'],
@@ -26,7 +26,7 @@ describe('a failed reload changes nothing', () => {
     ['a script check of a sidecar', { services: [withSidecar('a', script)] }, 'Scripts are disabled'],
     ['an invalid recursor', { recursors: ['127.0.0.1:0'] }, 'Invalid recursor address'],
     ['a gossip key that a start refuses', { encrypt: 'AAAA' }, 'encrypt has invalid key'],
-  ])('%s', async (_, config, message) => {
+  ])('a reload with %s fails and changes nothing', async (_, config, message) => {
     agent.configure({ ports, services: [withSidecar('web')] });
     expect((await agent.put('/v1/agent/reload')).status).toBe(200);
     agent.configure({ ports, services: [{ name: 'web2' }], node_meta: { version: '2' }, ...config });
@@ -36,7 +36,7 @@ describe('a failed reload changes nothing', () => {
   });
 });
 
-describe('a configuration that reloads also starts', () => {
+describe('consistency between reload and start-up', () => {
   let server: TestAgent;
   beforeAll(async () => {
     server = await TestAgent.start({ config: { enable_local_script_checks: true } });

@@ -61,7 +61,7 @@ function call(target: TestAgent, method: string, request: Record<string, Msgpack
   );
 }
 
-describe('the size of a body', () => {
+describe('body size limits', () => {
   test.each([
     ['/v1/kv/key', 512 * kib],
     ['/v1/txn', 512 * kib],
@@ -69,20 +69,20 @@ describe('the size of a body', () => {
     ['/v1/agent/service/register', mib],
     ['/v1/agent/check/update/id', 4 * mib],
     ['/v1/coordinate/update', 128 * kib],
-  ])('to %s is limited to %d bytes, with a length and chunked', async (path, limit) => {
+  ])('a body for %s is limited to %d bytes, whether it has a Content-Length or is chunked', async (path, limit) => {
     const body = ' '.repeat(limit + 1);
     const announced = await agent.put(path, body);
     expect([announced.status, announced.text]).toEqual([413, expect.stringContaining(`max size: ${limit} bytes`)]);
     await expectReceived(await putChunked(agent, path, body), `too large, max size: ${limit} bytes`);
   });
 
-  test('may equal the limit, and a chunked value is stored unchanged', async () => {
+  test('a body may equal the limit, and a chunked value is stored unchanged', async () => {
     const value = '0123456789abcdef'.repeat(32 * kib);
     await expectReceived(await putChunked(agent, '/v1/kv/full', value), 'true');
     expect((await agent.get('/v1/kv/full?raw')).text).toBe(value);
   });
 
-  test('follows a raised kv_max_value_size over HTTP and RPC', async () => {
+  test('a raised kv_max_value_size raises the body limit over HTTP and RPC', async () => {
     expect((await raised.put('/v1/kv/large', Buffer.alloc(34 * mib))).json).toBe(true);
     const request = { Op: 'set', DirEnt: { Key: 'rpc', Value: Buffer.alloc(9 * mib) } };
     await call(raised, 'KVS.Apply', request);
@@ -91,19 +91,19 @@ describe('the size of a body', () => {
   });
 });
 
-describe('the number of elements', () => {
+describe('element count limits', () => {
   const registration = { Node: 'node', Address: '127.0.0.1', Checks: Array.from({ length: 200_000 }, () => ({})) };
 
-  test('is limited over HTTP', async () => {
+  test('the number of elements in a body is limited over HTTP', async () => {
     const response = await agent.put('/v1/catalog/register', registration);
     expect([response.status, response.text]).toEqual([413, 'Request body has too many JSON elements, max: 16384']);
   });
 
-  test('is limited over RPC', async () => {
+  test('the number of elements in a body is limited over RPC', async () => {
     await expectReceived(await call(agent, 'Catalog.Register', registration), 'more than 131072 elements');
   });
 
-  test('does not include punctuation in strings or KV values', async () => {
+  test('punctuation in strings or KV values does not count as elements', async () => {
     const commas = '\\",'.repeat(40_000);
     expect((await agent.put('/v1/kv/commas', ','.repeat(40_000))).json).toBe(true);
     const entry = { Kind: 'proxy-defaults', Name: 'global', Config: { text: commas } };
@@ -111,7 +111,7 @@ describe('the number of elements', () => {
   });
 });
 
-describe('a stored field', () => {
+describe('field size limits', () => {
   const name = 'n'.repeat(5000);
   const node = { Node: 'node', Address: '127.0.0.1' };
   const tags = ['t'.repeat(129 * kib)];
@@ -144,17 +144,17 @@ describe('a stored field', () => {
     ],
     ['name', '/v1/agent/check/register', { Name: name, TTL: '1h' }],
     ['notes', `/v1/agent/maintenance?enable=true&reason=${'r'.repeat(65 * kib)}`, ''],
-  ])('is refused when it is too large: %s', async (field, path, body) => {
+  ])('an oversized field is refused: %s', async (field, path, body) => {
     const response = await agent.put(path, body);
     expect([response.status, response.text]).toEqual([400, expect.stringContaining(`limit exceeded: ${field} has`)]);
   });
 
-  test('has the same limit over RPC', async () => {
+  test('a field has the same size limit over RPC as over HTTP', async () => {
     const request = { Op: 'create', Session: { Node: 'node', Name: name } };
     await expectReceived(await call(agent, 'Session.Apply', request), 'Session.Name has 5000 bytes, max: 4096');
   });
 
-  test('at the limit of a definition reaches the catalog with the names derived from it', async () => {
+  test('a definition with fields at the size limit reaches the catalog, including the names derived from them', async () => {
     const id = 'i'.repeat(2048);
     const service = { Name: id, Port: 1, Tags: ['t'.repeat(128 * kib)], Check: { TTL: '1h' } };
     expect((await agent.put('/v1/agent/service/register', service)).status).toBe(200);

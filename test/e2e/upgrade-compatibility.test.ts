@@ -61,18 +61,18 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-describe('configuration files with harmless mistakes', () => {
-  test('load with a warning for each mistake', () => {
+describe('configuration with harmless mistakes', () => {
+  test('configuration files load with a warning for each harmless mistake', () => {
     for (const warning of warnings) expect(agent.log).toMatch(warning);
   });
 
-  test('pass validation with the same warnings', () => {
+  test('validation accepts files with harmless mistakes and prints the same warnings', () => {
     const { status, stderr } = spawnSync(process.execPath, [bundle, 'validate', agent.configFile, directory]);
     for (const warning of warnings) expect(stderr.toString()).toMatch(warning);
     expect(status).toBe(0);
   });
 
-  test('keep their text and their valid settings', async () => {
+  test('files with harmless mistakes keep their text and their valid settings', async () => {
     const Meta = { city: 'Köln', shop: 'Café', rack: '1', motto: '“a” or “b”' };
     expect((await agent.get('/v1/agent/self')).json).toMatchObject({ Meta });
     expect((await agent.get('/v1/agent/checks')).json).toMatchObject({ disk: { Notes: '“Ask the storage team”' } });
@@ -103,7 +103,7 @@ test('DebugConfig has the dotted paths beside the Consul names, and no secrets',
 test.each([
   ['a program', {}, 200],
   ['a browser', { 'User-Agent': 'Mozilla/5.0', 'Accept-Encoding': 'gzip, deflate' }, 403],
-])('%s that uses an unknown host name and sends Accept-Language', async (_, more, status) => {
+])('only browsers are rejected for an unknown host name with Accept-Language (client: %s)', async (_, more, status) => {
   const headers = { Host: 'consul.example.com', 'Accept-Language': 'en', Connection: 'keep-alive', ...more };
   const request = get({ host: '127.0.0.1', port: agent.ports.http, path: '/v1/catalog/services', headers });
   const [response] = (await once(request, 'response')) as [IncomingMessage];

@@ -18,7 +18,10 @@ const inputs = Number(process.env['PORTOLAN_FUZZ'] ?? defaultInputs);
 const seed = Number(process.env['PORTOLAN_SEED'] ?? 1);
 /** Each round starts with an empty server, which keeps the state bounded. */
 const inputsPerRound = 20_000;
-/** A route with this many inputs must have accepted one. With fewer, a low share could be zero by chance. */
+/**
+ * A route that received at least this many inputs must have accepted one. With fewer inputs, all could be rejected by
+ * chance.
+ */
 const significantInputs = 100;
 /** The time limit of the test on a busy machine, in ms. */
 const timeoutMs = 240_000 + 20 * inputs;
@@ -31,7 +34,7 @@ test('the fuzzer has a generator for every write route', () => {
 });
 
 test(
-  'no input ends or stalls the server, and its log and snapshots keep the state',
+  'no input crashes or stalls the server, and its log and snapshots preserve the state',
   { timeout: timeoutMs },
   async () => {
     const report = new Report();

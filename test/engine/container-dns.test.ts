@@ -37,7 +37,7 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('an agent that se
     await rm(folder, { recursive: true, force: true });
   });
 
-  test.each(['bridge', 'net-of-its-own'])('a container on the network %s resolves a service', async (network) => {
+  test.each(['bridge', 'net-of-its-own'])('a container on the network %s can resolve a service', async (network) => {
     if (network !== 'bridge') await engine.docker('network', 'create', network);
     const gateway = await engine.docker('network', 'inspect', 'bridge', '-f', '{{(index .IPAM.Config 0).Gateway}}');
     const lookup = ['run', '--rm', `--network=${network}`, `--dns=${gateway}`, 'acme/plain', 'nslookup'];

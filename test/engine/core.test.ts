@@ -1,4 +1,5 @@
-// Tests the main job on every supported engine. The other files of this suite run on the default engine only.
+// Tests basic container registration on every supported engine. The other files of this suite run on the default engine
+// only.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { HealthCheck } from '../../src/model/index.ts';
 import { TestAgent } from '../helpers/agents/test-agent.ts';
@@ -13,7 +14,7 @@ const kinds = process.env['PORTOLAN_TEST_DOCKER']
 const changeTimeoutMs = 50_000;
 
 for (const kind of kinds) {
-  describe.skipIf(engineSkipReason({ kind }) !== undefined)(`an agent on ${kind}`, { timeout: 180_000 }, () => {
+  describe.skipIf(engineSkipReason({ kind }) !== undefined)(`on ${kind}`, { timeout: 180_000 }, () => {
     let engine: TestEngine;
     let agent: TestAgent;
 
@@ -45,7 +46,7 @@ for (const kind of kinds) {
         return checks.length === 1 && checks[0]!.Status === status;
       });
 
-    test('registers a published port at an address that serves requests', async () => {
+    test('the agent registers a published port at an address that serves requests', async () => {
       const check = ['SERVICE_CHECK_DOCKER=[ ! -e /tmp/sick ] || exit 2', 'SERVICE_CHECK_INTERVAL=2s'];
       await engine.run('--name', 'web', '-p', '8001:80', ...check.flatMap((label) => ['-l', label]), 'acme/one');
       await waitForServices('host:web:80');
@@ -54,7 +55,7 @@ for (const kind of kinds) {
       expect((await fetch(`http://${engine.hostAddress}:8001/health`)).status).toBe(200);
     });
 
-    test('runs a check inside the container, and DNS follows its status', async () => {
+    test('the agent runs a check inside the container, and DNS follows its status', async () => {
       await waitForStatus('passing');
       expect((await agent.dns('one.service.consul', 'A')).answers).toMatchObject([{ data: engine.hostAddress }]);
       await engine.docker('exec', 'web', 'touch', '/tmp/sick');
@@ -62,12 +63,12 @@ for (const kind of kinds) {
       expect((await agent.dns('one.service.consul', 'A')).answers).toEqual([]);
     });
 
-    test('deregisters a stopped container', async () => {
+    test('the agent deregisters a stopped container', async () => {
       await engine.docker('stop', '-t', '0', 'web');
       await waitForServices();
     });
 
-    test('deregisters a container that was removed while the agent was down', async () => {
+    test('the agent deregisters a container that was removed while the agent was down', async () => {
       await engine.run('--name', 'gone', '--stop-timeout', '0', '-p', '8002:80', 'acme/one');
       await waitForServices('host:gone:80');
       await until('the catalog entry', async () => (await agent.get('/v1/catalog/service/one')).text.includes('gone'));
@@ -78,7 +79,7 @@ for (const kind of kinds) {
     });
 
     if (kind !== 'podman-5') return;
-    test("registers a pod's container and skips its infra container", async () => {
+    test("the agent registers a pod's container and skips its infra container", async () => {
       await engine.podman('pod', 'create', '--name', 'shop', '-p', '8009:80');
       await engine.podman('run', '-d', '--pod', 'shop', '--name', 'front', '--stop-timeout', '0', 'acme/one');
       await waitForServices('host:front:80');

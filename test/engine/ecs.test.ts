@@ -201,7 +201,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         { PORTOLAN_NETWORK: 'bridge', PORTOLAN_ARGS: '-server -bootstrap-expect=3' },
         'a server requires PORTOLAN_NETWORK=host',
       ],
-    ])('%o is rejected', async (settings, reason) => {
+    ])('the user data script rejects %o', async (settings, reason) => {
       await expect(instance.userData(settings)).rejects.toThrow(reason);
     });
 

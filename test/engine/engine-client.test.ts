@@ -36,7 +36,7 @@ function subscribe(
 
 const cursor = (timeNano: string): string => `${timeNano.slice(0, -9)}.${timeNano.slice(-9)}`;
 
-describe.skipIf(skipped !== undefined)('the engine client', () => {
+describe.skipIf(skipped !== undefined)('with a real engine', () => {
   let docker: TestEngine;
   let real: RealEngine;
 
@@ -49,7 +49,7 @@ describe.skipIf(skipped !== undefined)('the engine client', () => {
     await docker?.close();
   });
 
-  test('reads version, info, list and inspect', async () => {
+  test('the client reads the version, the info, the container list and an inspect document', async () => {
     const id = await docker.run('--name', 'documents', '-p', '8080:80', '-l', 'a=b', 'acme/two');
     expect((await real.engine.version()).ApiVersion).toMatch(/^1\.\d+$/);
     expect((await real.engine.info()).ID).not.toBe('');
@@ -67,7 +67,7 @@ describe.skipIf(skipped !== undefined)('the engine client', () => {
     await expect(real.engine.inspectContainer('nobody')).rejects.toMatchObject({ statusCode: 404 });
   });
 
-  test('delivers filtered events in order and replays them from an exact time', async () => {
+  test('the client delivers filtered events in order and replays them from an exact time', async () => {
     const subscription = subscribe(real, { events: ['start', 'kill', 'die', 'pause', 'health_status'] });
     await subscription.open;
     const id = await docker.run('--name', 'eventful', 'acme/health');
@@ -121,7 +121,7 @@ describe.skipIf(skipped !== undefined)('the engine client', () => {
     again.abort.abort(new Error('done'));
   });
 
-  test('reports a killed daemon as a stream error and with advice, and reconnects after its restart', async () => {
+  test('the client reports a killed daemon as a stream error with advice, and reconnects after its restart', async () => {
     const id = await docker.run('--name', 'survivor', 'acme/plain');
     const subscription = subscribe(real);
     await subscription.open;

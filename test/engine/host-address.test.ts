@@ -61,7 +61,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     return stdout + stderr;
   };
 
-  test('registers published ports at an address that the host and the containers of every network can reach', async () => {
+  test('the agent registers published ports at an address that the host and the containers of every network can reach', async () => {
     await startAgent('agent', 8500, '-dev');
     const web = await webOf('agent', 8500);
     expect(web.Port).toBe(8081);
@@ -101,7 +101,7 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     }
   });
 
-  test("suggests -advertise when an agent on another host joins, and registers the host's address once it is set", async () => {
+  test("the agent suggests -advertise when an agent on another host joins, and registers the host's address once it is set", async () => {
     const outside = engine.hostAddress.replace(/\d+$/, '1');
     const server = new AgentProcess({
       ports: { http: 21_520, dns: 21_620 },

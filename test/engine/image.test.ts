@@ -75,7 +75,7 @@ describe.skipIf(skip)('the image', () => {
     return last;
   }
 
-  test("runs as a dedicated user in the socket's group, without capabilities and with a read-only root", async () => {
+  test("the agent runs as a dedicated user in the socket's group, without capabilities and with a read-only root", async () => {
     const group = await build.socketGroup();
     await engine.run('--name', 'hardened', ...hardened, ...quickHealth, ...socketFlags, 'portolan');
     await waitForHealthy('hardened');
@@ -105,7 +105,7 @@ describe.skipIf(skip)('the image', () => {
     );
   });
 
-  test('registers a published port with the advertised address and leaves gracefully on docker stop', async () => {
+  test('the agent registers a published port with the advertised address and leaves gracefully on docker stop', async () => {
     const advertise = ['agent', '-dev', '-client', '0.0.0.0', '-advertise', engine.hostAddress];
     const kept = ['-v', 'kept:/portolan/data'];
     await engine.run(
@@ -159,7 +159,7 @@ describe.skipIf(skip)('the image', () => {
       await waitForHealthy('registrator');
       await waitUntil('the service', async () => 'shop' in (await api<object>('consul', '/v1/catalog/services')));
 
-      // The default image takes the same arguments. Its user may not open the socket, and the health check says so.
+      // The default image takes the same arguments. Its user may not open the socket, which the health check reports.
       const socket = `--volume=${build.socket}:/tmp/docker.sock`;
       await engine.run('--name', 'denied', '--net=host', socket, 'portolan', '-internal', 'consul://localhost:8500');
       const health = (): Promise<string> => inside('denied', 'sh', '-c', 'portolan health; echo "exit $?"');
@@ -246,7 +246,7 @@ describe.skipIf(skip)('the image', () => {
     await engine.docker('rm', '-fv', 'sidecar', 'app');
   });
 
-  test("detects the host's address on the host network", async () => {
+  test("the agent detects the host's address on the host network", async () => {
     await engine.run('--name', 'web', '-p', '8080:80', 'acme/one');
     const host = [...hardened, ...quickHealth, ...socketFlags, '--network', 'host'];
     await engine.run('--name', 'host', ...host, 'portolan', 'agent', '-dev');
@@ -281,7 +281,7 @@ describe.skipIf(skip)('the image', () => {
     ['PORTOLAN_LOCAL_CONFIG', 'datacenter = "harbour"'],
     ['PORTOLAN_LOCAL_CONFIG', '{"datacenter": "harbour"}'],
     ['CONSUL_LOCAL_CONFIG', '{\n  "datacenter": "harbour"\n}'],
-  ])('%s: %s', async (name, text) => {
+  ])('the agent reads its configuration from %s: %s', async (name, text) => {
     const id = await engine.run(...hardened, ...quickHealth, '-e', `${name}=${text}`, 'portolan');
     await waitForHealthy(id);
     expect((await api<Self>(id, '/v1/agent/self')).Config.Datacenter).toBe('harbour');
@@ -305,7 +305,7 @@ describe.skipIf(skip)('the image', () => {
     await expect(refused).rejects.toThrow(/BIND_INTERFACE=eth7: there is no such interface.* eth0 +lo/);
   });
 
-  test.each(['/portolan/config', '/consul/config'])('reads the files in %s', async (folder) => {
+  test.each(['/portolan/config', '/consul/config'])('the agent reads the configuration files in %s', async (folder) => {
     const dir = await mkdtemp(join(tmpdir(), 'portolan-image-'));
     try {
       await chmod(dir, 0o755);

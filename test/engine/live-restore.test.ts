@@ -34,7 +34,7 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('a restar
   };
 
   test(
-    `changes no DNS response for ${count} containers with exec checks`,
+    `DNS responses do not change for ${count} containers with exec checks while dockerd restarts`,
     async () => {
       const names = Array.from({ length: count }, (_, index) => `web-${index}`);
       for (const [index, name] of names.entries()) {

@@ -142,7 +142,7 @@ describe.skipIf(skip)('the manual', () => {
       expect(status).toMatch(/^CapBnd:\t0+$/m);
     }
 
-    test('the container command serves it without privileges', async () => {
+    test("the guide's container command serves DNS on port 53 without privileges", async () => {
       await onHost(commandsOf(guide)[0]!);
       try {
         await expectUnprivilegedDns();
@@ -151,7 +151,7 @@ describe.skipIf(skip)('the manual', () => {
       }
     });
 
-    test("the README's command serves it on the host network after the sysctl", async () => {
+    test("the README's command serves DNS on port 53 on the host network after the sysctl change", async () => {
       await writeFile(join(folder, 'dns.hcl'), blockOf(guide, 'hcl'), { mode: 0o644 });
       await onHost(commandsOf(guide)[1]!);
       const command = /^docker run -d --name portolan [^`]*/m.exec(await readPage('README.md'))![0];

@@ -27,7 +27,7 @@ describe.skipIf(engineSkipReason({ own: true }) !== undefined)('a host whose onl
     ['the default bridge', []],
     ['a second network', ['second']],
     ['a bridge with a custom name', ['--opt=com.docker.network.bridge.name=mail', 'named']],
-  ])('registers a container on %s at that address', async (_title, network) => {
+  ])('the agent registers a container on %s at the public address', async (_title, network) => {
     if (network.length > 0) await engine.docker('network', 'create', ...network);
     const container = await engine.run('--network', network.at(-1) ?? 'bridge', '-p', '8081:80', 'acme/one');
     const agent = new AgentProcess({

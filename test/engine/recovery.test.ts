@@ -17,7 +17,7 @@ const restarts = sizeOf({ quick: 40, soak: 500 });
 /** The timeout of the tests that use these numbers, in ms. */
 const churnLimitMs = sizeOf({ quick: 300_000, soak: 1_800_000 });
 
-describe.skipIf(skip)('the catalog matches the engine', () => {
+describe.skipIf(skip)('recovery', () => {
   let engine: TestEngine;
   let agent: AgentProcess;
 
@@ -101,7 +101,7 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
   }
 
   test(
-    `after kill -9 of the agent at random moments while ${churning} containers start, stop and restart`,
+    `the catalog matches the engine after kill -9 of the agent at random moments while ${churning} containers start, stop and restart`,
     async () => {
       const random = new SeededRandom(seedOr(11));
       const list = names(churning, 'churn');
@@ -129,7 +129,7 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
   );
 
   test(
-    `after ${concurrent} containers start concurrently`,
+    `the catalog matches the engine after ${concurrent} containers start concurrently`,
     async () => {
       await startAll(names(concurrent, 'many'));
       await expectCatalogMatches();
@@ -138,7 +138,7 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
   );
 
   test(
-    `after ${restarts} random restarts of those containers`,
+    `the catalog matches the engine after ${restarts} random container restarts`,
     async () => {
       const random = new SeededRandom(seedOr(12));
       const worker = async (): Promise<void> => {
@@ -155,7 +155,7 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
     churnLimitMs,
   );
 
-  test('after kill -9 of dockerd', async () => {
+  test('the catalog matches the engine after kill -9 of dockerd', async () => {
     await startAll(names(6, 'victim'));
     await expectCatalogMatches();
     await engine.killDaemon();
@@ -165,7 +165,7 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
     await removeAll();
   }, 120_000);
 
-  test('after a graceful restart of dockerd, with and without restart policy', async () => {
+  test('the catalog matches the engine after a graceful restart of dockerd, with and without a restart policy', async () => {
     await startAll(names(3, 'plain'));
     await startAll(names(3, 'always'), '--restart=always');
     await expectCatalogMatches();
@@ -176,8 +176,8 @@ describe.skipIf(skip)('the catalog matches the engine', () => {
   }, 120_000);
 });
 
-describe.skipIf(skip)('the catalog matches the engine with live-restore', () => {
-  test('when containers die while the daemon is down', async () => {
+describe.skipIf(skip)('recovery with live-restore', () => {
+  test('the catalog matches the engine after containers die while the daemon is down', async () => {
     const engine = await startEngine({ own: true, liveRestore: true });
     const agent = new AgentProcess({
       ports: { http: 21_530, dns: 21_630 },

@@ -276,8 +276,8 @@ describe.skipIf(skip)('user actions', () => {
     expect(await fixture.instances(second, 1)).toMatchObject([{ id: 'one-id', port: 8113 }]);
   });
 
-  describe('explain', () => {
-    test('shows each value of a registered container and its source', async () => {
+  describe('portolan registrator explain', () => {
+    test('explain shows each value of a registered container and its source', async () => {
       await fixture.run('shown', '-p', '8114:80', '-e', 'SERVICE_NAME=shop', '-l', 'SERVICE_TAGS=a', 'acme/one');
       const [explained] = await fixture.explain('shown');
       expect(explained).toMatchObject({ name: 'shown', state: 'running', skipped: [], notes: [] });
@@ -296,7 +296,7 @@ describe.skipIf(skip)('user actions', () => {
       expect(text).toMatch(/^ {4}name +shop +env SERVICE_NAME$/m);
     });
 
-    test('shows why a container is skipped and what to set', async () => {
+    test('explain shows why a container is skipped and what to set', async () => {
       await fixture.run('hidden', 'acme/one');
       const [explained] = await fixture.explain('hidden');
       expect(explained).toMatchObject({
@@ -312,7 +312,7 @@ describe.skipIf(skip)('user actions', () => {
       await fixture.instances(fixed, 1);
     });
 
-    test('shows the setting that a disabled check needs', async () => {
+    test('explain shows the setting that a disabled check needs', async () => {
       await fixture.run('scripted', '-p', '8115:80', '-e', 'SERVICE_CHECK_SCRIPT=true', 'acme/one');
       const [explained] = await fixture.explain('-script-checks=false', 'scripted');
       expect(explained!.services).toHaveLength(1);
@@ -321,7 +321,7 @@ describe.skipIf(skip)('user actions', () => {
       );
     });
 
-    test('accepts the same flags as the registrator', async () => {
+    test('explain accepts the same flags as the registrator', async () => {
       await fixture.run('flagged', '-p', '8116:80', 'acme/one');
       const [internal] = await fixture.explain('-internal', 'flagged');
       const address = await docker('inspect', '-f', '{{.NetworkSettings.Networks.bridge.IPAddress}}', 'flagged');

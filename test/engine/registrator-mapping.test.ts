@@ -63,7 +63,7 @@ interface Row {
 const notPublished = 'not published on the host';
 
 const rows: readonly Row[] = [
-  // Which ports become services.
+  // These rows test which ports become services.
   {
     title: 'two published ports become two services with suffixed names',
     run: '-p 8001:80 -p 8002:443 acme/two',

@@ -35,7 +35,7 @@ describe('the command line of the registrator', () => {
     ['-ip=192.0.2.1 etcd://127.0.0.1:2379/prefix', 1, 'the etcd backend'],
     [`-ip=192.0.2.1 ${uri}`, 1, 'cannot reach the agent'],
   ];
-  test.each(rows)('%s: exit %i', async (args, exitCode, expectedOutput) => {
+  test.each(rows)('the arguments "%s" cause exit code %i', async (args, exitCode, expectedOutput) => {
     const registrator = new RegistratorProcess(args === '' ? [] : args.split(' '), noEngine);
     const code = await registrator.ended();
     expect(registrator.output).toContain(expectedOutput);

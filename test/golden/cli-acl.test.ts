@@ -57,7 +57,7 @@ describe.skipIf(!built)('recorded Consul commands with ACLs', () => {
   afterAll(() => agent?.stop());
 
   test.each(replayedWithAcls)(
-    '%s',
+    'the output of %s matches the recording',
     async (name) => {
       const capture = readCapture(name);
       const { raw, ...outcome } = await agent.runRaw(translated(capture));
@@ -69,7 +69,7 @@ describe.skipIf(!built)('recorded Consul commands with ACLs', () => {
   );
 
   // The node reports its coordinates some time after startup, so there may be none yet.
-  test(`${coordinateCapture}: prints a round-trip time or reports a missing coordinate`, async () => {
+  test(`${coordinateCapture}: the command prints a round-trip time or reports a missing coordinate`, async () => {
     const capture = readCapture(coordinateCapture);
     const { exit, stdout, stderr } = await agent.run(translated(capture));
     const figures = (text: string): string => maskVariableParts(text).replace(/[\d.]+ ms/, 'N ms');

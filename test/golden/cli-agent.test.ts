@@ -106,7 +106,7 @@ const withSession = ['kv-put-acquire', 'kv-put-release', 'kv-put-release-again',
 /** These captures are replayed by separate tests in cli.test.ts. */
 const otherForm = ['version', 'version-v', 'version-flag', 'version-json', 'double-dash-flag', 'keygen'];
 
-test('every recorded command is replayed or has a documented reason not to be', () => {
+test('every recorded command is replayed or has a documented reason to be skipped', () => {
   const all = readdirSync(captureDir).map((file) => file.replace(/\.txt$/, ''));
   const known = [
     ...Object.values(replayed).flat(),
@@ -135,10 +135,10 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
   });
 
   describe.each(Object.entries(replayed))('%s', (_, names) => {
-    test.each(names)('%s', replay);
+    test.each(names)('the output of %s matches the recording', replay);
   });
 
-  test('lock-timeout: times out while another session holds the lock', async () => {
+  test('lock-timeout: the command times out while another session holds the lock', async () => {
     const { ID } = (await agent.put('/v1/session/create', {})) as { ID: string };
     // These are the lock flags that Consul's client library sets.
     await agent.put(`/v1/kv/locks/busy/.lock?acquire=${ID}&flags=3304740253564472344`, '');
@@ -147,7 +147,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
 
   // The order is not compared, because nodes without coordinates sort last and this agent reports its coordinates some
   // time after startup.
-  test('catalog-nodes-near: lists the same nodes', async () => {
+  test('catalog-nodes-near: the command lists the same nodes as the recording', async () => {
     const capture = readCapture('catalog-nodes-near');
     const outcome = await agent.run(capture);
     const lines = (text: string): string[] => text.split('\n').toSorted();
@@ -161,7 +161,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
   // The other two recorded members are missing here. So are the tags for features that a dev server does not use:
   // bootstrap (it elects itself) and federation states. Five-digit ports widen a column.
   test.each(['members', 'members-detailed', 'operator-raft-list-peers', 'operator-raft-list-peers-stale'])(
-    '%s: the row of this agent matches',
+    '%s: the row of this agent matches the recording',
     async (name) => {
       const capture = readCapture(name);
       const outcome = await agent.run(capture);
@@ -176,7 +176,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
     },
   );
 
-  test('info-server: has the same sections and keys', async () => {
+  test('info-server: the output has the same sections and keys as the recording', async () => {
     const capture = readCapture('info-server');
     const outcome = await agent.run(capture);
     const names = (text: string): string[] => text.split('\n').map((line) => line.replace(/ = .*$/, ''));
@@ -185,7 +185,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
 
   // The snapshot's ID, index and size are specific to this agent.
   test.each(['snapshot-save', 'snapshot-inspect', 'snapshot-restore'])(
-    '%s: matches except for numbers',
+    '%s: the output matches the recording except for numbers',
     async (name) => {
       const capture = readCapture(name);
       const { stdout, ...rest } = await agent.run(capture);
@@ -196,7 +196,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
   );
 
   // The wording of the warning is specific to Portolan.
-  test('tls-cert-create-server: prints the same file names', async () => {
+  test('tls-cert-create-server: the command prints the same file names as the recording', async () => {
     const capture = readCapture('tls-cert-create-server');
     const { stdout, ...rest } = await agent.run(capture);
     expect(rest).toEqual({ exit: 0, stderr: '' });
@@ -206,7 +206,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
   });
 
   // The other two recorded members and their checks are missing here.
-  test.each(['watch-checks', 'watch-service'])('%s: the entries for this node match', async (name) => {
+  test.each(['watch-checks', 'watch-service'])('%s: the entries for this node match the recording', async (name) => {
     const capture = readCapture(name);
     const { exit, stdout, stderr } = await agent.run(capture);
     expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' });

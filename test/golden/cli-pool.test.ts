@@ -39,15 +39,15 @@ describe.skipIf(!built)('recorded Consul commands with a gossip pool', () => {
   const untilStatus = (name: string, expectedStatus: number | undefined): Promise<void> =>
     server.untilMembers((members) => members.find((member) => member.Name === name)?.Status === expectedStatus);
 
-  test.each(withAllMembers)('%s', replay);
+  test.each(withAllMembers)('the output of %s matches the recording', replay);
 
-  test('info-client: has the same sections and keys', async () => {
+  test('info-client: the output has the same sections and keys as the recording', async () => {
     const capture = readCapture(partlyCompared[0]!);
     const names = (text: string): string[] => text.split('\n').map((line) => line.replace(/ = .*$/, ''));
     expect(names((await server.run(capture)).stdout)).toEqual(names(capture.stdout.text));
   });
 
-  test('exec-multi: prints the same lines in any order', async () => {
+  test('exec-multi: the command prints the recorded lines in any order', async () => {
     const capture = readCapture(partlyCompared[1]!);
     const lines = (text: string): string[] => text.split('\n').toSorted();
     const { exit, stdout, stderr } = await server.run(capture);

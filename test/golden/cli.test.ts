@@ -57,11 +57,11 @@ function expectStream(text: string, { text: recorded, usageOmitted }: Recorded):
 }
 
 describe('recorded Consul commands without an agent', () => {
-  test.each(withoutAgent)('%s', (name) => replay(readCapture(name)));
+  test.each(withoutAgent)('the output of %s matches the recording', (name) => replay(readCapture(name)));
 });
 
 describe('recorded Consul commands, except for the program name and version', () => {
-  test.each(['version', 'version-v', 'version-flag'])('%s', async (name) => {
+  test.each(['version', 'version-v', 'version-flag'])('the output of %s matches the recording', async (name) => {
     const { argv, stdout, exit } = readCapture(name);
     const outcome = await run(argv);
     expect(outcome.exit).toBe(exit);
@@ -71,7 +71,7 @@ describe('recorded Consul commands, except for the program name and version', ()
     expect(lines).toContain(stdout.text.split('\n')[1]);
   });
 
-  test.each(['version-json', 'double-dash-flag'])('%s', async (name) => {
+  test.each(['version-json', 'double-dash-flag'])('the output of %s matches the recording', async (name) => {
     const { argv, stdout, exit } = readCapture(name);
     const outcome = await run(argv);
     expect(outcome.exit).toBe(exit);
@@ -83,7 +83,7 @@ describe('recorded Consul commands, except for the program name and version', ()
     expect(outcome.stdout.split('\n')[1]).toMatch(/^ {3}"Version"/);
   });
 
-  test('keygen: prints a new key in the same format', async () => {
+  test('keygen: the command prints a new key in the recorded format', async () => {
     const { argv, stdout } = readCapture('keygen');
     const outcome = await run(argv);
     expect(outcome.stdout).toHaveLength(stdout.text.length);

@@ -21,8 +21,8 @@ beforeAll(async () => {
 }, replayTimeoutMs);
 
 for (const { name, cases } of recordings) {
-  describe(`DNS responses match the recording: ${name}`, () => {
-    test.each(cases)('$id', ({ id }) => {
+  describe(`DNS recording ${name}`, () => {
+    test.each(cases)('the response to $id matches the recording', ({ id }) => {
       expect(replay.failure(name, id)).toBe('');
     });
   });

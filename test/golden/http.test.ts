@@ -14,7 +14,7 @@ const scenarios = readdirSync(join(fixtures, 'http')).map((file) => file.replace
 /** The timeout for all scenarios together, in ms. They wait for real checks and timeouts. */
 const replayTimeoutMs = 600_000;
 
-/** Each group of scenarios has its own agents and mostly waits. */
+/** The number of scenario groups that run concurrently. Each group has its own agents and mostly waits. */
 const concurrentGroups = 3;
 
 let directory: string;
@@ -74,8 +74,8 @@ function replay(): Promise<string> {
   });
 }
 
-describe('HTTP responses match the recordings', () => {
-  test.each(scenarios)('%s', (name) => {
+describe('recorded HTTP scenarios', () => {
+  test.each(scenarios)('the responses of %s match the recording', (name) => {
     expect(failures.get(name) ?? '').toBe('');
   });
 

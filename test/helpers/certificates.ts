@@ -3,12 +3,12 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { makeCertificate } from '../../src/codec/index.ts';
 
 export interface KeyPair {
-  /** PEM. */
+  /** The certificate in PEM format. */
   readonly cert: string;
   readonly key: string;
 }
 
-/** The default period began an hour ago and ends in a day. */
+/** The validity period of a certificate. By default it began an hour ago and ends in a day. */
 interface Validity {
   readonly notBeforeMs: number;
   readonly notAfterMs: number;

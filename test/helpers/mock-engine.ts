@@ -17,7 +17,10 @@ export interface MockContainer {
   readonly labels?: Readonly<Record<string, string>>;
   /** Entries of the form `NAME=value`. */
   readonly env?: readonly string[];
-  /** Container port (`80` or `53/udp`) to host port (`8080` or `'127.0.0.1:8080'`); null only exposes the port. */
+  /**
+   * Maps a container port (`80` or `53/udp`) to a host port (`8080` or `'127.0.0.1:8080'`). With null, the port is
+   * exposed but not published.
+   */
   readonly ports?: Readonly<Record<string, number | string | null>>;
   /** The default is `bridge`. */
   readonly network?: 'bridge' | 'host' | 'none';

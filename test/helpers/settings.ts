@@ -31,7 +31,7 @@ export function seedsOf({ quick, soak }: { readonly quick: number; readonly soak
   return Array.from({ length: count }, (_, at) => at + 1);
 }
 
-/** Returns the size of a test for this kind of run. */
+/** Returns `soak` in a soak run, and `quick` otherwise. */
 export function sizeOf({ quick, soak }: { readonly quick: number; readonly soak: number }): number {
   return isSoak ? soak : quick;
 }

@@ -8,7 +8,7 @@ import { ports, type Member } from './agents/cluster.ts';
 /** Largest record of a snapshot (bytes). */
 const recordBytesMax = 2 ** 30;
 
-/** The records of an archive as text, sorted: the header, then `TYPE {fields}` of each. */
+/** Returns the records of an archive as sorted text: the header, and `TYPE {fields}` for each record. */
 export function recordsOfArchive(archive: Uint8Array): readonly string[] {
   let current: Buffer[] = [];
   const files = new Map<string, Buffer[]>();
@@ -52,7 +52,10 @@ function canonicalJson(value: MsgpackValue): string {
   });
 }
 
-/** The nesting limit applies to a record's free-form values, so the levels of the record around them must not count. */
+/**
+ * Decodes one record with 16 extra nesting levels, because the decoder's depth limit is meant for the free-form values
+ * inside the record.
+ */
 function decodeRecord(bytes: Uint8Array): MsgpackValue {
   const recordLevelsMax = 16;
   return readValue(new MsgpackReader(bytes), -recordLevelsMax);

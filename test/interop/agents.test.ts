@@ -149,7 +149,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
   describe.each([
     ['real', 120],
     ['ours', 124],
-  ] as const)('clients of a server: %s', (kind, first) => {
+  ] as const)('clients of a server (%s)', (kind, first) => {
     const addressOf = (at: number): string => `127.0.0.${first + at}`;
     let pool: Pool;
     let server: RealMember;
@@ -307,7 +307,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         for (const member of all) expect(keysIn(member, local)).toEqual([newKey]);
         expect(keysIn(server, join('serf', 'remote.keyring'))).toEqual([newKey]);
 
-        // Its configuration still names the old key.
+        // The agent's configuration still contains the old key.
         await ours.program.kill();
         pool.restart('ours', ours);
         await waitForLog(ours, "keyring doesn't include key provided with -encrypt, using keyring: keyring=LAN");

@@ -29,7 +29,7 @@ const fullSyncLimitMs = 10_000;
 
 type Settings = Readonly<Record<string, unknown>>;
 
-/** Builds the registration part of an agent on top of an RPC router. */
+/** Builds the components of an agent that register services, on top of an RPC router. */
 function openAgent(routing: TestRouter, identity: NodeIdentity, settings: Settings, tokens = { user: '', agent: '' }) {
   const calls: string[] = [];
   const caller: NamedCaller = {
@@ -282,7 +282,10 @@ const registrations: readonly { readonly path: string; readonly body?: unknown }
   { path: '/v1/agent/check/deregister/api-check' },
 ];
 
-/** On a busy machine, Consul can miss the first result of an aliased check and polls again after a minute (ms). */
+/**
+ * The timeout for both catalogs to be equal (ms). On a busy machine, Consul can miss the first result of an aliased
+ * check, and polls again only after a minute.
+ */
 const equalLimitMs = 75_000;
 
 describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
@@ -401,7 +404,7 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
     expect([after.node, after.services]).toEqual([node, registered]);
   });
 
-  describe('an external change to the catalog', () => {
+  describe('external changes to the catalog', () => {
     const register = (content: Settings): Promise<null> =>
       routing.router.caller.call('Catalog.Register', {
         Datacenter: 'dc1',
@@ -411,7 +414,7 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
         ...content,
       });
 
-    test('is reverted', async () => {
+    test('the agent reverts an external change to the catalog', async () => {
       const before = comparable(await readCatalog(routing, 'ours'), ourId);
       await register({ Service: { Service: 'bare', ID: 'bare', Port: 99 } });
       await register({ Service: { Service: 'ghost', ID: 'ghost' } });
@@ -426,7 +429,7 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
       expect(comparable(await readCatalog(routing, 'ours'), ourId)).toEqual(before);
     });
 
-    test('is kept for the tags of a service with EnableTagOverride', async () => {
+    test('the agent keeps externally changed tags of a service with EnableTagOverride', async () => {
       const service = { Service: 'tag-override', ID: 'tag-override', EnableTagOverride: true, TaggedAddresses: {} };
       await register({ Service: { ...service, Tags: ['theirs'], Weights: { Passing: 1, Warning: 1 } } });
       await ours.fullSync();

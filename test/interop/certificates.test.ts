@@ -21,7 +21,7 @@ describeWith('certificates', { consul: realConsul(), openssl }, ({ consul, opens
     ['ours', 'ours'],
     ['ours', 'real'],
     ['real', 'ours'],
-  ] as const)('authority: %s, certificates: %s', (authority, certificates) => {
+  ] as const)('OpenSSL accepts a CA (%s) with certificates (%s) in strict mode', (authority, certificates) => {
     const tls = (program: keyof typeof programs, ...args: string[]) =>
       execFileSync(programs[program], ['tls', ...args], { cwd });
     tls(authority, 'ca', 'create', ...(authority === 'ours' ? ['-name-constraint'] : []));

@@ -51,7 +51,7 @@ describeWith('a client agent of a Consul server', { consul: realConsul() }, ({ c
 
   for (const { name, cases } of recordings) {
     describe(name, () => {
-      test.each(cases)('$id', ({ id }) => {
+      test.each(cases)('the response to $id matches the recording or that of a Consul client', ({ id }) => {
         const difference = asRecorded.failure(name, id);
         if (difference === '') return;
         expect(asRealClient?.failure(name, id), difference).toBe('');

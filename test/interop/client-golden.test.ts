@@ -67,7 +67,7 @@ describeWith('client agents of a Consul server', { consul: realConsul() }, ({ co
 
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  test.each(scenarios)('%s', (name) => {
+  test.each(scenarios)('the responses of %s match those of a Consul client', (name) => {
     expect(plain(ours.get(name))).toEqual(name === 'size-limits' ? chunkedValueIsRefused : plain(real.get(name)));
   });
 });

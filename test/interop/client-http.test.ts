@@ -379,10 +379,13 @@ describeWith('a client agent without ACLs', { consul: realConsul() }, ({ consul 
     { method: 'PUT', path: '/v1/catalog/deregister', body: {} },
   ];
 
-  test.each(requests.map((request) => ({ method: 'GET', ...request })))('$method $path', async (request) => {
-    const { expected, actual } = await sendToBoth(real.http, ours.url, request);
-    expect(actual).toEqual(expected);
-  });
+  test.each(requests.map((request) => ({ method: 'GET', ...request })))(
+    '$method $path gets the same response as from a Consul client',
+    async (request) => {
+      const { expected, actual } = await sendToBoth(real.http, ours.url, request);
+      expect(actual).toEqual(expected);
+    },
+  );
 
   test('a call over the rate limit is rejected as in Consul', async () => {
     await waitUntil('the rate limit burst to be used up', async () => {
@@ -550,22 +553,25 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
   const holders = ['unknown', 'anonymous', 'reader', 'roleHolder', 'identity', 'root'] as const;
   const cases = holders.flatMap((holder) => requests.map((request) => ({ holder, method: 'GET', ...request })));
 
-  test.each(cases)('$holder: $method $path', async ({ holder, ...request }) => {
-    const token = {
-      unknown: '00000000-0000-4000-8000-00000000dead',
-      anonymous: undefined,
-      root,
-      ...secrets,
-    }[holder];
-    if (holder === 'root' && request.method !== 'GET') return;
-    const withToken = { ...request, ...(token === undefined ? {} : { token }) };
-    // The agents' metrics differ, so only the authorization result is compared.
-    if (request.path.includes('metrics')) {
-      const [expected, actual] = [await send(real.http, withToken), await send(ours.url, withToken)];
-      expect(actual.status === 403).toBe(expected.status === 403);
-      return;
-    }
-    const { expected, actual } = await sendToBoth(real.http, ours.url, withToken);
-    expect(actual).toEqual(expected);
-  });
+  test.each(cases)(
+    'with the token $holder, $method $path gets the same response as from a Consul client',
+    async ({ holder, ...request }) => {
+      const token = {
+        unknown: '00000000-0000-4000-8000-00000000dead',
+        anonymous: undefined,
+        root,
+        ...secrets,
+      }[holder];
+      if (holder === 'root' && request.method !== 'GET') return;
+      const withToken = { ...request, ...(token === undefined ? {} : { token }) };
+      // The agents' metrics differ, so only the authorization result is compared.
+      if (request.path.includes('metrics')) {
+        const [expected, actual] = [await send(real.http, withToken), await send(ours.url, withToken)];
+        expect(actual.status === 403).toBe(expected.status === 403);
+        return;
+      }
+      const { expected, actual } = await sendToBoth(real.http, ours.url, withToken);
+      expect(actual).toEqual(expected);
+    },
+  );
 });

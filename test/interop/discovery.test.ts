@@ -111,7 +111,7 @@ describeWith('HAProxy', { haproxy: debianClient('haproxy') }, ({ haproxy }) => {
   test.each([
     ['_web._tcp.service.consul', 'a service'],
     ['_web._v1.service.consul', 'its instances with a tag'],
-  ])('server-template over SRV of %s: %s', async (name) => {
+  ])('a server-template follows the SRV records of %s (%s)', async (name) => {
     const file = join(directory, 'haproxy.cfg');
     writeFileSync(
       file,
@@ -170,7 +170,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
   test.each([
     ['one service', "services: ['web']"],
     ['every service with a tag', "tags: ['v1']"],
-  ])('consul_sd_configs: %s', async (_, selection) => {
+  ])('consul_sd_configs discovers %s', async (_, selection) => {
     writeFileSync(
       join(directory, 'prometheus.yml'),
       `
@@ -233,7 +233,7 @@ describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
         done(decode(message));
       });
       const questions = [{ type, name }];
-      // dns-packet takes the flags as bits: recursion desired.
+      // The flag 0x100 is the "recursion desired" bit.
       socket.send(encode({ type: 'query', id: 7, flags: 0x100, questions }), dnsmasqPort, '127.0.0.1');
     });
   }
@@ -242,7 +242,7 @@ describeWith('dnsmasq', { dnsmasq: debianClient('dnsmasq') }, ({ dnsmasq }) => {
       .flatMap((answer) => (answer.type === 'SRV' ? [answer.data.port] : []))
       .toSorted((a, b) => a - b);
 
-  test('forwards .consul and reverse lookups to Portolan', async () => {
+  test('dnsmasq forwards .consul and reverse lookups to Portolan', async () => {
     program = new Program(
       dnsmasq,
       [

@@ -63,19 +63,19 @@ describe.skipIf(skipReason !== undefined)('a host with several addresses', () =>
       network?.close();
     });
 
-    test('responds to a container on the primary, secondary and gateway addresses', () => {
+    test('the agent responds to a container on the primary, secondary and gateway addresses', () => {
       for (const at of [host.address, second, gateway]) {
         expect(resolve(guest, dig, at, ...once), `@${at}`).toBe(host.address);
       }
     });
 
-    test('responds to local programs on every loopback address', () => {
+    test('the agent responds to local programs on every loopback address', () => {
       for (const at of ['127.0.0.1', '127.0.0.2', '127.0.1.1', second]) {
         expect(resolve(host, dig, at, ...once), `@${at}`).toBe(host.address);
       }
     });
 
-    test('responds to the first query on a newly added address, and keeps working after addresses are removed', () => {
+    test('the agent responds to the first query on a newly added address, and keeps working after addresses are removed', () => {
       for (const at of later) {
         host.run('ip', 'addr', 'add', `${at}/24`, 'dev', 'eth0');
         expect(resolve(guest, dig, at, ...once), `@${at}`).toBe(host.address);
@@ -84,7 +84,7 @@ describe.skipIf(skipReason !== undefined)('a host with several addresses', () =>
       expect(resolve(guest, dig, second, ...once)).toBe(host.address);
     });
 
-    test('responds on every IPv6 address, including the link-local one', () => {
+    test('the agent responds on every IPv6 address, including the link-local one', () => {
       const link = /inet6 (fe80:[^/]+)/.exec(host.run('ip', 'addr', 'show', 'dev', 'eth0'))![1]!;
       for (const at of [...ownIpv6, `${link}%eth0`]) {
         expect(resolve(guest, dig, at, ...once), `@${at}`).toBe(host.address);

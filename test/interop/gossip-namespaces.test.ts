@@ -147,7 +147,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
   }, 120_000);
   afterAll(() => machines?.close());
 
-  test('joins in every direction and agrees on nine members with equal tags', async () => {
+  test('members join in every direction, and all list nine members with equal tags', async () => {
     await own[0]!.send({ op: 'join', addresses: [hostOf('s1').address] });
     await serfs[1]!.command('join', hostOf('p1').address);
     await serfs[2]!.command('join', hostOf('p2').address);
@@ -167,7 +167,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test('delivers user events in both directions exactly once', async () => {
+  test('user events are delivered in both directions exactly once', async () => {
     await own[0]!.send({ op: 'event', name: 'deploy', payload: 'from portolan' });
     await serfs[1]!.command('event', 'restart', 'from serf');
     await consuls[0]!.request('PUT', 'event/fire/hello', 'from consul');
@@ -189,7 +189,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     for (const { events } of serfs) expect(events.filter((event) => event.startsWith('deploy')).length).toBe(1);
   });
 
-  test('delivers queries in both directions', async () => {
+  test('queries are delivered in both directions', async () => {
     const wanted = ['p1', 'p2', 'p3', 's1', 's2', 's3'];
     // Queries spread only by gossip and can miss a member, so retry.
     await waitUntil('serf to receive all responses', async () => {
@@ -210,14 +210,14 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test('suspects no member while the pool is idle', { timeout: soakMs + 60_000 }, async () => {
+  test('no member is suspected while the pool is idle', { timeout: soakMs + 60_000 }, async () => {
     await sleep(soakMs);
     for (const { name, log } of all()) expect(suspicion.exec(log)?.[0], name).toBeUndefined();
     await untilAllSee(all(), namesOf(all()), 'alive');
     console.log(`gossip between namespaces: ${soakMs / 1_000} s without a suspicion in nine logs`);
   });
 
-  test('marks killed members failed within the theoretical bounds, and accepts them again after a restart', async () => {
+  test('killed members are marked failed within the theoretical bounds, and are accepted again after a restart', async () => {
     const victims = [own[1]!, serfs[1]!, consuls[1]!];
     const rest = without(...victims);
     const [minMs, maxMs] = failureBoundsMs(all().length);
@@ -245,7 +245,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await untilAllSee(all(), namesOf(all()), 'alive');
   });
 
-  test('keeps a quickly restarted member alive and picks up its new tags', async () => {
+  test('a quickly restarted member stays alive, and the pool receives its new tags', async () => {
     await Promise.all([own[2]!.kill(), serfs[2]!.kill()]);
     own[2] = await machines.own('p3', hostOf('p3'), { tags: { role: 'second', from: 'portolan' } });
     serfs[2] = await machines.serf('s3', hostOf('s3'), ['-tag=role=second']);
@@ -263,7 +263,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     });
   });
 
-  test('tolerates a short pause, marks a long one as failed, and recovers afterwards', async () => {
+  test('a member stays alive during a short pause, is marked failed during a long one, and recovers afterwards', async () => {
     const frozen = [own[2]!, serfs[2]!, consuls[2]!];
     const rest = without(...frozen);
     for (const victim of frozen) victim.signal('SIGSTOP');
@@ -278,7 +278,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await untilAllSee(all(), namesOf(all()), 'alive', healLimitMs);
   });
 
-  test('resolves name conflicts', async () => {
+  test('the pool resolves name conflicts', async () => {
     // A Serf member with a Portolan member's name exits, and so does a Portolan member with a Serf member's name.
     const realTwin = await machines.serf('p1', hostOf('twin1'));
     await realTwin.command('join', hostOf('s1').address, hostOf('p2').address).catch(() => {});
@@ -300,7 +300,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
     await untilAllSee(all(), namesOf(all()), 'alive');
   });
 
-  test('recovers from a partition', async () => {
+  test('the pool recovers from a partition', async () => {
     const side = ['p1', 's1', 'c1', 'p2'];
     const left = all().filter(({ name }) => side.includes(name));
     const right = without(...left);
@@ -349,7 +349,7 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
 });
 
 describe.skipIf(skipReason !== undefined)('an encrypted pool', { timeout: 180_000 }, () => {
-  test('rotates its keys through each kind of member without interrupting gossip', async () => {
+  test('each kind of member can rotate the keys without interrupting gossip', async () => {
     const machines = new Machines();
     try {
       const keys = [1, 2, 3, 4].map((i) => Buffer.alloc(32, i).toString('base64'));

@@ -63,7 +63,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     return text;
   };
 
-  test('writes and reads through any server', async () => {
+  test('the router writes and reads through any server', async () => {
     for (const member of cluster.members) {
       preferServer(member);
       await put(`through/${member.name}`, member.name);
@@ -96,7 +96,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     expect(routing.pool.size).toBeLessThanOrEqual(3);
   });
 
-  test('passes on the error texts of the servers', async () => {
+  test('the router passes on the error texts of the servers', async () => {
     await expect(caller.call('Catalog.ListNodes', { Datacenter: 'dc9' })).rejects.toThrow(
       /^rpc error making call: (rpc error making call: )?No path to datacenter$/,
     );
@@ -109,7 +109,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     await expect(caller.call('PreparedQuery.Execute', unknown as never)).rejects.toThrow(/Query not found$/);
   });
 
-  test('rejects requests that would crash a Consul server', async () => {
+  test('the router rejects requests that would crash a Consul server', async () => {
     await expect(caller.call('Coordinate.Update', { ...local, Node: 'x', Coord: null })).rejects.toThrow('Coord');
     const crash = { ...local, Node: 'x', Address: '10.0.0.1', Checks: [null] } as never;
     await expect(caller.call('Catalog.Register', crash)).rejects.toThrow('null');
@@ -117,7 +117,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     for (const { program } of cluster.members) expect(program.log).not.toContain('panic');
   });
 
-  test('saves a snapshot through a follower and restores it', async () => {
+  test('the router saves a snapshot through a follower and restores it', async () => {
     preferServer(await follower());
     await put('kept', 'yes');
     const request = { Datacenter: 'dc1', Token: '', AllowStale: false };
@@ -162,7 +162,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     await cluster.ready(victim);
   });
 
-  test('fails over from a frozen server', async () => {
+  test('the router fails over from a frozen server', async () => {
     const victim = await follower();
     preferServer(victim);
     await put('frozen', 'before');
@@ -195,7 +195,7 @@ describeWith('three Consul servers', { consul: realConsul() }, ({ consul }) => {
     expect(routing.pool.size).toBeLessThanOrEqual(3);
   });
 
-  test('counts attempts and failures', async () => {
+  test('the router counts attempts and failures', async () => {
     const counted = (): readonly number[] =>
       ['client.rpc', 'client.rpc.failed'].map((name) => routing.counts.get(name) ?? 0);
     await get('counted');

@@ -34,7 +34,7 @@ import { RealCluster } from './support/real-cluster.ts';
 const clock = new SystemClock();
 const network = new TcpNetwork();
 const dial = createRpcDialer({ network, tls: null });
-/** The shape for methods that do not exist on the server. */
+/** A placeholder encoding for calls to methods that do not exist on the server. */
 const raw: Shape<unknown> = {
   write: (writer: MsgpackWriter) => writer.mapHeader(0),
   read: (reader) => reader.skip(),
@@ -78,20 +78,20 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     rmSync(directory, { recursive: true, force: true });
   });
 
-  test('responds to Status calls', async () => {
+  test('the server responds to Status calls', async () => {
     const leader = `${server.address}:${server.port}`;
     expect(await client.call(server, 'Status.Ping', {})).toBeNull();
     expect(await client.call(server, 'Status.Leader', local)).toBe(leader);
     expect(await client.call(server, 'Status.Peers', local)).toEqual([leader]);
   });
 
-  test('responds without multiplexing', async () => {
+  test('the server responds on a connection without multiplexing', async () => {
     const stream = await dial(server, selectors.rpc);
     const method = { name: 'Status.Peers', ...callShapes['Status.Peers'] };
     expect(await callOnce(stream, method, local, { clock })).toEqual([`${server.address}:${server.port}`]);
   });
 
-  test('accepts a registration and lists it', async () => {
+  test('the server accepts a registration and lists it', async () => {
     await client.call(server, 'Catalog.Register', {
       ...local,
       Node: 'outside',
@@ -110,7 +110,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     expect(reply.KnownLeader).toBe(true);
   });
 
-  test('preserves binary keys, values and 64-bit flags', async () => {
+  test('binary keys, binary values and 64-bit flags are preserved', async () => {
     const pair = { Key: 'b\xff\xfe/key', Flags: 2n ** 64n - 1n, Value: Uint8Array.of(0, 1, 0xff) };
     const applied = await client.call(server, 'KVS.Apply', { ...local, Op: 'set', DirEnt: pair } as never);
     expect(applied).toBe(false);
@@ -118,7 +118,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     expect(Entries).toMatchObject([pair]);
   });
 
-  test('transfers values larger than the yamux window in both directions', async () => {
+  test('values larger than the yamux window are transferred in both directions', async () => {
     const Value = new Uint8Array(400_000).map((_, at) => at % 251);
     const DirEnt = { Key: 'large', Flags: 0n, Value };
     await client.call(server, 'KVS.Apply', { ...local, Op: 'set', DirEnt } as never);
@@ -129,7 +129,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     expect(pool.size).toBe(1);
   });
 
-  test('holds a blocking query until a write, while other calls proceed', async () => {
+  test('the server holds a blocking query until a write, while other calls proceed', async () => {
     const key = { ...local, Key: 'watched' };
     const before = await client.call(server, 'KVS.Get', key);
     const waits = { ...key, MinQueryIndex: before.Index, MaxQueryTime: 30e9 };
@@ -142,7 +142,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     expect(after.Entries).toHaveLength(1);
   });
 
-  test('keeps the connection usable after a blocking query times out or is aborted', async () => {
+  test('the connection stays usable after a blocking query times out or is aborted', async () => {
     const { Index } = await client.call(server, 'Catalog.ListNodes', local);
     const abort = new AbortController();
     const waits = { ...local, MinQueryIndex: Index + 1_000_000, MaxQueryTime: 60e9 };
@@ -159,7 +159,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     ['Status.Nonsense', "rpc: can't find method Status.Nonsense"],
     ['Nonsense.Ping', "rpc: can't find service Nonsense.Ping"],
     ['Nonsense', 'rpc: service/method request ill-formed: Nonsense'],
-  ] as const)('rejects %s and keeps the connection open', async (method, text) => {
+  ] as const)('the server rejects the method %s and keeps the connection open', async (method, text) => {
     const error = await client.call(server, method, {}).then(
       () => undefined,
       (problem: unknown) => problem,
@@ -170,13 +170,13 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     expect(pool.size).toBe(1);
   });
 
-  test('returns application errors', async () => {
+  test('the client receives application errors from the server', async () => {
     const elsewhere = client.call(server, 'Catalog.ListNodes', { Datacenter: 'dc9' });
     await expect(elsewhere).rejects.toThrow('rpc error making call: No path to datacenter');
     await expect(client.call(server, 'Catalog.Deregister', local as never)).rejects.toThrow('Must provide node');
   });
 
-  test('serves hundreds of concurrent calls over one connection', async () => {
+  test('the server handles hundreds of concurrent calls over one connection', async () => {
     const calls = Array.from({ length: 500 }, (_, at) =>
       at % 2 === 0 ? client.call(server, 'Catalog.ListServices', local) : client.call(server, 'Status.Leader', local),
     );
@@ -186,7 +186,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     expect(pool.size).toBe(1);
   });
 
-  test('keeps a session open whose streams are closed without a request', async () => {
+  test('a yamux session stays open when its streams are closed without a request', async () => {
     const session = new YamuxSession(await dial(server, selectors.multiplex), { clock, role: 'client' });
     // Consul would close the connection if it saw these streams, which are opened and closed without data.
     session.open().end();
@@ -197,7 +197,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     session.close();
   });
 
-  test('saves a snapshot and restores it', async () => {
+  test('the client saves a snapshot and restores it', async () => {
     const saved = await requestSnapshot(
       await dial(server, selectors.snapshot),
       { ...local, Op: snapshotOps.save },
@@ -227,7 +227,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
     await expect(broken).rejects.toThrow('failed to decompress snapshot: gzip: invalid header');
   });
 
-  test('reports a refused connection', async () => {
+  test('the client reports a refused connection', async () => {
     const closedPort = { ...server, name: 'unreachable', port: 23_399 };
     await expect(client.call(closedPort, 'Status.Ping', {})).rejects.toThrow(
       /^rpc error getting client: failed to get conn: dial tcp 127\.0\.0\.81:23399: connect: connection refused$/,
@@ -299,7 +299,7 @@ describeWith('a Consul server with TLS', { consul: realConsul() }, ({ consul }) 
 
   let port = 23_310;
 
-  describe.each([{}, { verify_incoming: true }])('set to %j', (settings) => {
+  describe.each([{}, { verify_incoming: true }])('with the settings %j', (settings) => {
     let program: Program;
     const address: RpcServerAddress = { name: 'tls', datacenter: 'dc1', address: '127.0.0.82', port };
     port += 4;
@@ -310,7 +310,7 @@ describeWith('a Consul server with TLS', { consul: realConsul() }, ({ consul }) 
     afterAll(() => program.close());
 
     test.each(modes.filter(({ server }) => JSON.stringify(server) === JSON.stringify(settings)))(
-      '$name works: $works',
+      'the call succeeds only with accepted credentials ($name, succeeds: $works)',
       async ({ client: kind, checkName, works }) => {
         const none = { ca: authority.ca, cert: '', key: '' };
         const identities = {
@@ -384,7 +384,7 @@ describeWith('three Consul servers with TLS', { consul: realConsul() }, ({ consu
   });
 
   // Consul syncs each of the 200 snapshots to disk, which took over a minute on a busy machine.
-  test('save and restore snapshots', { timeout: 300_000 }, async () => {
+  test('the client saves and restores snapshots over TLS', { timeout: 300_000 }, async () => {
     const identity = { ca: files.ca, cert: files.clientCert, key: files.clientKey };
     const tls = { client: createTlsClient({ identity: () => identity }), verify: true, serverName: () => null };
     const dialer = createRpcDialer({ network, tls });
@@ -453,18 +453,21 @@ describeWith('the Portolan RPC server with TLS', { consul: realConsul() }, ({ co
     { verifyIncoming: true, client: null, works: false },
     { verifyIncoming: true, client: bare, works: false },
     { verifyIncoming: true, client: clientIdentity, works: true },
-  ])('verify_incoming $verifyIncoming: $works', async ({ verifyIncoming, client: identity, works }) => {
-    const { address, close } = await serve(verifyIncoming);
-    const dialer = createRpcDialer({ network, tls: identity === null ? null : connector(identity) });
-    const pool = new RpcPool({ clock, dial: dialer });
-    const call = createRpcClient({ pool, shapes, clock }).call(address, 'Status.Leader', local);
-    if (works) expect(await call).toBe('somewhere:8300');
-    else await expect(call).rejects.toBeInstanceOf(RpcError);
-    pool.close();
-    await close();
-  });
+  ])(
+    'the server accepts only permitted clients (verify_incoming: $verifyIncoming, accepted: $works)',
+    async ({ verifyIncoming, client: identity, works }) => {
+      const { address, close } = await serve(verifyIncoming);
+      const dialer = createRpcDialer({ network, tls: identity === null ? null : connector(identity) });
+      const pool = new RpcPool({ clock, dial: dialer });
+      const call = createRpcClient({ pool, shapes, clock }).call(address, 'Status.Leader', local);
+      if (works) expect(await call).toBe('somewhere:8300');
+      else await expect(call).rejects.toBeInstanceOf(RpcError);
+      pool.close();
+      await close();
+    },
+  );
 
-  test('accepts a client without a certificate on the insecure endpoint, even with verify_incoming', async () => {
+  test('the server accepts a client without a certificate on the insecure endpoint, even with verify_incoming', async () => {
     const { address, close } = await serve(true);
     const stream = await createRpcDialer({ network, tls: connector(bare) })(address, selectors.insecure);
     const method = { name: 'Status.Leader', ...callShapes['Status.Leader'] };
@@ -472,7 +475,7 @@ describeWith('the Portolan RPC server with TLS', { consul: realConsul() }, ({ co
     await close();
   });
 
-  test('selects the protocol of a connection by ALPN', async () => {
+  test('the server selects the protocol of a connection by ALPN', async () => {
     const { address, close } = await serve(false);
     const connection = await network.connect(address, { timeoutMs: 5_000 });
     const { client } = connector(clientIdentity);

@@ -159,7 +159,7 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
   });
 
   test(
-    'lists all nine members as alive with equal tags on every member',
+    'every member lists all nine members as alive with equal tags',
     { timeout: pushPullLimitMs + 10_000 },
     async () => {
       await untilAllSee(
@@ -174,7 +174,7 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     },
   );
 
-  test('delivers user events in both directions', { timeout: 4 * pushPullLimitMs }, async () => {
+  test('user events are delivered in both directions', { timeout: 4 * pushPullLimitMs }, async () => {
     own[0]!.serf.userEvent('deploy', bytes('from portolan'), false);
     await waitUntil(
       'serf to deliver the event',
@@ -213,7 +213,7 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     }
   });
 
-  test('delivers queries in both directions, with acks, filters and relays', async () => {
+  test('queries are delivered in both directions, with acks, filters and relays', async () => {
     // Queries spread only by gossip and can miss a member, so retry.
     const isSame = (names: readonly string[], wanted: readonly string[]): boolean =>
       names.toSorted().join() === wanted.join();
@@ -234,13 +234,13 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     });
   });
 
-  test('suspects no member while the pool is idle', { timeout: soakMs + 10_000 }, async () => {
+  test('no member is suspected while the pool is idle', { timeout: soakMs + 10_000 }, async () => {
     await new Promise((resolve) => setTimeout(resolve, soakMs));
     for (const { log } of [...serfs, ...consuls]) expect(log).not.toMatch(/Suspect p\d|Marking p\d as failed/);
     for (const { lines } of own) expect(lines.filter((line) => /suspect (s|c)\d/i.test(line))).toEqual([]);
   });
 
-  test('lists members that leave as left', { timeout: 3 * failureMs }, async () => {
+  test('members that leave are listed as left', { timeout: 3 * failureMs }, async () => {
     const rest = all.filter(({ name }) => !['p3', 's3', 'c3'].includes(name));
     await own[2]!.serf.leave();
     await own[2]!.serf.shutdown();
@@ -250,7 +250,7 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     await untilAllSee(rest, ['s3', 'c3'], 'left', failureMs);
   });
 
-  test('lists killed members as failed, and as left after force-leave', { timeout: 4 * failureMs }, async () => {
+  test('killed members are listed as failed, and as left after force-leave', { timeout: 4 * failureMs }, async () => {
     const rest = all.filter(({ name }) => ['p1', 's1', 'c1'].includes(name));
     await own[1]!.serf.shutdown();
     await serfs[1]!.kill();
@@ -263,7 +263,7 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
 });
 
 describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('an encrypted pool', () => {
-  test('has its keys rotated by each kind of member', async () => {
+  test('each kind of member can rotate the keys', async () => {
     const [first, second, third] = [1, 2, 3].map((i) => Buffer.alloc(32, i).toString('base64')) as [
       string,
       string,

@@ -27,7 +27,10 @@ const sideBySideS = countFrom('PORTOLAN_SIDE_BY_SIDE_S', 20);
 const roundMs = 500;
 /** The allowed relative difference in the call count of one method. */
 const callsApartShare = 0.1;
-/** This many calls of difference are always allowed, because the timers of the two clients are not in phase. */
+/**
+ * The absolute difference in call counts that is always allowed, because the timers of the two clients are not in
+ * phase.
+ */
 const callsApartMax = 3;
 
 const userToken = '00000000-0000-4000-8000-000000000003';
@@ -118,7 +121,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
     };
 
     test(
-      `makes as many RPC calls as a Consul client (${sideBySideS} s)`,
+      `the client makes as many RPC calls as a Consul client (${sideBySideS} s)`,
       { timeout: (sideBySideS + 120) * 1000 },
       async () => {
         const pair = cluster.clients;

@@ -226,7 +226,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       expect(moved).toEqual([]);
     });
 
-    describe('a command gives the same output on both clients', () => {
+    describe('CLI commands', () => {
       /** The prefix is repeated when a follower forwards the call to the leader. */
       const forwardingPrefix = /(rpc error making call: ){1,2}/g;
       const uuid = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g;
@@ -332,7 +332,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         await p1.put('/v1/kv/cli/watched', 'seen');
       });
 
-      test.each(lines)('consul $words', { timeout: commandLimitMs }, compare);
+      test.each(lines)('consul $words gives the same output on both clients', { timeout: commandLimitMs }, compare);
 
       test('maint shows the node and the reason', async () => {
         for (const member of [p1, r1]) {
@@ -414,7 +414,11 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           );
         });
 
-        test.each(distances)('consul $words', { timeout: commandLimitMs }, compare);
+        test.each(distances)(
+          'consul $words gives the same output on both clients',
+          { timeout: commandLimitMs },
+          compare,
+        );
       });
     });
 
@@ -542,7 +546,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       ];
 
       test.each(outages)(
-        '$name',
+        'both kinds of client handle a server outage alike: $name',
         { timeout: 240_000 },
         async ({ name, begin, leader, hasLiveServer, failsFast: answers }) => {
           const label = name.replaceAll(' ', '-');

@@ -357,7 +357,7 @@ describeWith('a Consul snapshot', { consul: realConsul() }, ({ consul }) => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test('has the same records after a round trip through the state store', () => {
+  test('the snapshot has the same records after a round trip through the state store', () => {
     const [real, mine] = [recordsOf(archive.state), recordsOf(ours)];
     expect(mine.map(([type]) => type)).toEqual(real.map(([type]) => type));
     const differences = real.flatMap(([type, value], i) =>
@@ -367,7 +367,7 @@ describeWith('a Consul snapshot', { consul: realConsul() }, ({ consul }) => {
     expect(new Set(real.map(([type]) => type)).size).toBeGreaterThan(17);
   });
 
-  test('is restored by a second Consul server, which then returns the same data as the first', async () => {
+  test('a second Consul server restores the snapshot and then returns the same data as the first', async () => {
     await agents.second.start();
     const file = join(folder, 'ours.snap');
     writeFileSync(file, makeArchive(archive.meta, ours));

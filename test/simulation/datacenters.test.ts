@@ -14,7 +14,7 @@ const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
 /** There are few names, so that objects are often deleted, recreated and renamed to each other's names. */
 const names = ['a', 'b', 'c', 'd'] as const;
 const writes = 40;
-/** Covers the longest retry backoff plus all other delays. */
+/** The time for both datacenters to converge. It covers the longest retry backoff plus all other delays. */
 const settleMs = 100 * second;
 
 const remote = {

@@ -93,7 +93,7 @@ test(
 
 describe('failure detection', () => {
   test(
-    "suspects a crashed member in SWIM's expected time and declares it dead within the suspicion timeout",
+    "a crashed member is suspected in SWIM's expected time and declared dead within the suspicion timeout",
     async () => {
       const firstSuspicionsMs: number[] = [];
       /** The duration of each suspicion, as a multiple of the minimum timeout. */
@@ -132,7 +132,7 @@ describe('failure detection', () => {
   );
 
   test(
-    'refutes a false suspicion raised by one partitioned member',
+    'a member refutes a false suspicion raised by one partitioned member',
     async () => {
       let falseFailureRuns = 0;
       await forEachSeed(async (seed) => {

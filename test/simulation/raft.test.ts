@@ -14,9 +14,9 @@ const seeds = seedsOf({ quick: 40, soak: 1_000 });
 /** Each seed takes about 0.1 s; a slow machine may take many times that. */
 const timeoutMs = 60_000 + seeds.length * 2000;
 
-describe('a cluster', () => {
+describe('a simulated cluster', () => {
   test(
-    `preserves the Raft invariants under random faults (${seeds.length} seeds)`,
+    `the Raft invariants hold under random faults (${seeds.length} seeds)`,
     async () => {
       const total: Record<string, number> = {};
       for (const seed of seeds) {
@@ -31,7 +31,7 @@ describe('a cluster', () => {
     timeoutMs,
   );
 
-  test('replays a seed exactly', async () => {
+  test('the same seed produces the same run', async () => {
     const [first, second] = [await new RaftCluster(optionsOf(7)).run(), await new RaftCluster(optionsOf(7)).run()];
     expect(second).toEqual(first);
   });
@@ -49,7 +49,7 @@ async function violation(from: number, options: Partial<RaftClusterOptions>): Pr
   return undefined;
 }
 
-describe('the simulation detects', () => {
+describe('injected bugs', () => {
   const majorityIndex = (matches: readonly number[]): number =>
     matches.toSorted((a, b) => b - a)[Math.floor(matches.length / 2)] ?? 0;
   const correctRules = {
@@ -60,7 +60,7 @@ describe('the simulation detects', () => {
 
   // To save time, each search starts near a seed that is known to fail. It continues if that seed no longer does.
   test.each([
-    ['responses sent before the write is durable (skipped fsync)', 5, { skipSync: true }],
+    ['responding before the write is durable (skipped fsync)', 5, { skipSync: true }],
     ['identifying servers by address (skipped recipient check)', 39, { skipRecipientCheck: true }],
     ['accepting leaders of old terms (skipped term check)', 26, { rules: { ...correctRules, isStale: () => false } }],
     [
@@ -75,14 +75,14 @@ describe('the simulation detects', () => {
       },
     ],
   ])(
-    '%s',
+    'the simulation detects the bug of %s',
     async (_, from, options) => {
       expect(await violation(from, options)).toBeInstanceOf(RaftViolation);
     },
     300_000,
   );
 
-  test('no violation with the built-in rules or an injected equivalent', async () => {
+  test('the simulation finds no violation with the built-in rules or an injected equivalent', async () => {
     for (const options of [1, 26].map(optionsOf)) {
       expect(await new RaftCluster({ ...options, rules: correctRules }).run()).toEqual(
         await new RaftCluster(options).run(),

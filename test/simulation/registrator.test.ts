@@ -13,19 +13,19 @@ const seeds = seedsOf({ quick: 100, soak: 350 });
 const steps = 40;
 /** A resync interval so long that no resync happens during the simulation. */
 const neverMs = 1e9;
-/** As in the registrator's options. */
+/** The default resync interval of the registrator. */
 const resyncMsDefault = 60_000;
-/** Longer than every backoff, timer and stop timeout together. */
+/** The quiet period after the faults. It is longer than all backoffs, timers and stop timeouts together. */
 const quietMs = 200_000;
 
 interface SimulatedContainer {
   readonly id: string;
   state: 'running' | 'paused' | 'restarting' | 'exited';
   readonly ports: number;
-  /** Whether its first port requests the same SERVICE_ID as other containers. */
+  /** Whether the container's first port requests the same SERVICE_ID as other containers. */
   readonly shared: boolean;
   name: string;
-  /** Whether it has received a stop signal in its current run. */
+  /** Whether the container has received a stop signal in its current run. */
   isSignalled?: boolean;
 }
 
@@ -243,7 +243,7 @@ describe('the registrator', () => {
     ['with periodic resync, including silent data loss', resyncMsDefault],
     ['from events and reconnects alone, without silent data loss', Infinity],
   ])(
-    `converges the catalog to the engine's state after ${steps} random events, ${seeds.length} seeds: %s`,
+    `the catalog converges to the engine's state after ${steps} random events, ${seeds.length} seeds: %s`,
     async (_, resyncMs) => {
       for (const seed of seeds) {
         const simulation = new HostSimulation(seed, resyncMs === Infinity ? neverMs : resyncMs);
@@ -262,7 +262,8 @@ describe('the registrator', () => {
         expect(alone(simulation.actual()), replay).toEqual(alone(simulation.expected()));
         const claimants = simulation.expected().filter((line) => shared.has(line.split(' ').slice(0, 2).join(' ')));
         expect(simulation.backend.services.has('shared'), replay).toBe(claimants.length > 0);
-        // The registrator never touches foreign services. The simulation itself may delete the other foreign service.
+        // The registrator never changes services that it does not own. Only `human` is checked, because the simulation
+        // may delete the other such service.
         expect(simulation.backend.services.has('human'), replay).toBe(true);
         // After convergence, there are no further writes.
         const writes = simulation.backend.writes.length;

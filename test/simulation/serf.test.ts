@@ -35,7 +35,7 @@ describe.each(seeds)('seed %i', (seed) => {
     }
   });
 
-  test('a member that leaves gracefully is left, and a crashed member is failed', async () => {
+  test('a member that leaves gracefully is marked left, and a crashed member is marked failed', async () => {
     const cluster = new SerfCluster(seed, noisy);
     const [leaver, victim, ...rest] = (await cluster.startPool(7)) as [SimMember, SimMember, ...SimMember[]];
     await cluster.leave(leaver);

@@ -26,7 +26,7 @@ function expectEqualStates(cluster: ServerCluster): void {
 }
 
 describe.each([3, 5])('%i servers', (expected) => {
-  test('discover each other, elect a leader and register all servers', async () => {
+  test('the servers discover each other, elect a leader and are all registered in the catalog', async () => {
     const cluster = await ServerCluster.start({ seed: expected, expect: expected });
     await cluster.clock.advance(2_000);
     const { leader, followers } = cluster;
@@ -40,7 +40,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     expect(cluster.failure).toBeUndefined();
   });
 
-  test('handle requests on any server', async () => {
+  test('any server can handle requests', async () => {
     const cluster = await ServerCluster.start({ seed: 10 + expected, expect: expected });
     for (const [number, machine] of cluster.alive.entries()) {
       await put(cluster, machine, `k${number}`, machine.name);
@@ -61,7 +61,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     }
   });
 
-  test('survive a leader crash without losing acknowledged writes', async () => {
+  test('the cluster survives a leader crash without losing acknowledged writes', async () => {
     const cluster = await ServerCluster.start({ seed: 20 + expected, expect: expected });
     const [follower] = cluster.followers;
     await put(cluster, follower!, 'before', '1');
@@ -83,7 +83,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     expectEqualStates(cluster);
   });
 
-  test('survive a frozen leader, and retry or fail the calls forwarded to it', async () => {
+  test('the cluster survives a frozen leader, and calls forwarded to it are retried or fail', async () => {
     const cluster = await ServerCluster.start({ seed: 30 + expected, expect: expected });
     const [follower] = cluster.followers;
     await put(cluster, follower!, 'k', '1');
@@ -103,7 +103,7 @@ describe.each([3, 5])('%i servers', (expected) => {
     expectEqualStates(cluster);
   });
 
-  test('keep their leader when a follower returns from a long partition', async () => {
+  test('the leader stays the same when a follower returns from a long partition', async () => {
     const cluster = await ServerCluster.start({ seed: 35 + expected, expect: expected });
     const leader = cluster.leader!;
     const { term } = leader.process!.node;
@@ -125,7 +125,7 @@ describe('sessions', () => {
   const exists = async (cluster: ServerCluster, at: Machine, SessionID: string) =>
     (await cluster.call(at, 'Session.Get', { SessionID })).Sessions !== null;
 
-  test('survive a leader change with a fresh TTL, and expire when they are not renewed', async () => {
+  test('a session survives a leader change with a fresh TTL, and expires when it is not renewed', async () => {
     const cluster = await ServerCluster.start({ seed: 41, expect: 3 });
     const [follower] = cluster.followers;
     const id = await session(cluster, follower!);
@@ -142,7 +142,7 @@ describe('sessions', () => {
     expect(await exists(cluster, leader, id)).toBe(false);
   });
 
-  test('keep their lock delay across a leader change', async () => {
+  test('the lock delay of a session is kept across a leader change', async () => {
     const cluster = await ServerCluster.start({ seed: 42, expect: 3 });
     const [follower] = cluster.followers;
     const lock = (Session: string) =>
@@ -327,9 +327,9 @@ describe('cluster membership', () => {
   });
 });
 
-describe('a disk failure', () => {
+describe('disk failures', () => {
   test.each(diskFaults)(
-    '(%s) on the leader moves the leadership, and the server recovers afterwards',
+    'a disk failure (%s) on the leader moves the leadership, and the server recovers afterwards',
     async (fault) => {
       const cluster = await ServerCluster.start({ seed: 70, expect: 3 });
       const failed = cluster.leader!;
@@ -357,7 +357,7 @@ describe('a disk failure', () => {
   );
 });
 
-describe('a snapshot', () => {
+describe('snapshots', () => {
   const target = { datacenter: 'dc1', token: '', stale: false };
   const collected = async (archive: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> => {
     const chunks: Uint8Array[] = [];
@@ -368,7 +368,7 @@ describe('a snapshot', () => {
     yield* chunks;
   }
 
-  test('can be saved on any server and restored on all of them', async () => {
+  test('a snapshot can be saved on any server and restored on all of them', async () => {
     const cluster = await ServerCluster.start({ seed: 61, expect: 3 });
     const [a, b] = cluster.followers as [Machine, Machine];
     const snapshotsOf = (machine: Machine) => machine.process!.server.snapshots;
@@ -395,7 +395,7 @@ describe('a snapshot', () => {
     expect(Nodes).toHaveLength(3);
   });
 
-  test('can be saved from local state with a stale request when there is no leader', async () => {
+  test('a stale request saves a snapshot from local state when there is no leader', async () => {
     const cluster = await ServerCluster.start({ seed: 62, expect: 3 });
     await put(cluster, cluster.leader!, 'k', 'v');
     await cluster.waitForConvergence();

@@ -21,7 +21,10 @@ const anomaliesMs: readonly (readonly [deafMs: number, wellMs: number])[] = [
   [8_192, 1_024],
   [32_768, 64],
 ];
-/** Runs per scenario, each with its own seed. One wrong decision that spreads counts as hundreds of false positives. */
+/**
+ * The number of runs per scenario, each with its own seed. A single run is noisy, because one wrong decision spreads to
+ * all members and counts as hundreds of false positives.
+ */
 const repetitions = 3;
 const testMs = 60_000;
 /** The time after the test for pending suspicions to expire, in ms. */
@@ -46,13 +49,13 @@ interface Counts {
 
 interface Result {
   readonly slow: number;
-  /** Messages are delayed, without Lifeguard. */
+  /** The counts with delayed messages and without Lifeguard. */
   readonly swim: Counts;
-  /** Messages are delayed, with Lifeguard and the paper's parameters. */
+  /** The counts with delayed messages, Lifeguard and the paper's parameters. */
   readonly lifeguard: Counts;
-  /** Messages are delayed, with the LAN profile. */
+  /** The counts with delayed messages and the LAN profile. */
   readonly waiting: Counts;
-  /** Event loops are paused, with the LAN profile. */
+  /** The counts with paused event loops and the LAN profile. */
   readonly paused: Counts;
 }
 

@@ -26,7 +26,7 @@ const measurements: Readonly<Record<string, Measure>> = {
 const { values } = parseArgs({
   options: {
     only: { type: 'string', multiple: true },
-    /** A smoke test with small pools and short times. It writes no report. */
+    /** Runs a smoke test with small pools and short durations, and writes no report. */
     quick: { type: 'boolean', default: false },
   },
 });

@@ -17,9 +17,9 @@ const windowQuickMs = 10_000;
 const warmUpPingsPerSecond = 500;
 /** The queue is drained when the member sends little more than its own pings, in bytes per second. */
 const quietBytesPerSecond = 1_000;
-/** Additional time for V8 to settle. */
+/** The additional wait before the measurement, so that V8 can finish its background work, in ms. */
 const settleMs = 15_000;
-/** The limit as a fraction of one core. */
+/** The limit for the member's CPU usage, as a fraction of one core. */
 const cpuShareMax = 0.05;
 const subject = { address: '127.0.50.1', port: 17_947 };
 
@@ -30,7 +30,7 @@ export interface Usage {
   readonly residentBytes: number;
   readonly heapBytes: number;
   readonly members: number;
-  /** Longest pause of its event loop since the last report. */
+  /** The longest event loop pause of the member since its last report. */
   readonly longestPauseMs: number;
   readonly sentBytes: number;
   readonly suspicions: number;
@@ -147,7 +147,7 @@ async function isQuiet(reports: Reports): Promise<boolean> {
 
 interface Reports {
   readonly all: readonly Usage[];
-  /** The next report for which `accept` holds. */
+  /** Waits for the next usage report for which `accept` returns true. */
   next(accept?: (usage: Usage) => boolean): Promise<Usage>;
   longestPauseMs(): number;
 }

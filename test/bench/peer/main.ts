@@ -40,7 +40,10 @@ const registratorMb = 7;
 const longListS = 3;
 
 const serverReads = { thresholds: { kv: 2.2, health: 7, a: 2.2, srv: 3.5 }, inHeadlines: true };
-/** The thresholds are lower for client agents, because both use the same Consul server. */
+/**
+ * The regression thresholds for reads on client agents. They are lower than for servers, because the Portolan client
+ * and the Consul client use the same Consul server.
+ */
 const clientReads = { thresholds: { kv: 1, health: 1, a: 1, srv: 1 }, inHeadlines: false };
 const idleFigure: Figure = {
   name: 'Development mode: CPU usage when idle',

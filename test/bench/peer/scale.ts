@@ -2,14 +2,19 @@
 export interface Scale {
   /** Each figure is the median of this many rounds, in which the programs alternate. */
   readonly rounds: number;
-  /** The rounds for reads. They are many and short, because a shared machine can run at half speed for seconds. */
+  /**
+   * The number of rounds of each read load. There are many short rounds, because a shared machine can run at half speed
+   * for seconds.
+   */
   readonly loadRounds: number;
   /** The duration of one read load, and of the warm-up before the first one (s). */
   readonly loadS: number;
   readonly warmUpS: number;
-  /** Many starts are needed, because Consul waits a random time before it elects itself. */
+  /**
+   * The number of measured agent starts. Many are needed, because Consul waits a random time before it elects itself.
+   */
   readonly starts: number;
-  /** Runs of each command. */
+  /** The number of measured runs of each CLI command. */
   readonly commands: number;
   /** The delay from the election to the idle measurement, and the duration of that measurement (ms). */
   readonly settleMs: number;
@@ -19,7 +24,7 @@ export interface Scale {
   readonly wakes: number;
   /** The number of services in the large catalog. Each has five instances. */
   readonly services: number;
-  /** The numbers of existing services at which registering another one is measured. */
+  /** The cost of one more registration is measured with each of these numbers of existing services. */
   readonly growth: readonly number[];
   /** An additional size for Portolan only, because Consul would take many minutes to reach it. */
   readonly growthOfOurs: number;
@@ -27,7 +32,9 @@ export interface Scale {
   readonly writesS: number;
 }
 
-/** Takes ten minutes for Portolan and Consul, and about five more for each additional program. */
+/**
+ * The full benchmark. It takes ten minutes for Portolan and Consul, and about five more for each additional program.
+ */
 export const complete: Scale = {
   rounds: 3,
   loadRounds: 5,

@@ -145,7 +145,8 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
       retry_interval_wan: '1s',
     });
     await cluster.startAll([branch]);
-    // Reset the recorded pauses. The starting server competes with the other for the CPU, unlike on separate machines.
+    // SIGUSR2 resets the recorded pauses to exclude start-up. A starting server competes with the other server for the
+    // CPU, which would not happen on separate machines.
     if (kind === 'portolan') for (const { pid } of [main, branch]) process.kill(pid, 'SIGUSR2');
     const began = performance.now();
     await waitUntil(

@@ -11,7 +11,7 @@ const everyMs = 5;
 const nsPerMs = 1e6;
 /** Garbage collection entries are delivered late, so the report is written after this delay (ms). */
 const gcReportDelayMs = 50;
-/** An upper bound for the number of collections during that delay. */
+/** An upper bound for the number of garbage collections during `gcReportDelayMs`. */
 const collectionsMax = 50;
 
 /** Returns this thread's total CPU time and run queue wait time (ms). GC helper threads are not included. */

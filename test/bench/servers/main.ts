@@ -51,7 +51,10 @@ const keysATransaction = 64;
 const writersOfBigState = 16;
 /** The timeout for a restart that loads a million keys (ms). */
 const restartLimitMs = 600_000;
-/** From this many clients on, throughput and 99th percentile latency must be at least as good as Consul's. */
+/**
+ * With this many clients or more, Portolan's throughput and 99th percentile latency must be at least as good as
+ * Consul's.
+ */
 const referenceClients = 32;
 const settleMs = 2_000;
 

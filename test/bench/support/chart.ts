@@ -13,7 +13,7 @@ export interface BarChart {
   readonly bars: readonly Bar[];
 }
 
-// All in pixels.
+// All dimensions are in pixels.
 const width = 900;
 const left = 470;
 const right = 80;

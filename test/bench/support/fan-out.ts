@@ -11,7 +11,7 @@ import type { RunningSubject } from './subject.ts';
 export interface FanOut {
   /** For each write, the time from its start to the last response (ms). */
   readonly lastWakeMs: readonly number[];
-  /** Resident memory that one waiting client adds, connection included. */
+  /** The resident memory that one waiting client and its connection add, in bytes. */
   readonly bytesPerWatcher: number;
 }
 

@@ -17,7 +17,7 @@ export interface Row {
 
 export interface Section {
   readonly title: string;
-  /** How it was measured, in a sentence or two. */
+  /** A description of the measurement method, in one or two sentences. */
   readonly method: string;
   readonly columns: readonly string[];
   readonly rows: readonly Row[];
@@ -25,7 +25,7 @@ export interface Section {
   readonly bars?: BarChart;
   /** Image files in the report's folder. */
   readonly images?: readonly { readonly file: string; readonly title: string }[];
-  /** The numbers behind the table. */
+  /** The raw measurements from which the table was built. */
   readonly data: unknown;
 }
 

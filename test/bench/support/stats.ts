@@ -1,6 +1,6 @@
 /** Statistics for the benchmark reports. */
 
-/** The value below which the share `q` of the sample lies; interpolated. NaN for an empty sample. */
+/** Returns the interpolated quantile `q` of the sample, or NaN if the sample is empty. */
 export function quantile(sample: readonly number[], q: number): number {
   const sorted = sample.toSorted((a, b) => a - b);
   const at = (sorted.length - 1) * q;

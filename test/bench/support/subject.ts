@@ -23,7 +23,7 @@ export interface Subject {
 export interface SubjectOptions {
   /** The address that the agent serves on. The default is 127.0.0.1. */
   readonly address?: string;
-  /** Network namespace file, "" for the machine's own. */
+  /** The path of the network namespace file, or "" for the machine's default namespace. */
   readonly netns?: string;
   /** The first of five ports: HTTP, DNS, server, Serf LAN, Serf WAN. */
   readonly port: number;
@@ -33,7 +33,7 @@ export interface SubjectOptions {
   readonly servers?: number;
   /** Runs a client agent that joins the server at this gossip port. It overrides `servers`. */
   readonly joins?: number;
-  /** The address of that server. The default is 127.0.0.1. */
+  /** The address of the server that the client agent joins. The default is 127.0.0.1. */
   readonly joinAddress?: string;
   /** The address for cluster traffic, except with `-dev`. The default is 127.0.0.1. */
   readonly bindAddress?: string;
@@ -72,7 +72,7 @@ export function consulOrReason(root: string): Subject | string {
   }
 }
 
-/** Without this, the agent would find the developer's Docker engine and would watch and check its containers. */
+/** A Docker socket that does not exist. It keeps the agent from watching and checking the developer's containers. */
 const noEngine = 'unix:///nonexistent/portolan-bench/docker.sock';
 
 /**

@@ -7,7 +7,10 @@ import { PerformanceObserver } from 'node:perf_hooks';
 /** The sampling interval (ms). A shorter iteration may be counted together with the next one. */
 const everyMs = 1;
 const nsPerMs = 1e6;
-/** Several candidates are kept, because their garbage collection time is reported later and then subtracted. */
+/**
+ * The number of longest iterations to keep. Their garbage collection time is reported later and then subtracted, which
+ * can change their order.
+ */
 const keptSamples = 20;
 
 /**

@@ -12,7 +12,7 @@ export function calibrate(): void {
   offsetMs = now - performance.now();
 }
 
-/** Unix time, ms. */
+/** Returns the Unix time in ms. */
 export function wallMs(): number {
   return offsetMs + performance.now();
 }

@@ -6,7 +6,7 @@ const options = { serverConfig: { bootstrap_expect: 1 } };
 const clientConfig = { services: [{ name: 'web' }] };
 
 incidentTest(
-  'a client is cut off from its server, first on the RPC port and then completely',
+  'a client reports that it is cut off from its server, first on the RPC port and then completely',
   options,
   async (incident) => {
     const { cluster } = incident;
@@ -44,7 +44,7 @@ incidentTest('a client outlives its server and finds the replacement through ret
   const [original, replacement] = ['s1', 's2'].map((name) =>
     cluster.add({ name, kind: 'portolan', server: true, config: { retry_join: [] } }),
   );
-  // The limit of attempts applies only to the first join, so the client must not exit during the outage.
+  // The limit on join attempts applies only to the first join, so the client must not exit during the outage.
   const client = cluster.add({
     name: 'c1',
     kind: 'portolan',

@@ -32,7 +32,7 @@ incidentTest(
     expect(backup).toMatchObject({ code: 0, stderr: '' });
 
     await leader.kill();
-    // The failed write has released preallocated space.
+    // The failed write has released preallocated space, so the test fills the disk again.
     disks[servers.indexOf(leader)]!.free();
     disks[servers.indexOf(leader)]!.fill();
     leader.start();

@@ -20,7 +20,7 @@ incidentTest('two clusters are joined: both report it and keep their data', serv
   }
   await incident.expectAlert(first, 'PortolanClustersJoined');
 
-  // These are the steps of the runbook.
+  // The following recovery steps are those of the runbook.
   await second.kill();
   expect((await incident.cli(first, 'force-leave', '-prune', second.name)).code).toBe(0);
   await incident.until('the stopped server to be removed', async () => {

@@ -6,7 +6,7 @@ import { incidentTest } from './support/incident.ts';
 import { addServers, expectStaleReads, serverOptions, storeData, untilWritten, write } from './support/servers.ts';
 
 incidentTest(
-  'the data directory of the only server is moved, and later deleted',
+  'the only server reports that its data directory was moved, and later deleted',
   serverOptions(1),
   async (incident) => {
     const [server] = addServers(incident.cluster, 1) as [Member];

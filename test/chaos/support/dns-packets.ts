@@ -26,7 +26,7 @@ export const recordedQueries: readonly Buffer[] = readdirSync(join(fixtures, 'dn
   read(file).cases.map(({ query }) => buildQuery(query, 0)),
 );
 
-/** The records that most of the queries look up. */
+/** The service registrations that most of the recorded queries look up. */
 export const registrations: readonly Registration[] = ['names.json', 'limits-hundred.json'].flatMap(
   (file) => read(file).setup ?? [],
 );
@@ -68,12 +68,12 @@ export function fuzzPacket(draw: FuzzRandom): Buffer {
   if (draw.chance(0.15)) return packet;
   if (draw.chance(0.02)) return Buffer.from(draw.bytes(draw.integer(600)));
   if (draw.chance(0.1) && packet.length >= 12) {
-    // A section count that does not match the content.
+    // Write a section count that does not match the content.
     packet.writeUInt16BE(draw.pick([0, 1, 2, 255, 65_535]), 4 + 2 * draw.integer(4));
     return packet;
   }
   if (draw.chance(0.1) && packet.length >= 16) {
-    // A compression pointer to itself, forward, backward or beyond the end.
+    // Write a compression pointer that points to itself, forward, backward or beyond the end.
     packet.writeUInt16BE(
       0xc000 | draw.pick([12, 0, 13, 14, packet.length, 0x3fff]),
       12 + draw.integer(packet.length - 14),

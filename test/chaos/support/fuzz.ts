@@ -109,7 +109,7 @@ process.on('SIGUSR2', () => {
   }
 }
 
-/** Resident memory now, bytes; NaN when the process is gone. */
+/** Returns the agent's current resident memory in bytes, or NaN if the process has exited. */
 export function residentBytes(agent: AgentProcess): number {
   if (agent.exited) return Number.NaN;
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${agent.pid}/status`, 'utf8'))?.[1]) * 1024;

@@ -48,10 +48,10 @@ export function invalidValue(draw: FuzzRandom): Buffer {
       wide[0] = draw.pick([0xdd, 0xdf]);
       return Buffer.concat([wide, draw.bytes(draw.integer(200))]);
     case 2:
-      // Deep nesting.
+      // This value is deeply nested.
       return Buffer.alloc(1 + draw.integer(3_000), draw.pick([0x91, 0x81, 0x9f]));
     case 3: {
-      // A long array of empty values.
+      // This value is a long array of empty values.
       const items = 1 + draw.integer(60_000);
       wide.writeUInt32BE(items, 1);
       wide[0] = 0xdd;
@@ -113,7 +113,7 @@ function mutatedSession(draw: FuzzRandom): Buffer {
   return draw.chance(0.2) ? draw.mutated(bytes) : bytes;
 }
 
-/** All that a hostile client sends on one connection. */
+/** Returns all bytes that a hostile client sends on one connection. */
 export function mutatedConnection(draw: FuzzRandom): Buffer {
   const dice = draw.integer(20);
   if (dice < 12) return Buffer.concat([Buffer.of(4), mutatedSession(draw)]);
@@ -294,7 +294,7 @@ export class HostileServer {
         send(ack, dataFrame(id, reply.subarray(0, draw.integer(reply.length))));
         return;
       case 5:
-        // Two responses, and a third on a stream that was never opened.
+        // Send two responses, and a third on a stream that was never opened.
         send(ack, dataFrame(id, reply), dataFrame(id, reply), dataFrame(id + 2, reply));
         return;
       case 6:
@@ -307,7 +307,7 @@ export class HostileServer {
         send(...Array.from({ length: draw.integer(50) }, (_, at) => frame(frameTypes.window, flags.syn, 2 + at, 0)));
         return;
       case 9:
-        // Data that fills or exceeds the flow control window.
+        // Send data that fills or exceeds the flow control window.
         send(ack, dataFrame(id, Buffer.alloc(262_144 + draw.integer(3), 0xdb)));
         return;
       case 10:
@@ -320,7 +320,7 @@ export class HostileServer {
         send(draw.mutated(Buffer.concat([ack, dataFrame(id, reply)])));
         return;
       case 13: {
-        // An endless response: two strings of about 100 MB each, or a list of hundreds of millions of values.
+        // Send an endless response: two strings of about 100 MB each, or a list of hundreds of millions of values.
         const value = this.#allowsHugeResponses && draw.chance(0.5) ? 'dd00000002db07000000' : 'dd0fff000061';
         const head = Buffer.concat([call?.replyHead ?? Buffer.alloc(0), Buffer.from(value, 'hex')]);
         send(ack, dataFrame(id, head));
@@ -329,7 +329,7 @@ export class HostileServer {
         return;
       }
       case 14:
-        // An error message of 100,000 bytes.
+        // Send an error message of 100,000 bytes.
         send(
           ack,
           dataFrame(id, Buffer.concat([Buffer.from('83a54572726f72db000186a0', 'hex'), Buffer.alloc(100_000, 0x45)])),

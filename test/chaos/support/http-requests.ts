@@ -69,7 +69,7 @@ const bodies = recorded.flatMap(({ json }) => (json === undefined ? [] : [json])
 
 const methods = ['GET', 'PUT', 'POST', 'DELETE', 'HEAD', 'OPTIONS', 'PATCH', 'TRACE', 'LIST', 'get'] as const;
 const usualMethods = ['GET', 'GET', 'GET', 'PUT', 'PUT', 'POST', 'DELETE'] as const;
-/** The list is short, so that the stored data stays small. */
+/** The names that requests use. There are few, so that the stored data stays small. */
 const names = ['a', 'web', 'a/b', 'A', '_', '%00', '%ff%fe', '..', '%2e%2e', '*', 'n1', 'self', '名', 'x'.repeat(300)];
 const ids = [
   '00000000-0000-0000-0000-000000000002',

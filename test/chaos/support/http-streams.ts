@@ -13,8 +13,8 @@ export interface ClientStream {
   /** The number of rounds that the client waits after each chunk. */
   readonly pauses: readonly number[];
   /**
-   * The requests, if all are complete and non-blocking, so that each must get the same response as when it is sent
-   * alone. Null for all other streams.
+   * The requests in the stream, or null unless all of them are complete and non-blocking. Each listed request must get
+   * the same response as when it is sent alone.
    */
   readonly requests: readonly string[] | null;
 }
@@ -52,7 +52,7 @@ const withToken = tokens.map(
 const popularRequest = (draw: FuzzRandom): string =>
   (draw.chance(0.9) ? plainGet : draw.pick(withToken))(draw.pick(popularPaths));
 
-/** Other well-formed requests for the same path. */
+/** Generators of well-formed request variants for a given path. */
 const wellFormed: readonly ((path: string) => string)[] = [
   plainGet,
   ...withToken,
@@ -185,7 +185,7 @@ const slowBytesMax = 400;
 export class MemorySocket extends Duplex {
   /** Counts all server activity on these connections. */
   static activity = 0;
-  /** How many requests the server's parser has read here. */
+  /** The number of requests that the server's parser has read from this connection. */
   requests = 0;
   /** Mirrors `Socket.bytesRead`. */
   bytesRead = 0;

@@ -23,7 +23,7 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 import { uncached } from '../../helpers/uncached.ts';
 import { type SingleServer, singleServer } from '../../unit/server/single-server.ts';
 
-/** The first token always has read permission. */
+/** The ACL tokens that clients send. The first one always has read permission. */
 export const tokens = ['good', 'other'] as const;
 /** Keys whose values contain their own name. */
 export const ownKeys = ['k0', 'k1', 'k2', 'k3'] as const;
@@ -197,7 +197,9 @@ export class World {
     }
   }
 
-  /** Waits for a change. A restore or a timeout forces a response regardless of the index. */
+  /**
+   * Waits for a state change. After a restore or a timeout, the blocking query responds even if its index is unchanged.
+   */
   #change(waitMs: number, signal?: AbortSignal): Promise<'look' | 'answer'> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted === true) return reject(signal.reason as Error);

@@ -15,9 +15,9 @@ export interface KvClientOptions {
   /** One session per client, which it uses for locks. */
   readonly sessions: readonly string[];
   readonly random: Random;
-  /** Operations of each client. */
+  /** The number of operations that each client performs. */
   readonly operations: number;
-  /** The clients stop after this time, done or not (ms). */
+  /** The clients stop after this time even if they have operations left (ms). */
   readonly limitMs: number;
 }
 
@@ -52,7 +52,7 @@ export async function createSession(server: Member): Promise<string> {
   return ID;
 }
 
-/** Runs the clients to their end; never rejects. */
+/** Runs all clients until they finish, and returns their operations. The promise never rejects. */
 export async function recordHistory(options: KvClientOptions): Promise<readonly KvOperation[]> {
   const history: KvOperation[] = [];
   await Promise.all(options.sessions.map((session, at) => runClient(options, `c${at}`, session, history)));
@@ -66,7 +66,7 @@ async function runClient(
   history: KvOperation[],
 ): Promise<void> {
   const { servers, prefix, keys, random, operations, limitMs } = options;
-  /** Index last read of each key. */
+  /** The index that this client last read for each key. */
   const seen = new Map<string, number>();
   const untilMs = performance.now() + limitMs;
   /** The last read, which may be repeated. */

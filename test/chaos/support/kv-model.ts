@@ -11,7 +11,7 @@ import type { Model, Operation } from './linearizability.ts';
 export type KvInput =
   | { readonly kind: 'get' }
   | { readonly kind: 'set'; readonly value: string }
-  /** `index` 0: only if the key is absent. */
+  /** With `index` 0, the CAS succeeds only if the key is absent. */
   | { readonly kind: 'cas'; readonly index: number; readonly value: string }
   | { readonly kind: 'delete' }
   | { readonly kind: 'acquire' | 'release'; readonly session: string; readonly value: string };
@@ -30,12 +30,12 @@ export type KvOutput = { readonly pair: KvPair | null } | { readonly done: boole
 export type KvOperation = Operation<KvInput, KvOutput> & { readonly key: string; readonly client: string };
 
 export interface KvState {
-  /** Null: absent. */
+  /** The value, or null if the key is absent. */
   readonly value: string | null;
   /** The lock holder, or "". */
   readonly session: string;
   readonly lockIndex: number;
-  /** ModifyIndex, once read. */
+  /** The ModifyIndex, or undefined until a client has read it. */
   readonly index: number | undefined;
   /** The highest index that was observed for an earlier state. */
   readonly floor: number;

@@ -28,7 +28,9 @@ export interface Model<State, Input, Output> {
 
 export type Verdict =
   | { readonly kind: 'linearizable' }
-  /** `longest` is the largest number of operations that any order could explain. */
+  /**
+   * The history is not linearizable. `longest` is the length of the longest valid order of operations that was found.
+   */
   | { readonly kind: 'violation'; readonly longest: number; readonly total: number }
   /** The search reached its limit. */
   | { readonly kind: 'undecided' };
@@ -37,7 +39,7 @@ export type Verdict =
 const visitedMax = 2_000_000;
 
 interface Configuration<State> {
-  /** Bit n: operation n is done. */
+  /** A bit set in which bit n is 1 if operation n has been linearized. */
   readonly done: bigint;
   readonly state: State;
   /** The number of linearized operations that have a response. */
@@ -78,8 +80,8 @@ export function checkHistory<State, Input, Output>(
       const done = here.done | bit;
       const key = `${(done & ~unanswered).toString(36)} ${model.keyOf(state)}`;
       const before = visited.get(key) ?? [];
-      // A configuration that used only a subset of these operations without a response can reach everything that this
-      // one can.
+      // Skip this configuration if the search has reached the same state with a subset of its operations. The two
+      // differ only in operations without a response, which may still take effect later or never.
       if (before.some((other) => (other & done) === other)) return;
       before.push(done);
       visited.set(key, before);

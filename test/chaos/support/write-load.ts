@@ -49,7 +49,7 @@ export class WriteLoad {
     return this.#errors;
   }
 
-  /** Longest time without any acknowledgement so far (ms). */
+  /** The longest time so far in which no write was acknowledged (ms). */
   get longestGapMs(): number {
     return Math.max(this.#longestGapMs, this.#running ? performance.now() - this.#lastMs : 0);
   }
@@ -60,7 +60,7 @@ export class WriteLoad {
     await this.#done;
   }
 
-  /** Acknowledged writes that `member` does not have in its own state. */
+  /** Returns the acknowledged writes that are missing from the local state of `member`. */
   async missingAt(member: Member): Promise<readonly string[]> {
     const { prefix } = this.#options;
     const pairs = await member.get<KeyList[]>(`/v1/kv/${prefix}/?recurse&stale`, { timeoutMs: 60_000 });

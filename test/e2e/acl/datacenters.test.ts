@@ -35,7 +35,7 @@ async function startDatacenters(secondaryAcl: object): Promise<[TestAgent, TestA
   return [primary, secondary];
 }
 
-describe('a secondary datacenter without token replication', () => {
+describe('without token replication', () => {
   const acl = { ...denyByDefault, token_ttl: '1ms' };
   let primary: TestAgent;
   let secondary: TestAgent;
@@ -48,7 +48,7 @@ describe('a secondary datacenter without token replication', () => {
     await waitForStatus(client, self, managementSecret, 200);
   });
 
-  test('rejects a local token of the primary', async () => {
+  test('a secondary datacenter rejects a local token of the primary', async () => {
     const { SecretID } = await createToken(primary, { ...management, Local: true });
     expect((await primary.get(self, SecretID)).status).toBe(200);
     for (const agent of [secondary, client]) {
@@ -59,7 +59,7 @@ describe('a secondary datacenter without token replication', () => {
     expect((await primary.put('/v1/kv/a?dc=branch', '1', SecretID)).status).toBe(403);
   });
 
-  test('applies the down policy while the primary has ACLs disabled', async () => {
+  test('a secondary datacenter applies the down policy while the primary has ACLs disabled', async () => {
     const policy = await createPolicy(primary, 'key "own" { policy = "write" }');
     const { SecretID } = await createToken(primary, { Policies: [policy] });
     expect((await secondary.put('/v1/kv/own', '1', SecretID)).status).toBe(200);
@@ -76,7 +76,7 @@ describe('a secondary datacenter without token replication', () => {
   });
 });
 
-describe('a secondary datacenter with token replication', () => {
+describe('with token replication', () => {
   let primary: TestAgent;
   let secondary: TestAgent;
   const acl = { ...denyByDefault, enable_token_replication: true };
@@ -91,7 +91,7 @@ describe('a secondary datacenter with token replication', () => {
     local = await createToken(secondary, { ...management, Local: true });
   });
 
-  test('uses its stored tokens without the replication token, and then replicates a re-created token', async () => {
+  test('a secondary datacenter uses its stored tokens without the replication token, and then replicates a re-created token', async () => {
     await secondary.stop();
     await manage(primary, 'DELETE', `/v1/acl/token/${global.AccessorID}`);
     const recreated = await createToken(primary, { ...management, AccessorID: global.AccessorID });

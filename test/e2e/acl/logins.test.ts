@@ -103,7 +103,7 @@ test('a number in a bind name is truncated to an integer', async () => {
   expect(json).toMatchObject({ ServiceIdentities: [{ ServiceName: 'v1' }] });
 });
 
-test('an OIDC token needs only an expiry time, and may be issued by a clock that is ahead', async () => {
+test("an OIDC token needs only an expiry time, and its issuer's clock may be ahead", async () => {
   serveKeys('/oidc/keys', key);
   const iss = `${origin}/oidc`;
   const document = JSON.stringify({ issuer: iss, jwks_uri: `${iss}/keys` });

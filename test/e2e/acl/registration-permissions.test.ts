@@ -9,7 +9,7 @@ const ttl = { TTL: '10h', Status: 'passing' };
 const proxyOf = (name: string) => ({ Kind: 'connect-proxy', Port: 1, Proxy: { DestinationServiceName: name } });
 
 let agent: TestAgent;
-/** May write the services `web*` and the nodes `mine` and `EXT`. */
+/** A token that may write the services `web*` and the nodes `mine` and `EXT`. */
 let web: string;
 
 async function manage(path: string, body?: unknown): Promise<void> {
@@ -50,7 +50,7 @@ const catalog = (body: object) => ['/v1/catalog/register', { Node: 'ext', SkipNo
 const txn = (...ops: object[]) => ['/v1/txn', ops] as const;
 const txnCheck = (Verb: string, body: object) => ({ Check: { Verb, Check: { Node: 'ext', ...body } } });
 
-describe('a token for one service is denied, and nothing changes', () => {
+describe('a token for one service', () => {
   test.each<[string, string, unknown]>([
     ['a proxy for another service', ...service(proxyOf('db'))],
     ['a sidecar for another service', ...sidecar({ Proxy: { DestinationServiceName: 'db' } })],
@@ -71,24 +71,27 @@ describe('a token for one service is denied, and nothing changes', () => {
       'a check that would remove a foreign sidecar',
       ...check({ ServiceID: 'web2', DeregisterCriticalServiceAfter: '1m', ...ttl }),
     ],
-    ['catalog: a proxy for another service', ...catalog({ Service: { Service: 'web-p', ...proxyOf('db') } })],
-    ['catalog: the check of another service', ...catalog({ Check: { CheckID: 'db-check', ServiceID: 'web' } })],
-    ['catalog: a check whose name is its ID', ...catalog({ Checks: [{ Name: 'disk', ServiceID: 'web' }] })],
-    ['catalog: the ID of another node', ...catalog({ Node: 'mine', ID: otherNodeId })],
+    ['a catalog proxy for another service', ...catalog({ Service: { Service: 'web-p', ...proxyOf('db') } })],
+    ['the catalog check of another service', ...catalog({ Check: { CheckID: 'db-check', ServiceID: 'web' } })],
+    ['a catalog check whose name is its ID', ...catalog({ Checks: [{ Name: 'disk', ServiceID: 'web' }] })],
+    ['the catalog ID of another node', ...catalog({ Node: 'mine', ID: otherNodeId })],
     [
-      'catalog: a node check that is listed under another service',
+      'a catalog node check that is listed under another service',
       ...catalog({ Node: 'mine', Check: { CheckID: 'c', ServiceName: 'db' } }),
     ],
-    ['catalog: a node name in another case', '/v1/catalog/deregister', { Node: 'EXT' }],
-    ['txn: its own check as a node check', ...txn(txnCheck('set', { CheckID: 'web-check' }))],
-    ['txn: a node check that names its service', ...txn(txnCheck('delete', { CheckID: 'disk' }))],
+    ['a catalog node name in another case', '/v1/catalog/deregister', { Node: 'EXT' }],
+    ['a transaction that turns its own check into a node check', ...txn(txnCheck('set', { CheckID: 'web-check' }))],
+    ['a transaction on a node check that names its service', ...txn(txnCheck('delete', { CheckID: 'disk' }))],
     ...['set', 'cas', 'delete', 'delete-cas'].map((verb): [string, string, unknown] => [
       `txn: ${verb} of the check of another service`,
       ...txn(txnCheck(verb, { CheckID: 'db-check', ServiceID: 'web' })),
     ]),
-    ['txn: the ID of another node', ...txn({ Node: { Verb: 'set', Node: { Node: 'mine', ID: otherNodeId } } })],
+    [
+      'a transaction with the ID of another node',
+      ...txn({ Node: { Verb: 'set', Node: { Node: 'mine', ID: otherNodeId } } }),
+    ],
     ['a session on a node name in another case', '/v1/session/create', { Node: 'EXT', NodeChecks: [] }],
-  ])('%s', async (_, path, body) => {
+  ])('a request for %s is denied and changes nothing', async (_, path, body) => {
     const before = await readState();
     const response = await agent.put(path, body, web);
     expect(response.text).toContain('Permission denied');

@@ -32,7 +32,7 @@ async function expectFailureInCatalog(name: string): Promise<void> {
   await waitUntil(`${name} to be critical`, async () => (await catalogChecks(name))[0]?.Status === 'critical');
 }
 
-/** Removes the field that Consul and earlier versions do not write. */
+/** Rewrites the stored registrations without the field that Consul and earlier Portolan versions do not write. */
 function rewriteInEarlierFormat(): void {
   for (const directory of ['services', 'checks'].map((name) => join(agent.dataDir, name))) {
     for (const name of readdirSync(directory).filter((each) => each !== 'state')) {

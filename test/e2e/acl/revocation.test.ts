@@ -1,4 +1,6 @@
-/** A token that is deleted or loses a permission gets nothing more from waiting requests, caches and streams. */
+/**
+ * Tests that a token that is deleted or loses a permission gets no more data from blocking queries, caches and streams.
+ */
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -62,11 +64,11 @@ const indexOf = (response: TestResponse): string => String(response.headers['x-c
 describe.each([
   ['deleted', (token: TestToken) => token.delete()],
   ['restricted', (token: TestToken) => token.setRules(baseRules)],
-])('a token that is %s', (_, revoke) => {
+])('after a token is %s', (_, revoke) => {
   describe.each(['server', 'client'])('on a %s', (role) => {
     const agent = (): TestAgent => (role === 'server' ? server : client);
 
-    test('does not get the value that ends its blocking query', async () => {
+    test('the token does not get the value that ends its blocking query', async () => {
       const token = await createToken(server, rules);
       await manage(server, 'PUT', '/v1/kv/a', 'old');
       const index = indexOf(await agent().get('/v1/kv/a', token.secret));
@@ -83,7 +85,7 @@ describe.each([
       ['/v1/query/db/execute?cached', '10.0.0.1'],
       ['/v1/discovery-chain/db?cached', 'StartNode'],
       ['/v1/agent/connect/ca/leaf/db', 'PRIVATE KEY'],
-    ])('gets no cached response from %s', async (path, content) => {
+    ])('the token gets no cached response from %s', async (path, content) => {
       const token = await createToken(server, rules);
       await agent().get(path, token.secret);
       const hit = await agent().get(path, token.secret);
@@ -93,7 +95,7 @@ describe.each([
       expect((await agent().get(path, token.secret)).text).not.toContain(content);
     });
 
-    test('gets no cached response when its blocking query times out', async () => {
+    test('the token gets no cached response when its blocking query times out', async () => {
       const token = await createToken(server, rules);
       const path = '/v1/health/service/db?cached';
       const index = indexOf(await agent().get(path, token.secret));
@@ -102,7 +104,7 @@ describe.each([
       expect((await result).text).not.toContain('10.0.0.1');
     });
 
-    test('gets no cached DNS records', async () => {
+    test('the token gets no cached DNS records', async () => {
       const token = await createToken(server, rules);
       await manage(agent(), 'PUT', '/v1/agent/token/dns', { Token: token.secret });
       expect((await agent().dns('db.service.consul', 'A')).answers).toHaveLength(1);
@@ -110,7 +112,7 @@ describe.each([
       expect((await agent().dns('db.service.consul', 'A')).answers).toEqual([]);
     });
 
-    test('gets nothing from queries that wait in the agent', async () => {
+    test('the token gets no data from queries that block in the agent', async () => {
       const token = await createToken(server, rules);
       const Name = `local-${serial++}`;
       await manage(agent(), 'PUT', '/v1/agent/service/register', { Name });
@@ -132,7 +134,7 @@ describe.each([
       expect((await events.result).text).not.toContain(Name);
     });
 
-    test('loses its log stream before the next line', async () => {
+    test('the log stream of the token ends before the next line', async () => {
       const token = await createToken(server, rules);
       const path = `/v1/agent/monitor?loglevel=debug&token=${token.secret}`;
       const outgoing = request({ host: '127.0.0.1', port: agent().ports.http, path, agent: false }).end();
@@ -148,7 +150,7 @@ describe.each([
     });
   });
 
-  test('cannot complete a check update whose body was delayed', async () => {
+  test('the token cannot complete a check update whose body was delayed', async () => {
     const token = await createToken(server, rules);
     const Name = `ttl-${serial++}`;
     await manage(server, 'PUT', '/v1/agent/service/register', { Name, Check: { TTL: '1h' } });
@@ -163,7 +165,7 @@ describe.each([
     expect(response.resume().statusCode).toBe(403);
   });
 
-  test('gets no token secrets from a blocking replication read', async () => {
+  test('the token gets no token secrets from a blocking replication read', async () => {
     const token = await createToken(server, rules);
     const rpc = connectRpc(server);
     const { AccessorID } = await manage<{ AccessorID: string }>(server, 'GET', '/v1/acl/token/self');

@@ -12,7 +12,10 @@ const writesPerSeed = 900;
 const tokensPerSeed = 12;
 /** This share of the writes uses the management token, which creates objects for the other tokens to collide with. */
 const managementShare = 0.25;
-/** A guard that denies too much must fail the test too: this share of the other writes must change the state. */
+/**
+ * The minimum share of writes without the management token that must change the state. It makes the test fail if the
+ * agent denies too much.
+ */
 const effectiveShareMin = 0.15;
 /** The time limit of one seed on a busy machine, in ms. */
 const timeoutMs = 300_000;

@@ -20,7 +20,10 @@ const slowFaultPeriod = 100;
 /** The longest hand-over, in ms. It covers the expiry of a session and its lock delay after a leader change. */
 const handoverTimeoutMs = 150_000;
 
-/** The child runs until it reads a line. It takes time to exit after SIGTERM, and it outlives a dead `lock`. */
+/**
+ * The script of the child process. It runs until it reads a line, exits slowly after SIGTERM, and keeps running if
+ * `lock` dies.
+ */
 const workerScript = `
 trap '' HUP INT QUIT USR2
 trap 'sleep 0.1; exit' TERM
@@ -94,7 +97,7 @@ async function whileFrozen(agent: TestAgent, wait: () => Promise<unknown>): Prom
 const finish = ({ command }: Required<Contender>): void => void command.child.stdin.write('\n');
 const signals = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR2'] as const;
 
-/** Each step causes one hand-over. */
+/** An action on the current lock holder that causes one hand-over. */
 type Step = (holder: Required<Contender>) => void | Promise<void>;
 
 const fastSteps = {

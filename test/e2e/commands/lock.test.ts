@@ -1,4 +1,4 @@
-// Tests that no process of the child of `lock` runs without the lock.
+// Tests that neither the child of `lock` nor its descendants run without the lock.
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { waitUntil } from '../../helpers/wait.ts';
@@ -30,10 +30,10 @@ function lock(agent: TestAgent, ...args: readonly string[]): CommandProcess {
   return commands.at(-1)!;
 }
 
-/** A grandchild that prints its process ID. */
+/** Returns the shell command for a grandchild process that prints its process ID. */
 const worker = (setup = ':'): string => `sh -c '${setup}; echo pid $$; exec sleep 200'; echo done`;
 const stubbornWorker = worker('trap "" TERM HUP INT QUIT');
-/** A child that reports whether the process is still running. */
+/** Returns the shell command for a child that reports whether process `pid` is still running. */
 const probe = (pid: number): string => `grep -qs ") [^Z] " /proc/${pid}/stat && echo overlap || echo alone`;
 
 async function workerOf(command: CommandProcess): Promise<number> {
@@ -79,7 +79,7 @@ describe.concurrent('lock', { timeout: 180_000 }, () => {
     expect(second.hasExited).toBe(false);
   });
 
-  test('the child ends before the lease when lock is suspended', async ({ expect }) => {
+  test('the child ends before the lease expires when the lock command is suspended', async ({ expect }) => {
     const first = lock(server, 'suspended', stubbornWorker);
     const pid = await workerOf(first);
     const session = await sessionOf('suspended/.lock');

@@ -47,11 +47,11 @@ async function run(name: string, more: Partial<MockContainer> = {}): Promise<str
   return id;
 }
 
-describe('a stop signal', () => {
+describe('stop signals', () => {
   test.each([
     ['default', undefined, signals.term],
     ['apache', 'SIGWINCH', signals.winch],
-  ])('removes the container "%s" from DNS until it starts again', async (name, stopSignal, signal) => {
+  ])('a stop signal removes the container "%s" from DNS until it starts again', async (name, stopSignal, signal) => {
     const id = await run(name, stopSignal === undefined ? {} : { stopSignal });
     host.engine.kill(name, signal);
     await waitForPassing(name, []);
@@ -60,7 +60,7 @@ describe('a stop signal', () => {
     await waitForPassing(name, [id]);
   });
 
-  test('other signals, and containers that opt out, are not affected', async () => {
+  test('other signals drain no container, and a container can opt out of draining', async () => {
     await run('reloading');
     await run('exempt', { labels: { 'portolan.drain-on-stop': 'false' } });
     const before = await host.checks();
@@ -70,7 +70,7 @@ describe('a stop signal', () => {
     expect(await host.checks()).toEqual(before);
   });
 
-  test('stays in effect across a crash of the agent', async () => {
+  test('a container that received a stop signal stays drained after a crash of the agent', async () => {
     const id = await run('slow');
     host.engine.kill('slow', signals.term);
     const output = async (): Promise<string> => (await host.checks())[`service:${id}:container`]?.Output ?? '';
@@ -84,7 +84,7 @@ describe('a stop signal', () => {
 });
 
 describe('portolan drain', () => {
-  test('takes out all services of one container, and -undo reverses it', async () => {
+  test('drain takes all services of one container out of DNS, and -undo reverses it', async () => {
     const labels = { SERVICE_80_NAME: 'shop', SERVICE_81_NAME: 'admin', SERVICE_81_ID: 'custom' };
     host.engine.run({ name: 'shop-1', ports: { 80: 7001, 81: 7002 }, labels });
     host.engine.run({ name: 'shop-2', image: 'shop', ports: { 80: 7003 } });

@@ -1,4 +1,4 @@
-// No container ends or stalls the agent; a container that exceeds a limit gets a note.
+// Tests that no container can crash or stall the agent, and that a container that exceeds a limit gets a note.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ContainerHost } from '../../helpers/agents/container-host.ts';
 

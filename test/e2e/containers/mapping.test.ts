@@ -69,16 +69,19 @@ test.each<[string, (socket: Socket) => void, string, string]>([
   ['waits for a request', () => undefined, 'passing', 'Success'],
   ['sends a greeting and closes', (socket) => socket.end('220\r\n'), 'passing', 'Success'],
   ["closes at once, like Docker's proxy without a backend", (socket) => socket.end(), 'critical', 'closed immediately'],
-])('the default check of a server that %s', async (_title, onConnection, status, output) => {
-  const server = createServer((socket) => onConnection(socket.on('error', () => undefined)));
-  servers.push(server);
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const { port } = server.address() as AddressInfo;
-  const labels = { SERVICE_ID: `tcp-${port}`, SERVICE_CHECK_INTERVAL: '1s' };
-  await host.register(labels.SERVICE_ID, { name: labels.SERVICE_ID, ports: { 80: `127.0.0.1:${port}` }, labels });
-  const check = await waitUntil(`the output "${output}"`, async () => {
-    const found = (await host.checks())[`service:tcp-${port}`];
-    return found?.Output.includes(output) === true && found;
-  });
-  expect(check.Status).toBe(status);
-});
+])(
+  'the default check reports the expected status for a server that %s',
+  async (_title, onConnection, status, output) => {
+    const server = createServer((socket) => onConnection(socket.on('error', () => undefined)));
+    servers.push(server);
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const { port } = server.address() as AddressInfo;
+    const labels = { SERVICE_ID: `tcp-${port}`, SERVICE_CHECK_INTERVAL: '1s' };
+    await host.register(labels.SERVICE_ID, { name: labels.SERVICE_ID, ports: { 80: `127.0.0.1:${port}` }, labels });
+    const check = await waitUntil(`the output "${output}"`, async () => {
+      const found = (await host.checks())[`service:tcp-${port}`];
+      return found?.Output.includes(output) === true && found;
+    });
+    expect(check.Status).toBe(status);
+  },
+);

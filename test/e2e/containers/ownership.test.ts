@@ -120,7 +120,7 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     expect((await host.checks())[`service:${id}:2`]).toMatchObject({ ServiceID: first!.labels.SERVICE_ID });
   });
 
-  test('a label does not take a check of the node', async () => {
+  test('a label cannot take over the ID of a node check', async () => {
     host.engine.run({ name: 'disk', ports: { 80: 8006 }, labels: { SERVICE_ID: 'disk', ...ttl } });
     await logged('check ID service:disk is already used by the node');
     await remove('disk');

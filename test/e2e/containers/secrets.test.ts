@@ -115,15 +115,18 @@ describe('checks against loopback', () => {
 });
 
 describe('PORTOLAN_LOCAL_CONFIG', () => {
-  test.each(['PORTOLAN_LOCAL_CONFIG', 'CONSUL_LOCAL_CONFIG'])('the entry point passes only the name %s', (name) => {
-    const { directory } = host.agent;
-    writeFileSync(join(directory, 'portolan'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
-    const env = { PATH: `${directory}:${process.env['PATH']}`, [name]: `encrypt = "${secret}"` };
-    const entryPoint = join(import.meta.dirname, '../../../docker/entrypoint.sh');
-    const commandLine = execFileSync('sh', [entryPoint, 'agent', '-dev'], { env, encoding: 'utf8' });
-    expect(commandLine).toContain(`-dev -hcl-env ${name}`);
-    expect(commandLine).not.toContain(secret);
-  });
+  test.each(['PORTOLAN_LOCAL_CONFIG', 'CONSUL_LOCAL_CONFIG'])(
+    'the entry point passes the name of %s on the command line, but not its value',
+    (name) => {
+      const { directory } = host.agent;
+      writeFileSync(join(directory, 'portolan'), '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
+      const env = { PATH: `${directory}:${process.env['PATH']}`, [name]: `encrypt = "${secret}"` };
+      const entryPoint = join(import.meta.dirname, '../../../docker/entrypoint.sh');
+      const commandLine = execFileSync('sh', [entryPoint, 'agent', '-dev'], { env, encoding: 'utf8' });
+      expect(commandLine).toContain(`-dev -hcl-env ${name}`);
+      expect(commandLine).not.toContain(secret);
+    },
+  );
 
   test.each([
     [`acl { tokens { agent = ${secret} } }`, 'line 1, column 24, after the key agent'],
@@ -142,7 +145,7 @@ describe('PORTOLAN_LOCAL_CONFIG', () => {
     expect((stdout + stderr).toLowerCase()).not.toContain(secret);
   });
 
-  test('-hcl-env wins over files, flags and -hcl, also after a reload, and its warnings quote no value', async () => {
+  test('-hcl-env overrides files, flags and -hcl, also after a reload, and its warnings quote no value', async () => {
     const other = await ContainerHost.start({
       config: { node_meta: { source: 'file' } },
       args: ['-hcl-env=LOCAL', '-node-meta=source:flag', '-hcl=node_meta { source = "hcl" }'],

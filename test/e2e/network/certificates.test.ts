@@ -46,7 +46,7 @@ test.runIf(hasOpenssl)("SigningKeyID is the root's subject key identifier", asyn
   expect(Roots.find(({ Active }) => Active)).toMatchObject({ SigningKeyID: '01:02:03:04' });
 });
 
-test('tls cert create certifies IPv6 addresses with a dotted end', async () => {
+test('tls cert create accepts IPv6 addresses that end in dotted IPv4 notation', async () => {
   await tls('ca', 'create');
   const addresses = ['64:ff9b::10.1.2.3', '::ffff:10.1.2.4', '::10.1.2.5', '1:2:3:4:5:6:10.1.2.6'];
   await tls('cert', 'create', '-cli', ...addresses.map((address) => `-additional-ipaddress=${address}`));

@@ -81,7 +81,8 @@ test('a recursor that drops only some names keeps its position', async () => {
   await useRecursors([first, second], { recursor_timeout: '500ms' });
   const logStart = agent.log.length;
   await Promise.all(['a', 'b', 'c'].map((name) => addressOf(`${name}.example.com`)));
-  // The agent repeats the answered query, and no client query is needed to restore the order.
+  // The agent probes the first recursor by repeating the query that it answered earlier, so no client query is needed
+  // to restore the order.
   await waitUntil('the probe', () => first.names.filter((name) => name === 'db.internal').length === 2);
   await useRecursors([first, second], { recursor_timeout: '1h' });
   await waitUntil('the original order', async () => {

@@ -132,7 +132,7 @@ test('a required port that is disabled is rejected by name', async () => {
 
 test('a burst of 1 allows every request that is below the rate', async () => {
   const server = await start('server', () => ({}));
-  // This rate's interval is just below a power of two, so its sum with any time is rounded up.
+  // The interval between requests at this rate is just below a power of two, so adding it to any time rounds up.
   const client = await start('client', () => ({
     ...joining(server),
     limits: { rpc_rate: 8_192_000.001, rpc_max_burst: 1 },

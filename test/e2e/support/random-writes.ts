@@ -10,7 +10,10 @@ const serviceNames = [...services, ...services.map((name) => `${name}-sidecar-pr
 const serviceIds = ['web', 'db', 'x', 'y', 'x-sidecar-proxy'];
 const checkIds = ['c1', 'c2', 'c3', 'web', 'service:x', 'service:web'];
 const maintenanceCheckIds = ['_node_maintenance', '_service_maintenance:x', '_service_maintenance:db'];
-/** The leader removes a catalog node that has `serfHealth` but is no member, so only agent writes use that ID. */
+/**
+ * Check IDs that only writes to the agent API use. The leader would remove a catalog node that has `serfHealth` but is
+ * not a gossip member.
+ */
 const reservedCheckIds = ['serfHealth', ...maintenanceCheckIds];
 const keys = ['a/1', 'a/2', 'b/1', 'b/2'];
 
@@ -62,7 +65,10 @@ export class RandomWrites {
     return items[Math.floor(this.#random.next() * items.length)]!;
   }
 
-  /** For each resource, the rules either list what is allowed, or allow everything and list the exceptions. */
+  /**
+   * Generates a random policy. For each resource, its rules either list what is allowed, or allow everything and list
+   * the exceptions.
+   */
   policy(): { readonly rules: string; readonly grants: Grants } {
     const rules: string[] = [];
     const grants = new Set<string>();
@@ -138,7 +144,7 @@ export class RandomWrites {
     return this.chance(0.12) ? name.toUpperCase() : name;
   }
 
-  /** Usually the ID of an existing object, otherwise one from the pool. */
+  /** Usually returns the ID of an existing object, and otherwise an ID from `pool`. */
   #existing(prefix: string, pool: readonly string[]): string {
     const ids = [...this.#state.keys()].filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length));
     return this.#spelling(ids.length > 0 && this.chance(0.85) ? ids : pool);

@@ -1,6 +1,6 @@
 /**
- * Decides from two snapshots of the state whether a token was allowed to cause their difference. It never looks at the
- * request or at the agent's authorization code.
+ * Compares the state before and after a write, and decides whether the token was allowed to make those changes. It uses
+ * neither the request nor the agent's authorization code.
  */
 import type { HealthCheck, NodeInfo, NodeService, Session } from '../../../src/model/index.ts';
 import type { TestAgent } from '../../helpers/agents/test-agent.ts';
@@ -12,7 +12,7 @@ interface StoredObject {
   readonly value: string;
   /** The grants that creating, changing or deleting the object needs. */
   readonly owners: readonly string[];
-  /** The further grants that creating or changing it needs. */
+  /** The additional grants that creating or changing the object needs. */
   readonly references: readonly string[];
   /** The keys of objects whose change or deletion also removes or releases this one. */
   readonly dependsOn: readonly string[];
@@ -110,7 +110,9 @@ export async function takeSnapshot(agent: TestAgent, agentNode: string, token: s
   return objects;
 }
 
-/** A local object overwrites, in the catalog, every object whose ID differs from its own only in case. */
+/**
+ * Adds the agent's local objects. In the catalog, each of them overwrites every object whose ID differs only in case.
+ */
 function addLocalObjects(
   objects: Map<string, StoredObject>,
   services: readonly NodeService[],
@@ -145,7 +147,8 @@ export function violations(before: Snapshot, after: Snapshot, grants: Grants, is
   const changed = changedKeys(before, after);
   return changed.flatMap((key) => {
     const [old, now] = [before.get(key), after.get(key)];
-    // The change of the other object is judged on its own.
+    // A change that cascades from another object needs no grant, because the change of that object is checked
+    // separately.
     const isCascade = old?.dependsOn.some((other) => changed.includes(other)) === true;
     if (isCascade && (now === undefined || key.startsWith('key/'))) return [];
     if (isDeregistration && now === undefined && grants.has(`node ${key.split('/')[1]}`)) return [];

@@ -57,7 +57,8 @@ function objectRoutes(kind: string, idField: string, make: (c: Context, id: stri
     accepted: (response) => {
       const created = response[idField] ?? '';
       c.remember(kind, created);
-      // Auth methods have chosen names, which other workers can choose too. Deleting one deletes its binding rules.
+      // The client chooses the name of an auth method, so another worker may delete it, together with its binding
+      // rules.
       const mustExist = kind !== 'auth-method' && kind !== 'binding-rule';
       // A request with a new token makes the server compile the policies of that token.
       const use = kind === 'token' ? [{ path: `/v1/kv/name?token=${encodePart(response['SecretID'] ?? '')}` }] : [];

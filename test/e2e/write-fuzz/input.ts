@@ -1,4 +1,4 @@
-/** What a route generator produces, and what it has at hand. */
+/** The types that the route generators of the fuzzer return, and the context that they receive. */
 import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
 import type { Credentials } from './credentials.ts';
 import type { Targets } from './targets.ts';
@@ -13,12 +13,12 @@ export interface ReadBack {
 }
 
 export interface Input {
-  /** Follows the pattern of the route. It is not encoded yet. */
+  /** The path suffix that is appended to the route's pattern, before URL encoding. */
   readonly suffix?: string;
   readonly query?: Readonly<Record<string, string>>;
   /** A string or buffer is sent as it is. Any other body is mutated and sent as JSON. */
   readonly body?: string | Buffer | object;
-  /** The default is the management token. */
+  /** The ACL token of the request. The default is the management token. */
   readonly token?: string;
   /** Runs after a successful response, whose top-level fields it receives. It returns what to read back. */
   readonly accepted?: (response: Readonly<Record<string, string>>) => {
@@ -35,13 +35,16 @@ export interface Route {
   /** The relative frequency. */
   readonly weight: number;
   readonly generate: (context: Context) => Input;
-  /** The reason why a single running server accepts none of the inputs. */
+  /** If set, the reason why a single running server rejects every input of this route. */
   readonly neverAccepted?: string;
 }
 
 export const route = (name: string, weight: number, generate: Route['generate']): Route => ({ name, weight, generate });
 
-/** The longest path suffix or query value, in characters. Encoded, several of them fit the limit of the headers. */
+/**
+ * The maximum length of a path suffix or query value, in characters. Several of them fit within the header size limit
+ * after URL encoding.
+ */
 const urlPartLengthMax = 40_000;
 
 export function encodePart(text: string): string {
@@ -99,7 +102,7 @@ export class Context extends Values {
     return ids.length === 0 ? this.random.uuid() : this.pick(ids);
   }
 
-  /** {@link known} for an object that is about to be deleted. */
+  /** Like {@link known}, but for an object that is about to be deleted. */
   take(kind: string): string {
     return this.#ids.get(kind)?.pop() ?? this.random.uuid();
   }

@@ -9,7 +9,7 @@ const relay = (c: Context) => c.some({ 'relay-factor': c.numberText() }, 0.1);
 /** The header of the first file of a tar archive, in bytes. */
 const tarHeaderBytes = 512;
 
-/** An archive that is certainly invalid. Valid archives are restored at the end of each round. */
+/** Returns a snapshot archive that is always invalid. Valid archives are restored at the end of each round. */
 function damagedArchive(c: Context): Buffer {
   const { archive } = c.fixtures;
   if (c.chance(0.3)) return archive.subarray(0, c.random.integer(archive.length / 2));

@@ -1,4 +1,4 @@
-/** One round: a new server receives inputs, then replays its log and restores its snapshots. */
+/** Runs one round of the fuzzer: a new server receives inputs, then replays its log and restores its snapshots. */
 import { TestAgent } from '../../helpers/agents/test-agent.ts';
 import { MockEngine } from '../../helpers/mock-engine.ts';
 import type { SeededRandom } from '../../helpers/sim/seeded-random.ts';
@@ -11,7 +11,7 @@ import { captureState, difference, ownNode, type State } from './state.ts';
 import { allBehaviours, loopback, type Targets } from './targets.ts';
 import { Worker } from './worker.ts';
 
-/** Concurrent requests share the disk writes of the log. */
+/** The number of concurrent workers. Concurrency is faster, because requests share the disk writes of the Raft log. */
 const workerCount = 12;
 /** The number of inputs between two snapshots. Later writes could hide a record that cannot be restored. */
 const inputsPerSnapshot = 10_000;
@@ -125,7 +125,7 @@ class Round {
     await waitUntil('the ACL system and the CA', async () => (await this.#parts.client.send(request)).status === 200);
   }
 
-  /** Creates what many inputs depend on, and one HTTP check for each misbehaving target. */
+  /** Creates the objects that many inputs depend on, and one HTTP check for each misbehaving target. */
   async #prepare(): Promise<void> {
     const { client, credentials, targets } = this.#parts;
     const Config = {
@@ -143,7 +143,8 @@ class Round {
     });
     await client.require('PUT', '/v1/config', { Kind: 'proxy-defaults', Name: 'global', Config: { protocol: 'http' } });
     for (const behaviour of allBehaviours) {
-      // The first TLS connection loads the root certificates. This happens here, so that no input is blamed for it.
+      // The first TLS connection loads the root certificates. It is made here, so that the stall is not attributed to
+      // an input.
       const HTTP = `${behaviour === 'garbage' ? 'https' : 'http'}://${targets.address(behaviour)}/`;
       await client.require('PUT', '/v1/agent/check/register', {
         Name: `target-${behaviour}`,

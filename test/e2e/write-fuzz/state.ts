@@ -12,7 +12,7 @@ export const ownNode = 'fuzzed-agent';
  */
 const volatileRecord = /^(?:header|6|16|30) /;
 
-/** These are read as well, because a comparison of snapshots alone would miss what snapshots leave out. */
+/** API lists that are also compared, because comparing only snapshots would miss data that snapshots omit. */
 const listPaths = [
   ...['kv/?recurse', 'session/list', 'query', 'connect/intentions', 'catalog/nodes', 'health/state/any'],
   ...['internal/ui/nodes', 'acl/tokens', 'acl/policies', 'acl/roles', 'acl/auth-methods', 'acl/binding-rules'],

@@ -32,7 +32,10 @@ const behaviours = {
 
 export type Behaviour = keyof typeof behaviours;
 export const allBehaviours = Object.keys(behaviours) as readonly Behaviour[];
-/** For requests that wait for the target: the others would hold a worker until a timeout of the agent. */
+/**
+ * The mock behaviours for requests that wait for their target. The other behaviours would block a worker until the
+ * agent times out.
+ */
 export const promptBehaviours: readonly Behaviour[] = ['healthy', 'failing', 'truncated', 'garbage', 'reset'];
 
 export class Targets {

@@ -88,17 +88,23 @@ const repeatedUnits = [
   '9',
   '<',
 ];
-/** Around the limits of names, texts, tags and bodies, in characters. */
+/** String lengths in characters that are near the limits of names, texts, tags and bodies. */
 const hugeLengths = [2000, 2048, 4096, 4097, 16_000, 65_000, 130_000, 500_000, 1_100_000];
 const hugeCounts = [65, 128, 300, 512, 1025, 4096, 4097, 16_000, 30_000];
-/** A repeated element must not make the fuzzer itself slow, in characters of JSON. */
+/**
+ * The maximum size of a list of repeated elements, in characters of JSON. A larger list would slow down the fuzzer
+ * itself.
+ */
 const repeatedLengthMax = 1_200_000;
 const oddNumbers = raw(
   '0 -0 1 -1 -2 255 256 65535 65536 -65536 2147483647 2147483648 -2147483649 4294967295 4294967296 9007199254740991 ' +
     '-9007199254740991 9007199254740993 9223372036854775807 -9223372036854775808 18446744073709551615 ' +
     '18446744073709551616 0.5 -0.5 1e-320 1e39 1e308 1e999 -1e999',
 );
-/** None is between 10 s and an hour: sessions and tokens must not expire while states are compared. */
+/**
+ * Unusual durations. None is between 10 s and an hour, because sessions and tokens must not expire while states are
+ * compared.
+ */
 const oddDurations = [
   ...[
     '',
@@ -160,7 +166,7 @@ export class Values {
     return this.chance(0.5) ? odd : this.chance(0.8) ? valid + odd : valid + odd + this.pick(oddStrings);
   }
 
-  /** Mostly the valid string, for paths, query parameters and labels. */
+  /** Usually returns `valid`, and otherwise an extreme string. It is used for paths, query parameters and labels. */
   mostly(valid: string): string {
     return this.chance(0.15) ? this.string(valid) : valid;
   }
@@ -180,7 +186,10 @@ export class Values {
     return this.pick<() => unknown>([() => this.string(), () => this.pick(oddNumbers), () => this.pick(otherTypes)])();
   }
 
-  /** Changes up to three places of a body in place. A third of the bodies stay valid, so that state builds up. */
+  /**
+   * Changes up to three values of a body in place. A third of the bodies stay valid, so that the server accumulates
+   * state.
+   */
   mutate(body: Container): void {
     for (let left = this.pick([0, 0, 1, 1, 1, 3]); left > 0; left--) {
       const places: [Container, string][] = [];
@@ -190,7 +199,7 @@ export class Values {
       const before: unknown = Reflect.get(parent, key);
       const after = this.#extreme(before);
       Reflect.set(parent, key, after);
-      // Collecting the places of a huge list again would be slow.
+      // Stop after inserting a huge list, because traversing it for the next mutation would be slow.
       if (isContainer(after) && Object.keys(after).length >= hugeCounts[0]!) return;
     }
   }

@@ -10,9 +10,14 @@ import { isContainer, toJson } from './values.ts';
 const containerRoute = 'container labels';
 /** The share of inputs that are containers. */
 const containerShare = 0.02;
-/** The first read of an accepted input is always made. This share of the others is made, because lists are slow. */
+/**
+ * After an accepted input, the worker always makes the first read-back request, but only this share of the others,
+ * because lists are slow.
+ */
 const furtherReadShare = 0.3;
-/** The number of inputs that a worker keeps to describe a stall. The report of the probe arrives a little later. */
+/**
+ * The number of recent inputs that a worker keeps to explain a stall, because the probe reports stalls with a delay.
+ */
 const historyLength = 4;
 const totalWeight = routes.reduce((sum, { weight }) => sum + weight, 0);
 

@@ -157,7 +157,7 @@ export const rows: readonly Row[] = [
     compose: { network_mode: 'host', expose: ['8114'] },
     reachable: published(8114),
   },
-  // The notations of `expose` in Compose.
+  // These rows cover the notations of `expose` in Compose.
   {
     title: 'expose: ["5433"]',
     name: 'expose-text',
@@ -243,7 +243,7 @@ export const rows: readonly Row[] = [
     network: 'back',
     reachable: atContainer(80),
   },
-  // Another container's network.
+  // These containers use the network of another container.
   {
     title: 'network_mode: service:x, the image has EXPOSE, x publishes the port',
     name: 'guest',

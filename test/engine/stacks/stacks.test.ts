@@ -27,7 +27,7 @@ describe.skipIf(skip)('realistic Compose files', { timeout: limitMs }, () => {
     await engine?.close();
   });
 
-  test.each(folders)('%s', async (folder) => {
+  test.each(folders)('the stack %s is registered as its expected.yaml describes', async (folder) => {
     const expected: unknown = parse(await readFile(join(import.meta.dirname, folder, 'expected.yaml'), 'utf8'));
     const stack = await engine.up(join(import.meta.dirname, folder));
     try {

@@ -76,7 +76,9 @@ export interface TestEngine {
   readonly own: boolean;
   /** The address at which tests reach published ports. */
   readonly hostAddress: string;
-  /** The IPv6 equivalent of `hostAddress`, from the documentation range. It is "" for an external engine. */
+  /**
+   * The IPv6 equivalent of `hostAddress`, from the address range for documentation. It is "" for an external engine.
+   */
   readonly hostAddressV6: string;
   /** The interface in the namespace that has both addresses. It is "" for an external engine. */
   readonly hostInterface: string;

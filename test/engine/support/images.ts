@@ -13,7 +13,7 @@ const images: Readonly<Record<string, readonly string[]>> = {
   'acme/two': ['EXPOSE 80/tcp', 'EXPOSE 443/tcp', 'CMD ["httpd","-f","-p","80","-h","/www"]'],
   'acme/udp': ['EXPOSE 53/tcp', 'EXPOSE 53/udp', 'CMD ["sleep","1000000"]'],
   'acme/plain': ['CMD ["sleep","1000000"]'],
-  /** Healthy as long as /tmp/sick does not exist. */
+  /** This image is healthy as long as /tmp/sick does not exist. */
   'acme/health': [
     'EXPOSE 80/tcp',
     'CMD ["httpd","-f","-p","80","-h","/www"]',

@@ -23,7 +23,7 @@ export interface AgentProcessOptions {
   readonly ports: { readonly http: number; readonly dns: number };
   /** The address that the agent serves on. */
   readonly address?: string;
-  /** Network namespace file, "" for the machine's own. */
+  /** The path of the network namespace file, or "" for the machine's default namespace. */
   readonly netns?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly args?: readonly string[];

@@ -146,7 +146,7 @@ export class Member {
     return `${this.name}: …${this.log.slice(-3000)}`;
   }
 
-  /** Resident memory now, bytes. */
+  /** The current resident memory of the process, in bytes. */
   get residentBytes(): number {
     return Number(/^VmRSS:\s+(\d+) kB/m.exec(readFileSync(`/proc/${this.pid}/status`, 'utf8'))?.[1]) * 1024;
   }
@@ -292,7 +292,7 @@ interface MemberRecord {
   readonly Status: number;
 }
 
-/** `Status` of a member that is alive. */
+/** The value of `Status` in the member list for a member that is alive. */
 const alive = 1;
 
 export class Cluster {

@@ -1,4 +1,4 @@
-/** A built agent that registers the containers of a mock engine, with the reads that its tests share. */
+/** Runs the built agent with a mock engine, and provides the queries that the container tests share. */
 import type { HealthCheck, NodeService } from '../../../src/model/index.ts';
 import type { ContainerExplanation } from '../../../src/registrator/index.ts';
 import { type MockContainer, MockEngine } from '../mock-engine.ts';
@@ -58,7 +58,9 @@ export class ContainerHost {
     });
   }
 
-  /** Waits until a container that starts now is registered, and thus until earlier events have been received. */
+  /**
+   * Waits until the agent has received all earlier events, by starting a container and waiting for its registration.
+   */
   async settle(): Promise<void> {
     const name = `marker-${this.#markers++}`;
     await this.register(name, { name, ports: { 80: 9 }, labels: { SERVICE_ID: name } });

@@ -61,7 +61,7 @@ export class Host {
   readonly address: string;
   /** Folder that is removed with the network. */
   readonly directory: string;
-  /** Name of its network namespace. */
+  /** The name of the host's network namespace. */
   readonly netns: string;
   /** The name of the host's interface on the bridge. */
   readonly switchPort: string;
@@ -74,7 +74,7 @@ export class Host {
     this.switchPort = switchPort;
   }
 
-  /** Path of its network namespace. */
+  /** The path of the host's network namespace file. */
   get netnsPath(): string {
     return `/run/netns/${this.netns}`;
   }
@@ -235,7 +235,7 @@ export class Network {
   }
 }
 
-/** A small disk. */
+/** A small tmpfs that a test can fill up. */
 export class Disk {
   readonly #path: string;
 

@@ -12,9 +12,9 @@ import { freePorts } from '../free-ports.mjs';
 import { waitUntil } from '../wait.ts';
 import { bundle } from './bundle.ts';
 
-/** The longest start or graceful stop on a busy machine, in ms. */
+/** The timeout of a start or a graceful stop on a busy machine, in ms. */
 const transitionTimeoutMs = 60_000;
-/** The longest DNS round trip on a busy machine, in ms. */
+/** The timeout of a DNS query on a busy machine, in ms. */
 const dnsTimeoutMs = 10_000;
 
 export interface TestAgentOptions {

@@ -30,7 +30,7 @@ export const replayBufferEvents = 256;
 
 export interface FakeContainerSpec {
   readonly name: string;
-  /** Default `busybox:latest`. */
+  /** The image name. The default is `busybox:latest`. */
   readonly image?: string;
   readonly env?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
@@ -72,7 +72,7 @@ interface FakeContainer {
   startedAt: string;
   finishedAt: string;
   health: ContainerHealth | undefined;
-  /** Network name → address; null while stopped. */
+  /** The container's address on each network, by network name. It is null while the container is stopped. */
   readonly networks: Map<string, string | null>;
 }
 
@@ -238,7 +238,7 @@ export class FakeEngine implements DockerEngine {
 
   // Host actions
 
-  /** `docker create`; returns the container's id. */
+  /** Simulates `docker create` and returns the container's ID. */
   create(spec: FakeContainerSpec): string {
     const id = (this.#nextId++).toString(16).padStart(12, '0').padEnd(64, 'f');
     const image = spec.image ?? 'busybox:latest';
@@ -279,7 +279,7 @@ export class FakeEngine implements DockerEngine {
     this.#emitContainer(container, 'start');
   }
 
-  /** {@link create} and {@link start}. */
+  /** Creates and starts a container, and returns its ID. */
   run(spec: FakeContainerSpec): string {
     const id = this.create(spec);
     this.start(id);
@@ -307,7 +307,7 @@ export class FakeEngine implements DockerEngine {
     if (container.spec.autoRemove === true) this.remove(id);
   }
 
-  /** `docker stop`: kill 15, die, stop. */
+  /** Simulates `docker stop`, which emits the events kill (signal 15), die and stop. */
   stop(id: string, exitCode = 143): void {
     const container = this.#find(id);
     this.kill(id, 15);
@@ -315,7 +315,7 @@ export class FakeEngine implements DockerEngine {
     this.#emitContainer(container, 'stop');
   }
 
-  /** `docker restart`: kill, die, stop, start, restart. */
+  /** Simulates `docker restart`, which emits the events kill, die, stop, start and restart. */
   restart(id: string): void {
     const container = this.#find(id);
     this.stop(id);
@@ -369,7 +369,7 @@ export class FakeEngine implements DockerEngine {
     this.#emitContainer(container, 'rename', { oldName });
   }
 
-  /** `docker rm -f`. It also runs when a container with `--rm` exits. */
+  /** Simulates `docker rm -f`. It is also called when a container with `--rm` exits. */
   remove(id: string): void {
     const container = this.#find(id);
     if (isUp(container)) {
@@ -448,7 +448,7 @@ export class FakeEngine implements DockerEngine {
     this.#up = true;
   }
 
-  /** Changes made by `change` emit no event, as while a live-restore daemon is down. */
+  /** Runs `change` without emitting events, as happens while a daemon with live restore is down. */
   silently(change: () => void): void {
     const buffer = this.#buffer;
     const subscribers = [...this.#subscribers];
@@ -470,7 +470,7 @@ export class FakeEngine implements DockerEngine {
     return this.#subscribers.size;
   }
 
-  /** Requests of this kind so far, failed ones included. */
+  /** Returns the number of requests of this kind so far, including failed ones. */
   requestCount(request: FakeRequest): number {
     return this.#requests.get(request) ?? 0;
   }
@@ -604,7 +604,7 @@ export class FakeEngine implements DockerEngine {
   }
 }
 
-/** What the engine lists without `all`: running, paused and restarting containers. */
+/** Returns true for running, paused and restarting containers, which the engine lists without `all`. */
 function isUp(container: FakeContainer): boolean {
   return container.status === 'running' || container.status === 'paused' || container.status === 'restarting';
 }

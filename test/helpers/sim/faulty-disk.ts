@@ -24,7 +24,7 @@ export type DiskFault = (typeof diskFaults)[number];
 
 interface Change {
   readonly position: number;
-  /** undefined truncates the file at `position`. */
+  /** The bytes to write, or undefined to truncate the file at `position`. */
   readonly bytes: Uint8Array | undefined;
 }
 

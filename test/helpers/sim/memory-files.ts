@@ -1,4 +1,4 @@
-/** The {@link FileStore} in a map, for tests. */
+/** An in-memory {@link FileStore} for tests. */
 import type { FileStore } from '../../../src/interfaces/index.ts';
 
 export class MemoryFiles implements FileStore {

@@ -93,7 +93,7 @@ export class SimNetwork {
     return host;
   }
 
-  /** Conditions from one host to another, in that direction only. */
+  /** Sets the link conditions from one host to another, in that direction only. */
   setLink(from: string, to: string, conditions: LinkConditions): void {
     this.#links.set(linkKey(from, to), conditions);
   }
@@ -149,7 +149,7 @@ export class SimNetwork {
   }
 }
 
-/** One machine: an address, a clock, sockets. */
+/** A simulated machine with its own address, clock and sockets. */
 export class SimHost {
   readonly address: string;
   readonly clock: Clock;
@@ -243,7 +243,7 @@ export class SimHost {
     }
   }
 
-  /** A packet reaches this host. */
+  /** Delivers an incoming packet to this host. */
   arrive(packet: Uint8Array, from: Endpoint, port: number): void {
     if (this.#stalled === undefined) {
       this.#packetSockets.get(port)?.(packet, from);
@@ -447,7 +447,7 @@ class SimStream implements Stream {
     this.#close(null);
   }
 
-  /** The host crashed. */
+  /** Resets the stream because its host has crashed. */
   reset(): void {
     if (this.#closed !== undefined) return;
     this.#closed = { error: null };

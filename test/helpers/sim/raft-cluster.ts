@@ -89,12 +89,12 @@ const inheritedEntryCrashRate = 0.5;
 const duplicateRate = 0.08;
 
 /**
- * Each run picks one fraction of restarts at another address, and one probability of a disk fault in each round of
- * faults. Runs without these faults commit more entries.
+ * Each run picks one of these rates for restarts at another address, and one probability of a disk fault per round.
+ * Runs with a rate of 0 commit more entries.
  */
 const moveRates = [0, 0.2, 0.6];
 const diskFaultRates = [0, 0.1, 0.3];
-/** There are few addresses, so servers often take each other's. */
+/** The number of unused addresses. It is small, so that restarted servers often get each other's addresses. */
 const spareAddresses = 1;
 /** The maximum time until gossip reports a new address. */
 const gossipDelayMs = 400;
@@ -185,7 +185,7 @@ export class RaftCluster {
     minorityOutages: 0,
   };
   readonly #options: RaftClusterOptions;
-  // A tick callback runs after all promises, and costs less than a fixed number of rounds.
+  // A nextTick callback runs after all pending promises, and is cheaper than a fixed number of microtask rounds.
   readonly #clock = new VirtualClock({ drain: () => new Promise((resolve) => process.nextTick(resolve)) });
   readonly #random: SeededRandom;
   readonly #network: RaftNetwork;
@@ -247,7 +247,7 @@ export class RaftCluster {
     this.#chaos = false;
     await begun;
     await this.#healAll();
-    // Disk faults can keep the first entry off every disk. A real server then bootstraps again.
+    // Disk faults can prevent every server from storing the first log entry. A real server then bootstraps again.
     if (this.#alive().every(({ node }) => node!.lastIndex === 0)) {
       for (const { node } of founders) await node!.bootstrap(configuration);
     }
@@ -537,7 +537,8 @@ export class RaftCluster {
     const one = roll < 0.5 ? this.#leader() : this.#pick(this.#servers);
     const fault = this.#pick(diskFaults)!;
     for (const { disk, node } of roll > 0.85 || one === undefined ? this.#servers : [one]) {
-      // A directory that is missing at startup makes a new server, which is not a fault of this one.
+      // Skip stopped servers. A server that starts without its directory would be a new server, which this fault does
+      // not model.
       if (fault === 'missing' && node === undefined) continue;
       disk.fault = fault;
       this.#clock.after(this.#random.next() * diskFaultMs, () => {
@@ -598,20 +599,24 @@ export class RaftCluster {
     while (!outcome.isCommitted && this.#clock.monotonicMs() < deadlineMs) {
       const leader = this.#leader();
       leader?.node!.barrier().then(
-        // A missing directory is noticed only after a while, and its open files are still durable.
+        // A leader with a missing directory may still commit, because it notices the fault late and its open files stay
+        // durable.
         () => (outcome.isCommitted ||= !failed.has(leader) || failed.get(leader) === 'missing'),
         () => {},
       );
       await this.#advance(2 * clientPauseMs);
     }
     if (outcome.isCommitted) this.report.minorityOutages += Math.min(1, failed.size);
-    // A membership change that was already in progress may have made the failed servers necessary.
+    // A membership change that was already in progress may have made the failed servers necessary for a quorum.
     else if (this.#hasQuorumWithout([...failed.keys()])) {
       this.#violated(`a healthy majority does not commit: ${this.#describeServers()}`);
     }
   }
 
-  /** Servers can have different configurations, so only those that vote in all of them count. */
+  /**
+   * Returns whether a quorum remains without the failed servers. Servers can have different Raft configurations, so
+   * only servers that vote in all of them count.
+   */
   #hasQuorumWithout(failed: readonly Server[]): boolean {
     const voterSets = this.#alive()
       .map(({ node }) => votersOf(node!.configuration.configuration).map(({ ID }) => ID))
@@ -740,7 +745,7 @@ function withoutSync(log: LogStore): LogStore {
   };
 }
 
-/** Wraps a transport so that requests do not name their recipient, which identifies servers by address. */
+/** Wraps a transport so that requests omit the recipient's ID. Servers are then identified only by their address. */
 function withoutRecipient(transport: RaftTransport): RaftTransport {
   return {
     ...transport,
@@ -775,7 +780,7 @@ class ServerClock implements Clock {
   }
 }
 
-/** The state is the list of all commands. */
+/** A state machine whose state is the list of all applied commands. */
 class HistoryMachine implements StateMachine {
   history: readonly string[] = [];
   onRestore: () => void = () => {};

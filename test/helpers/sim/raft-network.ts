@@ -11,7 +11,7 @@ type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise
 /** A duplicate is delayed by up to this factor, which is long enough to outlast the leader that sent it. */
 const duplicateDelayFactor = 100;
 
-/** Creating an error is expensive, and the simulations need thousands of these. */
+/** One shared timeout error. Creating an error is expensive, and the simulations have thousands of timeouts. */
 const timeoutError = new Error('i/o timeout');
 
 export interface RaftNetworkOptions {

@@ -6,10 +6,13 @@
 import type { Clock, Timer } from '../../../src/interfaces/index.ts';
 import { Heap, invariant } from '../../../src/lib/index.ts';
 
-/** The microtask rounds after each timer. This is cheap and exceeds the longest chain of awaits in the code. */
+/**
+ * The number of microtask rounds that run after each timer. It exceeds the longest chain of awaits in the code and is
+ * still cheap.
+ */
 const microtaskRounds = 64;
 
-/** 2020-09-13T12:26:40Z: easy to recognise in output. */
+/** The default wall time, 2020-09-13T12:26:40Z, which is easy to recognise in output. */
 const wallStartMsDefault = 1_600_000_000_000;
 
 interface PendingTimer {
@@ -79,7 +82,7 @@ export class VirtualClock implements Clock {
     this.#nowMs = untilMs;
   }
 
-  /** {@link advance} without letting promises run. */
+  /** Like {@link advance}, but does not run pending promises. */
   advanceSync(ms: number): void {
     const untilMs = this.#nowMs + ms;
     while (this.#fireNext(untilMs));

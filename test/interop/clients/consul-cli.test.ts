@@ -563,27 +563,30 @@ describeWith('the Consul CLI', { 'consul 1.8.7': realConsul() }, ({ 'consul 1.8.
     });
     afterAll(() => Promise.all(targets.map((target) => target.close())));
 
-    test.each(Object.entries(scenarioSet))('%s', async (__, list) => {
-      for (const each of list) {
-        const { whenListed } = each;
-        if (whenListed !== undefined) {
-          await waitUntil(
-            `something in ${whenListed}`,
-            async () => {
-              const responses = await Promise.all(targets.map(({ agent }) => agent.get(whenListed)));
-              return responses.every(({ json }) => Array.isArray(json) && json.length > 0);
-            },
-            listedLimitMs,
-          );
+    test.each(Object.entries(scenarioSet))(
+      'the commands for %s give the same output with Portolan as with Consul',
+      async (__, list) => {
+        for (const each of list) {
+          const { whenListed } = each;
+          if (whenListed !== undefined) {
+            await waitUntil(
+              `something in ${whenListed}`,
+              async () => {
+                const responses = await Promise.all(targets.map(({ agent }) => agent.get(whenListed)));
+                return responses.every(({ json }) => Array.isArray(json) && json.length > 0);
+              },
+              listedLimitMs,
+            );
+          }
+          if (each.put !== undefined) {
+            const [path, body] = each.put;
+            await Promise.all(targets.map(({ agent }) => agent.request('PUT', path, body)));
+          }
+          const [expected, ours] = await Promise.all(targets.map((target) => target.run(each)));
+          expect.soft(ours, `consul ${each.words.join(' ')}`).toEqual(expected);
         }
-        if (each.put !== undefined) {
-          const [path, body] = each.put;
-          await Promise.all(targets.map(({ agent }) => agent.request('PUT', path, body)));
-        }
-        const [expected, ours] = await Promise.all(targets.map((target) => target.run(each)));
-        expect.soft(ours, `consul ${each.words.join(' ')}`).toEqual(expected);
-      }
-    });
+      },
+    );
   });
 
   describe('commands that cannot be compared with the agent of this Consul build', () => {

@@ -84,7 +84,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     rmSync(directory, { recursive: true, force: true });
   });
 
-  test('evaluates every alert rule, and only a critical check raises an alert on a single server', async () => {
+  test('Prometheus evaluates every alert rule, and only a critical check raises an alert on a single server', async () => {
     let rules: Rules['groups'][number]['rules'] = [];
     await waitUntil('all rules to be evaluated', async () => {
       rules = (await getData<Rules>('/api/v1/rules')).groups.flatMap((group) => group.rules);
@@ -103,7 +103,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     expect(runbook.match(/Portolan[A-Z]\w+/g)!.filter((alert) => !rules.includes(`alert: ${alert}\n`))).toEqual([]);
   });
 
-  test('evaluates every query of the dashboard', async () => {
+  test('Prometheus evaluates every query of the dashboard', async () => {
     const { panels } = JSON.parse(read('deploy/grafana.json')) as Dashboard;
     expect(panels.length).toBeGreaterThan(5);
     // These metrics cover errors, containers, TLS and the on-disk log, none of which exist in this test.

@@ -78,7 +78,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
     });
     afterAll(() => agent.close());
 
-    test('kv', async () => {
+    test('the package reads and writes keys', async () => {
       expect(await consul.kv.get('hello')).toBeUndefined();
       expect(await consul.kv.set('hello', 'world')).toBe(true);
       const entry = (await consul.kv.get('hello')) as { readonly ModifyIndex: number };
@@ -97,7 +97,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       expect(await consul.kv.del('hello')).toBe(true);
     });
 
-    test('sessions and locks', async () => {
+    test('the package manages sessions and locks', async () => {
       const { ID } = (await consul.session.create({ name: 'mine', ttl: '10s', lockdelay: '1s' })) as { ID: string };
       expect(ID).toMatch(uuid);
       const session = { ID, Name: 'mine', Node: 'n1', LockDelay: 1e9, Behavior: 'release', TTL: '10s' };
@@ -115,7 +115,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       expect(await consul.session.list()).toEqual([]);
     });
 
-    test('agent: checks', async () => {
+    test('the package manages the checks of the agent', async () => {
       await consul.agent.check.register({ name: 'example', ttl: '15s', notes: 'This is an example check.' });
       const status = async (): Promise<unknown> =>
         ((await consul.agent.check.list()) as Record<string, unknown>)['example'];
@@ -139,7 +139,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       );
     });
 
-    test('agent: services, health and the catalog', async () => {
+    test('the package registers services and finds them in the health and catalog endpoints', async () => {
       await consul.agent.service.register({
         name: 'example',
         id: 'example-1',
@@ -193,7 +193,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       expect(await consul.agent.service.list()).toEqual({});
     });
 
-    test('agent: members, self, reload, maintenance and join', async () => {
+    test('the package can call the members, self, reload, maintenance and join endpoints', async () => {
       const member = { Name: 'n1', Addr: '127.0.0.1', Port: port + 3, Status: 1, Tags: { role: 'consul', dc: 'dc1' } };
       expect(await consul.agent.members()).toMatchObject([member]);
       expect(await consul.agent.members({ wan: true })).toMatchObject([{ Name: 'n1.dc1', Port: port + 4 }]);
@@ -211,7 +211,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       await expect(consul.agent.forceLeave('node2')).rejects.toThrow('No node found with name');
     });
 
-    test('catalog: register and deregister', async () => {
+    test('the package registers and deregisters catalog entries', async () => {
       await consul.catalog.register('alone');
       await consul.catalog.register({
         node: 'far',
@@ -232,7 +232,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       expect(await consul.catalog.node.list()).toHaveLength(1);
     });
 
-    test('events', async () => {
+    test('the package fires and lists events', async () => {
       const event = { ID: anyUuid, Name: 'deploy', Payload: '53', NodeFilter: '', Version: 1 };
       expect(await consul.event.fire('deploy', '53')).toMatchObject({ ...event, LTime: 0 });
       await waitUntil('the event', async () => ((await consul.event.list('deploy')) as unknown[]).length > 0);
@@ -243,7 +243,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       expect(await consul.event.list({ name: 'none' })).toEqual([]);
     });
 
-    test('prepared queries', async () => {
+    test('the package manages prepared queries', async () => {
       await consul.catalog.register({ node: 'far', address: '192.0.2.9', service: { service: 'redis', port: 8000 } });
       const made = (await consul.query.create({
         name: 'redis',
@@ -279,12 +279,12 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
       await consul.catalog.deregister('far');
     });
 
-    test('status', async () => {
+    test('the package reads the leader and the peers', async () => {
       expect(await consul.status.leader()).toBe(`127.0.0.1:${port + 2}`);
       expect(await consul.status.peers()).toEqual([`127.0.0.1:${port + 2}`]);
     });
 
-    test('transactions', async () => {
+    test('the package runs transactions', async () => {
       const Value = Buffer.from('value1').toString('base64');
       expect(
         await consul.transaction.create([
@@ -355,7 +355,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
         new (anonymous.constructor as NpmConsulClass)({ host: '127.0.0.1', port: port + 20, defaults: { token } });
       afterAll(() => guarded.close());
 
-      test('acl', async () => {
+      test('the package bootstraps ACLs and reads their replication status', async () => {
         anonymous = await connected(guarded, port + 20);
         const token = (await waitUntil('access control to be ready', () =>
           anonymous.acl.bootstrap().catch(() => undefined),
@@ -366,7 +366,7 @@ describeWith('the npm package', { consul: npmConsul(), 'consul 1.8.7': realConsu
         expect(await manager.acl.replication()).toMatchObject({ Enabled: false, Running: false });
       });
 
-      test('legacy tokens', async () => {
+      test('the package manages legacy tokens', async () => {
         const { legacy } = manager.acl;
         const { ID } = (await legacy.create({ name: 'Reader', rules: 'key "" { policy = "read" }' })) as { ID: string };
         expect(await legacy.get(ID)).toMatchObject({ ID, Name: 'Reader', Type: 'client' });

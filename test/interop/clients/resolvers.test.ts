@@ -64,7 +64,7 @@ afterAll(async () => {
 
 interface Reply {
   readonly code: number;
-  /** Types and data of the answers. */
+  /** The type and data of each record in the answer section. */
   readonly answer: readonly string[];
 }
 
@@ -147,7 +147,7 @@ function testResolver(questions: typeof services, start: () => Program): void {
   afterAll(async () => {
     await program?.close();
   });
-  test.each(questions)('%s %s', async (name, type, expected) => {
+  test.each(questions)('the resolver returns the expected response for %s %s', async (name, type, expected) => {
     expect(await queryWhenReady(program, name, type), program.log).toEqual(expected);
   });
 }
@@ -190,8 +190,9 @@ ${zones}
   };
   const zone = (name: string): string =>
     `zone "${name}" { type forward; forward only; forwarders { ${host} port ${ports.dns}; }; };`;
-  describe('forwards consul', () => testResolver(checked, () => forwarding(zone('consul'))));
-  describe('forwards only service.consul', () => testResolver(services, () => forwarding(zone('service.consul'))));
+  describe('forwarding the zone consul', () => testResolver(checked, () => forwarding(zone('consul'))));
+  describe('forwarding only the zone service.consul', () =>
+    testResolver(services, () => forwarding(zone('service.consul'))));
   describe('configured as in the manual, with DNSSEC validation', () =>
     testResolver(own, () =>
       forwarding(documentedConfig('BIND'), 'dnssec-validation auto; validate-except { "consul"; };'),

@@ -80,7 +80,7 @@ backend agent
   });
 
   test(
-    `${requests} requests of ${clients} clients`,
+    `each of ${requests} requests from ${clients} clients gets its own response`,
     async () => {
       await Promise.all(
         Array.from({ length: clients }, (_, number) => runClient(number, Math.ceil(requests / clients))),

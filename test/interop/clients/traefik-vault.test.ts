@@ -95,7 +95,7 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
     for (const server of backends) server.close();
   });
 
-  test('sends requests to the healthy instances of a service', async () => {
+  test('Traefik sends requests to the healthy instances of a service', async () => {
     await register('one', await backend('one'));
     await reaches('shop.test', 'one');
     await register('two', await backend('two'));
@@ -106,7 +106,7 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
     await reaches('shop.test', '404');
   });
 
-  test('applies routing rules from the key-value store', async () => {
+  test('Traefik applies routing rules from the key-value store', async () => {
     const set = async (key: string, value: string): Promise<void> => {
       const url = `http://${address}/v1/kv/traefik/http/${key}`;
       expect((await fetch(url, { method: 'PUT', body: value })).status).toBe(200);
@@ -186,7 +186,7 @@ describeWith('Vault', { vault: otherClient('vault') }, ({ vault }) => {
     await Promise.all(programs.map((program) => program.close()));
   });
 
-  test('stores its secrets in the agent, and active.vault.service.consul resolves to the lock holder', async () => {
+  test('Vault stores its secrets in the agent, and active.vault.service.consul resolves to the lock holder', async () => {
     const [first, second] = ports;
     const { keys, root_token } = await call(first, 'PUT', 'sys/init', { secret_shares: 1, secret_threshold: 1 });
     await call(first, 'PUT', 'sys/unseal', { key: keys![0] });

@@ -74,7 +74,7 @@ const steps: readonly (readonly [call: string, body?: object | string])[] = [
   ['PUT catalog/deregister', till],
 ];
 
-describe.runIf(needs)('calls between datacenters', () => {
+describe.runIf(needs)('federated datacenters', () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
@@ -108,7 +108,7 @@ describe.runIf(needs)('calls between datacenters', () => {
   afterAll(() => cluster?.close());
   beforeEach(({ onTestFailed }) => onTestFailed(() => cluster.keepLogs()));
 
-  test('return the same responses as between two Consul datacenters', async () => {
+  test('calls between datacenters return the same responses as between two Consul datacenters', async () => {
     const between = (from: string, to: string) => runSteps(cluster.member(from), cluster.member(to));
     const real = await between('real1', 'real2');
     const refused = real.filter((line) => !line.includes(': 200 ')).map((line) => line.split(':')[0]);
@@ -145,7 +145,7 @@ async function runSteps(from: Member, to: Member): Promise<readonly string[]> {
   for (const [call, body] of steps) {
     const [verb = '', path = ''] = call.replace('MADE', lastId).split(' ');
     const url = `/v1/${path}${path.includes('?') ? '&' : '?'}dc=${to.name}`;
-    // These two take the datacenter from the body only.
+    // The catalog write endpoints take the datacenter only from the body.
     const sent = call.startsWith('PUT catalog/') ? { ...(body as object), Datacenter: to.name } : body;
     const { status, text } = await from.request(verb, url, sent === undefined ? {} : { body: sent });
     lastId = /^\{"ID":"([^"]+)"\}/.exec(text)?.[1] ?? lastId;

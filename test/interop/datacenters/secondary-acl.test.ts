@@ -55,7 +55,7 @@ const steps: readonly Step[] = [
   { call: 'GET /v1/kv/k', token: unknown },
 ];
 
-describe.runIf(needs)('the ACL endpoints of a secondary datacenter', () => {
+describe.runIf(needs)('a secondary datacenter', () => {
   let cluster: Cluster;
 
   const add = (datacenter: string, kind: Kind, more: object): Member =>
@@ -85,7 +85,7 @@ describe.runIf(needs)('the ACL endpoints of a secondary datacenter', () => {
   });
   afterAll(() => cluster?.close());
 
-  test.each(['tokens', 'policies'])('respond as in Consul when %s are replicated', async (copies) => {
+  test.each(['tokens', 'policies'])('the ACL endpoints respond as in Consul when %s are replicated', async (copies) => {
     const transcripts = await Promise.all(
       ['consul', 'portolan'].map(async (kind) => {
         const branch = cluster.member(`${kind}-${copies}`);

@@ -9,7 +9,7 @@ import { waitUntil } from '../../helpers/wait.ts';
 
 const needs = clusterPrerequisites('interop: tokens of three datacenters');
 const master = '5b7c6a4e-6a7b-4b0e-9f59-0d3b4f3f6d01';
-/** Longer than the token cache TTL in this test (ms). */
+/** A wait that is longer than the token cache TTL in this test (ms). */
 const cacheExpiryMs = 1_500;
 
 /** The timeout for a call on a blocked connection to fail, on a busy machine (ms). */
@@ -19,7 +19,7 @@ interface Token {
   readonly SecretID: string;
 }
 
-describe.runIf(needs)('a token', () => {
+describe.runIf(needs)('tokens in three datacenters', () => {
   let cluster: Cluster;
   let main: Member;
   let replicating: Member;
@@ -75,7 +75,7 @@ describe.runIf(needs)('a token', () => {
     return false;
   };
 
-  test('is valid in all datacenters, and follows their settings while the primary is unreachable', async () => {
+  test('a token is valid in all datacenters, and each secondary follows its settings while the primary is unreachable', async () => {
     const members = cluster.members;
     const made = await Promise.all(members.map(async (at) => ({ key: at.name, token: await make(at, at.name) })));
     for (const { key, token } of made) {

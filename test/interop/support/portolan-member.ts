@@ -17,7 +17,7 @@ export interface MemberConfig {
   readonly tags: Readonly<Record<string, string>>;
   /** Selects the timings and limits of a Serf or a Consul agent. */
   readonly settings: 'serf' | 'consul';
-  /** Base64; turns encryption on. */
+  /** The Base64 gossip key. Setting it enables encryption. */
   readonly key?: string;
   /** The path of the Serf snapshot that is used to rejoin the pool. */
   readonly snapshot?: string;

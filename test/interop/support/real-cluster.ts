@@ -21,7 +21,7 @@ export interface RealMember {
   readonly name: string;
   readonly address: string;
   readonly http: string;
-  /** Its data directory. */
+  /** The member's data directory. */
   readonly data: string;
   /** The server record that a client would get from gossip. */
   readonly server: ConsulServer;

@@ -5,7 +5,7 @@ import type { MemberlistMember } from '../../../src/gossip/memberlist/index.ts';
 import { seedsOf } from '../../helpers/settings.ts';
 import type { Pool, PoolMember } from '../../unit/gossip/memberlist/support.ts';
 
-/** Enough seeds to expose rare cases while keeping each test under a minute. */
+/** The number of seeds in a soak run. It exposes rare cases and keeps each test under a minute. */
 export const soakSeeds = 1_000;
 export const seeds: readonly number[] = seedsOf({ quick: 10, soak: soakSeeds });
 /** The timeout of one test, in ms. */

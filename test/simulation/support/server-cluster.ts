@@ -83,7 +83,7 @@ interface Process {
   readonly store: StateStore;
 }
 
-/** Virtual time advances by the first value for each wait of at most the second value in real time, in ms. */
+/** Virtual time advances by `virtualStepMs` after each real-time wait of at most `realStepMs`. */
 const virtualStepMs = 20;
 const realStepMs = 5;
 

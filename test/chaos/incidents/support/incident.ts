@@ -61,7 +61,7 @@ class Incident {
   readonly #token: string | undefined;
   readonly #program: Client;
   #prometheus: Prometheus | undefined;
-  /** The start of the fault, and how long each running member had waited for a CPU by then. */
+  /** The time at which the fault began, and the total CPU wait time of each running member at that moment. */
   #fault = { atMs: 0, cpuWaitMs: new Map<number, number>() };
   readonly #reported: { readonly member: Member; readonly problem: AgentProblem }[] = [];
 
@@ -98,7 +98,7 @@ class Incident {
     });
   }
 
-  /** Starts the time within which problems must be reported. Call it directly after causing the fault. */
+  /** Starts the timer for `reportLimitMs`. Call it directly after causing the fault. */
   faultBegins(): void {
     const running = this.cluster.members.filter((member) => member.running);
     this.#fault = {
@@ -166,7 +166,7 @@ class Incident {
     );
     for (const { member, problem } of this.#reported.splice(0)) {
       if (!members.includes(member)) continue;
-      // A member that was restarted in the meantime has no problem whose end it could log.
+      // A member that has restarted since the fault does not log that the problem has ended.
       await this.until(
         () => `${member.name} to log the end of each ${problem.code} once\n${member.logTail}`,
         () => {

@@ -1,4 +1,4 @@
-/** The servers and the data that the incidents of the Raft layer share. */
+/** Shared server settings and test data for the incident tests of the Raft layer. */
 import { expect } from 'vitest';
 import type { Cluster, HttpResponse, Member, MemberOptions } from '../../../helpers/agents/cluster.ts';
 import { waitUntil } from '../../../helpers/wait.ts';
@@ -6,7 +6,7 @@ import { waitUntil } from '../../../helpers/wait.ts';
 const timeoutMs = 120_000;
 const serviceAddress = '192.0.2.7';
 
-/** Requests fail soon while there is no leader, and no background writes occur. */
+/** Returns server options with which requests fail quickly while there is no leader, and no background writes occur. */
 export function serverOptions(count: number) {
   return {
     config: { performance: { raft_multiplier: 1, rpc_hold_timeout: '1s' }, disable_coordinates: true },
