@@ -93,7 +93,7 @@ test('cycle detection finds all cycles, including those reached through visited 
 });
 
 describe('the import graph', () => {
-  test('is not empty', () => {
+  test('the import graph is not empty', () => {
     expect(files.length).toBeGreaterThan(10);
     expect(internal.length).toBeGreaterThan(10);
   });

@@ -16,7 +16,7 @@ interface Call {
 let clock: VirtualClock;
 let cache: AgentCache;
 let calls: Call[];
-/** What every token resolves to. */
+/** The permissions that every token resolves to in these tests. */
 let rights: Authorizer | null;
 let limits = { entryFetchRate: Infinity, entryFetchMaxBurst: 2 };
 /** Returns the reply to non-blocking calls. */
@@ -62,7 +62,7 @@ const health = (more: object = {}) =>
 const tick = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('an entry that refreshes in the background', () => {
-  test('is fetched once, is then read without an RPC, and reflects every change', async () => {
+  test('a background-refresh entry is fetched once, is then read without an RPC, and reflects every change', async () => {
     expect(await health()).toEqual({ reply: { Index: 5, Nodes: ['at 5'] }, hit: false, ageMs: 0 });
     expect(await health()).toEqual({ reply: { Index: 5, Nodes: ['at 5'] }, hit: true, ageMs: 0 });
     expect(calls.map(({ request }) => request['MinQueryIndex'])).toEqual([undefined, 5]);
@@ -72,7 +72,7 @@ describe('an entry that refreshes in the background', () => {
     expect(calls[2]!.request).toMatchObject({ MinQueryIndex: 9, MaxQueryTime: 600e9, AllowStale: true });
   });
 
-  test('is fetched once for concurrent readers', async () => {
+  test('a background-refresh entry is fetched once for concurrent readers', async () => {
     const all = await Promise.all([health(), health(), health()]);
     expect(all.map(({ hit }) => hit)).toEqual([false, false, false]);
     expect(calls.filter(({ request }) => request['MinQueryIndex'] === undefined)).toHaveLength(1);
@@ -85,18 +85,18 @@ describe('an entry that refreshes in the background', () => {
     ['another service', { ServiceName: 'db' }],
     ['another datacenter', { Datacenter: 'dc2' }],
     ['another source node for sorting', { Source: { Datacenter: 'dc1', Node: 'n2' } }],
-  ])('is separate for %s', async (_, more) => {
+  ])('a background-refresh entry is separate for %s', async (_, more) => {
     await health();
     expect((await health(more)).hit).toBe(false);
     expect((await health(more)).hit).toBe(true);
   });
 
-  test('is shared across consistency modes and empty options', async () => {
+  test('a background-refresh entry is shared across consistency modes and empty options', async () => {
     await health();
     expect((await health({ AllowStale: true, Connect: false, Filter: '' })).hit).toBe(true);
   });
 
-  test('blocks a reader with the current index until the next change or the timeout', async () => {
+  test('a background-refresh entry blocks a reader with the current index until the next change or the timeout', async () => {
     await health();
     const woken = health({ MinQueryIndex: 5 });
     await tick();
@@ -107,7 +107,7 @@ describe('an entry that refreshes in the background', () => {
     expect(await late).toMatchObject({ reply: { Index: 9 }, hit: false });
   });
 
-  test('rejects a waiting reader whose signal aborts', async () => {
+  test('a background-refresh entry rejects a waiting reader whose signal aborts', async () => {
     await health();
     const abort = new AbortController();
     const reader = cache.read(
@@ -120,7 +120,7 @@ describe('an entry that refreshes in the background', () => {
     await expect(reader).rejects.toThrow('gone');
   });
 
-  test('keeps its value during an outage, reports its age and retries with backoff', async () => {
+  test('a background-refresh entry keeps its value during an outage, reports its age and retries with backoff', async () => {
     await health();
     for (let failure = 0; failure < 4; failure++) {
       calls.at(-1)!.fail('No cluster leader');
@@ -134,7 +134,7 @@ describe('an entry that refreshes in the background', () => {
     expect(await health()).toMatchObject({ reply: { Index: 6 }, hit: true, ageMs: 0 });
   });
 
-  test('delays the next refresh when the server returns no change', async () => {
+  test('a background-refresh entry delays the next refresh when the server returns no change', async () => {
     await health();
     for (let answer = 0; answer < 3; answer++) {
       calls.at(-1)!.answer({ Index: 5, Nodes: [] });
@@ -145,7 +145,7 @@ describe('an entry that refreshes in the background', () => {
     expect(calls).toHaveLength(3);
   });
 
-  test('is evicted when its token is deleted', async () => {
+  test('a background-refresh entry is evicted when its token is deleted', async () => {
     await health();
     calls[1]!.fail('ACL not found');
     await tick();
@@ -156,7 +156,7 @@ describe('an entry that refreshes in the background', () => {
     expect(cache.size).toBe(0);
   });
 
-  test('is not created by a failed read', async () => {
+  test('a background-refresh entry is not created by a failed read', async () => {
     immediateReply = () => {
       throw new CallError('No cluster leader');
     };
@@ -164,7 +164,7 @@ describe('an entry that refreshes in the background', () => {
     expect(cache.size).toBe(0);
   });
 
-  test('is fetched no faster than the configuration allows', async () => {
+  test('a background-refresh entry is fetched no faster than the configuration allows', async () => {
     limits = { entryFetchRate: 0.5, entryFetchMaxBurst: 2 };
     await health();
     for (let index = 6; index < 9; index++) {
@@ -180,7 +180,7 @@ describe('an entry that refreshes in the background', () => {
 describe('an entry without background refresh', () => {
   const datacenters = (control = {}) => cache.read('Catalog.ListDatacenters', {}, control);
 
-  test('is served at any age unless the reader sets a limit', async () => {
+  test('an entry without background refresh is served at any age unless the reader sets a limit', async () => {
     expect(await datacenters()).toEqual({ reply: ['dc5'], hit: false, ageMs: 0 });
     await clock.advance(90_000);
     expect(await datacenters()).toEqual({ reply: ['dc5'], hit: true, ageMs: 90_000 });
@@ -190,7 +190,7 @@ describe('an entry without background refresh', () => {
     expect(await datacenters({ mustRevalidate: true })).toMatchObject({ reply: ['dc8'], hit: false });
   });
 
-  test('is served after a failed fetch only within the stale-if-error age', async () => {
+  test('an entry without background refresh is served after a failed fetch only within the stale-if-error age', async () => {
     await datacenters();
     await clock.advance(90_000);
     immediateReply = () => {
@@ -202,7 +202,7 @@ describe('an entry without background refresh', () => {
     expect(old).toEqual({ reply: ['dc5'], hit: true, ageMs: 90_000 });
   });
 
-  test('is shared by all source IPs of a prepared query', async () => {
+  test('an entry without background refresh is shared by all source IPs of a prepared query', async () => {
     const execute = (Ip: string) =>
       cache.read('PreparedQuery.Execute', {
         Datacenter: 'dc1',
@@ -267,7 +267,7 @@ describe('an entry with an ACL token', () => {
   const reader = (name: string): Authorizer =>
     new Authorizer([{ names: [{ resource: 'service', match: 'exact', name, access: 'read' }], singles: {} }], 'deny');
 
-  test('is fetched again when the permissions change, and its blocking query ends', async () => {
+  test('an entry with an ACL token is fetched again when the permissions change, and its blocking query ends', async () => {
     rights = reader('web');
     await health();
     expect((await health()).hit).toBe(true);
@@ -276,7 +276,7 @@ describe('an entry with an ACL token', () => {
     expect(calls[1]!.signal.aborted).toBe(true);
   });
 
-  test('discards a result that was fetched while the token temporarily had other permissions', async () => {
+  test('an entry with an ACL token discards a result that was fetched while the token temporarily had other permissions', async () => {
     const usual = reader('db');
     rights = usual;
     await health();
@@ -287,7 +287,7 @@ describe('an entry with an ACL token', () => {
     expect((await health()).reply).toEqual({ Index: 5, Nodes: ['at 5'] });
   });
 
-  test('gives a waiting reader a new response when the permissions change', async () => {
+  test('an entry with an ACL token gives a waiting reader a new response when the permissions change', async () => {
     rights = reader('web');
     await health();
     const waiting = health({ MinQueryIndex: 5 });
@@ -298,14 +298,14 @@ describe('an entry with an ACL token', () => {
     expect((await waiting).reply).toEqual({ Index: 5, Nodes: [] });
   });
 
-  test('stays while the down policy allows everything', async () => {
+  test('an entry with an ACL token stays while the down policy allows everything', async () => {
     rights = reader('web');
     await health();
     rights = new Authorizer([], 'allow');
     expect((await health()).hit).toBe(true);
   });
 
-  test('is not served by stale-if-error when the servers reject the token', async () => {
+  test('an entry with an ACL token is not served by stale-if-error when the servers reject the token', async () => {
     const request = { Datacenter: 'dc1', QueryIDOrName: 'q' } as CallRequest<'PreparedQuery.Execute'>;
     await cache.read('PreparedQuery.Execute', request);
     immediateReply = () => {

@@ -4,7 +4,7 @@ import { logCrashes } from '../../../src/agent/crash-log.ts';
 import { recordingLogger } from '../checks/support.ts';
 
 describe('the crash log', () => {
-  test('records the error and its origin until the listener is removed', () => {
+  test('the crash log records the error and its origin until the listener is removed', () => {
     const { logger, lines } = recordingLogger();
     const source = new EventEmitter();
     const removeListener = logCrashes(source, logger);

@@ -25,7 +25,7 @@ describe.each<readonly [string, (text: string) => Buffer]>([
   ['UTF-16', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
   ['Windows line endings', (text) => Buffer.from(text.replaceAll('\n', '\r\n'))],
   ['trailing whitespace', (text) => Buffer.from(`${text} \t\n\n`)],
-])('with %s', (_, encode) => {
+])('files with %s', (_, encode) => {
   test('a keyring file is read', async () => {
     const key = new Uint8Array(32).fill(7);
     save('serf/local.keyring', encode(`[\n  "${Buffer.from(key).toString('base64')}"\n]\n`));

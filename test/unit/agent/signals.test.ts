@@ -72,7 +72,7 @@ describe('signals', () => {
     expect(actionsTaken).toEqual(['leave', 'exit 0']);
   });
 
-  test('SIGHUP reloads', () => {
+  test('SIGHUP reloads the configuration', () => {
     const { did: actionsTaken, handler } = setUp(server);
     handler.hangup();
     expect(actionsTaken).toEqual(['reload']);

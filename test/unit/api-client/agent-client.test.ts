@@ -50,7 +50,7 @@ async function fakeAgent(listener: RequestListener): Promise<{ address: string; 
 }
 
 describe('a request', () => {
-  test('carries the token, basic authentication, datacenter and namespace, and accepts gzip', async () => {
+  test('a request carries the token, basic authentication, datacenter and namespace, and accepts gzip', async () => {
     const { address, seen } = await fakeAgent((_, response) => response.end('{}'));
     const client = clientOf(
       address,
@@ -66,7 +66,7 @@ describe('a request', () => {
     });
   });
 
-  test('has its path and query escaped as in Go, with sorted names and valueless flags', async () => {
+  test('a request has its path and query escaped as in Go, with sorted names and valueless flags', async () => {
     const { address, seen } = await fakeAgent((_, response) => response.end());
     await clientOf(address).request('PUT', "/v1/kv/a b/ü%(c):d,e;f=g@h$i&j+k'*?", {
       query: { recurse: true, near: undefined, stale: false, a: "x y'&z", 'node-meta': ['k:1', 'l:2'], cas: 5n },
@@ -76,7 +76,7 @@ describe('a request', () => {
     );
   });
 
-  test('sends Content-Length, which is 0 for a PUT without a body', async () => {
+  test('a request sends Content-Length, which is 0 for a PUT without a body', async () => {
     const bodies: string[] = [];
     const { address, seen } = await fakeAgent((request, response) => {
       request.setEncoding('utf8').on('data', (text: string) => bodies.push(text));
@@ -89,7 +89,7 @@ describe('a request', () => {
     expect(seen.map(({ headers }) => headers['content-length'])).toEqual(['6', '0']);
   });
 
-  test('can be sent over a Unix socket', async () => {
+  test('a request can be sent over a Unix socket', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-client-'));
     closers.push(() => rmSync(dir, { recursive: true }));
     const address = await listen(
@@ -101,7 +101,7 @@ describe('a request', () => {
 });
 
 describe('a response', () => {
-  test('is decompressed, and 64-bit integers keep full precision', async () => {
+  test('a response is decompressed, and 64-bit integers keep full precision', async () => {
     const { address } = await fakeAgent((_, response) => {
       response.setHeader('Content-Encoding', 'gzip');
       response.end(gzipSync('[{"Flags":18446744073709551615}]'));
@@ -109,19 +109,19 @@ describe('a response', () => {
     expect(await clientOf(address).json('GET', '/v1/kv/k')).toMatchObject([{ Flags: 18446744073709551615n }]);
   });
 
-  test('with an empty body decodes to null', async () => {
+  test('a response with an empty body decodes to null', async () => {
     const { address } = await fakeAgent((_, response) => response.end());
     expect(await clientOf(address).json('PUT', '/v1/agent/reload')).toBeNull();
   });
 
-  test('with a non-2xx status throws an error with the status and the untrimmed body', async () => {
+  test('a response with a non-2xx status throws an error with the status and the untrimmed body', async () => {
     const { address } = await fakeAgent((_, response) => response.writeHead(500).end('1 error occurred:\n\n'));
     const failure = clientOf(address).json('GET', '/v1/catalog/nodes');
     await expect(failure).rejects.toThrow(new UnexpectedResponseError(500, '1 error occurred:\n\n'));
     await expect(failure).rejects.toThrow('Unexpected response code: 500 (1 error occurred:\n\n)');
   });
 
-  test('is streamed without compression', async () => {
+  test('a response is streamed without compression', async () => {
     const { address, seen } = await fakeAgent((_, response) => {
       response.write('one\n');
       response.end('two\n');
@@ -133,7 +133,7 @@ describe('a response', () => {
     expect(seen[0]!.headers['accept-encoding']).toBeUndefined();
   });
 
-  test('with an error status throws the same error for a stream as for a normal request', async () => {
+  test('a response with an error status throws the same error for a stream as for a normal request', async () => {
     const { address } = await fakeAgent((_, response) =>
       response.writeHead(400).end('Bad request: Unknown log level: x'),
     );
@@ -153,7 +153,7 @@ describe('a connection failure', () => {
     return port;
   }
 
-  test("reports a refused connection with Go's message", async () => {
+  test("the client reports a refused connection with Go's message", async () => {
     const port = await closedPort();
     const failure = clientOf(`127.0.0.1:${port}`).request('GET', '/v1/kv/a', { query: { dc: 'x' } });
     await expect(failure).rejects.toThrow(
@@ -163,20 +163,20 @@ describe('a connection failure', () => {
     );
   });
 
-  test('reports a missing Unix socket', async () => {
+  test('the client reports a missing Unix socket', async () => {
     await expect(clientOf('unix://./nosock').request('PUT', '/v1/agent/leave')).rejects.toThrow(
       'Put "http://.%2Fnosock/v1/agent/leave": dial unix ./nosock: connect: no such file or directory',
     );
   });
 
-  test('reports an HTTP response to an HTTPS request', async () => {
+  test('the client reports an HTTP response to an HTTPS request', async () => {
     const { address } = await fakeAgent((_, response) => response.end());
     await expect(clientOf(`https://${address}`).request('GET', '/v1/agent/self')).rejects.toThrow(
       `Get "https://${address}/v1/agent/self": http: server gave HTTP response to HTTPS client`,
     );
   });
 
-  test('reports a closed connection as an error, both before and during the body', async () => {
+  test('the client reports a closed connection as an error, both before and during the body', async () => {
     const { address } = await fakeAgent((request, response) => {
       if (request.url === '/half') response.writeHead(200, { 'Content-Length': 10 }).write('abc');
       setImmediate(() => request.socket.destroy());
@@ -185,7 +185,7 @@ describe('a connection failure', () => {
     await expect(clientOf(address).request('GET', '/half')).rejects.toThrow(AgentConnectionError);
   });
 
-  test('reports a truncated gzip response instead of hanging', async () => {
+  test('the client reports a truncated gzip response instead of hanging', async () => {
     const { address } = await fakeAgent((request, response) => {
       response.writeHead(200, { 'Content-Encoding': 'gzip' }).write(gzipSync('x'.repeat(1000)).subarray(0, 15));
       setImmediate(() => request.socket.destroy());
@@ -193,7 +193,7 @@ describe('a connection failure', () => {
     await expect(clientOf(address).request('GET', '/')).rejects.toThrow(AgentConnectionError);
   });
 
-  test('reports a timeout, which does not apply to blocking queries', async () => {
+  test('the client reports a timeout, which does not apply to blocking queries', async () => {
     const clock = new VirtualClock();
     let onRequest = (): void => undefined;
     const { address } = await fakeAgent(() => onRequest());

@@ -58,7 +58,7 @@ const cases: readonly [string, NodeJS.ProcessEnv, ClientFlags, Partial<ClientOpt
 ];
 
 describe('client options', () => {
-  test.each(cases)('%s', (_, env, flags, expected) => {
+  test.each(cases)('options are resolved by precedence: %s', (_, env, flags, expected) => {
     expect(resolveClientOptions(env, flags)).toMatchObject(expected);
   });
 
@@ -110,7 +110,7 @@ describe('client options', () => {
   test.each([
     ['Unknown protocol scheme: ftp', {}, { httpAddr: 'ftp://x' }],
     ['CONSUL_HTTP_SSL: "maybe" is not a boolean', { CONSUL_HTTP_SSL: 'maybe' }, {}],
-  ] as const)('rejects: %s', (message, env, flags) => {
+  ] as const)('invalid options are rejected: %s', (message, env, flags) => {
     expect(() => resolveClientOptions(env, flags)).toThrow(message);
   });
 });

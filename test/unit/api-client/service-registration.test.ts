@@ -4,7 +4,7 @@ import { serviceRegistrationBody } from '../../../src/api-client/index.ts';
 import type { ServiceDefinition } from '../../../src/model/index.ts';
 
 describe('a registration body', () => {
-  test('uses wire field names and duration strings, and omits unset fields', () => {
+  test('a registration body uses wire field names and duration strings, and omits unset fields', () => {
     const definition: ServiceDefinition = {
       id: 'web-1',
       name: 'web',
@@ -39,7 +39,7 @@ describe('a registration body', () => {
     });
   });
 
-  test('contains only the name for a minimal definition', () => {
+  test('a registration body contains only the name for a minimal definition', () => {
     expect(serviceRegistrationBody({ name: 'x' })).toBe('{"Name":"x"}');
   });
 });

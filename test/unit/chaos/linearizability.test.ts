@@ -117,21 +117,21 @@ const bad: Readonly<Record<string, KvHistory>> = {
 };
 
 describe('the linearizability checker', () => {
-  test.each(Object.entries(good))('accepts: %s', (_, history) => {
+  test.each(Object.entries(good))('the checker accepts: %s', (_, history) => {
     expect(checkHistory(kvModel, history)).toEqual({ kind: 'linearizable' });
   });
 
-  test.each(Object.entries(bad))('rejects: %s', (_, history) => {
+  test.each(Object.entries(bad))('the checker rejects: %s', (_, history) => {
     expect(checkHistory(kvModel, history)).toMatchObject({ kind: 'violation' });
   });
 
-  test('reaches a verdict when many operations have no response', () => {
+  test('the checker reaches a verdict when many operations have no response', () => {
     const lost = Array.from({ length: 30 }, () => op(2, Number.POSITIVE_INFINITY, get, undefined));
     const impossible = [op(0, 1, set('a'), done), ...lost, op(3, 4, get, none)];
     expect(checkHistory(kvModel, impossible, 1_000)).toMatchObject({ kind: 'violation' });
   });
 
-  test('gives up at its limit', () => {
+  test('the checker gives up at its limit', () => {
     const history = Array.from({ length: 20 }, (_, at) => op(0, 100, set(`v${at}`), done));
     const impossible = [...history, op(101, 102, get, none)];
     expect(checkHistory(kvModel, impossible, 1_000)).toEqual({ kind: 'undecided' });
@@ -166,7 +166,7 @@ describe('the linearizability checker', () => {
             : kind === 'cas'
               ? { kind, index: seenIndex, value }
               : { kind, session, value };
-      // Unlike the checker, the simulated object always has its current index.
+      // The simulated key always knows its current index, whereas the checker's model may not.
       const withIndex = { ...state, index: state.value === null ? undefined : state.at };
       let output: KvOutput;
       if (kind === 'get') {
@@ -186,7 +186,7 @@ describe('the linearizability checker', () => {
     return history;
   });
 
-  test('accepts every generated linearizable history', () => {
+  test('the checker accepts every generated linearizable history', () => {
     assert(
       property(linearizableHistories, (history) => {
         expect(checkHistory(kvModel, history)).toEqual({ kind: 'linearizable' });
@@ -194,7 +194,7 @@ describe('the linearizability checker', () => {
     );
   });
 
-  test('rejects a linearizable history followed by a read of a value that was never written', () => {
+  test('the checker rejects a linearizable history followed by a read of a value that was never written', () => {
     assert(
       property(linearizableHistories, (history) => {
         const after = history.length * 10 + 1_000;

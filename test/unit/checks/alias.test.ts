@@ -90,7 +90,7 @@ describe('the alias status', () => {
       'passing',
       'All checks passing.',
     ],
-  ])('with %s', (_name, aliasTarget, aliasView, status, output) => {
+  ])('the alias status is correct with %s', (_name, aliasTarget, aliasView, status, output) => {
     expect(evaluateAlias(aliasTarget, aliasView)).toEqual({ status, output });
   });
 });
@@ -138,7 +138,7 @@ describe('an alias check', () => {
     };
   }
 
-  test('is evaluated at the start and after each change, and reports only changed results', () => {
+  test('an alias check is evaluated at the start and after each change, and reports only changed results', () => {
     const checks = [check('a', 'web', 'passing')];
     const { clock, change, statuses } = start(checks);
     clock.advanceSync(0);
@@ -151,7 +151,7 @@ describe('an alias check', () => {
     expect(statuses).toEqual(['passing: All checks passing.', 'critical: Aliased check "name of a" failing: gone']);
   });
 
-  test('is evaluated every minute without a change', () => {
+  test('an alias check is evaluated every minute without a change', () => {
     const checks = [check('a', 'web', 'passing')];
     const { clock, statuses } = start(checks);
     clock.advanceSync(0);
@@ -162,13 +162,13 @@ describe('an alias check', () => {
     expect(statuses[1]).toBe('warning: Aliased check "name of a" failing: hm');
   });
 
-  test('limits its output, so that two mutual aliases converge', () => {
+  test('an alias check limits its output, so that two mutual aliases converge', () => {
     const { clock, statuses } = start([check('a', 'web', 'critical', { Output: 'x'.repeat(500) })]);
     clock.advanceSync(0);
     expect(statuses[0]).toHaveLength('critical: '.length + 100);
   });
 
-  test('watches another node until it is stopped', () => {
+  test('an alias check watches another node until it is stopped', () => {
     const { clock, sendView, statuses, alias, listeners } = start([], { ...target, node: 'far' });
     clock.advanceSync(0);
     expect(statuses).toEqual([]);

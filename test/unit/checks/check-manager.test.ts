@@ -112,7 +112,7 @@ describe('the schedule', () => {
     }
   });
 
-  test('an eager check runs at once, retries quickly until it passes, and then follows its interval', async () => {
+  test('a check in eager mode runs at once, retries quickly until it passes, and then follows its interval', async () => {
     programs.plan = (run) => ({ exitCode: run < 3 ? 2 : 0 });
     checks.add('c', { scriptArgs: ['x'], intervalMs: 10_000 }, { ...critical, runsEagerly: true });
     await clock.advance(60_000);
@@ -294,7 +294,7 @@ describe('the schedule', () => {
     expect([stopped, clock.pendingTimers]).toEqual([true, 0]);
   });
 
-  test('concurrent runs of one type do not exceed the limit', async () => {
+  test('concurrent runs of one check type do not exceed the limit', async () => {
     checks = create({ options: { runsMax: 4 } });
     programs.plan = () => ({ durationMs: 2000 });
     for (let i = 0; i < 20; i++) checks.add(`c${i}`, { scriptArgs: [`${i}`], intervalMs: 1000 }, critical);
@@ -318,7 +318,7 @@ describe('a script check', () => {
       { exitCode: null, startError: 'fork/exec /x: no such file or directory' },
       's critical: fork/exec /x: no such file or directory',
     ],
-  ])('%j', async (result, status) => {
+  ])('a script check maps the process result %j to its status and output', async (result, status) => {
     programs.plan = () => result;
     add();
     await clock.advance(1000);
@@ -349,7 +349,7 @@ describe('a script check', () => {
     });
   });
 
-  test('reports only the status if output is discarded', async () => {
+  test('a script check reports only the status if output is discarded', async () => {
     checks = create({ options: { discardOutput: true } });
     programs.plan = () => ({ output: bytes('fine') });
     add();
@@ -368,14 +368,14 @@ describe('a docker check', () => {
     [{ exitCode: 126 }, 'd critical: '],
     [{ durationMs: 60_000, output: 'begin' }, 'd critical: Timed out (2s) running check\n\nbegin'],
     [{ output: '0123456789' }, 'd passing: Captured 4 of 10 bytes\n...\n6789'],
-  ])('%j', async (result, status) => {
+  ])('a docker check maps the exec result %j to its status and output', async (result, status) => {
     engine.onExec = () => result;
     add(engine.run({ name: 'web' }), { timeoutMs: 2000, outputMaxSize: status.includes('Captured') ? 4 : 4096 });
     await clock.advanceUntil(() => statuses.length > 0, 10_000);
     expect(statuses[0]).toBe(status);
   });
 
-  test('has a default timeout of 30 s', async () => {
+  test('a docker check has a default timeout of 30 s', async () => {
     let usedTimeoutMs = 0;
     engine.onExec = (_id, { timeoutMs }) => {
       usedTimeoutMs = timeoutMs;
@@ -389,7 +389,7 @@ describe('a docker check', () => {
   test.each([
     ['is down', () => engine.down(), 'ECONNREFUSED'],
     ['hangs', () => void (engine.latencyMs = 3_600_000), 'does not respond'],
-  ])('keeps its status while the daemon %s', async (_, fail, reason) => {
+  ])('a docker check keeps its status while the daemon %s', async (_, fail, reason) => {
     add(engine.run({ name: 'web' }));
     await clock.advanceUntil(() => statuses.length > 0, 10_000);
     fail();
@@ -398,7 +398,7 @@ describe('a docker check', () => {
     expect(statuses.at(-1)).toMatch(new RegExp(`keeps its last status: .*${reason}`));
   });
 
-  test('is critical if the daemon has been down since the check was registered', async () => {
+  test('a docker check is critical if the daemon has been down since the check was registered', async () => {
     const id = engine.run({ name: 'web' });
     engine.down();
     add(id);
@@ -406,7 +406,7 @@ describe('a docker check', () => {
     expect(statuses[0]).toMatch(/^d critical: .*ECONNREFUSED/);
   });
 
-  test('is critical with a reason if the engine is down or not configured, or the container is paused or removed', async () => {
+  test('a docker check is critical with a reason if the engine is down or not configured, or the container is paused or removed', async () => {
     const id = engine.run({ name: 'web' });
     add(id);
     const next = async (): Promise<string | undefined> => {
@@ -430,7 +430,7 @@ describe('a docker check', () => {
 });
 
 describe('a TTL check', () => {
-  test('expires after its TTL, and every update restarts the timer', async () => {
+  test('a TTL check expires after its TTL, and every update restarts the timer', async () => {
     checks.add('t', { ttlMs: 1500 }, critical);
     clock.advanceSync(1000);
     checks.updateTtl('t', 'passing', 'last words');
@@ -446,13 +446,13 @@ describe('a TTL check', () => {
     ]);
   });
 
-  test('reports only "TTL expired" if it has no previous output', () => {
+  test('a TTL check reports only "TTL expired" if it has no previous output', () => {
     checks.add('t', { ttlMs: 1500 }, critical);
     clock.advanceSync(1500);
     expect(statuses).toEqual(['t critical: TTL expired']);
   });
 
-  test('does not restart its timer when it is registered again', () => {
+  test('a TTL check does not restart its timer when it is registered again', () => {
     checks.add('t', { ttlMs: 1500 }, critical);
     clock.advanceSync(1000);
     checks.add('t', { ttlMs: 1500 }, { status: 'passing', output: '' });
@@ -460,13 +460,13 @@ describe('a TTL check', () => {
     expect(statuses).toEqual(['t critical: TTL expired']);
   });
 
-  test('ignores thresholds and keeps the beginning of long output', () => {
+  test('a TTL check ignores thresholds and keeps the beginning of long output', () => {
     checks.add('t', { ttlMs: 1500, failuresBeforeCritical: 3, outputMaxSize: 10 }, critical);
     checks.updateTtl('t', 'critical', '0123456789abcdef');
     expect(statuses).toEqual(['t critical: 0123456789 ... (captured 10 of 16 bytes)']);
   });
 
-  test('is restored with its remaining time, up to its TTL', () => {
+  test('a TTL check is restored with its remaining time, up to its TTL', () => {
     checks.add('t', { ttlMs: 10_000 }, critical);
     const expiresAt = checks.ttlExpiresAt('t')!;
     expect(expiresAt).toBe(clock.wallMs() + 10_000);
@@ -482,7 +482,7 @@ describe('a TTL check', () => {
     expect(statuses.slice(1)).toEqual(['far critical: TTL expired', 'past critical: TTL expired']);
   });
 
-  test('is the only type that accepts updates', () => {
+  test('a TTL check is the only type that accepts updates', () => {
     checks.add('s', { scriptArgs: ['x'], intervalMs: 1000 }, critical);
     for (const id of ['s', 'nobody']) {
       expect(() => checks.updateTtl(id, 'passing', '')).toThrow(`CheckID "${id}" does not have associated TTL`);

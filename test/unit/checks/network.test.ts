@@ -95,7 +95,7 @@ describe('an HTTP check', () => {
     [404, 'critical', '404 Not Found'],
     [500, 'critical', '500 Internal Server Error'],
     [304, 'critical', '304 Not Modified'],
-  ])('%i is %s', async (code, status, line) => {
+  ])('an HTTP check reports the status code %i as %s', async (code, status, line) => {
     const { port } = await serve((_request, response) =>
       response.writeHead(code).end(code === 200 ? 'all fine\n' : ''),
     );
@@ -106,7 +106,7 @@ describe('an HTTP check', () => {
     });
   });
 
-  test('sends the same headers as Consul, on a new connection for each run', async () => {
+  test('an HTTP check sends the same headers as Consul, on a new connection for each run', async () => {
     const { port, seen } = await serve((_request, response) => response.end());
     await once(http(`http://127.0.0.1:${port}/`));
     await once(http(`http://127.0.0.1:${port}/`));
@@ -120,7 +120,7 @@ describe('an HTTP check', () => {
     expect(seen[0]!.from).not.toBe(seen[1]!.from);
   });
 
-  test('sends configured headers, including repeated ones, and a body with any method', async () => {
+  test('an HTTP check sends configured headers, including repeated ones, and a body with any method', async () => {
     const { port, seen } = await serve((_request, response) => response.end());
     const header = { Host: ['virtual.example'], 'X-Many': ['a', 'b'], accept: ['application/json'] };
     await once(http(`http://user:secret@127.0.0.1:${port}/`, { method: 'PUT', header, body: '{"a":1}' }));
@@ -136,14 +136,14 @@ describe('an HTTP check', () => {
     expect(raw.filter((_text, at) => at % 2 === 1 && raw[at - 1] === 'X-Many')).toEqual(['a', 'b']);
   });
 
-  test('keeps the end of the decompressed body', async () => {
+  test('an HTTP check keeps the end of the decompressed body', async () => {
     const { port } = await serve((_request, response) => {
       response.writeHead(200, { 'Content-Encoding': 'gzip' }).end(gzipSync(`${'x'.repeat(10_000)}the end`));
     });
     expect((await once(http(`http://127.0.0.1:${port}/`, { outputBytesMax: 7 }))).output).toMatch(/Output: the end$/);
   });
 
-  test('keeps its status if the body is truncated', async () => {
+  test('an HTTP check keeps its status if the body is truncated', async () => {
     const { port } = await serve((_request, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('half');
       setTimeout(() => response.destroy(), 20);
@@ -154,7 +154,7 @@ describe('an HTTP check', () => {
     });
   });
 
-  test('follows redirects, up to ten', async () => {
+  test('an HTTP check follows redirects, up to ten', async () => {
     const { port, seen } = await serve((request, response) => {
       const left = Number(request.url!.slice(1));
       if (left === 0) response.end('arrived');
@@ -171,7 +171,7 @@ describe('an HTTP check', () => {
     });
   });
 
-  test('does not carry credentials to another host', async () => {
+  test('an HTTP check does not carry credentials to another host', async () => {
     const other = await serve((_request, response) => response.end());
     const { port } = await serve((_request, response) => {
       response.writeHead(302, { Location: `http://127.0.0.1:${other.port}/` }).end();
@@ -181,7 +181,7 @@ describe('an HTTP check', () => {
     expect(other.seen[0]!.headers).toHaveProperty('x-plain', 'y');
   });
 
-  test('reports failures with the error messages of Go', async () => {
+  test('an HTTP check reports failures with the error messages of Go', async () => {
     const closed = await closedPort();
     const { port } = await serve((request) => request.socket.destroy());
     const cases: [string, string][] = [
@@ -199,7 +199,7 @@ describe('an HTTP check', () => {
     for (const [url, output] of cases) expect(await once(http(url))).toEqual({ status: 'critical', output });
   });
 
-  test('treats a redirect as the final response if redirects are disabled', async () => {
+  test('an HTTP check treats a redirect as the final response if redirects are disabled', async () => {
     const { port } = await serve(({ url }, response) => {
       if (url === '/here') response.writeHead(302, { Location: '/there' }).end('elsewhere');
       else response.end('found');
@@ -212,7 +212,7 @@ describe('an HTTP check', () => {
     });
   });
 
-  test('ends on timeout and on abort', async () => {
+  test('an HTTP check ends on timeout and on abort', async () => {
     const { port } = await serve(() => undefined);
     const url = `http://127.0.0.1:${port}/`;
     expect(await once(http(url, { timeoutMs: 50 }))).toEqual({
@@ -225,7 +225,7 @@ describe('an HTTP check', () => {
     await expect(running).rejects.toThrow('removed');
   });
 
-  test('verifies certificates: unknown authority, skipped, own CA, other name', async () => {
+  test('an HTTP check verifies the CA and name of a certificate, unless verification is disabled', async () => {
     const { cert, key, path } = await selfSigned('DNS:named.example');
     const port = await listen(createHttpsServer({ cert, key }, (_request, response) => response.end('safe')));
     const url = `https://127.0.0.1:${port}/`;
@@ -241,7 +241,7 @@ describe('an HTTP check', () => {
     expect(await output({ tls: { roots }, serverName: 'named.example' })).toBe(`HTTP GET ${url}: 200 OK Output: safe`);
   });
 
-  test('connects to a TLS 1.1 server if verification is disabled', async () => {
+  test('an HTTP check connects to a TLS 1.1 server if verification is disabled', async () => {
     const old = { minVersion: 'TLSv1.1', maxVersion: 'TLSv1.1', ciphers: 'DEFAULT:@SECLEVEL=0' } as const;
     const { cert, key } = await selfSigned('DNS:named.example');
     const port = await listen(createHttpsServer({ cert, key, ...old }, (_request, response) => response.end('old')));
@@ -252,7 +252,7 @@ describe('an HTTP check', () => {
 describe('a TCP check', () => {
   const tcp = (target: string, timeoutMs = 10_000): CheckRunner => tcpRunner({ target, timeoutMs, clock });
 
-  test('passes when it can connect', async () => {
+  test('a TCP check passes when it can connect', async () => {
     const port = await listen(createTcpServer());
     expect(await once(tcp(`127.0.0.1:${port}`))).toEqual({
       status: 'passing',
@@ -261,7 +261,7 @@ describe('a TCP check', () => {
     expect((await once(tcp(`localhost:${port}`))).status).toBe('passing');
   });
 
-  test('is critical when it cannot', async () => {
+  test('a TCP check is critical when it cannot connect', async () => {
     const port = await closedPort();
     expect(await once(tcp(`127.0.0.1:${port}`))).toEqual({
       status: 'critical',
@@ -270,14 +270,14 @@ describe('a TCP check', () => {
     expect((await once(tcp('no-port'))).output).toBe('dial tcp: address no-port: missing port in address');
   });
 
-  test('ends on abort', async () => {
+  test('a TCP check ends on abort', async () => {
     const abort = new AbortController();
     const running = once(tcp('127.0.0.1:1'), abort.signal);
     abort.abort(new Error('removed'));
     await expect(running).rejects.toThrow('removed');
   });
 
-  test('requires a trusted certificate with TLS', async () => {
+  test('a TCP check requires a trusted certificate with TLS', async () => {
     const { cert, key } = await selfSigned('DNS:named.example');
     const target = `127.0.0.1:${await listen(createTlsServer({ cert, key }))}`;
     const status = async (port: string, secure: Parameters<typeof tcpRunner>[0]['secure']): Promise<string> =>
@@ -305,7 +305,7 @@ describe('a UDP check', () => {
     return { port: socket.address().port, seen };
   }
 
-  test('passes if the empty datagram gets a response or causes no error', async () => {
+  test('a UDP check passes if the empty datagram gets a response or causes no error', async () => {
     const echo = await bind(true);
     for (const host of ['127.0.0.1', 'localhost', '']) {
       const target = `${host}:${echo.port}`;
@@ -317,7 +317,7 @@ describe('a UDP check', () => {
     expect(silent.seen).toEqual([0]);
   });
 
-  test('is critical if the port is closed or missing', async () => {
+  test('a UDP check is critical if the port is closed or missing', async () => {
     const { port } = await bind(false);
     cleanups.pop()!();
     expect(await once(udp(`127.0.0.1:${port}`))).toEqual({
@@ -327,7 +327,7 @@ describe('a UDP check', () => {
     expect((await once(udp('no-port'))).output).toBe('dial udp: address no-port: missing port in address');
   });
 
-  test('ends on abort', async () => {
+  test('a UDP check ends on abort', async () => {
     const { port } = await bind(false);
     const abort = new AbortController();
     const running = once(udp(`127.0.0.1:${port}`), abort.signal);
@@ -349,7 +349,7 @@ describe('an HTTP/2 ping', () => {
       ...more,
     });
 
-  test('passes if the ping is acknowledged, with and without TLS', async () => {
+  test('an HTTP/2 ping passes if the ping is acknowledged, with and without TLS', async () => {
     const port = await listen(createHttp2Server());
     const passing = { status: 'passing', output: 'HTTP2 ping was successful' };
     expect(await once(ping(`127.0.0.1:${port}`))).toEqual(passing);
@@ -361,7 +361,7 @@ describe('an HTTP/2 ping', () => {
     expect((await once(ping(secure, { useTls: true }))).output).toBe('x509: certificate signed by unknown authority');
   });
 
-  test('is critical if the port is closed, the server lacks HTTP/2 or the ping times out', async () => {
+  test('an HTTP/2 ping is critical if the port is closed, the server lacks HTTP/2 or the ping times out', async () => {
     const closed = `127.0.0.1:${await closedPort()}`;
     expect((await once(ping(closed))).output).toBe(`dial tcp ${closed}: connect: connection refused`);
     const { port } = await serve((_request, response) => response.end());
@@ -451,7 +451,7 @@ describe('a gRPC check', () => {
     return port;
   }
 
-  test('SERVING passes, all else is critical', async () => {
+  test('a gRPC check passes for SERVING and is critical for any other status', async () => {
     const port = await serveHealth({ '': 1, web: 1, sick: 2 });
     const at = `127.0.0.1:${port}`;
     expect(await once(runner(at))).toEqual({ status: 'passing', output: `gRPC check ${at}: success` });
@@ -463,7 +463,7 @@ describe('a gRPC check', () => {
     );
   });
 
-  test('requires a certificate for the target IP address, unless verification is disabled', async () => {
+  test('a gRPC check requires a certificate for the target IP address, unless verification is disabled', async () => {
     const warn = vi.spyOn(process, 'emitWarning');
     for (const [names, status] of [
       ['IP:127.0.0.1', 'passing'],
@@ -480,7 +480,7 @@ describe('a gRPC check', () => {
     warn.mockRestore();
   });
 
-  test('ignores proxy environment variables', async () => {
+  test('a gRPC check ignores proxy environment variables', async () => {
     const at = `127.0.0.1:${await serveHealth({ '': 1 })}`;
     vi.stubEnv('http_proxy', `http://127.0.0.1:${await closedPort()}`);
     vi.stubEnv('no_proxy', '');
@@ -488,7 +488,7 @@ describe('a gRPC check', () => {
     expect((await once(runner(at))).status).toBe('passing');
   });
 
-  test('reports Unavailable for a closed port', async () => {
+  test('a gRPC check reports Unavailable for a closed port', async () => {
     const result = await once(runner(`127.0.0.1:${await closedPort()}`));
     expect(result).toMatchObject({
       status: 'critical',
@@ -496,7 +496,7 @@ describe('a gRPC check', () => {
     });
   });
 
-  test('encodes the request and decodes the response', () => {
+  test('a gRPC check encodes the request and decodes the response', () => {
     expect(encodeHealthRequest('')).toEqual(Buffer.alloc(0));
     expect(encodeHealthRequest('web')).toEqual(Buffer.from([0x0a, 3, 0x77, 0x65, 0x62]));
     expect(encodeHealthRequest('x'.repeat(200)).subarray(0, 3)).toEqual(Buffer.from([0x0a, 0xc8, 0x01]));

@@ -10,17 +10,17 @@ describe('the limit of an output', () => {
     [4096, 8192, 4096],
     [4096, 0, 4096],
     [100, 4096, 100],
-  ])('agent %s, check %s: %s', (agent, check, limit) => {
+  ])('an agent limit of %s and a check limit of %s give an output limit of %s', (agent, check, limit) => {
     expect(outputLimit(agent, check)).toBe(limit);
   });
 
-  test('a TTL note keeps its beginning', () => {
+  test('a truncated TTL note keeps its beginning', () => {
     expect(limitNote('0123456789abcdef', 10)).toBe('0123456789 ... (captured 10 of 16 bytes)');
     expect(limitNote('0123456789', 10)).toBe('0123456789');
     expect(limitNote('x'.repeat(5000), 4096)).toBe(`${'x'.repeat(4096)} ... (captured 4096 of 5000 bytes)`);
   });
 
-  test('a program’s output keeps its end', () => {
+  test('truncated program output keeps its end', () => {
     expect(programOutput(Buffer.from('6789'), 10)).toBe('Captured 4 of 10 bytes\n...\n6789');
     expect(programOutput(Buffer.from('6789'), 4)).toBe('6789');
   });
@@ -28,7 +28,7 @@ describe('the limit of an output', () => {
   test.each([
     [2000, '', 'Timed out (2s) running check'],
     [500, 'begin\n', 'Timed out (500ms) running check\n\nbegin\n'],
-  ])('a timeout after %s ms with output %j', (timeoutMs, output, text) => {
+  ])('a timeout after %s ms with the output %j gives the expected message', (timeoutMs, output, text) => {
     expect(timeoutOutput(timeoutMs, output)).toBe(text);
   });
 });

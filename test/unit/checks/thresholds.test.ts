@@ -5,7 +5,7 @@ import type { CheckStatus } from '../../../src/model/index.ts';
 
 const letters: Record<string, CheckStatus> = { p: 'passing', w: 'warning', c: 'critical' };
 
-/** `y` for each result that counts. */
+/** Returns a string with `y` for each result that the thresholds allow to set the check's status. */
 function counted(successBeforePassing: number, failuresBeforeCritical: number, results: string): string {
   const thresholds = new Thresholds({ successBeforePassing, failuresBeforeCritical });
   return Array.from(results, (letter) => (thresholds.evaluate(letters[letter]!).counts ? 'y' : '-')).join('');
@@ -23,7 +23,7 @@ test.each([
   expect(counted(success, failures, results)).toBe(expected);
 });
 
-test('a result counts exactly if it reaches the threshold of its kind or belongs to the initial streak', () => {
+test('a result sets the status only if it reaches its threshold or belongs to the first run of equal results', () => {
   const arbitrary = fc.array(fc.constantFrom('p', 'w', 'c'), { minLength: 1, maxLength: 40 });
   fc.assert(
     fc.property(arbitrary, fc.nat(4), fc.nat(4), (list, success, failures) => {

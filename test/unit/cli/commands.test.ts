@@ -77,12 +77,12 @@ describe('members', () => {
     ['members-failed', 4],
     ['members-after-force-leave', 3],
     ['members-status-none', 1],
-  ])('%s', async (name, status2) => {
+  ])('the output matches the recording %s', async (name, status2) => {
     const agent = await expectAsRecorded(name, { 'GET /v1/agent/members': pool(status2) });
     expect(agent.requests[0]!.url).toBe('/v1/agent/members?segment=_all');
   });
 
-  test('members-wan', async () => {
+  test('the output matches the recording members-wan', async () => {
     const agent = await expectAsRecorded('members-wan', {
       'GET /v1/agent/members': { json: [member('srv-1.dc1', '127.0.0.1', 'consul', 1, 8302)] },
     });
@@ -117,10 +117,10 @@ describe('members', () => {
     expect((await consulAgent.run(['members', '-wan', '-detailed'])).stdout).toMatch(/^Node +Address +Status +Tags\n/);
   });
 
-  test('members-wan-on-client: an empty list exits with code 2', () =>
+  test('members -wan on a client agent prints an empty list and exits with code 2', () =>
     recordedAs('members-wan-on-client', { 'GET /v1/agent/members': { json: null } }));
 
-  test('prints members with an unknown role or without a build tag', async () => {
+  test('members prints members with an unknown role or without a build tag', async () => {
     const agent = await agentWith({
       'GET /v1/agent/members': {
         json: [
@@ -136,7 +136,7 @@ describe('members', () => {
     ]);
   });
 
-  test('prints JSON for both spellings of the format flag', async () => {
+  test('members prints JSON for both spellings of the format flag', async () => {
     const agent = await agentWith({ 'GET /v1/agent/members': pool() });
     for (const flags of [['-format=json'], ['--format', 'json']]) {
       const { stdout, exit } = await agent.run(['members', ...flags]);
@@ -151,13 +151,13 @@ describe('members', () => {
     }
   });
 
-  test('explains an empty list on a terminal but prints nothing in a script', async () => {
+  test('members explains an empty list on a terminal but prints nothing in a script', async () => {
     const agent = await agentWith({ 'GET /v1/agent/members': { json: [] } });
     expect(await agent.run(['members'])).toMatchObject({ exit: 2, stdout: '', stderr: '' });
     expect((await agent.run(['members'], { isTTY: true })).stderr).toContain('a token with node:read permission');
   });
 
-  test('uses colours only on a terminal and not with NO_COLOR', async () => {
+  test('members uses colours only on a terminal and not with NO_COLOR', async () => {
     const agent = await agentWith({ 'GET /v1/agent/members': pool(4) });
     const colored = await agent.run(['members'], { isTTY: true });
     expect(colored.stdout).toContain('\u001b[31mfailed\u001b[0m');
@@ -233,12 +233,15 @@ describe('kv get', () => {
       { json: ['b64', 'empty', 'file', 'flags', 'lock', 'one', 'stdin'].map((name) => `app/${name}`) },
       '?keys=',
     ],
-  ] satisfies [string, string, FakeResponse, string][])('%s', async (name, key, response, query) => {
-    const agent = await expectAsRecorded(name, { [`GET /v1/kv/${key}`]: response });
-    expect(agent.requests[0]!.url).toBe(`/v1/kv/${key}${query === '?' ? '' : query}`);
-  });
+  ] satisfies [string, string, FakeResponse, string][])(
+    'the output matches the recording %s',
+    async (name, key, response, query) => {
+      const agent = await expectAsRecorded(name, { [`GET /v1/kv/${key}`]: response });
+      expect(agent.requests[0]!.url).toBe(`/v1/kv/${key}${query === '?' ? '' : query}`);
+    },
+  );
 
-  test('preserves binary values and prints 64-bit flags in full precision', async () => {
+  test('kv get preserves binary values and prints 64-bit flags in full precision', async () => {
     const bytes = Buffer.from([0xff, 0x00, 0xfe]);
     const agent = await agentWith({
       'GET /v1/kv/k': (_, response) =>
@@ -280,11 +283,14 @@ describe('kv put and delete', () => {
     ['kv-delete-missing', 'DELETE /v1/kv/nope', written, '', ''],
     ['kv-delete-recurse', 'DELETE /v1/kv/imp/', written, '?recurse=', ''],
     ['kv-delete-cas-fail', 'DELETE /v1/kv/app/flags', notWritten, '?cas=1', ''],
-  ] satisfies [string, string, FakeResponse, string, string][])('%s', async (name, route, response, query, body) => {
-    const agent = await expectAsRecorded(name, { [route]: response });
-    expect(agent.requests).toHaveLength(1);
-    expect(agent.requests[0]).toMatchObject({ url: route.split(' ')[1]! + query, body });
-  });
+  ] satisfies [string, string, FakeResponse, string, string][])(
+    'the output matches the recording %s',
+    async (name, route, response, query, body) => {
+      const agent = await expectAsRecorded(name, { [route]: response });
+      expect(agent.requests).toHaveLength(1);
+      expect(agent.requests[0]).toMatchObject({ url: route.split(' ')[1]! + query, body });
+    },
+  );
 
   test("flags use all 64 bits, and out-of-range values are rejected with Go's message", async () => {
     const agent = await agentWith({ 'PUT /v1/kv/k': written });
@@ -313,7 +319,7 @@ describe('kv put and delete', () => {
     [['-modify-index=1', 'k'], 'Cannot specify -modify-index without -cas!'],
     [['-cas', '-modify-index=1', '-recurse', 'k'], 'Cannot specify both -cas and -recurse!'],
     [['a', 'b'], 'Error! Too many arguments (expected 1, got 2)'],
-  ])('kv delete %j: %s', async (args, message) => {
+  ])('kv delete %j fails with: %s', async (args, message) => {
     expect(await run(['kv', 'delete', ...args])).toEqual({ exit: 1, stdout: '', stderr: `${message}\n` });
   });
 });
@@ -337,7 +343,7 @@ describe('kv export and import', () => {
     ]);
   });
 
-  test('kv-export', () =>
+  test('the output matches the recording kv-export', () =>
     recordedAs('kv-export', {
       'GET /v1/kv/app/f': {
         json: [
@@ -347,9 +353,9 @@ describe('kv export and import', () => {
       },
     }));
 
-  test('kv-export-missing', () => recordedAs('kv-export-missing', {}));
+  test('the output matches the recording kv-export-missing', () => recordedAs('kv-export-missing', {}));
 
-  test.each(['kv-import', 'kv-import-arg'])('%s', (name) =>
+  test.each(['kv-import', 'kv-import-arg'])('the output matches the recording %s', (name) =>
     recordedAs(
       name,
       Object.fromEntries(['a', 'b', 'c'].map((key) => [`PUT /v1/kv/imp/${key}`, { status: 200, text: 'true' }])),
@@ -397,20 +403,20 @@ describe('catalog', () => {
     ['catalog-nodes-near', all, '?near=_agent'],
     ['catalog-nodes-filter', [all[0]], '?filter=Node+%3D%3D+%22cli-1%22'],
     ['catalog-nodes-meta', [all[2]], '?node-meta=rack%3Aa'],
-  ])('%s', async (name, json, query) => {
+  ])('the output matches the recording %s', async (name, json, query) => {
     const agent = await expectAsRecorded(name, { 'GET /v1/catalog/nodes': { json } });
     expect(agent.requests[0]!.url).toBe(`/v1/catalog/nodes${query}`);
   });
 
-  test('catalog-nodes-service', () =>
+  test('the output matches the recording catalog-nodes-service', () =>
     recordedAs('catalog-nodes-service', {
       'GET /v1/catalog/service/web': { json: [{ ...(all[2] as object), NodeMeta: {}, ServiceName: 'web' }] },
     }));
 
-  test('catalog-nodes-service-none', () =>
+  test('the output matches the recording catalog-nodes-service-none', () =>
     recordedAs('catalog-nodes-service-none', { 'GET /v1/catalog/service/nope': { json: [] } }));
 
-  test('catalog-nodes-bad-filter', () =>
+  test('the output matches the recording catalog-nodes-bad-filter', () =>
     recordedAs('catalog-nodes-bad-filter', {
       'GET /v1/catalog/nodes': {
         status: 500,
@@ -419,11 +425,11 @@ describe('catalog', () => {
     }));
 
   const services = { web: ['v1', 'primary'], api: [], cache: ['b', 'a'], consul: [], db: [], edge: [] };
-  test.each(['catalog-services', 'catalog-services-tags'])('%s', (name) =>
+  test.each(['catalog-services', 'catalog-services-tags'])('the output matches the recording %s', (name) =>
     recordedAs(name, { 'GET /v1/catalog/services': { json: services } }),
   );
 
-  test('catalog-services-node', () =>
+  test('the output matches the recording catalog-services-node', () =>
     recordedAs('catalog-services-node', {
       'GET /v1/catalog/node/srv-1': {
         json: {
@@ -434,10 +440,10 @@ describe('catalog', () => {
       },
     }));
 
-  test('catalog-services-node-none', () =>
+  test('the output matches the recording catalog-services-node-none', () =>
     recordedAs('catalog-services-node-none', { 'GET /v1/catalog/node/nope': { json: null } }));
 
-  test('catalog-datacenters, and as JSON', async () => {
+  test('catalog datacenters matches its recording and supports JSON output', async () => {
     const routes = { 'GET /v1/catalog/datacenters': { json: ['dc1'] } };
     const agent = await expectAsRecorded('catalog-datacenters', routes);
     expect(JSON.parse((await agent.run(['catalog', 'datacenters', '-format=json'])).stdout)).toEqual(['dc1']);
@@ -449,7 +455,7 @@ describe('catalog', () => {
 });
 
 describe('info', () => {
-  test.each(['info-server', 'info-client'])('%s', async (name) => {
+  test.each(['info-server', 'info-client'])('the output matches the recording %s', async (name) => {
     const Stats: Record<string, Record<string, string>> = {};
     let section = '';
     for (const line of readCapture(name).stdout.text.trimEnd().split('\n')) {
@@ -460,11 +466,12 @@ describe('info', () => {
     await expectAsRecorded(name, { 'GET /v1/agent/self': { json: { Stats } } });
   });
 
-  test('info-acl-denied', () => recordedAs('info-acl-denied', { 'GET /v1/agent/self': denied }));
+  test('the output matches the recording info-acl-denied', () =>
+    recordedAs('info-acl-denied', { 'GET /v1/agent/self': denied }));
 });
 
 describe('membership commands', () => {
-  test('join, join-several, join-wan', async () => {
+  test('the output matches the recordings join, join-several and join-wan', async () => {
     await expectAsRecorded('join', { 'PUT /v1/agent/join/127.0.0.2': ok });
     await expectAsRecorded('join-several', {
       'PUT /v1/agent/join/127.0.0.2': ok,
@@ -474,7 +481,7 @@ describe('membership commands', () => {
     expect(agent.requests[0]!.url).toBe('/v1/agent/join/127.0.0.1?wan=1');
   });
 
-  test.each(['join-bad', 'join-mixed'])('%s', (name) =>
+  test.each(['join-bad', 'join-mixed'])('the output matches the recording %s', (name) =>
     recordedAs(name, {
       'PUT /v1/agent/join/127.0.0.9': {
         status: 500,
@@ -493,7 +500,7 @@ describe('membership commands', () => {
     });
   });
 
-  test('leave and reload', async () => {
+  test('leave and reload match their recordings', async () => {
     await expectAsRecorded('leave', { 'PUT /v1/agent/leave': ok });
     const agent = await expectAsRecorded('reload', { 'PUT /v1/agent/reload': ok });
     expect(agent.requests).toHaveLength(1);
@@ -525,7 +532,9 @@ describe('maint', () => {
         _: check('_node_maintenance', 'upgrade'),
       },
     ],
-  ])('%s', (name, json) => recordedAs(name, { 'GET /v1/agent/self': self, 'GET /v1/agent/checks': { json } }));
+  ])('the output matches the recording %s', (name, json) =>
+    recordedAs(name, { 'GET /v1/agent/self': self, 'GET /v1/agent/checks': { json } }),
+  );
 
   test.each([
     ['maint-enable', '/v1/agent/maintenance?enable=true&reason=upgrade', ok],
@@ -537,7 +546,7 @@ describe('maint', () => {
       '/v1/agent/service/maintenance/nope?enable=true&reason=',
       { status: 404, text: 'No service registered with ID "nope"' },
     ],
-  ] satisfies [string, string, FakeResponse][])('%s', async (name, url, response) => {
+  ] satisfies [string, string, FakeResponse][])('the output matches the recording %s', async (name, url, response) => {
     const agent = await expectAsRecorded(name, {
       'GET /v1/agent/self': self,
       'GET /v1/agent/services': { json: {} },
@@ -549,7 +558,7 @@ describe('maint', () => {
 });
 
 describe('monitor', () => {
-  test('prints lines as they arrive and exits with code 0 when interrupted', async () => {
+  test('monitor prints lines as they arrive and exits with code 0 when interrupted', async () => {
     const agent = await agentWith({
       'GET /v1/agent/monitor': (_, response) => {
         response.writeHead(200).write('one\ntwo\n');
@@ -564,7 +573,7 @@ describe('monitor', () => {
     expect(agent.requests[0]!.url).toBe('/v1/agent/monitor?loglevel=debug');
   });
 
-  test('exits with code 1 when the agent ends the stream', async () => {
+  test('monitor exits with code 1 when the agent ends the stream', async () => {
     const agent = await agentWith({ 'GET /v1/agent/monitor': (_, response) => response.end('one\n') });
     expect(await agent.run(['monitor'])).toEqual({
       exit: 1,
@@ -573,7 +582,7 @@ describe('monitor', () => {
     });
   });
 
-  test('monitor-bad-level', () =>
+  test('the output matches the recording monitor-bad-level', () =>
     recordedAs('monitor-bad-level', {
       'GET /v1/agent/monitor': { status: 400, text: 'Bad request: Unknown log level: blah' },
     }));
@@ -595,7 +604,7 @@ describe('health', () => {
       'Error querying agent: Unexpected response code: 500 (No known Consul servers)\n',
     ],
   ] satisfies [FakeResponse, number, string, string][])(
-    'with -leader, the response %j gives exit code %i',
+    'health -leader maps the response %j to exit code %i',
     async (response, exit, stdout, stderr) => {
       const agent = await agentWith({ 'GET /v1/status/leader': response });
       expect(await agent.run(['health', '-leader'])).toEqual({ exit, stdout, stderr });

@@ -30,7 +30,7 @@ async function agentWith(services: readonly unknown[]): Promise<FakeAgent> {
   return agent;
 }
 
-test('without differences, it exits with code 0, lists unrelated services and writes nothing', async () => {
+test('compare without differences exits with code 0, lists unrelated services and writes nothing', async () => {
   const agent = await agentWith([shop, postgres]);
   const { exit, stdout, stderr } = await agent.run(['compare', ...flags], { env: await engine() });
   expect({ exit, stderr }).toEqual({ exit: 0, stderr: '' });
@@ -53,7 +53,7 @@ test('a difference exits with code 1 and shows its cause and a flag that removes
   expect((await agent.run(['compare', ...flags, '-ip=10.9.9.9'], { env })).exit).toBe(0);
 });
 
-test('it supports JSON output and uses colour only when enabled', async () => {
+test('compare supports JSON output and uses colour only when enabled', async () => {
   const agent = await agentWith([{ ...shop, Tags: ['blue', 'new'] }, postgres]);
   const env = await engine();
   const json = await agent.run(['compare', ...flags, '-format=json'], { env });

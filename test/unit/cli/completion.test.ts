@@ -27,7 +27,7 @@ describe('bash completion', () => {
     [['kv', 'get', '-stale', 'key', '-det'], ['-detailed']],
     [['registrator', 'expl'], ['explain']],
     [['nothing', 'of', 'the', 'kind', 'zz'], []],
-  ])('completes %j to %j', async (words, expected) => {
+  ])('bash completion completes %j to %j', async (words, expected) => {
     const { stdout } = await run(['completion', 'bash']);
     const script = join(dir, 'completion.bash');
     writeFileSync(script, stdout);
@@ -48,7 +48,7 @@ describe('bash completion', () => {
   });
 });
 
-test.each(['zsh', 'fish'])('%s: the script contains the commands and flags with balanced quotes', async (shell) => {
+test.each(['zsh', 'fish'])('the %s script contains the commands and flags with balanced quotes', async (shell) => {
   const { exit, stdout } = await run(['completion', shell]);
   expect(exit).toBe(0);
   for (const word of ['kv get', 'acl auth-method create', 'datacenter', 'leave']) expect(stdout).toContain(word);
@@ -62,7 +62,7 @@ test('an unsupported shell is rejected', async () => {
 
 describe('installation', () => {
   const home = (): string => join(dir, 'home');
-  test('adds one line to existing startup files, and uninstalling removes it', async () => {
+  test('installation adds one line to existing startup files, and uninstalling removes it', async () => {
     mkdirSync(join(home(), '.config/fish'), { recursive: true });
     writeFileSync(join(home(), '.bashrc'), 'alias x=y');
     const install = (): Promise<unknown> => run(['-autocomplete-install'], { env: { HOME: home() } });

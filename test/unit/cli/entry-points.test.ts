@@ -16,7 +16,7 @@ test.each([
     why: 'it is read at each start of its commands and is verified without node:crypto',
     bytesMax: 65_000,
   })),
-])('$entry stays small: $why', async ({ entry, bytesMax }) => {
+])('the entry point $entry stays small: $why', async ({ entry, bytesMax }) => {
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: [entry],

@@ -79,14 +79,14 @@ describe('encodings', () => {
   });
 });
 
-describe('data after the first JSON value is rejected and nothing is written', () => {
+describe('trailing data', () => {
   const entry = '{"Kind": "service-defaults", "Name": "web"}\n{"Kind": "service-defaults", "Name": "db"}\n';
 
   test.each([
     [['config', 'write'], entry],
     [['connect', 'ca', 'set-config', '-config-file'], '{"Provider": "consul"}, "Config": {}}'],
     [['intention', 'create', '-file'], '{"SourceName": "a", "DestinationName": "b"}}'],
-  ])('%s', async (argv, text) => {
+  ])('%s rejects data after the first JSON value and writes nothing', async (argv, text) => {
     const { runCommand, asked: requests } = await withAgent({});
     expect(await runCommand([...argv, file('two.json', text)])).toMatchObject({
       exit: 1,

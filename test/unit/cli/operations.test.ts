@@ -38,7 +38,7 @@ function snapshotOf(
 
 describe('a snapshot file', () => {
   const good = snapshotOf('state');
-  test('has metadata that inspect prints', async () => {
+  test('a snapshot file has metadata that inspect prints', async () => {
     writeFileSync('s.tgz', good);
     expect(await verifySnapshot('s.tgz')).toMatchObject({ ID: '2-7-9', Index: 7, Size: 5 });
     expect((await run(['snapshot', 'inspect', 's.tgz'])).stdout).toBe(
@@ -74,12 +74,12 @@ describe('a snapshot file', () => {
       gzipSync(writeTar([])),
       'failed to read snapshot file: failed checking integrity of snapshot: file missing for "meta.json"',
     ],
-  ])('is rejected if it %s', async (_, bytes, problem) => {
+  ])('a snapshot file is rejected if it %s', async (_, bytes, problem) => {
     writeFileSync('s.tgz', bytes);
     await expect(verifySnapshot('s.tgz')).rejects.toThrow(problem);
   });
 
-  test('is saved under its final name only after verification', async () => {
+  test('a snapshot file is saved under its final name only after verification', async () => {
     let body = good;
     const agent = await fakeAgent({ 'GET /v1/snapshot': (_, response) => void response.end(body) });
     expect(await agent.run(['snapshot', 'save', '-stale', 'x.tgz'])).toMatchObject({
@@ -133,7 +133,7 @@ describe('certificates', () => {
     [['-server', '-client'], 'Please provide either -server, -client, or -cli\n'],
     [['-client', '-node=x'], '-node requires -server\n'],
     [['-client'], 'Error reading CA: open consul-agent-ca.pem: no such file or directory\n'],
-  ])('rejects %j', async (flags, stderr) => {
+  ])('the tls command rejects %j', async (flags, stderr) => {
     expect(await run(['tls', 'cert', 'create', ...flags])).toEqual({ exit: 1, stdout: '', stderr });
   });
 });
@@ -146,7 +146,7 @@ test('the keys of a pool are formatted with their member counts', () => {
 });
 
 describe('a config entry', () => {
-  test('in HCL has single blocks unwrapped and list fields kept as lists', () => {
+  test('a config entry in HCL has single blocks unwrapped and list fields kept as lists', () => {
     const { entry, kind, name } = readConfigEntry(`
       Kind = "service-router"
       Name = "web"
@@ -159,14 +159,14 @@ describe('a config entry', () => {
     });
   });
 
-  test('in HCL keeps a single source as a one-element list', () => {
+  test('a config entry in HCL keeps a single source as a one-element list', () => {
     const { entry } = readConfigEntry(
       'Kind = "service-intentions" Name = "db" Sources { Name = "web" Action = "allow" }',
     );
     expect(entry).toMatchObject({ Sources: [{ Name: 'web', Action: 'allow' }] });
   });
 
-  test('in HCL may contain free-form settings', () => {
+  test('a config entry in HCL may contain free-form settings', () => {
     const { entry } = readConfigEntry('kind="proxy-defaults" name="global" config { a = 1 b { c = [1, 2] } }');
     expect(entry).toEqual({ kind: 'proxy-defaults', name: 'global', config: { a: 1, b: { c: [1, 2] } } });
   });
@@ -176,11 +176,11 @@ describe('a config entry', () => {
     ['{"Name":"x"}', 'Payload does not contain a kind/Kind key at the top level'],
     ['kind = "nope"', 'invalid config entry kind: nope'],
     ['{"Kind"', 'unexpected EOF'],
-  ])('is rejected for the input: %s', (text, problem) => {
+  ])('a config entry is rejected for the input: %s', (text, problem) => {
     expect(() => readConfigEntry(text)).toThrow(`Failed to decode config entry input: ${problem}`);
   });
 
-  test('is not written with -cas after a concurrent change', async () => {
+  test('a config entry is not written with -cas after a concurrent change', async () => {
     const agent = await fakeAgent({ 'PUT /v1/config': { json: false } });
     const stdin = '{"Kind":"service-defaults","Name":"web"}';
     expect(await agent.run(['config', 'write', '-cas', '-modify-index=7', '-'], { stdin })).toEqual({
@@ -196,7 +196,7 @@ describe('a config entry', () => {
 describe('exposing a service', () => {
   const gateway = { Kind: 'ingress-gateway', Name: 'gw' };
   const service = { Name: 'web' };
-  test('adds a listener, adds a service to it, or replaces the service', () => {
+  test('exposing a service adds a listener, adds a service to it, or replaces the service', () => {
     const one = withService(gateway, { port: 1, protocol: 'http' }, service);
     expect(one.Listeners).toEqual([{ Port: 1, Protocol: 'http', Services: [service] }]);
     const two = withService(one, { port: 1, protocol: 'http' }, { Name: 'db' });
@@ -204,7 +204,7 @@ describe('exposing a service', () => {
     expect(three.Listeners![0]!.Services).toEqual([{ Name: 'db' }, { Name: 'web', Hosts: ['h'] }]);
     expect(withService(three, { port: 2, protocol: 'tcp' }, service).Listeners).toHaveLength(2);
   });
-  test('rejects a conflicting protocol', () => {
+  test('exposing a service rejects a conflicting protocol', () => {
     const one = withService(gateway, { port: 1, protocol: 'http' }, service);
     expect(() => withService(one, { port: 1, protocol: 'tcp' }, service)).toThrow('conflicting protocol "http"');
   });
@@ -217,7 +217,7 @@ describe('exec', () => {
   const self = { json: { Config: { Datacenter: 'dc1', NodeName: 'n' } } };
   afterEach(() => agent.close());
 
-  test('prints the output of nodes before their exit codes, and cleans up', async () => {
+  test('exec prints the output of nodes before their exit codes, and cleans up', async () => {
     const keys = ['job', 'a/ack', 'a/exit', 'a/out/00000', 'b/ack', 'b/exit', 'b/out/00000', 'odd'];
     let polls = 0;
     agent = await fakeAgent({
@@ -268,7 +268,7 @@ describe('exec', () => {
     expect(agent.requests.slice(-2).map(({ method }) => method)).toEqual(['PUT', 'DELETE']);
   });
 
-  test('binds the session to a server of the target datacenter if that is remote', async () => {
+  test('exec binds the session to a server of the target datacenter if that is remote', async () => {
     agent = await fakeAgent({
       'GET /v1/agent/self': self,
       'GET /v1/health/service/consul': { json: [{ Node: { Node: 'far' } }] },

@@ -29,13 +29,13 @@ describe("the agent's problems", () => {
   const problems = ['', 'b', 'c', 'd'].map((subject) => ({ ...problem, subject }));
   const routes = { ...sample, 'GET /v1/agent/problems': { json: { problems } } };
 
-  test('precede the containers, and only the first three are shown', async () => {
+  test("the agent's problems precede the containers, and only the first three are shown", async () => {
     const { stdout } = await ps(routes);
     expect(stdout).toMatch(/^! Title\n {2}Cause\?\[2J\.\n {2}Fix: Remedy\.\n! Title: b\n/);
     expect(stdout).toContain('Run "portolan doctor" to see 1 more problem.\n\nhost-1: ');
   });
 
-  test('go to standard error if the output is JSON', async () => {
+  test("the agent's problems go to standard error if the output is JSON", async () => {
     const { stdout, stderr } = await ps(routes, ['-format=json']);
     expect(JSON.parse(stdout)).toBeInstanceOf(Array);
     expect(stderr).toContain('! Title\n');
@@ -43,7 +43,7 @@ describe("the agent's problems", () => {
 });
 
 describe('the host view', () => {
-  test('shows a summary and a table with problems first and then the newest rows', async () => {
+  test('the host view shows a summary and a table with problems first and then the newest rows', async () => {
     const { exit, stdout } = await ps(sample);
     expect(`\n${stdout}`).toBe(`
 host-1: 1 critical, 1 not registered, 1 passing, 2 no check
@@ -63,7 +63,7 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     expect(exit).toBe(1);
   });
 
-  test('has more columns, including check output, at a width of 140 cells or more', async () => {
+  test('the host view has more columns, including check output, at a width of 140 cells or more', async () => {
     const { stdout } = await ps(sample, [], { env: { COLUMNS: '140' } });
     expect(`\n${stdout}`).toBe(`
 host-1: 1 service is critical and 1 port is not registered. 1 service is passing and 2 have no check.
@@ -84,14 +84,14 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
   test.each([
     ['without UTF-8', 'C'],
     ['in locales that draw Unicode glyphs two cells wide', 'ja_JP.UTF-8'],
-  ])('uses ASCII glyphs %s', async (_title, LANG) => {
+  ])('the host view uses ASCII glyphs %s', async (_title, LANG) => {
     const { stdout } = await ps(sample, [], { env: { LANG } });
     expect(stdout).toContain('       shop    80 (X web       192.0.2.10:8080  critical 4 min\n');
     expect(stdout).toContain('     worker  9000 |  not registered');
     expect(stdout).toContain('     mailer    25 (o mailer');
   });
 
-  test('colours only problems, and uses no colour in a pipe, with NO_COLOR or on a dumb terminal', async () => {
+  test('the host view colours only problems, and uses no colour in a pipe, with NO_COLOR or on a dumb terminal', async () => {
     const { stdout } = await ps(sample, [], { isTTY: true });
     expect(stdout).toContain('host-1: 1 \u001b[1;31mcritical\u001b[0m, 1 not registered');
     expect(stdout).toContain('192.0.2.10:8080  \u001b[1;31mcritical\u001b[0m 4 min\n');
@@ -105,7 +105,7 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     }
   });
 
-  test('suggests a first container when there is none', async () => {
+  test('the host view suggests a first container when there is none', async () => {
     expect(await ps(of())).toMatchObject({
       exit: 0,
       stdout:
@@ -113,14 +113,14 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     });
   });
 
-  test('exits with code 0 when all pass, and lists a service that has no container', async () => {
+  test('the host view exits with code 0 when all pass, and lists a service that has no container', async () => {
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '', Tags: [] };
     const { exit, stdout } = await ps(sampleRoutes([], { own: [own] }));
     expect(exit).toBe(0);
     expect(stdout).toContain('               22 (○ git      192.0.2.10:22  no check\n');
   });
 
-  test('lists the services of an agent without a registrator, such as Consul', async () => {
+  test('the host view lists the services of an agent without a registrator, such as Consul', async () => {
     const { 'GET /v1/agent/registrator': _, 'GET /v1/agent/timeline': __, ...consul } = sample;
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '192.0.2.10' };
     const { exit, stdout } = await ps({ ...consul, 'GET /v1/agent/services': { json: { git: own } } });
@@ -128,7 +128,7 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     expect(stdout).toContain('(○ git      192.0.2.10:22  no check\n');
   });
 
-  test('reports an unreachable Docker engine', async () => {
+  test('the host view reports an unreachable Docker engine', async () => {
     const engine = { name: 'unix:///run/docker.sock', state: 'down', lastError: 'connect ENOENT' };
     const engineDown = { json: { engines: [{ status: { engine }, containers: [], error: 'connect ENOENT' }] } };
     const { stdout } = await ps({ ...sample, 'GET /v1/agent/registrator': engineDown });
@@ -144,7 +144,7 @@ describe('untrusted text', () => {
     services: [{ name: evil, tags: [evil], check: { Status: 'critical', Output: `${evil}${evil}` } }],
   };
 
-  test('never reaches the terminal as a control sequence', async () => {
+  test('untrusted text never reaches the terminal as a control sequence', async () => {
     for (const args of [[], ['shop']]) {
       for (const COLUMNS of ['80', '140']) {
         const { stdout } = await ps(of(container), args, { env: { COLUMNS } });
@@ -155,7 +155,7 @@ describe('untrusted text', () => {
     }
   });
 
-  test('is truncated to fit the line, but not in a pipe', async () => {
+  test('untrusted text is truncated to fit the line, but not in a pipe', async () => {
     const long = { name: `${'long'.repeat(20)}end`, services: [{ name: `${'far'.repeat(30)}end` }] };
     const lines = (await ps(of(long), [], { env: { COLUMNS: '80' } })).stdout.split('\n').slice(0, 5);
     expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(80);
@@ -165,7 +165,7 @@ describe('untrusted text', () => {
     expect(whole).toContain(long.services[0]!.name);
   });
 
-  test('with wide characters keeps the columns aligned', async () => {
+  test('untrusted text with wide characters keeps the columns aligned', async () => {
     const { stdout } = await ps(
       of({ name: 'shop', services: [{ name: '店舗' }] }, { name: 'b', services: [{ name: 'shop-b' }] }),
     );
@@ -173,14 +173,14 @@ describe('untrusted text', () => {
     expect(stdout).toContain('(○ shop-b   192.0.2.10');
   });
 
-  test('in a name that is unsafe for DNS or a shell gives an escaped curl command', async () => {
+  test('untrusted text in a name that is unsafe for DNS or a shell gives an escaped curl command', async () => {
     const { stdout } = await ps(of({ name: 'shop', services: [{ name: `a';reboot;'` }] }));
     expect(stdout).toContain(`Query: curl '127.0.0.1:8500/v1/health/service/a%27%3Breboot%3B%27?passing'\n`);
   });
 });
 
 describe('a single container', () => {
-  test('that is not registered shows the reason, a snippet and alternatives', async () => {
+  test('for a container that is not registered, ps shows the reason, a snippet and alternatives', async () => {
     const { exit, stdout } = await ps(sample, ['worker']);
     expect(`\n${stdout}`).toBe(`
 worker is not registered: port 9000/tcp is not published on the host.
@@ -198,7 +198,7 @@ Alternatively, SERVICE_INTERNAL=true registers the address of its network.
     expect(exit).toBe(1);
   });
 
-  test('that fails shows the time, the check output, preceding events and the source of each value', async () => {
+  test('for a failing container, ps shows the time, the check output, preceding events and the source of each value', async () => {
     const { exit, stdout } = await ps(sample, ['shop']);
     expect(`\n${stdout}`).toBe(`
 web is critical since 14:41:34, 4 min
@@ -217,21 +217,21 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
     expect(exit).toBe(1);
   });
 
-  test('is also found by its service name, container ID and service ID', async () => {
+  test('a container is also found by its service name, container ID and service ID', async () => {
     const { stdout } = await ps(sample, ['shop']);
     expect((await ps(sample, ['web'])).stdout).toBe(stdout);
     expect((await ps(sample, ['shop01234567'])).stdout).toBe(stdout);
     expect((await ps(sample, ['host-1:shop:80'])).stdout).toBe(stdout);
   });
 
-  test('that is intentionally excluded exits with code 0', async () => {
+  test('for a container that is intentionally excluded, ps exits with code 0', async () => {
     expect(await ps(sample, ['debug'])).toMatchObject({
       exit: 0,
       stdout: 'debug is ignored: ignored by label SERVICE_IGNORE.\n',
     });
   });
 
-  test('that has exited shows its exit status and exits with code 1', async () => {
+  test('for a container that has exited, ps shows its exit status and exits with code 1', async () => {
     const reason = 'the container is exited (exit code 3)';
     const ended = { name: 'job', ageMs: Infinity, skipped: [{ port: '', reason, hint: '', set: [], meant: true }] };
     expect(await ps(of(ended), ['job'])).toMatchObject({
@@ -241,7 +241,7 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
     expect((await ps(of(ended))).exit).toBe(0);
   });
 
-  test('that does not exist exits with code 2', async () => {
+  test('for a container that does not exist, ps exits with code 2', async () => {
     expect(await ps(sample, ['nope'])).toEqual({
       exit: 2,
       stdout: '',

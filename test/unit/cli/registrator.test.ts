@@ -34,7 +34,7 @@ async function agentThatRegisters(onRegister: () => void): Promise<FakeAgent> {
 }
 
 describe('registrator', () => {
-  test('registers the ports of a running container and leaves them registered on shutdown', async () => {
+  test('the registrator registers the ports of a running container and leaves them registered on shutdown', async () => {
     let interrupt = (): void => undefined;
     const agent = await agentThatRegisters(() => interrupt());
     const { exit, stderr } = await run(
@@ -49,7 +49,7 @@ describe('registrator', () => {
     expect(agent.requests.filter(({ url }) => url.includes('deregister'))).toEqual([]);
   });
 
-  test('-version needs no other arguments', async () => {
+  test('registrator -version needs no other arguments', async () => {
     expect((await run(['registrator', '-version'])).stdout).toMatch(/^Portolan v/);
   });
 
@@ -57,7 +57,7 @@ describe('registrator', () => {
     [[], 'Missing required argument'],
     [['consul://a', 'consul://b'], 'Too many arguments'],
     [['-frob', 'consul://a'], 'flag provided but not defined: -frob'],
-  ])('%j prints the usage and exits with code 2', async (argv, message) => {
+  ])('registrator %j prints the usage and exits with code 2', async (argv, message) => {
     const { exit, stdout, stderr } = await run(['registrator', ...argv]);
     expect({ exit, stdout }).toEqual({ exit: 2, stdout: '' });
     expect(stderr).toContain(message);
@@ -74,7 +74,7 @@ describe('registrator', () => {
     [['zookeeper://a/base'], 'the ZooKeeper backend (zookeeper://) is not supported'],
     [['consulkv://a:8500/'], 'consulkv://a:8500/ has no key prefix'],
     [['nonsense'], 'unrecognized backend: nonsense'],
-  ])('%j is rejected with exit code 1', async (argv, message) => {
+  ])('registrator %j is rejected with exit code 1', async (argv, message) => {
     const { exit, stderr } = await run(['registrator', ...argv]);
     expect(stderr).toContain(message);
     expect(exit).toBe(1);
@@ -84,7 +84,7 @@ describe('registrator', () => {
     ['-deregister=sometimes', '-deregister must be "always"'],
     ['-naming=x', '-naming must be one of'],
     ['-tags={{.Nope', '-tags'],
-  ])('%s is rejected after the engine is probed', async (flag, message) => {
+  ])('registrator %s is rejected after the engine is probed', async (flag, message) => {
     const { exit, stderr } = await run(['registrator', '-ip=10.0.0.1', flag, 'consul://127.0.0.1:1'], {
       env: { DOCKER_HOST: await fakeEngine() },
     });
@@ -92,7 +92,7 @@ describe('registrator', () => {
     expect(exit).toBe(1);
   });
 
-  test('exits with code 1 if the agent is still unreachable after the configured attempts', async () => {
+  test('the registrator exits with code 1 if the agent is still unreachable after the configured attempts', async () => {
     const agent = await fakeAgent({ 'GET /v1/status/leader': { status: 500, text: 'No known Consul servers' } });
     closers.push(() => agent.close());
     const { exit, stderr } = await run(
@@ -106,7 +106,7 @@ describe('registrator', () => {
 });
 
 describe('registrator explain', () => {
-  test("shows a container's registered services and skipped ports", async () => {
+  test("registrator explain shows a container's registered services and skipped ports", async () => {
     const env = { DOCKER_HOST: await fakeEngine() };
     const { exit, stdout } = await run(['registrator', 'explain', '-ip=10.0.0.1', '-hostname=h', 'web1'], { env });
     expect(exit).toBe(0);
@@ -115,7 +115,7 @@ describe('registrator explain', () => {
     expect(stdout).toMatch(/443\/tcp not registered/);
   });
 
-  test('lists all containers as JSON', async () => {
+  test('registrator explain lists all containers as JSON', async () => {
     const env = { DOCKER_HOST: await fakeEngine() };
     const { stdout } = await run(['registrator', 'explain', '-format=json', '-ip=10.0.0.1', '-hostname=h'], { env });
     expect(JSON.parse(stdout)).toMatchObject({
@@ -154,7 +154,7 @@ describe('registrator explain with a running agent', () => {
     return agent;
   }
 
-  test("uses the agent's settings instead of the command line defaults", async () => {
+  test("registrator explain with a running agent uses the agent's settings instead of the command line defaults", async () => {
     const agent = await agentWith({
       'GET /v1/agent/registrator/web1': { json: { settings, hostAddress: {}, engines: [engineOf(explanation)] } },
     });
@@ -186,18 +186,21 @@ describe('registrator explain with a running agent', () => {
       { 'GET /v1/agent/registrator/web1': { status: 403, text: 'Permission denied' } },
       'rejected the request: Permission denied',
     ],
-  ])('computes the result locally and states why when the agent %s', async (_title, routes, because) => {
-    const agent = await agentWith(routes);
-    const env = { DOCKER_HOST: await fakeEngine() };
-    const { exit, stdout } = await agent.run(['registrator', 'explain', 'web1'], { env });
-    expect(exit).toBe(0);
-    expect(stdout).toContain('Dry run with the given flags (the ');
-    expect(stdout).toContain(because);
-    // The rest of the output depends on whether the tests themselves run in a container.
-    expect(stdout).toContain('port 80/tcp ');
-  });
+  ])(
+    'registrator explain computes the result locally and states why when the agent %s',
+    async (_title, routes, because) => {
+      const agent = await agentWith(routes);
+      const env = { DOCKER_HOST: await fakeEngine() };
+      const { exit, stdout } = await agent.run(['registrator', 'explain', 'web1'], { env });
+      expect(exit).toBe(0);
+      expect(stdout).toContain('Dry run with the given flags (the ');
+      expect(stdout).toContain(because);
+      // The rest of the output depends on whether the tests themselves run in a container.
+      expect(stdout).toContain('port 80/tcp ');
+    },
+  );
 
-  test('computes the result locally without an agent or when registrator flags are given', async () => {
+  test('registrator explain computes the result locally without an agent or when registrator flags are given', async () => {
     const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: missingAgentAddress };
     expect((await run(['registrator', 'explain', 'web1'], { env })).stdout).toContain(
       'no agent is reachable at unix://',
@@ -220,7 +223,7 @@ describe('registrator explain with a running agent', () => {
 });
 
 describe('doctor', () => {
-  test('prints the report as text or JSON', async () => {
+  test('doctor prints the report as text or JSON', async () => {
     const env = { DOCKER_HOST: await fakeEngine(), CONSUL_HTTP_ADDR: missingAgentAddress };
     const pretty = await run(['doctor', '-metadata=never', '-advertise=10.0.0.1'], { env });
     expect(pretty.exit).toBe(0);
@@ -233,7 +236,7 @@ describe('doctor', () => {
     });
   });
 
-  test('queries the local agent and counts the pool members on other hosts', async () => {
+  test('doctor queries the local agent and counts the pool members on other hosts', async () => {
     const env = { DOCKER_HOST: await fakeEngine() };
     const pool = async (...addresses: readonly string[]): Promise<string> => {
       const members = addresses.map((Addr, i) => ({ Name: `m${i}`, Addr, Port: 8301, Tags: {}, Status: 1 }));
@@ -245,7 +248,7 @@ describe('doctor', () => {
     expect(await pool('127.0.0.1', '203.0.113.9')).toContain('2 members in the cluster, 1 on other hosts\n');
   });
 
-  test('rejects an invalid DOCKER_HOST', async () => {
+  test('doctor rejects an invalid DOCKER_HOST', async () => {
     const { exit, stderr } = await run(['doctor'], {
       env: { DOCKER_HOST: '/run/docker.sock', CONSUL_HTTP_ADDR: missingAgentAddress },
     });

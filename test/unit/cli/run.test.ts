@@ -14,7 +14,7 @@ describe('help', () => {
     }
   });
 
-  test('for a group lists its commands', async () => {
+  test('the help for a group lists its commands', async () => {
     const { exit, stdout } = await run(['kv', '-h']);
     expect(exit).toBe(0);
     expect(stdout).toMatch(/^Usage: portolan kv <subcommand> \[options\] \[args\]\n/);
@@ -42,17 +42,17 @@ describe('help', () => {
     expect(stderr).toContain(`Did you mean "portolan ${suggested}"?`);
   });
 
-  test('has no description that ends in the middle of a sentence', () => {
+  test('the help has no description that ends in the middle of a sentence', () => {
     const paragraphs = allCommands.flatMap(({ documentation }) => documentation.description);
     expect(paragraphs.filter((text) => !text.endsWith('.'))).toEqual([]);
   });
 
-  test('is printed for -h at any position before --', async () => {
+  test('the help is printed for -h at any position before --', async () => {
     expect((await run(['kv', 'put', 'key', 'value', '-h'])).stdout).toMatch(/^Usage: portolan kv put /);
     expect((await run(['kv', 'get', '--', '-h', 'x'])).stderr).toBe('Error! Too many arguments (expected 1, got 2)\n');
   });
 
-  test("lists the command's flags and fits in 80 columns", async () => {
+  test("the help lists the command's flags and fits in 80 columns", async () => {
     const { stdout } = await run(['kv', 'get', '-h']);
     for (const flag of ['http-addr', 'token-file', 'datacenter', 'stale', 'recurse', 'separator']) {
       expect(stdout).toMatch(new RegExp(`^  -${flag}\\b`, 'm'));
@@ -68,7 +68,7 @@ describe('the example in the help', () => {
   });
 
   test.each(commands.map(({ name, help, flags }) => ({ name, help, flags })))(
-    'for $name uses that command and valid flags',
+    'the example for $name uses that command and valid flags',
     ({ name, help, flags }) => {
       const [, line = ''] = /^Example:\n\n {2}portolan (.*)$/m.exec(help) ?? [];
       const found = findCommand(line.split(' '));
@@ -78,7 +78,7 @@ describe('the example in the help', () => {
     },
   );
 
-  test("comes first, followed by the command's flags and then the connection flags", async () => {
+  test("the example comes first, followed by the command's flags and then the connection flags", async () => {
     const { stdout } = await run(['members', '-h']);
     expect(stdout.indexOf('  -wan')).toBeLessThan(stdout.indexOf('  -http-addr'));
     expect(stdout.indexOf('Example:')).toBeLessThan(stdout.indexOf('Options:'));
@@ -91,14 +91,14 @@ describe('an invalid command line', () => {
     [['members', '-wan=maybe'], 'invalid boolean value "maybe" for -wan'],
     [['members', '-status'], 'flag needs an argument: -status'],
     [['catalog', 'nodes', '-node-meta=x'], 'invalid value "x" for flag -node-meta'],
-  ])("%j prints Go's message and the usage, and exits with code 1", async (argv, message) => {
+  ])("the invalid command line %j prints Go's message and the usage, and exits with code 1", async (argv, message) => {
     const { exit, stdout, stderr } = await run(argv);
     expect({ exit, stdout }).toEqual({ exit: 1, stdout: '' });
     expect(stderr.split('\n')[0]).toContain(message);
     expect(stderr).toContain('\nUsage:\n');
   });
 
-  test('with an unknown address scheme prints an error', async () => {
+  test('an unknown address scheme causes an error message', async () => {
     expect(await run(['members', '-http-addr=ftp://x'])).toEqual({
       exit: 1,
       stdout: '',
@@ -108,7 +108,7 @@ describe('an invalid command line', () => {
 });
 
 describe('agent', () => {
-  test('receives its arguments unchanged and determines the exit code', async () => {
+  test('the agent command receives its arguments unchanged and determines the exit code', async () => {
     const seen: (readonly string[])[] = [];
     const runAgent = async (argv: readonly string[]): Promise<number> => {
       seen.push(argv);
@@ -118,7 +118,7 @@ describe('agent', () => {
     expect({ exit, seen }).toEqual({ exit: 3, seen: [['-dev', '-node', 'n']] });
   });
 
-  test('has help that lists every flag', async () => {
+  test('the agent command has help that lists every flag', async () => {
     const { exit, stdout } = await run(['agent', '-dev', '-h']);
     expect(exit).toBe(0);
     const names = [...stdout.matchAll(/^ {2}-([\w-]+)/gm)].map(([, name = '']) => name);
@@ -127,7 +127,7 @@ describe('agent', () => {
     expect(names.slice(0, 2)).toEqual(['dev', 'data-dir']);
   });
 
-  test('prints the usage for invalid flags', async () => {
+  test('the agent command prints the usage for invalid flags', async () => {
     const runAgent = async (): Promise<number> => {
       throw new FlagError('flag provided but not defined: -frob');
     };

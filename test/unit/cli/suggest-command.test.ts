@@ -11,7 +11,7 @@ test.each([
   ['', 'kv', 2],
   ['reload', 'leave', 5],
   ['snpashto', 'snapshot', 2],
-] as const)('%s and %s differ by %i', (a, b, distance) => {
+] as const)('the words %s and %s have an edit distance of %i', (a, b, distance) => {
   expect(editDistance(a, b, 9)).toBe(distance);
   expect(editDistance(b, a, 9)).toBe(distance);
 });

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { formatTable, paint, wrap } from '../../../src/cli/terminal-text.ts';
 
 describe('a table', () => {
-  test('has columns as wide as their widest cell and no padding after the last', () => {
+  test('a table has columns as wide as their widest cell and no padding after the last', () => {
     expect(
       formatTable([
         ['Node', 'ID', 'DC'],
@@ -13,7 +13,7 @@ describe('a table', () => {
     ).toBe('Node    ID       DC\na       long-id  dc1\nlonger           x');
   });
 
-  test('counts characters, not bytes or escapes', () => {
+  test('a table counts characters, not bytes or escapes', () => {
     const lines = formatTable([
       [paint('grün', 'green', true), '1'],
       ['abcd', '2'],

@@ -31,7 +31,7 @@ function pressKeys(state: TopState, ...keys: readonly string[]): ReturnType<type
 const after = (...keys: readonly string[]): TopState => pressKeys(initialState(host), ...keys).state;
 
 describe('the screen', () => {
-  test("shows the agent's problems below the header", () => {
+  test("the screen shows the agent's problems below the header", () => {
     const problem = { code: 'no_leader', severity: 'critical', title: 'No cluster leader', subject: '' } as const;
     const problems = [{ ...problem, cause: 'No quorum.', remedy: '', since: '' }];
     const lines = render(initialState({ ...host, problems })).split('\n');
@@ -42,7 +42,7 @@ describe('the screen', () => {
     expect(lines).toHaveLength(narrow.rows + 1);
   });
 
-  test('shows the list with the details of the selected row below it', () => {
+  test('the screen shows the list with the details of the selected row below it', () => {
     expect(`\n${render(initialState(host))}`).toBe(`
 host-1   1 critical, 1 not registered, 1 passing, 2 no check      live  14:45:40
 
@@ -71,7 +71,7 @@ j/k move  enter details  l events  d dig  c curl  / filter  ? help  q quit
 `);
   });
 
-  test('shows the details beside the list at a width of 140 cells or more', () => {
+  test('the screen shows the details beside the list at a width of 140 cells or more', () => {
     expect(`\n${render(after('j'), { ...narrow, columns: 140, rows: 14 })}`).toBe(`
 host-1   1 service is critical and 1 port is not registered. 1 service is passing and 2 have no check.                        live  14:45:40
 ──────────────────┬──────────────────────────────────────────────────────────────┬──────────────────────────────────────────────────────────
@@ -97,7 +97,7 @@ j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose 
     [139, 9],
     [20, 5],
     [1, 1],
-  ])('fits exactly into %i by %i cells in every state', (columns, rows) => {
+  ])('the screen fits exactly into %i by %i cells in every state', (columns, rows) => {
     const many = Array.from({ length: 200 }, (_, index) => ({
       ...sampleContainers[index % 4]!,
       name: `name-${index}`,
@@ -113,7 +113,7 @@ j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose 
     }
   });
 
-  test('keeps the selected row visible in a long list', () => {
+  test('the screen keeps the selected row visible in a long list', () => {
     const many = hostWith(
       Array.from({ length: 200 }, (_, index) => ({ name: `name-${index}`, services: [{ name: `s-${index}` }] })),
     );
@@ -122,14 +122,14 @@ j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose 
     }
   });
 
-  test('shows since when the agent has been unreachable and keeps the last data', () => {
+  test('the screen shows since when the agent has been unreachable and keeps the last data', () => {
     const lost = { ...initialState(host), failure: { sinceMs: now - 5_000, isDenied: false } };
     expect(render(lost)).toContain('Disconnected since 14:45:35\n');
     expect(render(lost)).toContain('(◆ web ');
     expect(render(withHost(lost, host))).toContain('live  14:45:40\n');
   });
 
-  test('reports an unreachable Docker engine', () => {
+  test('the screen reports an unreachable Docker engine', () => {
     const engineDown = {
       ...hostWith([]),
       engineErrors: ['Cannot reach the Docker daemon at unix:///run/docker.sock: connect ENOENT'],
@@ -138,7 +138,7 @@ j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose 
     expect(render(initialState(engineDown))).not.toContain('docker run');
   });
 
-  test('suggests a first container when there is none', () => {
+  test('the screen suggests a first container when there is none', () => {
     expect(render(initialState(hostWith([])))).toContain('docker run -d --name hello -p 8080:80 nginx');
   });
 });
@@ -164,7 +164,7 @@ describe('keys', () => {
     expect(render(handleKey(state, 'enter').state)).toContain('CONTAINER');
   });
 
-  test('l shows the events, newest first', () => {
+  test('the l key shows the events, newest first', () => {
     expect(render(after('l'))).toContain(`
 14:41:34  shop  web changed from passing to critical
 14:41:20    db  started from postgres:16
@@ -172,7 +172,7 @@ describe('keys', () => {
     expect(render(after('l', 'l'))).toContain('web is critical since');
   });
 
-  test('/ filters the rows and Esc clears the filter', () => {
+  test('the / key filters the rows, and Esc clears the filter', () => {
     const found = after('/', ...Array.from('public 443'));
     expect(render(found)).toContain('>      edge   443 (○ edge-443');
     expect(render(found)).not.toMatch(/edge-80|left out/);
@@ -256,7 +256,7 @@ describe('the cluster lists', () => {
   const services = withCluster(after('s'), cluster);
   const small = { ...narrow, rows: 14 };
 
-  test('s lists the services with problems first', () => {
+  test('the s key lists the services with problems first', () => {
     expect(`\n${render(services, small)}`).toBe(`
 dc1   2 services: 1 critical, 1 passing                           live  14:45:40
 
@@ -275,7 +275,7 @@ j/k move  enter details  d dig  c curl  s services  n nodes  esc back  q quit
 `);
   });
 
-  test('n lists the nodes', () => {
+  test('the n key lists the nodes', () => {
     expect(render(pressKeys(services, 'n').state, small)).toContain(`
     NODE │  ADDRESS     HEALTH    SERVICES
 > host-2 (◆ 192.0.2.11  critical  web

@@ -90,7 +90,7 @@ async function start(): Promise<Session> {
 }
 
 describe('top', () => {
-  test('shows changes and restores the terminal on exit', async () => {
+  test('top shows changes and restores the terminal on exit', async () => {
     const session = await start();
     const { screen, events, outcome } = session;
     expect(screen.text).toContain('>      shop    80 (◆ web');
@@ -103,7 +103,7 @@ describe('top', () => {
     expect(session.isRestored).toBe(true);
   });
 
-  test('queries the cluster only while a cluster list is shown', async () => {
+  test('top queries the cluster only while a cluster list is shown', async () => {
     const { screen, events, outcome, asked: requests } = await start();
     const summaryRequestCount = (): number =>
       requests.filter(({ url }) => url.startsWith('/v1/internal/ui/summary')).length;
@@ -117,7 +117,7 @@ describe('top', () => {
     expect(summaryRequestCount()).toBeGreaterThan(0);
   });
 
-  test('reports an unreachable agent and reconnects automatically', async () => {
+  test('top reports an unreachable agent and reconnects automatically', async () => {
     const { screen, events, outcome } = await start();
     agent!.change(sampleContainers, true);
     await waitUntil('the connection error', () => /Disconnected since \d\d:\d\d:\d\d$/m.test(screen.text));
@@ -132,14 +132,14 @@ describe('top', () => {
     ['a pipe', undefined, {}],
     ['a terminal without keyboard input', { takeOver: undefined }, {}],
     ['a dumb terminal', {}, { TERM: 'dumb' }],
-  ])('on %s it fails and suggests ps', async (_title, part, env) => {
+  ])('on %s, top fails and suggests ps', async (_title, part, env) => {
     const taken = { write: () => undefined, giveBack: () => undefined };
     const terminal = part && { size: () => ({ columns: 80, rows: 24 }), takeOver: () => taken, ...part };
     const { exit, stderr } = await run(['top'], { env, ...(terminal && { terminal }) });
     expect([exit, stderr]).toEqual([1, 'portolan top requires an interactive terminal. Use "portolan ps" instead.\n']);
   });
 
-  test('exits before it takes over the terminal if the agent is unreachable', async () => {
+  test('top exits before it takes over the terminal if the agent is unreachable', async () => {
     const terminal: Terminal = {
       size: () => ({ columns: 80, rows: 24 }),
       takeOver: () => {

@@ -32,7 +32,7 @@ describe('configurations that would fail at startup', () => {
     ['cert_file = "/nowhere/cert" key_file = "/nowhere/key"', /cert_file: .*nowhere/],
     ['server = true config_entries { bootstrap { kind = "nonsense" name = "a" } }', /config_entries\.bootstrap\[0\]/],
     ['registrator { enabled = true tags = "{{" }', /registrator/],
-  ])('%s', async (text, message) => {
+  ])('validate rejects the configuration %s', async (text, message) => {
     const { exit, stderr } = await validate(`data_dir = "${dir}"\n${text}`);
     expect(stderr.trimEnd()).toMatch(message);
     expect(exit).toBe(1);

@@ -12,7 +12,7 @@ const vectors: readonly (readonly [text: string, hash: string])[] = [
 ];
 
 describe('BLAKE2b-256', () => {
-  test.each(vectors)('hashes %j', (text, hash) => {
+  test.each(vectors)('the BLAKE2b-256 hash of %j matches the test vector', (text, hash) => {
     expect(Buffer.from(blake2b256(Buffer.from(text))).toString('hex')).toBe(hash);
   });
 });

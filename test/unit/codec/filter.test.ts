@@ -140,7 +140,7 @@ describe('compileFilter', () => {
     ['ServiceAddress == ""', 'f1 f2 f3'],
     ['  ( ServicePort==82 )  ', 'f3'],
     ['Datacenter == dc1\n\tand\rServicePort == 82', 'f3'],
-  ])('filters service instances by %s', (expression, expected) => {
+  ])('compileFilter filters service instances by %s', (expression, expected) => {
     if (expected === undefined) {
       expect(() => compileFilter(expression, serviceNodeFilterFields)).toThrow(FilterError);
     } else {
@@ -168,7 +168,7 @@ describe('compileFilter', () => {
     ['Service.TaggedAddresses.lan.Port == 5', 'n3'],
     ['lan in Service.TaggedAddresses', 'n3'],
     ['Node.Node == "fn-2" and Checks is empty', 'n2'],
-  ])('filters health entries by %s', (expression, expected) => {
+  ])('compileFilter filters health entries by %s', (expression, expected) => {
     expect(selected(expression, checkServiceNodeFilterFields, entries).join(' ')).toBe(expected);
   });
 
@@ -214,7 +214,7 @@ describe('compileFilter', () => {
     [healthCheckFilterFields, 'CheckId == x', 'Selector "CheckId" is not valid'],
     [nodeServiceFilterFields, 'ServiceName == x', 'Selector "ServiceName" is not valid'],
     [intentionFilterFields, 'Nope == x', 'Selector "Nope" is not valid'],
-  ])('%# %s: %s', (fields, expression, message) => {
+  ])('case %#: the filter %s is rejected with: %s', (fields, expression, message) => {
     expect(() => compileFilter(expression, fields)).toThrow(new FilterError(message, 'field'));
   });
 
@@ -233,7 +233,7 @@ describe('compileFilter', () => {
     [`${'('.repeat(500)}Node == x`, '1:251 (250): nested deeper'],
     [`${'not '.repeat(500)}Node == x`, '1:1001 (1000): nested deeper'],
     ['x'.repeat(20_000), '1:1 (0): expression is longer'],
-  ])('syntax error in %.30j', (expression, message) => {
+  ])('the filter %.30j causes a syntax error', (expression, message) => {
     expect(() => compileFilter(expression, nodeFilterFields)).toThrow(message);
   });
 
@@ -265,7 +265,7 @@ describe('the regular expression budget', () => {
   const worst = Array.from({ length: 200 }, (_, n) => `Output matches "(a?){400}${n}$"`).join(' or ');
   const record = { Output: 'a'.repeat(4_000) };
 
-  test('aborts a filter with 200 worst-case patterns, and is reset by renew', () => {
+  test('the regular expression budget aborts a filter with 200 worst-case patterns, and is reset by renew', () => {
     const filter = compileFilter(worst, healthCheckFilterFields);
     const budgetError = /too expensive for this many records/;
     expect(() => filter(record)).toThrow(budgetError);
@@ -274,7 +274,7 @@ describe('the regular expression budget', () => {
     expect(filter({ Output: 'x' })).toBe(false);
   });
 
-  test('allows ordinary patterns on 50,000 records', () => {
+  test('the regular expression budget allows ordinary patterns on 50,000 records', () => {
     const filter = compileFilter(
       'Node matches "^node-[0-9]+$" and Output matches "HTTP.*200"',
       healthCheckFilterFields,

@@ -20,15 +20,18 @@ const vectors = JSON.parse(
 const limit = 1 << 20;
 
 describe('recorded streams', () => {
-  test.each(vectors.map((vector) => [vector.name, vector] as const))('%s', (_, vector) => {
-    const compressed = Buffer.from(vector.compressedHex, 'hex');
-    const plain = decodeLzw(compressed, limit);
-    if (vector.plainHex !== undefined) expect(Buffer.from(plain).toString('hex')).toBe(vector.plainHex);
-    else expect(createHash('sha256').update(plain).digest('hex')).toBe(vector.plainSha256);
-    expect(Buffer.from(encodeLzw(plain, { leadingClear: vector.leadingClearCode })).toString('hex')).toBe(
-      vector.compressedHex,
-    );
-  });
+  test.each(vectors.map((vector) => [vector.name, vector] as const))(
+    'the recorded stream %s is decoded and encoded correctly',
+    (_, vector) => {
+      const compressed = Buffer.from(vector.compressedHex, 'hex');
+      const plain = decodeLzw(compressed, limit);
+      if (vector.plainHex !== undefined) expect(Buffer.from(plain).toString('hex')).toBe(vector.plainHex);
+      else expect(createHash('sha256').update(plain).digest('hex')).toBe(vector.plainSha256);
+      expect(Buffer.from(encodeLzw(plain, { leadingClear: vector.leadingClearCode })).toString('hex')).toBe(
+        vector.compressedHex,
+      );
+    },
+  );
 });
 
 test('compressed data round-trips', () => {

@@ -36,22 +36,22 @@ test("the system's tar reads a written archive", () => {
   expect(execFileSync('tar', ['-xOf', '-', 'a/b.txt'], { input: archive }).toString()).toBe('hello');
 });
 
-describe('invalid input is rejected', () => {
+describe('invalid input', () => {
   const archive = writeTar([file('a', 'x'.repeat(600))]);
   test.each([
     ['a truncated header', archive.subarray(0, 100), 'unexpected EOF'],
     ['truncated content', archive.subarray(0, 700), 'unexpected EOF'],
     ['a wrong checksum', Buffer.concat([Buffer.from('b'), archive.subarray(1)]), 'archive/tar: invalid tar header'],
-  ])('%s', (_, bytes, message) => {
+  ])('an archive with %s is rejected', (_, bytes, message) => {
     expect(() => read(bytes)).toThrow(new TarError(message));
   });
 
-  test('a directory', () => {
+  test('a directory is rejected', () => {
     const folder = execFileSync('tar', ['-c', '--format=ustar', '-f', '-', '-C', '/', '--no-recursion', 'tmp']);
     expect(() => read(folder)).toThrow('is not a regular file');
   });
 
-  test('a name longer than 100 bytes', () => {
+  test('a name longer than 100 bytes is rejected', () => {
     expect(() => writeTar([file('n'.repeat(101), '')])).toThrow(TarError);
   });
 });

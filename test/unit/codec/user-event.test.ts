@@ -32,7 +32,7 @@ describe('decoding', () => {
     ['nil for a field', '82a16ec0a17601', empty],
     ['unknown fields from later versions', '84a178c3a179cd0101a16ea178a17601', { ...empty, Name: 'x' }],
     ['an empty payload', '82a170c400a17601', empty],
-  ])('%s', (_, hex, event) => {
+  ])('the decoder accepts %s', (_, hex, event) => {
     expect(decodeUserEvent(Buffer.from(hex, 'hex'))).toEqual(event);
   });
 

@@ -19,7 +19,7 @@ const rootPem = await makeCertificate({
 const root = new X509Certificate(rootPem);
 
 describe('a certificate', () => {
-  test('for a CA is parsed and verified by node:crypto', () => {
+  test('a certificate for a CA is parsed and verified by node:crypto', () => {
     expect(root.ca).toBe(true);
     expect(root.serialNumber).toBe('FF01');
     expect(root.toLegacyObject().subject.CN).toBe('authority, of <all>+"us"');
@@ -27,7 +27,7 @@ describe('a certificate', () => {
     expect(root.verify(authority.publicKey)).toBe(true);
   });
 
-  test('for a service chains to the CA', async () => {
+  test('a certificate for a service chains to the CA', async () => {
     const uri = 'spiffe://t.consul/ns/default/dc/dc1/svc/web';
     const pem = await makeCertificate({
       ...times,
@@ -55,7 +55,7 @@ describe('a certificate', () => {
   test.each([
     ['RSA', generateKeyPairSync('rsa', { modulusLength: 2048 })],
     ['a P-384 key', generateKeyPairSync('ec', { namedCurve: 'P-384' })],
-  ])('is signed by a CA with %s', async (_, { privateKey, publicKey }) => {
+  ])('a certificate is signed by a CA with %s', async (_, { privateKey, publicKey }) => {
     const common = { ...times, commonName: 'x', signingKey: privateKey };
     const issuer = await makeCertificate({ ...common, serial: 1n, publicKey, isAuthority: true });
     const pem = await makeCertificate({ ...common, issuer, serial: 2n, publicKey: leaf.publicKey, isAuthority: false });
@@ -63,7 +63,7 @@ describe('a certificate', () => {
     expect(new X509Certificate(pem).verify(publicKey)).toBe(true);
   });
 
-  test('cannot be signed with an unsupported key', async () => {
+  test('a certificate cannot be signed with an unsupported key', async () => {
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'secp224r1' });
     const options = { ...times, serial: 1n, commonName: 'x', publicKey, isAuthority: true };
     await expect(makeCertificate({ ...options, signingKey: privateKey })).rejects.toThrow(
@@ -81,14 +81,14 @@ describe('a certificate request', () => {
   test.each<[string, KeyObject]>([
     ['an elliptic curve key', leaf.privateKey],
     ['an RSA key', generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey],
-  ])('with %s round-trips', async (_, key) => {
+  ])('a certificate request with %s round-trips', async (_, key) => {
     const read = await readCertificateRequest(await makeCertificateRequest(key, 'web', names));
     expect(read).toMatchObject({ uris: ['spiffe://x'], dnsNames: ['localhost'], ipAddresses: ['10.0.0.1', 'fe80::1'] });
     const publicDer = (one: KeyObject) => one.export({ type: 'spki', format: 'der' });
     expect(publicDer(read.publicKey)).toEqual(publicDer(createPublicKey(key)));
   });
 
-  test('is rejected if any signed byte is changed', async () => {
+  test('a certificate request is rejected if any signed byte is changed', async () => {
     const request = bytesOf(await makeCertificateRequest(leaf.privateKey, 'web', names));
     // The range starts after the two DER headers and ends before the algorithm and the signature.
     for (let i = 8; i < request.length - 90; i += 7) {
@@ -98,11 +98,14 @@ describe('a certificate request', () => {
     }
   });
 
-  test.each([[''], ['30'], ['3082ffff'], ['308000'], ['3000']])('with the bytes %s is rejected', async (hex) => {
-    await expect(readCertificateRequest(pemOf(Buffer.from(hex, 'hex')))).rejects.toThrow('x509: malformed');
-  });
+  test.each([[''], ['30'], ['3082ffff'], ['308000'], ['3000']])(
+    'a certificate request with the bytes %s is rejected',
+    async (hex) => {
+      await expect(readCertificateRequest(pemOf(Buffer.from(hex, 'hex')))).rejects.toThrow('x509: malformed');
+    },
+  );
 
-  test('without PEM data is rejected', async () => {
+  test('a certificate request without PEM data is rejected', async () => {
     await expect(readCertificateRequest('x')).rejects.toThrow('no PEM-encoded data found');
   });
 });

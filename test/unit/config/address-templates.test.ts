@@ -71,7 +71,7 @@ describe('expandTemplate', () => {
       '10.1.0.0/16',
     ],
     ['{{ GetAllInterfaces | include "size" "128" | attr "address" }}', '::1'],
-  ])('%s', (template, expected) => {
+  ])('the template %s expands to the expected addresses', (template, expected) => {
     expect(expandTemplate(template, host)).toBe(expected);
   });
 
@@ -85,7 +85,7 @@ describe('expandTemplate', () => {
     ['{{ GetPrivateIP | limit 1 }}', 'limit requires a list of addresses'],
     ['{{ GetInterfaceIP }}', 'wrong number of args for GetInterfaceIP'],
     ['{{ GetAllInterfaces | sort "constructor" }}', 'unknown sort key'],
-  ])('%s is rejected', (template, reason) => {
+  ])('the template %s is rejected', (template, reason) => {
     expect(() => expandTemplate(template, host)).toThrow(TemplateError);
     expect(() => expandTemplate(template, host)).toThrow(reason);
   });

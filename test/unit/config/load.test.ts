@@ -64,7 +64,7 @@ test.each<[string, ConfigFormat, string]>([
   'thousands of services are loaded in time slices with the same result as synchronously: %s',
   async (_, format, text) => {
     const input = { flags: { dev: true }, files: [{ path: 'c', text, format }], host };
-    // The clock advances per reading, so a phase that does not yield counts as only one step.
+    // The clock advances each time it is read, so a phase that never checks the time counts as only one step.
     const clock = new BusyClock(sliceMsMax / 100);
     const { config } = await runSliced(clock, loadConfigSliced(input));
     // Services are parsed, decoded, converted, validated and checked for duplicates, and so are their checks.
@@ -267,7 +267,7 @@ describe("errors use Consul's wording", () => {
     ],
     ['registrator', ['-dev'], { 'c.hcl': 'registrator { naming = "x" }' }, 'registrator.naming cannot be "x"'],
     ['watch', ['-dev'], { 'c.json': '{"watches": [{"type": "x", "args": ["y"]}]}' }, 'unsupported watch type: x'],
-  ])('%s: %j %j', (_name, argv, files, message) => {
+  ])("the error for %s has Consul's wording: %j %j", (_name, argv, files, message) => {
     expect(() => load(argv, files)).toThrow(ConfigError);
     try {
       load(argv, files);

@@ -134,7 +134,7 @@ function hasEffect({ path, settings }: Leaf, value: unknown, server: boolean): b
   }
 }
 
-/** The agent never does what these keys disable. */
+/** These keys disable features that the agent does not have, so they need no effect. */
 const fulfilled = new Set(['disable_update_check', 'disable_anonymous_signature']);
 
 test('every setting has an effect, causes a warning or is rejected', () => {

@@ -65,7 +65,7 @@ export function queryTcp(port: number, query: Buffer, waitMs: number): Promise<B
 }
 
 export interface ScriptedResponse {
-  /** With final dot, or `*`. */
+  /** The queried name with its final dot, or `*`. */
   name: string;
   type?: string;
   rcode?: string;

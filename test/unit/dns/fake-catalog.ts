@@ -39,11 +39,11 @@ interface Entry {
 export class FakeCatalog implements NamedCaller {
   readonly datacenter: string;
   readonly nodes = new Map<string, Entry>();
-  /** Names of prepared queries; none of them can be executed. */
+  /** The names of the prepared queries. This catalog cannot execute them. */
   readonly queries: string[] = [];
   /** Every call made: method and request. */
   readonly calls: { method: CallName; request: unknown }[] = [];
-  /** Set to let calls fail or to change their metadata. */
+  /** Tests set these fields to make calls fail or to change their response metadata. */
   fail: Error | null = null;
   lastContactNs = 0;
   #results = new Map<string, readonly unknown[]>();

@@ -159,7 +159,7 @@ for (const { doc, backend, create } of variants) {
       for (const recursor of recursors) recursor.stop();
     });
 
-    test.each(cases)('$id', async (each) => {
+    test.each(cases)('the response matches the recorded case $id', async (each) => {
       await register(each.before ?? []);
       const firsts = new Set<string | undefined>();
       for (let i = 0; i < (each.expect.firstAnswerVaries ? 40 : 1) && firsts.size < 2; i++) {

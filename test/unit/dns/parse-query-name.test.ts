@@ -24,7 +24,7 @@ describe('zones', () => {
     ['1.in-addr.arpa', 'reverse'],
     ['ARPA', 'reverse'],
     ['.', 'other'],
-  ])('%s is in %s', (name, zone) => {
+  ])('the name %s is in the zone %s', (name, zone) => {
     expect(zoneOf(lookupLabels(parseName(name)), domains)).toBe(zone);
   });
 
@@ -67,7 +67,7 @@ describe('names in the Consul zone', () => {
     ['0a0100011.addr.consul', { kind: 'invalid' }],
     ['x.0a010001.addr.consul', { kind: 'invalid' }],
     ['_web._tcp.consul', { kind: 'branch', datacenter: '' }],
-  ])('%s', (name, expected) => {
+  ])('the name %s is parsed into the expected lookup', (name, expected) => {
     expect(parse(name)).toEqual(expected);
   });
 

@@ -62,7 +62,7 @@ describe('failed RPCs', () => {
     ['No cluster leader', 2],
     ['rpc error making call: ACL not found', 2],
     ['rpc error making call: No path to datacenter', 3],
-  ])('%s', async (text, code) => {
+  ])('the RPC error "%s" gives the expected response code', async (text, code) => {
     const { catalog, ask } = setUp();
     catalog.fail = new CallError(text);
     expect(await ask('web.service.consul')).toMatchObject({
@@ -73,7 +73,7 @@ describe('failed RPCs', () => {
     expect(await ask('n1.node.consul')).toMatchObject({ code });
   });
 
-  test('leave NS empty and turn PTR into SERVFAIL', async () => {
+  test('failed RPCs leave an NS response empty and turn a PTR response into SERVFAIL', async () => {
     const { catalog, ask, lines } = setUp();
     catalog.fail = new CallError('No cluster leader');
     expect(await ask('consul', recordType.NS)).toMatchObject({ code: 0, answer: [] });
@@ -83,7 +83,7 @@ describe('failed RPCs', () => {
 });
 
 describe('catalog reads', () => {
-  test('use the current token and allow stale results', async () => {
+  test('catalog reads use the current token and allow stale results', async () => {
     let token = 'a';
     const { catalog, ask } = setUp({}, { token: () => token });
     await ask('web.service.consul');
@@ -95,7 +95,7 @@ describe('catalog reads', () => {
     ]);
   });
 
-  test('are retried on the leader beyond max_stale, and counted when over 5 s stale', async () => {
+  test('catalog reads are retried on the leader beyond max_stale, and counted when over 5 s stale', async () => {
     const { catalog, ask, counted, lines } = setUp({ maxStaleMs: 10_000 });
     catalog.lastContactNs = 6e9;
     await ask('web.service.consul');
@@ -110,7 +110,7 @@ describe('catalog reads', () => {
     expect(lines).toContain('WARN Query results too stale, re-requesting');
   });
 
-  test("use the agent's cache only if useCache is set, and never for reverse lookups", async () => {
+  test("catalog reads use the agent's cache only if useCache is set, and never for reverse lookups", async () => {
     const cache = new FakeCatalog();
     cache.register(web);
     const cachedCaller: NamedCaller = cache;
@@ -121,7 +121,7 @@ describe('catalog reads', () => {
     expect(await ask('1.0.0.10.in-addr.arpa')).toMatchObject({ code: 2 });
   });
 
-  test('of an unchanged service build its records once', async () => {
+  test('repeated queries for an unchanged service build its records once', async () => {
     const { catalog, ask } = setUp();
     catalog.register(web);
     await ask('web.service.consul');
@@ -135,21 +135,21 @@ describe('catalog reads', () => {
 });
 
 describe('responses', () => {
-  test('omit metadata that is too long for a TXT string', async () => {
+  test('responses omit metadata that is too long for a TXT string', async () => {
     const { catalog, ask, lines } = setUp();
     catalog.register({ Node: 'm', Address: '10.0.0.1', NodeMeta: { k: 'x'.repeat(300), short: 'y' } });
     expect(await ask('m.node.consul', recordType.TXT)).toMatchObject({ code: 0, answer: { length: 1 } });
     expect(lines.some((line) => line.startsWith('WARN A record was omitted'))).toBe(true);
   });
 
-  test('contain at most 64 metadata records of a node', async () => {
+  test('responses contain at most 64 metadata records of a node', async () => {
     const { catalog, ask } = setUp();
     const NodeMeta = Object.fromEntries(Array.from({ length: 1000 }, (_, n) => [`k${n}`, 'x'.repeat(200)]));
     catalog.register({ Node: 'm', Address: '10.0.0.1', NodeMeta });
     expect(await ask('m.node.consul')).toMatchObject({ code: 0, answer: { length: 1 }, additional: { length: 64 } });
   });
 
-  test('fit into a datagram although the client announces 65535 bytes', async () => {
+  test('responses fit into a datagram although the client announces 65535 bytes', async () => {
     const { catalog, responder } = setUp();
     for (let n = 0; n < 4200; n++) catalog.register({ ...web, Node: `n${n}`, Address: `10.0.${n >> 8}.${n & 255}` });
     const opt = { udpSize: 65_535, data: new Uint8Array(0) };
@@ -158,7 +158,7 @@ describe('responses', () => {
     expect(reply!.length).toBeLessThanOrEqual(65_507);
   });
 
-  test('are SERVFAIL after an unexpected error', async () => {
+  test('responses are SERVFAIL after an unexpected error', async () => {
     const sample = (): never => {
       throw new Error('unexpected');
     };
@@ -167,7 +167,7 @@ describe('responses', () => {
     expect(lines).toContain('WARN failed to respond error=Error: unexpected');
   });
 
-  test('list at most three name servers and skip invalid node names', async () => {
+  test('responses list at most three name servers and skip invalid node names', async () => {
     const { catalog, ask, lines } = setUp();
     for (const Node of ['s1', 's2', 'S3', 's4', 'bad_name', 'bad.name']) {
       catalog.register({ Node, Address: '10.0.0.1', Service: { ID: 'consul', Service: 'consul' } });
@@ -182,7 +182,7 @@ describe('responses', () => {
     expect(lines).toContain('WARN Skipping invalid node for NS records node=bad_name');
   });
 
-  test('follow a CNAME chain in the Consul zone for at most four names', async () => {
+  test('responses follow a CNAME chain in the Consul zone for at most four names', async () => {
     const { catalog, ask, lines } = setUp();
     for (let i = 0; i < 8; i++) {
       const Service = { ID: `c${i}`, Service: `c${i}`, Address: `c${i + 1}.service.consul` };
@@ -194,7 +194,7 @@ describe('responses', () => {
     expect(lines.some((line) => line.startsWith('ERROR Infinite recursion detected'))).toBe(true);
   });
 
-  test('put every instance first equally often', async () => {
+  test('every instance is listed first equally often', async () => {
     const { catalog, ask } = setUp();
     const count = 20;
     for (let i = 0; i < count; i++) {
@@ -210,7 +210,7 @@ describe('responses', () => {
     expect(chiSquared).toBeLessThan(43.8);
   });
 
-  test('for 100,000 instances read only as many as fit', async () => {
+  test('a response for 100,000 instances reads only as many instances as fit', async () => {
     const { catalog, ask } = setUp();
     catalog.register(web);
     await ask('web.service.consul');
@@ -234,7 +234,7 @@ describe('responses', () => {
     expect(seen.size).toBeLessThan(1100);
   });
 
-  test('are timed in separate metrics for domain and PTR queries', async () => {
+  test('responses are timed in separate metrics for domain and PTR queries', async () => {
     const { catalog, ask, sampled } = setUp();
     catalog.register(web);
     await ask('web.service.consul');
@@ -269,7 +269,7 @@ describe('a resolver', () => {
     'eu.web.query.dc1.consul',
     '0.10.in-addr.arpa',
     '8.b.d.0.1.0.0.2.ip6.arpa',
-  ])('gets NOERROR for the empty non-terminal %s', async (name) => {
+  ])('a resolver gets NOERROR for the empty non-terminal %s', async (name) => {
     const { resolve } = setUpNames();
     expect(await resolve(name)).toMatchObject({ code: 0, answer: [], authority: [{ name, type: 'SOA' }] });
   });
@@ -281,13 +281,13 @@ describe('a resolver', () => {
     'm.example.node.consul',
     'v.service.consul',
     'eu.query.consul',
-  ])('gets NXDOMAIN for %s', async (name) => {
+  ])('a resolver gets NXDOMAIN for %s', async (name) => {
     const { resolve } = setUpNames();
     expect(await resolve(name)).toMatchObject({ code: 3, authority: [{ name: 'consul', type: 'SOA' }] });
     expect(await resolve(name, recordType.SRV)).toMatchObject({ code: 3 });
   });
 
-  test('gets NXDOMAIN for a datacenter that no server can reach', async () => {
+  test('a resolver gets NXDOMAIN for a datacenter that no server can reach', async () => {
     const { catalog, resolve } = setUpNames();
     catalog.fail = new CallError('rpc error making call: No path to datacenter');
     expect(await resolve('dc9.consul')).toMatchObject({ code: 3 });
@@ -304,12 +304,12 @@ describe('a resolver', () => {
     ['0a000001.addr.dc1.consul', recordType.AAAA],
     ['0a000001.addr.dc1.consul', recordType.SRV],
     ['1.0.0.10.in-addr.arpa', recordType.A],
-  ])('gets no record of another type: %s, type %i', async (name, type) => {
+  ])('a resolver gets no record of another type: %s, type %i', async (name, type) => {
     const { resolve } = setUpNames();
     expect(await resolve(name, type)).toMatchObject({ code: 0, answer: [], authority: [{ name, type: 'SOA' }] });
   });
 
-  test('gets only addresses of the requested family after a CNAME', async () => {
+  test('a resolver gets only addresses of the requested family after a CNAME', async () => {
     const { resolve } = setUpNames();
     const link = { type: 'CNAME', data: 'web.service.consul' };
     expect((await resolve('alias.service.consul')).answer).toMatchObject([link, { type: 'A', data: '10.0.0.1' }]);
@@ -317,7 +317,7 @@ describe('a resolver', () => {
     expect((await resolve('alias.service.consul', recordType.CNAME)).answer).toMatchObject([link]);
   });
 
-  test("gets the zone's SOA record under the alternative domain's name", async () => {
+  test("a resolver gets the zone's SOA record under the alternative domain's name", async () => {
     const { resolve } = setUp({ altDomain: 'alt.example' });
     const soa = { name: 'alt.example', type: 'SOA' };
     expect(await resolve('alt.example', recordType.SOA)).toMatchObject({ code: 0, answer: [soa] });
@@ -398,7 +398,7 @@ describe('data that DNS cannot represent', () => {
     expect(warnings).toHaveLength(byNode ? 1 : 2);
   });
 
-  test("in a service's only instance results in an empty NOERROR response", async () => {
+  test("an unrepresentable value in a service's only instance results in an empty NOERROR response", async () => {
     const { catalog, ask } = setUp();
     catalog.register({ Node: 'n2', Address: '10.0.0.2', Service: service('a..b') });
     const nothing = { code: 0, answer: [], authority: { length: 1 } };
@@ -406,7 +406,7 @@ describe('data that DNS cannot represent', () => {
     expect(await ask('web.service.consul', recordType.SRV)).toMatchObject(nothing);
   });
 
-  test('in metadata omits only the metadata', async () => {
+  test('an unrepresentable value in metadata omits only the metadata', async () => {
     const { catalog, ask } = setUp();
     catalog.register({ ...web, NodeMeta: { note: 'm'.repeat(255) } });
     const srv = await ask('web.service.consul', recordType.SRV);
@@ -414,7 +414,7 @@ describe('data that DNS cannot represent', () => {
     expect(await ask('n1.node.consul')).toMatchObject({ code: 0, answer: { length: 1 }, additional: [] });
   });
 
-  test('in a node omits its address, PTR or NS record', async () => {
+  test('an unrepresentable value in a node omits its address, PTR or NS record', async () => {
     const { catalog, ask } = setUp();
     catalog.register({ Node: 'n3', Address: 'a..b' });
     catalog.register({ Node: long, Address: '10.0.0.4', Service: { Service: 'consul' } });

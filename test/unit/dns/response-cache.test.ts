@@ -135,7 +135,7 @@ const streams = countFrom('PORTOLAN_FUZZ', sizeOf({ quick: 4, soak: 12 }));
 const steps = 400;
 
 describe('cached responses', () => {
-  test(`match uncached responses in ${streams} random sequences of queries and writes`, async () => {
+  test(`cached responses match uncached responses in ${streams} random sequences of queries and writes`, async () => {
     let hits = 0;
     for (let seed = 1; seed <= streams; seed++) {
       const { clock, random, world, caller, ask, forgetful: uncachedResponder, ...rest } = setUp(seed);
@@ -181,7 +181,7 @@ describe('cached responses', () => {
     expect(hits / (streams * steps)).toBeGreaterThan(0.2);
   });
 
-  test('are in random order, with each instance first about equally often', async () => {
+  test('cached responses are in random order, with each instance first about equally often', async () => {
     const { caller, ask, hits } = setUp(7);
     for (const node of [1, 2, 3, 5, 6]) await register(caller, node, 'web');
     const first = new Map<unknown, number>();
@@ -200,7 +200,7 @@ describe('cached responses', () => {
     expect(orders.size).toBe(60);
   });
 
-  test('are never older than an acknowledged write', async () => {
+  test('cached responses are never older than an acknowledged write', async () => {
     const { caller, ask, hits } = setUp(3);
     const question = questionFor('web.service.consul', recordType.A);
     for (let round = 0; round < 50; round++) {
@@ -211,7 +211,7 @@ describe('cached responses', () => {
     expect(hits()).toBeGreaterThan(1_000);
   });
 
-  test('exclude responses that were in flight during a write', async () => {
+  test('cached responses exclude responses that were in flight during a write', async () => {
     const { caller, ask } = setUp(4);
     const question = questionFor('web.service.consul', recordType.A);
     for (let round = 0; round < 50; round++) {
@@ -228,7 +228,7 @@ describe('cached responses', () => {
     ['reads need another server', {}, quietLogger, (world) => (world.leads = false)],
     ["reads go through the agent's cache", { useCache: true }, quietLogger, () => undefined],
     ['debug logging is enabled', {}, silentLogger, () => undefined],
-  ])('are not served while %s', async (_, options, logger, change) => {
+  ])('cached responses are not served while %s', async (_, options, logger, change) => {
     const { caller, ask, hits, world } = setUp(5, options, logger);
     await register(caller, 1, 'web');
     change(world);
@@ -236,7 +236,7 @@ describe('cached responses', () => {
     expect(hits()).toBe(0);
   });
 
-  test('are evicted when the cache is full', async () => {
+  test('cached responses are evicted when the cache is full', async () => {
     const { caller, ask, hits } = setUp(6);
     await register(caller, 1, 'web');
     for (let i = 0; i < 5_000; i++) await ask(questionFor(`x${i}.service.consul`, recordType.A));

@@ -74,7 +74,7 @@ function closed(socket: Socket): Promise<void> {
 const codeAt = (reply: Buffer | null): number => decodeReply(reply!).code;
 
 describe('a TCP connection', () => {
-  test('gets its responses in order, even if the queries arrive byte by byte', async () => {
+  test('a TCP connection gets its responses in order, even if the queries arrive byte by byte', async () => {
     const { port } = await serve();
     const socket = await open(port);
     const messages = collect(socket);
@@ -87,7 +87,7 @@ describe('a TCP connection', () => {
     expect(messages.map((message) => decodeReply(message).id)).toEqual([1, 2, 3]);
   });
 
-  test('that the client has half-closed gets its responses and is then closed', async () => {
+  test('a TCP connection that the client has half-closed gets its responses and is then closed', async () => {
     const { port } = await serve();
     const socket = connect({ port, host, allowHalfOpen: true });
     closing.push(() => socket.destroy());
@@ -98,7 +98,7 @@ describe('a TCP connection', () => {
     expect(messages).toHaveLength(3);
   });
 
-  test('is closed after 128 queries', async () => {
+  test('a TCP connection is closed after 128 queries', async () => {
     const { port } = await serve();
     const socket = await open(port);
     const messages = collect(socket);
@@ -107,7 +107,7 @@ describe('a TCP connection', () => {
     expect(messages).toHaveLength(128);
   });
 
-  test('is closed after 2 s without a first query, or 8 s after the last one', async () => {
+  test('a TCP connection is closed after 2 s without a first query, or 8 s after the last one', async () => {
     const clock = new VirtualClock();
     const { port } = await serve({}, clock);
     const idle = await open(port);
@@ -130,7 +130,7 @@ describe('a TCP connection', () => {
     await end;
   });
 
-  test('is closed by the idle timeout despite a partial query', async () => {
+  test('a TCP connection is closed by the idle timeout despite a partial query', async () => {
     const clock = new VirtualClock();
     const { port } = await serve({}, clock);
     const socket = await open(port);
@@ -161,7 +161,7 @@ test('the server still responds after a megabyte of garbage on TCP and UDP', asy
 });
 
 describe('start', () => {
-  test('fails if an address is in use, and leaves nothing open', async () => {
+  test('start fails if an address is in use, and leaves nothing open', async () => {
     const { port } = await serve();
     const { logger } = recordingLogger();
     const free = await freePort();
@@ -181,13 +181,13 @@ describe('start', () => {
     expect(await queryTcp(free, query('n1.node.consul'), timeoutMs)).toBeNull();
   });
 
-  test('binds an additional address', async () => {
+  test('start binds an additional address', async () => {
     const { server } = await serve();
     const [second] = await server.start([{ host: '127.0.0.2', port: 0 }]);
     expect(second!.port).toBeGreaterThan(0);
   });
 
-  test.runIf(hasIpv6)('serves queries on an IPv6 address', async () => {
+  test.runIf(hasIpv6)('the server responds to queries on an IPv6 address', async () => {
     const { server } = await serve();
     const six = await server.start([{ host: '::1', port: 0 }]);
     const socket = createSocket('udp6');
@@ -198,7 +198,7 @@ describe('start', () => {
   });
 });
 
-test.runIf(hasIpv6)(':: also listens on IPv4, unless IPv4 addresses are listed', async () => {
+test.runIf(hasIpv6)('a listener on :: also listens on IPv4, unless IPv4 addresses are listed', async () => {
   const { server } = await serve();
   const [all] = await server.start([{ host: '::', port: 0 }]);
   expect(codeAt(await queryUdp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
@@ -223,7 +223,7 @@ async function freePort(): Promise<number> {
 describe('recursors', () => {
   const answering = (name: string) => [{ name, type: 'A', answer: [`${name} 9 IN A 192.0.2.1`] }];
 
-  test("receive the unmodified query over the client's transport", async () => {
+  test("recursors receive the unmodified query over the client's transport", async () => {
     const upstream = await startRecursor(answering('www.example.com.'));
     closing.push(() => upstream.stop());
     const { port } = await serve({ recursors: [`${host}:${upstream.port}`] });
@@ -236,7 +236,7 @@ describe('recursors', () => {
     ]);
   });
 
-  test('are skipped if they are down, silent, or return invalid or mismatched responses', async () => {
+  test('recursors are skipped if they are down, silent, or return invalid or mismatched responses', async () => {
     const clock = new VirtualClock();
     const silent = await startRecursor([{ name: '*', silent: true }]);
     const good = await startRecursor(answering('www.example.com.'));
@@ -264,7 +264,7 @@ describe('recursors', () => {
     expect(lines.filter((line) => line.startsWith('ERROR recurse failed'))).toHaveLength(3);
   });
 
-  test('are queried for both address families when a service has an external host name', async () => {
+  test('recursors are queried for both address families when a service has an external host name', async () => {
     const name = 'db.example.com.';
     const upstream = await startRecursor([
       { name, type: 'A', answer: [`${name} 9 IN A 192.0.2.1`] },
@@ -285,7 +285,7 @@ describe('recursors', () => {
     expect((await lookup(recordType.SRV)).additional).toMatchObject([v4, v6]);
   });
 
-  test('that return a CNAME chain too long for UDP cause a truncated response', async () => {
+  test('recursors that return a CNAME chain too long for UDP cause a truncated response', async () => {
     const names = [1, 2, 3, 4, 5].map((i) => `${`${i}`.repeat(60)}.${'x'.repeat(60)}${i}.example.com.`);
     const links = names.slice(1).map((name, i) => `${names[i]} 9 IN CNAME ${name}`);
     const upstream = await startRecursor([{ name: names[0]!, answer: [...links, `${names[4]} 9 IN A 192.0.2.1`] }]);
@@ -299,7 +299,7 @@ describe('recursors', () => {
     expect(whole.answer.at(-1)).toMatchObject({ type: 'A', data: '192.0.2.1' });
   });
 
-  test('can be added and removed by a reload, and an invalid one changes nothing', async () => {
+  test('recursors can be added and removed by a reload, and an invalid one changes nothing', async () => {
     const upstream = await startRecursor(answering('www.example.com.'));
     closing.push(() => upstream.stop());
     const { server, options, port } = await serve();
@@ -315,7 +315,7 @@ describe('recursors', () => {
     expect(await lookup()).toBe(5);
   });
 
-  test('have a limit on concurrent queries, at which a query that has waited long is replaced', async () => {
+  test('recursors have a limit on concurrent queries, at which a query that has waited long is replaced', async () => {
     const clock = new VirtualClock();
     const silent = await startRecursor([{ name: '*', silent: true }]);
     closing.push(() => silent.stop());
@@ -342,12 +342,12 @@ describe('recursors', () => {
     ['fd00::1', 'fd00::1', 53],
     ['[fd00::1]:5353', 'fd00::1', 5353],
     ['[fd00::1]', 'fd00::1', 53],
-  ])('%s is parsed as %s, port %i', async (text, address, port) => {
+  ])('the recursor address %s is parsed as %s, port %i', async (text, address, port) => {
     expect(await resolveRecursors([text, text])).toEqual([{ host: address, port, text }]);
   });
 
   test.each(['0.0.0.0', '::', '[::]:53', '10.0.0.1:0', '10.0.0.1:99999', 'unix:///run/x', '', 'no-such-host.invalid'])(
-    '%j is rejected',
+    'the recursor address %j is rejected',
     async (text) => {
       await expect(resolveRecursors([text])).rejects.toThrow(`Invalid recursor address: ${text}`);
     },

@@ -23,7 +23,8 @@ const used = [
   ]),
   ...captures(scripts, /\$\{([A-Z][A-Z0-9_]+):[-=]/g),
   ...relevantVariables,
-  // A package reads the first two, and the source computes the other names.
+  // A dependency reads the first two variables. The source builds the other names at run time, so a search cannot find
+  // them.
   'HTTPS_PROXY',
   'NO_PROXY',
   'AWS_ENDPOINT_URL_<SERVICE>',

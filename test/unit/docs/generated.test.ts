@@ -25,8 +25,8 @@ test('every generated table appears in the manual', () => {
   expect(Object.keys(tables).filter((name) => !all.includes(`<!-- made from the source: ${name} -->`))).toEqual([]);
 });
 
-describe('generated tables are up to date', () => {
-  test.each(pages)('$name', async ({ name, text }) => {
+describe('generated tables', () => {
+  test.each(pages)('the tables in $name are up to date', async ({ name, text }) => {
     await expect(insertTables(text)).toMatchFileSnapshot(join(docs, name));
   });
 });

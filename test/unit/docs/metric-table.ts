@@ -38,7 +38,10 @@ const dottedName = (elements: string): string =>
     .map((element) => /^'(.*)'$/.exec(element)?.[1] ?? '*')
     .join('.');
 
-/** A name is an array literal in a call, or in a constant such as `applySample` or `roleCounters`. */
+/**
+ * Matches a metric name that is an array literal in a call. Other names are in constants such as `applySample` or
+ * `roleCounters`.
+ */
 const inCall = /[mM]etrics\??\.(count|gauge|sample)\(\s*(\[[^\]]*\])/g;
 const inConstant = /const \w+(Counter|Gauge|Sample)s?(?::[^=]+)? = (\[[^\]]*\]|\{[^}]*\})/g;
 

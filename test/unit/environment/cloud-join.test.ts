@@ -113,7 +113,7 @@ describe('the join string', () => {
     ['a="q\\"b\\\\c" provider=x', { a: 'q"b\\c', provider: 'x' }],
     ['a= b="" provider=x', { a: '', b: '', provider: 'x' }],
     ['tag_value=a=b provider=x', { tag_value: 'a=b', provider: 'x' }],
-  ])('%s', (entry, values) => {
+  ])('the join string %s is parsed into its keys and values', (entry, values) => {
     expect(Object.fromEntries(parseProviderString(entry))).toEqual(values);
   });
 
@@ -123,7 +123,7 @@ describe('the join string', () => {
     ['provider=aws tag_value="a', 'not key=value at character 13'],
     ['provider=aws tag_value="a"b', 'not key=value at character 13'],
     ['provider=aws tag_key=a tag_key=b', 'tag_key= occurs twice'],
-  ])('%s is rejected', (entry, reason) => {
+  ])('the join string %s is rejected', (entry, reason) => {
     expect(() => parseProviderString(entry)).toThrow(reason);
   });
 
@@ -138,7 +138,7 @@ describe('the join string', () => {
     [`provider=aws ${tags} service=eks`, /^discover-aws: service=eks is not supported; use ec2 or ecs/],
     [`provider=aws ${tags} access_key_id=AKID region=eu-west-1`, /must be set together/],
     [`provider=aws ${tags} region=eu.example.com/`, /"eu.example.com\/" is not the name of an AWS region/],
-  ])('%s fails without sending a request', async (entry, reason) => {
+  ])('the join string %s fails without sending a request', async (entry, reason) => {
     const { resolve, requests } = setUp({ variables: keys });
     expect(await resolve(entry)).toMatch(reason);
     expect(requests).toEqual([]);
@@ -151,7 +151,7 @@ describe('EC2 discovery', () => {
     ['addr_type=private_v4', ['10.0.1.11', '10.0.1.12']],
     ['addr_type=public_v4', ['203.0.113.11']],
     ['addr_type=public_v6', ['2001:db8::11']],
-  ])('%s', async (more, addresses) => {
+  ])('EC2 discovery returns the expected addresses with the options "%s"', async (more, addresses) => {
     const { resolve, lines } = setUp({ variables: inEurope, responses: { [ec2]: both } });
     expect(await resolve(`provider=aws ${tags} ${more}`)).toEqual(addresses);
     expect(lines.filter((line) => line.startsWith('WARN'))).toEqual([]);
@@ -245,7 +245,7 @@ describe('EC2 discovery', () => {
     [{ AWS_ENDPOINT_URL: 'http://10.9.9.9:4566' }, '', 'http://10.9.9.9:4566/'],
     [{ AWS_ENDPOINT_URL: 'http://a', AWS_ENDPOINT_URL_EC2: 'http://b/' }, '', 'http://b/'],
     [{ AWS_ENDPOINT_URL_EC2: 'http://b' }, 'endpoint=http://c', 'http://c/'],
-  ])('endpoint of %o %s', async (variables, more, endpoint) => {
+  ])('the EC2 endpoint is derived from %o %s', async (variables, more, endpoint) => {
     const { resolve, requests } = setUp({
       variables: { ...inEurope, ...variables },
       responses: { [`POST ${endpoint}`]: both },
@@ -259,16 +259,16 @@ describe('EC2 discovery', () => {
 const signedBy = (requests: readonly Request[]): string =>
   /Credential=(\S+)\/ec2\//.exec(requests.at(-1)!.headers['Authorization'] ?? '')?.[1] ?? '';
 
-describe('credentials come from', () => {
+describe('credential sources', () => {
   const entry = `provider=aws ${tags}`;
 
-  test('the join string, which has the highest priority', async () => {
+  test('credentials come from the join string, which has the highest priority', async () => {
     const { resolve, requests } = setUp({ variables: inEurope, responses: { [ec2]: both } });
     await resolve(`${entry} access_key_id=GIVEN secret_access_key=TOPSECRET`);
     expect(signedBy(requests)).toBe('GIVEN/20261121/eu-west-1');
   });
 
-  test('the environment', async () => {
+  test('credentials come from the environment', async () => {
     const variables = { ...inEurope, AWS_SESSION_TOKEN: 'SESSION', AWS_CONTAINER_CREDENTIALS_RELATIVE_URI: '/x' };
     const { resolve, requests } = setUp({ variables, responses: { [ec2]: both } });
     await resolve(entry);
@@ -280,7 +280,7 @@ describe('credentials come from', () => {
     [{ HOME: '/root' }, '/root/.aws/credentials', 'ONE'],
     [{ HOME: '/root', AWS_PROFILE: 'two' }, '/root/.aws/credentials', 'TWO'],
     [{ AWS_SHARED_CREDENTIALS_FILE: '/etc/keys' }, '/etc/keys', 'ONE'],
-  ])('the shared file %o', async (variables, path, key) => {
+  ])('credentials come from the shared file %o', async (variables, path, key) => {
     const file =
       '# keys\n[default]\naws_access_key_id = ONE\naws_secret_access_key=TOPSECRET\n[ two ]\naws_access_key_id=TWO\naws_secret_access_key=TOPSECRET\n';
     const { resolve, requests } = setUp({
@@ -300,7 +300,7 @@ describe('credentials come from', () => {
     ],
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: 'http://[fd00:ec2::23]/v1' }, 'http://[fd00:ec2::23]/v1'],
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: 'https://keys.example.com/' }, 'https://keys.example.com/'],
-  ])('the role of the ECS task %o', async (variables, url) => {
+  ])('credentials come from the role of the ECS task %o', async (variables, url) => {
     const { resolve, requests } = setUp({
       variables: { AWS_REGION: 'eu-west-1', ...variables },
       responses: { [`GET ${url}`]: roleKeys, [ec2]: both },
@@ -317,7 +317,7 @@ describe('credentials come from', () => {
   };
   const sts = 'POST https://sts.eu-west-1.amazonaws.com/';
 
-  test('a web identity token file', async () => {
+  test('credentials come from a web identity token file', async () => {
     const given = `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult>
       <Credentials><SessionToken>SESSION</SessionToken><SecretAccessKey>TOPSECRET</SecretAccessKey><Expiration>2026-11-21T13:00:00Z</Expiration><AccessKeyId>ROLEKEY</AccessKeyId></Credentials>
       </AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`;
@@ -336,7 +336,7 @@ describe('credentials come from', () => {
     expect(requests[0]!.headers).not.toHaveProperty('Authorization');
   });
 
-  test('no other source if the web identity is rejected or its token is missing', async () => {
+  test('credentials come from no other source if the web identity is rejected or its token is missing', async () => {
     const refusal =
       '<ErrorResponse><Error><Type>Sender</Type><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>';
     const responses = { ...onInstance, [sts]: { status: 403, body: refusal }, [ec2]: both };
@@ -347,7 +347,7 @@ describe('credentials come from', () => {
     expect(await setUp({ variables: webIdentity, responses }).resolve(entry)).toMatch(/\/var\/run\/token is missing/);
   });
 
-  test('the ECS task role, with an authorization token from a file or a variable', async () => {
+  test('credentials come from the ECS task role, with an authorization token from a file or a variable', async () => {
     const variables = {
       AWS_REGION: 'eu-west-1',
       AWS_CONTAINER_CREDENTIALS_FULL_URI: 'http://169.254.170.23/v1',
@@ -366,21 +366,21 @@ describe('credentials come from', () => {
     expect(two.requests[0]!.headers['Authorization']).toBe('SESSION-2');
   });
 
-  test('the instance role, and the region comes from the instance too', async () => {
+  test('credentials come from the instance role, and the region comes from the instance too', async () => {
     const { resolve, requests } = setUp({ responses: { ...onInstance, [ec2]: both } });
     expect(await resolve(entry)).toEqual(['10.0.1.11', '10.0.1.12']);
     expect(signedBy(requests)).toBe('ROLEKEY/20261121/eu-west-1');
   });
 
-  test('the instance role through metadata version 1 if no token is available', async () => {
+  test('credentials come from the instance role through metadata version 1 if no token is available', async () => {
     const responses = { [roleFolder]: 'harbour\nother', [`${roleFolder}harbour`]: roleKeys, [ec2]: both };
     const { resolve } = setUp({ variables: { AWS_DEFAULT_REGION: 'eu-west-1' }, responses });
     expect(await resolve(entry)).toHaveLength(2);
   });
 });
 
-describe('the region comes from', () => {
-  test('the ECS task', async () => {
+describe('region sources', () => {
+  test('the region comes from the ECS task', async () => {
     const { resolve, requests } = setUp({
       variables: { ...keys, ECS_CONTAINER_METADATA_URI_V4: 'http://169.254.170.2/v4/x' },
       responses: {
@@ -393,7 +393,7 @@ describe('the region comes from', () => {
   });
 });
 
-describe('errors explain what to set', () => {
+describe('error messages', () => {
   const entry = `provider=aws ${tags}`;
   test.each<[string, Scenario, RegExp]>([
     [
@@ -469,7 +469,7 @@ describe('errors explain what to set', () => {
       { variables: { AWS_REGION: 'eu-west-1', AWS_CONTAINER_CREDENTIALS_FULL_URI: 'opaque-path' } },
       /credentials of the ECS task \(not a URL\) could not be fetched/,
     ],
-  ])('%s', async (_, given, reason) => {
+  ])('the error explains what to set %s', async (_, given, reason) => {
     expect(await setUp(given).resolve(entry)).toMatch(reason);
   });
 
@@ -530,7 +530,7 @@ describe('ECS discovery', () => {
     return { asked: actions, answer: respond };
   }
 
-  test('finds tasks by tag in all clusters', async () => {
+  test('ECS discovery finds tasks by tag in all clusters', async () => {
     const { asked: actions, answer: respond } = api([
       task('server', '10.0.2.1'),
       task('web', '10.0.2.2'),
@@ -541,19 +541,19 @@ describe('ECS discovery', () => {
     expect(actions).toEqual(['ListClusters ', 'ListTasks a', 'ListTasks a+', 'DescribeTasks a', 'ListTasks b']);
   });
 
-  test('can be limited to one cluster and family', async () => {
+  test('ECS discovery can be limited to one cluster and family', async () => {
     const { asked: actions, answer: respond } = api([task('server', '10.0.2.1')]);
     const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: respond } });
     expect(await resolve(`provider=aws service=ecs ecs_cluster=a ecs_family=f ${tags}`)).toEqual(['10.0.2.1']);
     expect(actions).toEqual(['ListTasks af', 'ListTasks af+', 'DescribeTasks a']);
   });
 
-  test('suggests EC2 discovery for tasks without their own interface', async () => {
+  test('ECS discovery suggests EC2 discovery for tasks without their own interface', async () => {
     const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: api([task('server')]).answer } });
     expect(await resolve(`provider=aws service=ecs ${tags}`)).toMatch(/tag their instances and use service=ec2/);
   });
 
-  test('lists the required permissions if access is denied', async () => {
+  test('ECS discovery lists the required permissions if access is denied', async () => {
     const body = '{"__type":"com.amazon#AccessDeniedException","Message":"no."}';
     const { resolve } = setUp({ variables: inEurope, responses: { [ecs]: { status: 400, body } } });
     expect(await resolve(`provider=aws service=ecs ${tags}`)).toMatch(

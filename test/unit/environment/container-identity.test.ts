@@ -18,7 +18,9 @@ describe('the container ID in the cgroup path', () => {
     ['Podman', `0::/machine.slice/libpod-${id}.scope`],
     ['CRI-O', `0::/kubepods/crio-${id}.scope`],
     ['an ID only in a later line', `13:misc:/\n12:pids:/docker/${id}`],
-  ])('%s', (_title, text) => expect(containerIdFromCgroup(text)).toBe(id));
+  ])('the container ID is found in the cgroup path: %s', (_title, text) =>
+    expect(containerIdFromCgroup(text)).toBe(id),
+  );
 
   test.each([
     ['a private namespace', '0::/\n'],
@@ -34,7 +36,9 @@ describe('the container ID in the mount table', () => {
     ['Docker', mount(`/var/lib/docker/containers/${id}/hostname`, '/etc/hostname')],
     ['Docker with another data root', mount(`/data/d/containers/${id}/hosts`, '/etc/hosts')],
     ['Podman', mount(`/containers/storage/overlay-containers/${id}/userdata/resolv.conf`, '/etc/resolv.conf')],
-  ])('%s', (_title, text) => expect(containerIdFromMountinfo(text)).toBe(id));
+  ])('the container ID is found in the mount table of %s', (_title, text) =>
+    expect(containerIdFromMountinfo(text)).toBe(id),
+  );
 
   test('mounts on other targets are ignored', () => {
     expect(containerIdFromMountinfo(mount(`/var/lib/docker/containers/${id}/x`, '/data'))).toBeUndefined();
@@ -73,14 +77,14 @@ describe('identifyContainer', () => {
     ['/proc/self/cgroup', { cgroup: `0::/docker/${id}` }, {}],
     ['/proc/self/mountinfo', { mountinfo: mount(`/d/containers/${id}/hosts`, '/etc/hosts') }, {}],
     ['overlay', { mountinfo: '600 500 0:50 / / rw,relatime - overlay overlay rw,lowerdir=x' }, {}],
-  ])('%s alone proves a container', (expected, files, variables) => {
+  ])('%s alone shows that the process runs in a container', (expected, files, variables) => {
     const { inContainer, evidence } = identify(files, variables);
     expect(inContainer).toBe(true);
     expect(evidence).toHaveLength(1);
     expect(evidence[0]).toContain(expected);
   });
 
-  test('candidates are unique and in priority order', () => {
+  test('candidate container IDs are unique and in priority order', () => {
     const { candidates } = identify(
       {
         dockerenvExists: true,

@@ -75,7 +75,7 @@ const bridgeEngine: DockerEngine = {
 const inContainer = { ...hostFiles, '/.dockerenv': '', '/proc/self/cgroup': `0::/docker/${'a'.repeat(64)}` };
 
 describe('the doctor report', () => {
-  test('describes a host without problems', async () => {
+  test('the doctor report describes a host without problems', async () => {
     const report = await collectDoctorReport(depsOf(hostFiles), doctorSettings);
     expect(formatDoctor(report, { color: false, format: 'table' })).toBe(`Environment
   Portolan        0.1.0
@@ -110,7 +110,7 @@ No problems found.
 `);
   });
 
-  test('shows the ports and the fixes for a bridge container', async () => {
+  test('the doctor report shows the ports and the fixes for a bridge container', async () => {
     const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: false, format: 'table' });
     expect(text).toContain('  Container       yes: agent (aaaaaaaaaaaa, portolan:0.1); /.dockerenv exists');
@@ -121,14 +121,14 @@ No problems found.
     );
   });
 
-  test('is serialized unchanged as JSON', async () => {
+  test('the doctor report is serialized unchanged as JSON', async () => {
     const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: true, format: 'json' });
     expect(JSON.parse(text)).toEqual(JSON.parse(JSON.stringify(report)));
     expect(text.endsWith('}\n')).toBe(true);
   });
 
-  test('has colours only if they are requested', async () => {
+  test('the doctor report has colours only if they are requested', async () => {
     const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     expect(formatDoctor(report, { color: true, format: 'table' })).toContain('\u001b[');
     expect(formatDoctor(report, { color: false, format: 'table' })).not.toContain('\u001b[');
@@ -145,7 +145,7 @@ describe('doctor warnings', () => {
       null,
       /LimitNOFILE/,
     ],
-  ])('%s', async (_title, files, docker, fix) => {
+  ])('doctor suggests a fix for %s', async (_title, files, docker, fix) => {
     const { warnings } = await collectDoctorReport(depsOf(files, docker), doctorSettings);
     expect(warnings.map((warning) => warning.fix).join('\n')).toMatch(fix);
   });
@@ -159,7 +159,7 @@ describe('doctor warnings', () => {
     });
   });
 
-  test('no address at all', async () => {
+  test('doctor warns if there is no address at all', async () => {
     const report = await collectDoctorReport({ ...depsOf(hostFiles), interfaces: () => [] }, doctorSettings);
     expect(report.warnings).toContainEqual({
       text: "No private IPv4 address found. Configure one with 'bind' and/or 'advertise'",
@@ -186,7 +186,7 @@ describe('an agent in a container', () => {
       pool: { agent: 'http://127.0.0.1:8500', members },
     });
 
-  test('gets the address of published ports and its source in the report', async () => {
+  test('an agent in a container gets the address of published ports and its source in the report', async () => {
     const text = formatDoctor(await reportFor(['127.0.0.1']), { color: false, format: 'table' });
     expect(text).toContain(
       '\nAddress of published ports: 10.2.3.1 (reachable only from this host and its containers)\n',
@@ -194,7 +194,7 @@ describe('an agent in a container', () => {
     expect(text).toMatch(/-> gateway of network shop_default +10\.2\.3\.1 +chosen/);
   });
 
-  test('gets no warning on a single host, and a fix if the pool has other hosts', async () => {
+  test('an agent in a container gets no warning on a single host, and a fix if the pool has other hosts', async () => {
     expect((await reportFor(['10.2.3.4', '10.2.3.7'])).warnings).toEqual([]);
     const [first] = (await reportFor(['10.2.3.4', '10.9.9.9'])).warnings;
     expect(first!.text).toContain('published ports are registered at 10.2.3.1');
@@ -218,13 +218,13 @@ describe('a busy engine', () => {
     return report!;
   }
 
-  test('is used if it responds after several seconds', async () => {
+  test('a busy engine is used if it responds after several seconds', async () => {
     const { facts, warnings } = await reportWithDelay(5_000);
     expect(facts.docker).toMatchObject({ state: 'found' });
     expect(warnings).toEqual([]);
   });
 
-  test('is reported as slow, not as unusable, if it never responds', async () => {
+  test('a busy engine is reported as slow, not as unusable, if it never responds', async () => {
     const { warnings } = await reportWithDelay(600_000);
     expect(warnings).toEqual([
       {
@@ -254,7 +254,7 @@ describe('the control group', () => {
       { version: 1, memoryMaxBytes: null },
     ],
     ['none', {}, { version: null, memoryMaxBytes: null }],
-  ])('%s', async (_title, files, expected) => {
+  ])('the report describes the control group: %s', async (_title, files, expected) => {
     expect((await collectDoctorReport(depsOf(files), doctorSettings)).cgroup).toEqual(expected);
   });
 });

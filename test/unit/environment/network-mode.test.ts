@@ -45,6 +45,6 @@ test.each<[NetworkMode, string, EnvironmentFacts]>([
   ['unknown', 'no socket, address outside the Docker pools', at('10.50.0.2/24')],
   ['unknown', 'no socket, pool address on a physical interface', at('172.17.0.2/16', 'ens5')],
   ['unknown', 'no socket, 172.16 is not a Docker pool', at('172.16.0.2/16')],
-])('%s: %s', (mode, _title, facts) => {
+])('the mode %s is detected: %s', (mode, _title, facts) => {
   expect(detectNetworkMode(facts)).toMatchObject({ mode });
 });

@@ -79,7 +79,7 @@ function engine(containers: Readonly<Record<string, Partial<ContainerInspect>>>,
 }
 
 describe('a source that cannot change the outcome', () => {
-  test('is not queried outside containers, even on EC2 with a Docker socket', async () => {
+  test('cloud metadata and Docker are not queried outside containers, even on EC2 with a Docker socket', async () => {
     const log: string[] = [];
     const {
       clock,
@@ -95,13 +95,13 @@ describe('a source that cannot change the outcome', () => {
     });
   });
 
-  test('is not queried if the address is configured', async () => {
+  test('no source is queried if the address is configured', async () => {
     const { clock, asked: requests, ports: deps } = setUp({ files: { ...inDocker, ...onEc2 }, http: neverRespond });
     await collectFacts(deps, { ...options, decided: true });
     expect([requests, clock.monotonicMs()]).toEqual([[], 0]);
   });
 
-  test('is aborted if Docker reports the host network, so startup does not wait for cloud metadata', async () => {
+  test('the cloud metadata request is aborted if Docker reports the host network, so startup does not wait for it', async () => {
     const docker = engine({ [id]: { HostConfig: { NetworkMode: 'host' } } });
     const { clock, ports: deps } = setUp({ files: { ...inDocker, ...onEc2 }, http: neverRespond, docker });
     const facts = await collectFacts(deps, options);
@@ -111,7 +111,7 @@ describe('a source that cannot change the outcome', () => {
     expect(facts.cloud).toMatchObject({ state: 'skipped' });
   });
 
-  test('is aborted if the gossip port is not published', async () => {
+  test('the cloud metadata request is aborted if the gossip port is not published', async () => {
     const docker = engine({
       [id]: { HostConfig: { NetworkMode: 'project_default' }, NetworkSettings: { Ports: { '8301/tcp': null } } },
     });
@@ -137,7 +137,7 @@ describe('a source that cannot change the outcome', () => {
 });
 
 describe('the total timeout', () => {
-  test('applies if no source responds', async () => {
+  test('the total timeout applies if no source responds', async () => {
     const stuck: DockerEngine = { ...engine({}), version: () => new Promise(() => {}) };
     const { clock, ports: deps } = setUp({
       files: { ...inDocker, ...onEc2, '/file': '{"MetadataFileStatus":"INITIAL"}' },
@@ -164,7 +164,7 @@ describe("the agent's container", () => {
     return facts.docker.state === 'found' ? facts.docker.value.container : facts.docker;
   };
 
-  test('is the first candidate that the engine recognizes', async () => {
+  test("the agent's container is the first candidate that the engine recognizes", async () => {
     const log: string[] = [];
     const docker = engine({ aaaaaaaaaaaa: { Name: '/web', HostConfig: { NetworkMode: 'bridge' } } }, log);
     const container = await inspectNames(
@@ -175,7 +175,7 @@ describe("the agent's container", () => {
     expect(container).toMatchObject({ name: 'web', networkMode: 'bridge' });
   });
 
-  test('is replaced by the network owner in container: mode', async () => {
+  test("the agent's container is replaced by the network owner in container: mode", async () => {
     const docker = engine({
       [id]: { HostConfig: { NetworkMode: `container:${ownerId}` } },
       [ownerId]: {
@@ -203,7 +203,7 @@ describe("the agent's container", () => {
     });
   });
 
-  test('ignores publishing if it exposes ports and none is in effect', async () => {
+  test('publishing is reported as ignored if the container exposes ports but the engine lists none', async () => {
     const inspect = (Ports: Record<string, null>) =>
       engine({
         [id]: {
@@ -216,7 +216,7 @@ describe("the agent's container", () => {
     expect(await inspectNames(inDocker, inspect({ '8301/tcp': null }))).toMatchObject({ publishIgnored: false });
   });
 
-  test('is null if the engine recognizes no candidate', async () => {
+  test("the agent's container is null if the engine recognizes no candidate", async () => {
     expect(await inspectNames(inDocker, engine({}))).toBeNull();
   });
 
@@ -430,7 +430,9 @@ describe('the kernel tables', () => {
     ['a /1 route is not a default route', `${head}tun0\t00000000\t01\t0003\t0\t0\t0\t00000080\t0\t0\t0\n`, null],
     ['a network route', `${head}eth0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n`, null],
     ['no file', '', null],
-  ])('%s', (_title, text, expected) => expect(defaultRouteInterface(text)).toBe(expected));
+  ])('the default route is read from the routing table: %s', (_title, text, expected) =>
+    expect(defaultRouteInterface(text)).toBe(expected),
+  );
 
   test('/proc/net/dev lists interfaces without address', () => {
     const text = 'Inter-|   Receive\n face |bytes\n    lo: 1 2 3\ndocker0:0 0\n  eth0: 4 5\n';

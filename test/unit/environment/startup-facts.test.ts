@@ -58,7 +58,7 @@ test('a timeout does not count the time during which the event loop is blocked',
 });
 
 describe('a second attempt', () => {
-  test('gets the address from a slow EC2 metadata service, and the hop limit is not blamed', async () => {
+  test('a second attempt gets the address from a slow EC2 metadata service, and the hop limit is not blamed', async () => {
     const facts = await collect((clock) => ({
       files: onEc2,
       http: (request) => (request.method === 'PUT' ? sleep(clock, 2_000).then(() => ec2(request)) : ec2(request)),
@@ -66,7 +66,7 @@ describe('a second attempt', () => {
     expect(facts).toMatchObject({ cloud: { value: { address: '10.0.1.10' } }, metadataTokenTimedOut: false });
   });
 
-  test('gets the address from a metadata service that throttled the first attempt', async () => {
+  test('a second attempt gets the address from a metadata service that throttled the first attempt', async () => {
     const facts = await collect((clock) => ({
       files: onEc2,
       http: (request) => (clock.monotonicMs() < 200 ? respond('', 429) : ec2(request)),
@@ -74,7 +74,7 @@ describe('a second attempt', () => {
     expect(facts.cloud).toMatchObject({ value: { address: '10.0.1.10' } });
   });
 
-  test('still reports the hop limit if the token never arrives', async () => {
+  test('a second attempt still reports the hop limit if the token never arrives', async () => {
     const facts = await collect(() => ({
       files: onEc2,
       http: (request) => (request.method === 'PUT' ? new Promise(() => {}) : ec2(request)),
@@ -82,7 +82,7 @@ describe('a second attempt', () => {
     expect(facts).toMatchObject({ cloud: { state: 'absent' }, metadataTokenTimedOut: true });
   });
 
-  test('waits for a slow ECS task endpoint and a late ECS metadata file', async () => {
+  test('a second attempt waits for a slow ECS task endpoint and a late ECS metadata file', async () => {
     const facts = await collect((clock) => ({
       variables: { ECS_CONTAINER_METADATA_URI_V4: 'http://ecs.test/v4', ECS_CONTAINER_METADATA_FILE: '/file' },
       readFile: (path) => {
@@ -94,18 +94,21 @@ describe('a second attempt', () => {
     expect(facts).toMatchObject({ ecsTask: { state: 'found' }, ecsFile: { state: 'found' } });
   });
 
-  test.each([1_000, 2_000])('reaches the Docker daemon if reading the local files takes %i ms', async (readMs) => {
-    const engine = (clock: Clock): Partial<DockerEngine> => ({
-      endpoint: 'unix:///docker.sock',
-      version: () => sleep(clock, 700).then(() => ({})),
-      info: () => Promise.resolve({}),
-    });
-    const facts = await collect((clock) => ({
-      docker: engine(clock) as DockerEngine,
-      readFile: (path) => sleep(clock, path === '/proc/net/dev' ? readMs : 0).then(() => undefined),
-    }));
-    expect(facts.docker.state).toBe('found');
-  });
+  test.each([1_000, 2_000])(
+    'a second attempt reaches the Docker daemon if reading the local files takes %i ms',
+    async (readMs) => {
+      const engine = (clock: Clock): Partial<DockerEngine> => ({
+        endpoint: 'unix:///docker.sock',
+        version: () => sleep(clock, 700).then(() => ({})),
+        info: () => Promise.resolve({}),
+      });
+      const facts = await collect((clock) => ({
+        docker: engine(clock) as DockerEngine,
+        readFile: (path) => sleep(clock, path === '/proc/net/dev' ? readMs : 0).then(() => undefined),
+      }));
+      expect(facts.docker.state).toBe('found');
+    },
+  );
 
   test.each([
     [{ decided: false }, 'found'],

@@ -58,26 +58,26 @@ const server: ServerTagOptions = {
   useTls: false,
 };
 
-describe('tags match the Consul recordings', () => {
-  test('for a client', () => {
+describe('member tags', () => {
+  test('the tags match the Consul recording for a client', () => {
     expect(consulClientTags(client)).toEqual(recorded.get('consul-client'));
   });
 
-  test('for a LAN server, where bootstrap_expect = 1 means bootstrap', () => {
+  test('the tags match the Consul recording for a LAN server, where bootstrap_expect = 1 means bootstrap', () => {
     const tags = consulServerTags({ ...server, bootstrapExpect: 1 }, 'lan');
     expect(tags).toEqual(recorded.get('consul-server-lan-bootstrap-expect-1'));
   });
 
-  test('for a WAN server', () => {
+  test('the tags match the Consul recording for a WAN server', () => {
     expect(consulServerTags({ ...server, bootstrap: true }, 'wan')).toEqual(recorded.get('consul-server-wan'));
   });
 
-  test('for a server that joined an existing cluster', () => {
+  test('the tags match the Consul recording for a server that joined an existing cluster', () => {
     const expected = recorded.get('consul-server-lan-joined')!;
     expect(consulServerTags({ ...server, nodeId: expected['id']! }, 'lan')).toEqual(expected);
   });
 
-  test('for a server with bootstrap_expect = 3, ACLs and TLS', () => {
+  test('the tags match the Consul recording for a server with bootstrap_expect = 3, ACLs and TLS', () => {
     const expected = recorded.get('consul-server-expect3-acl-tls')!;
     const tags = consulServerTags(
       {
@@ -95,7 +95,7 @@ describe('tags match the Consul recordings', () => {
     expect(tags).toEqual(expected);
   });
 
-  test('with a shortened revision after the version', () => {
+  test('the tags match the Consul recording with a shortened revision after the version', () => {
     expect(consulClientTags({ ...client, revision: '0123456789abcdef' })['build']).toBe('1.8.7:01234567');
   });
 });
@@ -103,7 +103,7 @@ describe('tags match the Consul recordings', () => {
 describe('server tags', () => {
   const tags = consulServerTags(server, 'lan');
 
-  test('are parsed into a server', () => {
+  test('server tags are parsed into a server', () => {
     expect(parseConsulServer(member('s1', { ...tags, expect: '3', sl_alpha: '10.0.0.1:8303' }))).toEqual({
       name: 's1',
       id: server.nodeId,
@@ -126,13 +126,13 @@ describe('server tags', () => {
     });
   });
 
-  test('identify a Portolan server by its build', () => {
+  test('server tags identify a Portolan server by its build', () => {
     const portolanTags = consulServerTags({ ...server, revision: portolanRevision }, 'lan');
     expect(portolanTags['build']).toBe('1.8.7:portolan');
     expect(parseConsulServer(member('s1', portolanTags))).toMatchObject({ build: '1.8.7', isPortolan: true });
   });
 
-  test('may omit optional tags and include unknown ones', () => {
+  test('server tags may omit optional tags and include unknown ones', () => {
     const { acls: _, ft_fs: __, raft_vsn: ___, wan_join_port: ____, ...old } = tags;
     expect(parseConsulServer(member('s1', { ...old, ft_new: '1', anything: 'else' }))).toMatchObject({
       acls: '3',
@@ -152,11 +152,11 @@ describe('server tags', () => {
     ['feature value', { ft_fs: 'yes' }],
     ['segment port', { sl_alpha: '10.0.0.1' }],
     ['build version', { build: '1.8' }],
-  ])('are rejected with an invalid %s', (_, wrong) => {
+  ])('server tags are rejected with an invalid %s', (_, wrong) => {
     expect(parseConsulServer(member('s1', { ...tags, ...wrong }))).toBeNull();
   });
 
-  test('are advertised under the name node.dc in the WAN pool', () => {
+  test('server tags are advertised under the name node.dc in the WAN pool', () => {
     expect(wanName('s1', 'dc1')).toBe('s1.dc1');
   });
 });
@@ -208,7 +208,7 @@ describe('LAN merge validation', () => {
       [node('c', { segment: 'x' })],
       "Member 'c' part of wrong segment 'x' (expected '')",
     ],
-  ])('%s', (_, members, problem) => {
+  ])('LAN merge validation %s', (_, members, problem) => {
     expect(validateLanMerge(local, members)).toBe(problem);
   });
 });

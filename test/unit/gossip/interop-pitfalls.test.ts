@@ -94,7 +94,7 @@ async function exchange(pool: Pool, member: PoolMember, nodes: readonly Uint8Arr
 }
 
 describe('pitfall 3: address bytes', () => {
-  test('are forwarded unchanged, and another encoding counts as a different address', async () => {
+  test('pitfall 3: address bytes are forwarded unchanged, and another encoding counts as a different address', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const peer = await rawPeer(pool, a);

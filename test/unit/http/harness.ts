@@ -22,7 +22,7 @@ import { uncached } from '../../helpers/uncached.ts';
 
 export interface TestResponse {
   readonly status: number;
-  /** The names keep their case from the wire. */
+  /** The response headers, with their names in the case in which they were sent. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
   readonly bytes: Buffer;
@@ -36,7 +36,7 @@ interface Call {
 
 export interface Harness {
   readonly server: HttpServer;
-  /** NaN without a socket. */
+  /** The TCP port, or NaN if the server has no socket. */
   readonly port: number;
   readonly clock: VirtualClock;
   /** Calls made so far. */
@@ -67,7 +67,7 @@ export type FakeReply = (request: never, signal?: AbortSignal) => unknown;
 
 const open: { readonly server: HttpServer; readonly clock: VirtualClock }[] = [];
 
-/** Longer than the server's grace period when it stops (ms). */
+/** A time in ms that exceeds the server's grace period at shutdown. */
 const stopMs = 10_000;
 
 /** Stops everything that was started; for `afterEach`. */

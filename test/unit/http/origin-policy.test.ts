@@ -36,7 +36,7 @@ const fetched = (site: string, more: IncomingHttpHeaders = {}): IncomingHttpHead
   ...more,
 });
 
-describe('clients that are not browsers are allowed with any host name', () => {
+describe('clients that are not browsers', () => {
   test.each<[string, IncomingHttpHeaders]>([
     ['curl', { 'user-agent': 'curl/8.14.1', accept: '*/*' }],
     ['wget', { 'user-agent': 'Wget/1.25.0', accept: '*/*', 'accept-encoding': 'identity', connection: 'Keep-Alive' }],
@@ -58,13 +58,13 @@ describe('clients that are not browsers are allowed with any host name', () => {
       'axios with Accept-Language',
       { ...browser, 'user-agent': 'axios/1.7.9', 'accept-encoding': 'gzip, compress, deflate, br' },
     ],
-  ])('%s', (_, headers) => {
+  ])('a request with any host name is allowed from a non-browser client: %s', (_, headers) => {
     expect(check({ host: 'consul.example.com:8500', ...headers })).toBeNull();
     expect(check({ host: 'consul.example.com:8500', ...headers }, {}, 'PUT')).toBeNull();
   });
 });
 
-describe('same-origin requests and user navigation are allowed', () => {
+describe('same-origin requests and user navigation', () => {
   test.each<[string, IncomingHttpHeaders]>([
     ['a same-origin page', fetched('same-origin')],
     ['the address bar', fetched('none', { 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document' })],
@@ -78,12 +78,12 @@ describe('same-origin requests and user navigation are allowed', () => {
     ['a host name without a dot', { ...browser, host: 'portolan:8500' }],
     ["a name in the agent's DNS domain", { ...browser, host: 'Host-1.node.consul:8500' }],
     ['a name below localhost', { ...browser, host: 'portolan.localhost.:8500' }],
-  ])('%s', (_, headers) => {
+  ])('a same-origin request or navigation is allowed: %s', (_, headers) => {
     expect(check(headers)).toBeNull();
   });
 });
 
-describe('cross-origin requests are rejected', () => {
+describe('cross-origin requests', () => {
   const refused = (allow: string): unknown => ({ refusal: expect.stringContaining(`allowed_origins = ["${allow}"]`) });
 
   test.each<[string, string, IncomingHttpHeaders]>([
@@ -106,7 +106,7 @@ describe('cross-origin requests are rejected', () => {
       }),
     ],
     ['without Sec-Fetch', 'http://evil.example', { ...browser, host: '10.0.0.5:8500', origin: 'http://evil.example' }],
-  ])('%s', (_, allow, headers) => {
+  ])('a cross-origin request is rejected: %s', (_, allow, headers) => {
     expect(check(headers)).toEqual(refused(allow));
     expect(check(headers, {}, 'PUT')).toEqual(refused(allow));
   });
@@ -116,7 +116,7 @@ describe('cross-origin requests are rejected', () => {
     expect(check(fetched('cross-site', form), {}, 'POST')).toEqual(refused('https://evil.example'));
   });
 
-  test('over TLS too', () => {
+  test('a cross-origin request is also rejected over TLS', () => {
     expect(check(fetched('cross-site', { origin: 'https://evil.example' }), {}, 'GET', true)).not.toBeNull();
   });
 });
@@ -132,7 +132,7 @@ describe('DNS rebinding', () => {
       { ...browser, 'user-agent': 'curl/8', 'accept-encoding': 'identity', range: 'bytes=0-' },
     ],
     ['a request through a proxy is rejected', { ...browser, connection: 'close' }],
-  ])('%s', (_, headers) => {
+  ])('with an unknown host name, %s', (_, headers) => {
     const verdict = check({ ...headers, host });
     expect(verdict).toEqual({ refusal: expect.stringContaining('allowed_origins = ["rebound.example"]') });
   });
@@ -156,15 +156,15 @@ describe('DNS rebinding', () => {
   );
 });
 
-describe('an origin is allowed', () => {
+describe('allowed origins', () => {
   const origin = 'https://ops.example';
   const crossOrigin = fetched('cross-site', { origin });
 
-  test.each([origin, 'HTTPS://Ops.Example:443/', 'ops.example', '*'])('by %s', (allowed) => {
+  test.each([origin, 'HTTPS://Ops.Example:443/', 'ops.example', '*'])('an origin is allowed by %s', (allowed) => {
     expect(check(crossOrigin, { allowedOrigins: [allowed] })).toEqual({ allowedOrigin: origin });
   });
 
-  test('by a configured response header, and no CORS headers are added', () => {
+  test('an origin is allowed by a configured response header, and no CORS headers are added', () => {
     for (const value of [origin, '*']) {
       expect(check(crossOrigin, { responseHeaders: { 'access-control-allow-origin': value } })).toBeNull();
     }
@@ -173,7 +173,7 @@ describe('an origin is allowed', () => {
     ).not.toBeNull();
   });
 
-  test('by a wildcard response header, but an unknown host name is not', () => {
+  test('an origin is allowed by a wildcard response header, but an unknown host name is not', () => {
     const responseHeaders = { 'Access-Control-Allow-Origin': '*' };
     expect(check({ ...browser, host: 'rebound.example' }, { responseHeaders })).not.toBeNull();
   });

@@ -25,7 +25,7 @@ test('every RPC method on every listener declares a permission', () => {
   expect(Object.keys(callPermissions).sort()).toEqual(served.sort());
 });
 
-test('an RPC method without a guard declares no rights', () => {
+test('an RPC method without an ACL guard declares no permissions', () => {
   expect([...unguardedCalls].filter((method) => 'rights' in callPermissions[method])).toEqual([]);
 });
 

@@ -80,7 +80,7 @@ describe('paths', () => {
 });
 
 describe('methods', () => {
-  test.each(['POST', 'PATCH', 'HEAD', 'TRACE', 'PROPFIND'])('%s is rejected', async (method) => {
+  test.each(['POST', 'PATCH', 'HEAD', 'TRACE', 'PROPFIND'])('the request %s is rejected', async (method) => {
     const { send } = await listen();
     const got = await send(method, '/v1/kv/x');
     expect(got.status).toBe(405);
@@ -188,7 +188,7 @@ describe('compression', () => {
     ['gzip;q=0', false],
     ['deflate', false],
     ['br', false],
-  ])('Accept-Encoding: %s', async (encoding, compressed) => {
+  ])('the header Accept-Encoding: %s decides whether the response is compressed', async (encoding, compressed) => {
     const { get } = await listen(leader);
     const got = await get('/v1/status/leader', { 'Accept-Encoding': encoding });
     expect(got.headers['Content-Encoding']).toBe(compressed ? 'gzip' : undefined);

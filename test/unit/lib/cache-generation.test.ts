@@ -24,26 +24,26 @@ test.each([
   ['clusterChanged', [true, true, false]],
   ['agentChanged', [false, false, true]],
   ['allChanged', [true, true, true]],
-] as const)('%s starts a new generation for the affected responses', (change, isNew) => {
+] as const)('%s starts a new cache generation for the affected responses', (change, isNew) => {
   const before = generations();
   expect(before).toEqual(generations());
   cacheGeneration[change]();
   expect(generations().map((generation, at) => generation !== before[at])).toEqual(isNew);
 });
 
-test('there is no generation for reads that need another server', () => {
+test('there is no cache generation for reads that need another server', () => {
   localReads = 'stale';
   expect(generations().map((generation) => generation !== undefined)).toEqual([false, true, true]);
   localReads = 'none';
   expect(generations().map((generation) => generation !== undefined)).toEqual([false, false, true]);
 });
 
-test('there is no generation while caching is disabled', () => {
+test('there is no cache generation while caching is disabled', () => {
   isEnabled = false;
   expect(generations()).toEqual([undefined, undefined, undefined]);
 });
 
-test('with ACLs, a permission change starts new generations, and there is none while tokens resolve remotely', () => {
+test('with ACLs, a permission change starts new cache generations, and caching is off while tokens resolve remotely', () => {
   let aclGeneration: number | undefined = 1;
   cacheGeneration = new CacheGeneration({
     isEnabled: () => isEnabled,

@@ -31,7 +31,7 @@ test('released bytes are available again', () => {
   expect(evicted).toEqual([]);
 });
 
-test('a reservation above the whole budget evicts itself', () => {
+test('a reservation that exceeds the whole budget is evicted', () => {
   const { reserve, evicted } = budgetOf(100);
   reserve('a', 'small', 1);
   reserve('b', 'huge', 101);

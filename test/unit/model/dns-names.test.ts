@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { nodeNameDnsProblem, serviceNameDnsProblem, serviceTagDnsProblem } from '../../../src/model/index.ts';
 
 describe('DNS name validation', () => {
-  test.each(['web', 'Web-2', 'a_b', 'a:b', '0', 'x'.repeat(63), "it's", 'a+b'])('%s is valid', (name) => {
+  test.each(['web', 'Web-2', 'a_b', 'a:b', '0', 'x'.repeat(63), "it's", 'a+b'])('the name %s is valid', (name) => {
     expect(serviceNameDnsProblem(name)).toBeUndefined();
     expect(serviceTagDnsProblem(name)).toBeUndefined();
   });

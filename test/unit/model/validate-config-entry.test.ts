@@ -123,7 +123,7 @@ test.each<[ConfigEntryBody, string]>([
     terminating({ Name: 'a', CertFile: '/c' }),
     'Service "a" must have a CertFile, CAFile, and KeyFile specified for TLS origination',
   ],
-])('%j is rejected', (entry, problem) => {
+])('the config entry %j is rejected', (entry, problem) => {
   expect(problemOf(entry)).toBe(problem);
 });
 
@@ -131,7 +131,7 @@ test.each<ConfigEntryBody>([
   ...['a', 'a b', '*', '*.a', '.', 'a.', '*.', 'é', 'a/b', 'a:80'].map((host) => exposed(host)),
   listener({ Protocol: 'http', Services: [{ Name: 'a' }, { Name: 'a' }] }),
   resolver({ Subsets: { ['x'.repeat(63)]: {}, 1: {} } }),
-])('%j is accepted', (entry) => {
+])('the config entry %j is accepted', (entry) => {
   expect(problemOf(entry)).toBeNull();
 });
 
@@ -141,6 +141,6 @@ test.each<[ConfigEntryBody, object]>([
   [http({ Methods: ['get'] }, { Service: 'y' }), { Routes: [{ Destination: { Service: 'y', Namespace: 'default' } }] }],
   [splits({ Weight: 33.336 }, { Weight: 66.667, Service: 'y' }), { Splits: [{ Weight: 33.33 }, { Weight: 66.66 }] }],
   [listener({ Services: [{ Name: 'a' }] }), { Listeners: [{ Port: 80, Protocol: 'tcp' }] }],
-])('%j is normalized', (entry, normal) => {
+])('the config entry %j is normalized', (entry, normal) => {
   expect(normalizeConfigEntry(entry)).toMatchObject(normal);
 });

@@ -74,7 +74,7 @@ describe('a service definition', () => {
       { name: 'x', connect: { sidecarService: { checks: [{}] } } },
       'Invalid check in sidecar_service: TTL must be > 0 for TTL checks',
     ],
-  ])('%j: %s', (definition, problem) => {
+  ])('the service definition %j gives the validation result: %s', (definition, problem) => {
     expect(serviceDefinitionProblem(definition)).toBe(problem);
   });
 
@@ -96,16 +96,19 @@ describe('a service definition', () => {
       { ...proxy({}), kind: 'terminating-gateway' },
       ['The Proxy.DestinationServiceName configuration is invalid for a terminating-gateway'],
     ],
-  ])('is validated against the proxy and gateway rules: %j', ({ kind, port, proxy, connect }, problems) => {
-    expect(
-      kindProblems({
-        Kind: kind ?? '',
-        Port: port ?? 0,
-        Connect: { Native: connect?.native ?? false },
-        ...(proxy === undefined ? {} : { Proxy: proxy }),
-      }),
-    ).toEqual(problems);
-  });
+  ])(
+    'a service definition is validated against the proxy and gateway rules: %j',
+    ({ kind, port, proxy, connect }, problems) => {
+      expect(
+        kindProblems({
+          Kind: kind ?? '',
+          Port: port ?? 0,
+          Connect: { Native: connect?.native ?? false },
+          ...(proxy === undefined ? {} : { Proxy: proxy }),
+        }),
+      ).toEqual(problems);
+    },
+  );
 });
 
 describe('a check definition', () => {
@@ -127,7 +130,7 @@ describe('a check definition', () => {
     ],
     [{ name: 'c', aliasService: 'w', ttlMs: 1 }, 'Invalid check: TTL must be not be set for Alias checks'],
     [{ name: 'c', ttlMs: 1, outputMaxSize: -1 }, 'Invalid check: MaxOutputMaxSize must be positive'],
-  ])('%j: %s', (definition, problem) => {
+  ])('the check definition %j gives the validation result: %s', (definition, problem) => {
     expect(checkDefinitionProblem(definition)).toBe(problem);
   });
 });

@@ -23,23 +23,23 @@ async function waitForExit(pid: number): Promise<void> {
 }
 
 describe('the process runner', () => {
-  test('returns the exit code, stdout and stderr', async () => {
+  test('the process runner returns the exit code, stdout and stderr', async () => {
     const result = await runner.run(['sh', '-c', 'echo out; echo err >&2; exit 3'], limits);
     expect(result).toMatchObject({ exitCode: 3, signal: null, timedOut: false, outputBytesTotal: 8 });
     expect(text(result.output).split('\n').sort()).toEqual(['', 'err', 'out']);
   });
 
-  test('keeps the end of the output and counts all of it', async () => {
+  test('the process runner keeps the end of the output and counts all of it', async () => {
     const result = await runner.run(['sh', '-c', 'printf 0123456789'], { ...limits, outputBytesMax: 4 });
     expect([text(result.output), result.outputBytesTotal]).toEqual(['6789', 10]);
   });
 
-  test('provides an empty stdin and the agent’s environment with additions', async () => {
+  test('the process runner provides an empty stdin and the agent’s environment with additions', async () => {
     const result = await runner.run(['sh', '-c', 'cat; echo "$PATH:$ADDED"'], { ...limits, env: { ADDED: 'yes' } });
     expect(text(result.output)).toBe(`${process.env['PATH']}:yes\n`);
   });
 
-  test('passes the input and streams the output', async () => {
+  test('the process runner passes the input and streams the output', async () => {
     const seen: string[] = [];
     const result = await runner.run(['sh', '-c', 'read line; echo "got $line"; cat >&2'], {
       ...limits,
@@ -50,16 +50,16 @@ describe('the process runner', () => {
     expect(result.outputBytesTotal).toBe('got one\ntwo\n'.length);
   });
 
-  test('tolerates a program that does not read its input', async () => {
+  test('the process runner tolerates a program that does not read its input', async () => {
     const result = await runner.run(['true'], { ...limits, input: Buffer.alloc(1_000_000) });
     expect(result.exitCode).toBe(0);
   });
 
-  test('reports the signal that killed a program', async () => {
+  test('the process runner reports the signal that killed a program', async () => {
     expect(await runner.run(['sh', '-c', 'kill -9 $$'], limits)).toMatchObject({ exitCode: null, signal: 'SIGKILL' });
   });
 
-  test('kills the whole process group on timeout, even processes that ignore other signals', async () => {
+  test('the process runner kills the whole process group on timeout, even processes that ignore other signals', async () => {
     const seen: string[] = [];
     const result = await runner.run(['sh', '-c', 'trap "" TERM HUP; sleep 1000 & echo $!; echo $$; wait'], {
       ...limits,
@@ -73,7 +73,7 @@ describe('the process runner', () => {
     for (const pid of pids) await waitForExit(pid);
   });
 
-  test('does not wait for a process that left the group and holds the output open', async () => {
+  test('the process runner does not wait for a process that left the group and holds the output open', async () => {
     const result = await runner.run(['sh', '-c', 'setsid sleep 5 & sleep 5'], { ...limits, timeoutMs: 200 });
     expect(result.timedOut).toBe(true);
   });
@@ -91,7 +91,7 @@ describe('the process runner', () => {
     await expect(running).rejects.toThrow('agent stops');
   });
 
-  test('reports start failures with the error messages of Go', async () => {
+  test('the process runner reports start failures with the error messages of Go', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-runner-'));
     try {
       writeFileSync(join(dir, 'plain'), 'text', { mode: 0o644 });

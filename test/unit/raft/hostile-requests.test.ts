@@ -143,14 +143,14 @@ describe('a leader', () => {
     return { clock, node, lines, failures, said: send };
   }
 
-  test('keeps leading when another server claims the same term', async () => {
+  test('a leader keeps leading when another server claims the same term', async () => {
     const { node, failures, said: send } = await startLeader();
     expect(await send(append({ Term: node.term }))).toContain(`two leaders in term ${node.term}`);
     expect(failures).toEqual([]);
     expect(node.isLeader).toBe(true);
   });
 
-  test('keeps committed entries when a later leader sends conflicting ones', async () => {
+  test('a leader keeps committed entries when a later leader sends conflicting ones', async () => {
     const { clock, node, failures, said: send } = await startLeader();
     const Term = node.term + 1;
     const proposed = node.propose(Buffer.from('kept'));

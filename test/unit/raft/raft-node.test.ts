@@ -107,7 +107,7 @@ test('a leader that was paused detects its expired lease from the clock alone', 
 });
 
 describe('a single server', () => {
-  test('does nothing before it is bootstrapped', async () => {
+  test('a single server does nothing before it is bootstrapped', async () => {
     const cluster = new Cluster();
     const node = await cluster.start('a');
     await cluster.clock.advance(60_000);
@@ -116,14 +116,14 @@ describe('a single server', () => {
     expect(node.stats()).toMatchObject({ last_contact: 'never', num_peers: '0', state: 'Follower' });
   });
 
-  test('has the configuration at index 1, the no-op at 2 and the first command at 3', async () => {
+  test('a single server has the configuration at index 1, the no-op at 2 and the first command at 3', async () => {
     const cluster = await bootstrapped('a');
     expect(await cluster.write('one')).toBe(3);
     const entry = await cluster.settle(cluster.nodes.get('a')!.propose(Buffer.from('two')));
     expect(entry).toEqual({ index: 4, result: 2 });
   });
 
-  test('recovers its state after a restart and accepts new commands', async () => {
+  test('a single server recovers its state after a restart and accepts new commands', async () => {
     const cluster = await bootstrapped('a');
     for (const text of ['one', 'two', 'three']) await cluster.write(text);
     await cluster.stop('a');
@@ -136,7 +136,7 @@ describe('a single server', () => {
     expect(cluster.machines.get('a')!.applied).toHaveLength(4);
   });
 
-  test('recovers from its snapshot and the entries after it', async () => {
+  test('a single server recovers from its snapshot and the entries after it', async () => {
     const cluster = await bootstrapped('a');
     for (let i = 0; i < 50; i++) await cluster.write(`command ${i}`);
     const node = cluster.nodes.get('a')!;
@@ -152,7 +152,7 @@ describe('a single server', () => {
     expect(cluster.machines.get('a')!.applied).toHaveLength(51);
   });
 
-  test('yields to the event loop while it writes a slow snapshot', async () => {
+  test('a single server yields to the event loop while it writes a slow snapshot', async () => {
     const cluster = await bootstrapped('a');
     let spentMs = 0;
     const realMs = cluster.clock.monotonicMs.bind(cluster.clock);
@@ -169,7 +169,7 @@ describe('a single server', () => {
     expect(after.mock.calls.filter(([delayMs]) => delayMs === 0)).toHaveLength(50);
   });
 
-  test('batches the proposals of one event loop iteration, regardless of their microtask depth', async () => {
+  test('a single server batches the proposals of one event loop iteration, regardless of their microtask depth', async () => {
     const cluster = await bootstrapped('a');
     const node = cluster.nodes.get('a')!;
     const append = vi.spyOn(SegmentedLog.prototype, 'append');
@@ -182,14 +182,14 @@ describe('a single server', () => {
     append.mockRestore();
   });
 
-  test('can be bootstrapped only once', async () => {
+  test('a single server can be bootstrapped only once', async () => {
     const cluster = await bootstrapped('a');
     await expect(cluster.settle(cluster.nodes.get('a')!.bootstrap(members('a')))).rejects.toMatchObject({
       code: 'already-bootstrapped',
     });
   });
 
-  test("restores an archive at the index after the archive's", async () => {
+  test("a single server restores an archive at the index after the archive's", async () => {
     const cluster = await bootstrapped('a');
     await cluster.write('old');
     const node = cluster.nodes.get('a')!;
@@ -206,7 +206,7 @@ describe('a single server', () => {
     expect(cluster.machines.get('a')!.applied).toEqual(['restored', 'new']);
   });
 
-  test('keeps its state when an archive is invalid', async () => {
+  test('a single server keeps its state when an archive is invalid', async () => {
     const cluster = await bootstrapped('a');
     await cluster.write('old');
     const node = cluster.nodes.get('a')!;
@@ -218,7 +218,7 @@ describe('a single server', () => {
     expect(cluster.machines.get('a')!.applied).toEqual(['old', 'new']);
   });
 
-  test('rejects proposals after it is closed', async () => {
+  test('a single server rejects proposals after it is closed', async () => {
     const cluster = await bootstrapped('a');
     const node = cluster.nodes.get('a')!;
     await cluster.stop('a');
@@ -228,7 +228,7 @@ describe('a single server', () => {
 });
 
 describe('three servers', () => {
-  test('elect one leader and replicate the same state', async () => {
+  test('three servers elect one leader and replicate the same state', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     for (const text of ['one', 'two']) await cluster.write(text);
     await cluster.clock.advance(500);
@@ -245,7 +245,7 @@ describe('three servers', () => {
     await cluster.settle(leader.verifyLeader());
   });
 
-  test('continue without one server, which catches up after a restart', async () => {
+  test('three servers continue without one server, which catches up after a restart', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     const first = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === first)![0];
@@ -256,7 +256,7 @@ describe('three servers', () => {
     expect(cluster.machines.get(id)!.applied).toEqual(['without']);
   });
 
-  test('depose a partitioned leader, whose pending requests fail with leadership-lost', async () => {
+  test('three servers depose a partitioned leader, whose pending requests fail with leadership-lost', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === leader)![0];
@@ -274,7 +274,7 @@ describe('three servers', () => {
     for (const machine of cluster.machines.values()) expect(machine.applied).toEqual(['kept']);
   });
 
-  test('transfer leadership', async () => {
+  test('three servers transfer leadership', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const target = [...cluster.nodes].find(([, node]) => node !== leader)![0];
@@ -289,7 +289,7 @@ describe('three servers', () => {
     );
   });
 
-  test('yield to the event loop while they install a restored state, so that heartbeats continue', async () => {
+  test('three servers yield to the event loop while they install a restored state, so that heartbeats continue', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     await cluster.write('first');
     const follower = cluster.machines.get([...cluster.nodes].find(([, node]) => !node.isLeader)![0])!;
@@ -310,7 +310,7 @@ describe('three servers', () => {
     expect(Math.max(...bytesPerSlice)).toBeLessThanOrEqual(16 * 1024);
   });
 
-  test('send a snapshot to a follower that lags too far', async () => {
+  test('three servers send a snapshot to a follower that lags too far', async () => {
     const cluster = new Cluster();
     for (const id of ['a', 'b', 'c']) await cluster.start(id, 5);
     await cluster.settle(cluster.nodes.get('a')!.bootstrap(members('a', 'b', 'c')));
@@ -327,7 +327,7 @@ describe('three servers', () => {
     expect(node.configuration.configuration).toEqual(members('a', 'b', 'c'));
   });
 
-  test('all restore the state of an archive', async () => {
+  test('three servers all restore the state of an archive', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     await cluster.write('old');
     const chunks = async function* chunks(): AsyncGenerator<Uint8Array> {
@@ -341,7 +341,7 @@ describe('three servers', () => {
 });
 
 describe('membership changes', () => {
-  test('add, promote, demote and remove a server', async () => {
+  test('membership changes add, promote, demote and remove a server', async () => {
     const cluster = await bootstrapped('a');
     await cluster.write('one');
     const b = await cluster.start('b');
@@ -365,7 +365,7 @@ describe('membership changes', () => {
     await expect(cluster.settle(leader.removeServer('a'))).rejects.toThrow('need at least one voter');
   });
 
-  test('are applied one at a time', async () => {
+  test('membership changes are applied one at a time', async () => {
     const cluster = await bootstrapped('a');
     for (const id of ['b', 'c']) await cluster.start(id);
     const leader = cluster.nodes.get('a')!;
@@ -375,7 +375,7 @@ describe('membership changes', () => {
     expect(leader.configuration.configuration).toEqual(members('a', 'b', 'c'));
   });
 
-  test('make a removed leader step down once its removal is committed', async () => {
+  test('membership changes make a removed leader step down once its removal is committed', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === leader)![0];

@@ -59,7 +59,7 @@ describe('a vote', () => {
     ['is granted to the current leader', { leader: 'b:8300' }, {}, true, true],
     ['is granted during a leadership transfer', { leader: 'a:8300' }, { LeadershipTransfer: true }, true, true],
     ['is granted to a server that is not in the configuration', {}, { Candidate: 'x:8300' }, true, true],
-  ])('%s', (_, state, fields, granted, adoptTerm) => {
+  ])('a vote %s', (_, state, fields, granted, adoptTerm) => {
     expect(decideVote({ ...voter, ...state }, { ...request, ...fields })).toEqual({ granted, adoptTerm });
   });
 
@@ -78,11 +78,11 @@ describe('a vote', () => {
       {},
       false,
     ],
-  ])('in a pre-vote %s', (_, state, fields, granted) => {
+  ])('a pre-vote %s', (_, state, fields, granted) => {
     expect(decidePreVote({ ...voter, ...state }, { ...preVote, ...fields })).toBe(granted);
   });
 
-  test('counts once, and only from voters', () => {
+  test('a vote counts once, and only from voters', () => {
     const tally = new Tally({ Servers: [...three.Servers, server('d', suffrage.nonvoter)] });
     tally.grant('a');
     tally.grant('a');
@@ -102,7 +102,7 @@ test.each([
   ['the first entry of the current term is committed', [7, 6, 0], 6, 4, 6],
   ['the index never decreases', [3, 2, 1], 1, 9, 9],
   ['there are no voters', [], 1, 3, 3],
-])('commit: %s', (_, matches, ownTermStart, current, expected) => {
+])('the commit index follows the quorum rule: %s', (_, matches, ownTermStart, current, expected) => {
   expect(commitIndexFor(matches, ownTermStart, current)).toBe(expected);
 });
 
@@ -112,7 +112,7 @@ test.each([
   ['it is lost if no other voter responds', [600, 900], true, { held: false, checkInMs: 500 }],
   ['it is checked at most every 10 ms', [499, 900], true, { held: true, checkInMs: 10 }],
   ['a non-voting leader needs both voters', [100, 900], false, { held: false, checkInMs: 400 }],
-])('lease: %s', (_, ages, selfVotes, expected) => {
+])('the leader lease follows the quorum rule: %s', (_, ages, selfVotes, expected) => {
   expect(leaseState(ages, selfVotes, 500)).toEqual(expected);
 });
 
@@ -160,7 +160,7 @@ describe('a membership change', () => {
     ],
     ['ignores the demotion of an unknown server', { kind: 'demoteVoter', id: 'x' }, members.Servers],
     ['removes a server', { kind: 'removeServer', id: 'b' }, [server('a'), server('c'), nonvoter]],
-  ])('%s', (_, change, expected) => {
+  ])('a membership change %s', (_, change, expected) => {
     expect(changedConfiguration(members, change).Servers).toEqual(expected);
   });
 
@@ -169,7 +169,7 @@ describe('a membership change', () => {
     ['empty ID', { kind: 'addVoter', id: '', address: 'x:1' }],
     ['empty address', { kind: 'addVoter', id: 'x', address: '' }],
     ['duplicate address', { kind: 'addVoter', id: 'x', address: 'a:8300' }],
-  ])('is rejected: %s', (text, change) => {
+  ])('a membership change is rejected: %s', (text, change) => {
     expect(() => changedConfiguration({ Servers: [server('a')] }, change)).toThrow(text);
   });
 });
@@ -205,7 +205,7 @@ test('log terms stay correct after truncation and compaction', () => {
 });
 
 describe('durability tracking', () => {
-  test('releases an item only after its write and all earlier writes', () => {
+  test('durability tracking releases an item only after its write and all earlier writes', () => {
     const durability = new Durability<string>(3);
     const first = durability.issue();
     const second = durability.issueAppend(5);
@@ -216,7 +216,7 @@ describe('durability tracking', () => {
     expect(durability.durableIndex).toBe(5);
   });
 
-  test('does not count entries that are truncated while being written', () => {
+  test('durability tracking does not count entries that are truncated while being written', () => {
     const durability = new Durability<string>(3);
     const append = durability.issueAppend(9);
     const cut = durability.issueTruncate(2);
@@ -229,7 +229,7 @@ describe('durability tracking', () => {
 });
 
 describe('leadership verification', () => {
-  test('needs a majority of responses to heartbeats sent after the request', () => {
+  test('leadership verification needs a majority of responses to heartbeats sent after the request', () => {
     const verification = new Verification();
     verification.request(1);
     verification.answer('b', 0);
@@ -243,13 +243,13 @@ describe('leadership verification', () => {
     expect(verification.needsHeartbeat('b')).toBe(false);
   });
 
-  test('succeeds immediately for a single voter', () => {
+  test('leadership verification succeeds immediately for a single voter', () => {
     const verification = new Verification();
     verification.request(1);
     expect(verification.takeConfirmed([], true)).toEqual([1]);
   });
 
-  test('needs both voters when the leader is a non-voter', () => {
+  test('leadership verification needs both voters when the leader is a non-voter', () => {
     const verification = new Verification();
     verification.request(1);
     verification.answer('b', 1);

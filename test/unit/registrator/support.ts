@@ -19,7 +19,7 @@ export interface ContainerSpec {
   readonly image?: string;
   readonly env?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
-  /** `80/tcp` or `80`. */
+  /** The exposed ports, such as `80/tcp` or `80`. */
   readonly expose?: readonly string[];
   /** Keys of `Config.ExposedPorts` as Compose passes them: `5433`, `7000-7002`. */
   readonly exposeAsWritten?: readonly string[];
@@ -163,9 +163,9 @@ export class FakeBackend implements RegistrationBackend {
   readonly definitions = new Map<string, ServiceDefinition>();
   readonly log: string[] = [];
   readonly #clock: Clock;
-  /** Requests fail with a refused connection. */
+  /** If true, requests fail with a refused connection. */
   down = false;
-  /** Requests are applied, but their responses are lost. */
+  /** If true, requests are applied, but their responses are lost. */
   dropsResponses = false;
   /** The latency of a request, in ms. */
   latency: () => number = () => 0;

@@ -25,7 +25,7 @@ describe('limits', () => {
     expect(map({ mode: 'host', labels }).notes).toEqual([expect.stringContaining('characters of service definitions')]);
   });
 
-  test('the templates of a container share one budget, and the operator has another', () => {
+  test("the label templates of a container share one budget, and the operator's templates have a separate budget", () => {
     const loop = `{{range split "" "${'x'.repeat(100)}"}}`;
     const labels = Object.fromEntries(
       Array.from({ length: 20 }, (_, index) => [
@@ -56,7 +56,7 @@ describe('limits', () => {
     ['a*a', 'a', false],
     ['*.*', 'ab', false],
     ['*a*a*a*a*a*a*b', 'a'.repeat(5_000), false],
-  ])('glob %s', (pattern, text, expected) => {
+  ])('the glob pattern %s matches as expected', (pattern, text, expected) => {
     expect(matchesGlob(pattern, text)).toBe(expected);
   });
 });
@@ -82,7 +82,7 @@ describe('secrets', () => {
     ['https://example.com:8443/@team?page=2', false],
     ['ssh://git@example.com/shop', false],
     ['team@example.com', false],
-  ])('the value %s looks like a secret: %s', (value, expected) => {
+  ])('whether the value %s looks like a secret is %s', (value, expected) => {
     expect(isSecretValue(value)).toBe(expected);
   });
 

@@ -222,7 +222,7 @@ describe('retries', () => {
       failure: fails('server', 'rpc error making call: EOF'),
       tries: 1,
     },
-  ] as const)('$what: $tries attempts', async ({ method, request, failure, tries }) => {
+  ] as const)('the router sends $what $tries time(s)', async ({ method, request, failure, tries }) => {
     const { clock, router, calls } = setUp({ s1: failure, s2: responds });
     await settle(clock, router.caller.call(method, request));
     expect(calls.filter((call) => call.includes('KVS'))).toHaveLength(tries);
@@ -292,7 +292,7 @@ describe('retries', () => {
 });
 
 describe('an unresponsive server', () => {
-  test('is pinged, and replaced if the ping fails', async () => {
+  test('an unresponsive server is pinged, and replaced if the ping fails', async () => {
     const { clock, router, calls, names, forgotten } = setUp({ s1: hangs, s2: responds });
     const reads = [1, 2, 3].map(() => router.caller.call('KVS.Get', read));
     const writing = router.caller.call('KVS.Apply', write);
@@ -305,7 +305,7 @@ describe('an unresponsive server', () => {
     expect(calls.filter((call) => call === 's1 Status.Ping')).toHaveLength(1);
   });
 
-  test('is kept if the ping succeeds, and is never pinged for a blocking query', async () => {
+  test('an unresponsive server is kept if the ping succeeds, and is never pinged for a blocking query', async () => {
     const slow: Behaviour = (method, request, signal) =>
       method === 'Status.Ping' ? Promise.resolve(null) : hangs(method, request, signal);
     const { clock, router, calls, names } = setUp({ s1: slow, s2: responds });
@@ -321,7 +321,7 @@ describe('an unresponsive server', () => {
 });
 
 describe('a cancelled call', () => {
-  test('rejects with the abort reason, both in flight and between retries', async () => {
+  test('a cancelled call rejects with the abort reason, both in flight and between retries', async () => {
     for (const behaviour of [hangs, fails('server', 'No cluster leader')]) {
       const { clock, router, counts } = setUp({ s1: behaviour });
       const abort = new AbortController();
@@ -336,7 +336,7 @@ describe('a cancelled call', () => {
     }
   });
 
-  test('fails when the agent stops, and so do later calls', async () => {
+  test('a cancelled call fails when the agent stops, and so do later calls', async () => {
     const { clock, router } = setUp({ s1: fails('server', 'No cluster leader') });
     const call = router.caller.call('KVS.Get', read);
     await clock.advance(10);
@@ -349,7 +349,7 @@ describe('a cancelled call', () => {
 });
 
 describe('periodic rebalancing', () => {
-  test('switches to another server that responds', async () => {
+  test('periodic rebalancing switches to another server that responds', async () => {
     const { clock, router, calls, names } = setUp({ s1: responds, s2: fails('connect'), s3: responds });
     router.start();
     await clock.advance(119_000);
@@ -364,7 +364,7 @@ describe('periodic rebalancing', () => {
     router.stop();
   });
 
-  test('changes nothing if no server responds', async () => {
+  test('periodic rebalancing changes nothing if no server responds', async () => {
     const { clock, router, names } = setUp({ s1: fails('connect'), s2: fails('connect') });
     router.start();
     await clock.advance(1_000_000);
@@ -377,14 +377,17 @@ describe('periodic rebalancing', () => {
     { members: 10_000, servers: 3, minMs: 120_000, maxMs: 180_000 },
     { members: 100_000, servers: 1, minMs: 1_562_500, maxMs: 1_562_500 },
     { members: 100_000, servers: 5, minMs: 312_500, maxMs: 312_500 },
-  ])('scales its interval for $members members and $servers servers', ({ members, servers, minMs, maxMs }) => {
-    const random = new SeededRandom(5);
-    for (let i = 0; i < 20; i++) {
-      const delayMs = rebalanceDelayMs(members, servers, random);
-      expect(delayMs).toBeGreaterThanOrEqual(minMs);
-      expect(delayMs).toBeLessThanOrEqual(maxMs);
-    }
-  });
+  ])(
+    'periodic rebalancing scales its interval for $members members and $servers servers',
+    ({ members, servers, minMs, maxMs }) => {
+      const random = new SeededRandom(5);
+      for (let i = 0; i < 20; i++) {
+        const delayMs = rebalanceDelayMs(members, servers, random);
+        expect(delayMs).toBeGreaterThanOrEqual(minMs);
+        expect(delayMs).toBeLessThanOrEqual(maxMs);
+      }
+    },
+  );
 });
 
 test('the list contains each current server once after any sequence of operations', () => {
@@ -418,7 +421,7 @@ test('the list contains each current server once after any sequence of operation
 });
 
 describe('the RPC rate limit', () => {
-  test('allows a burst and then the configured rate', async () => {
+  test('the RPC rate limit allows a burst and then the configured rate', async () => {
     const clock = new VirtualClock();
     const limit = new RateLimit(clock, () => ({ rpcRate: 10, rpcMaxBurst: 5 }));
     const taken = (): number => Array.from({ length: 20 }, () => limit.take()).filter(Boolean).length;
@@ -429,21 +432,24 @@ describe('the RPC rate limit', () => {
     expect(taken()).toBe(5);
   });
 
-  test.each([3, 7, 0.7])('with a burst of 1 allows every call below the rate %d', async (rpcRate) => {
-    const clock = new VirtualClock();
-    const limit = new RateLimit(clock, () => ({ rpcRate, rpcMaxBurst: 1 }));
-    for (let call = 0; call < 100; call++) {
-      await clock.advance(1500);
-      expect([limit.take(), limit.take()]).toEqual([true, false]);
-    }
-  });
+  test.each([3, 7, 0.7])(
+    'the RPC rate limit with a burst of 1 allows every call below the rate %d',
+    async (rpcRate) => {
+      const clock = new VirtualClock();
+      const limit = new RateLimit(clock, () => ({ rpcRate, rpcMaxBurst: 1 }));
+      for (let call = 0; call < 100; call++) {
+        await clock.advance(1500);
+        expect([limit.take(), limit.take()]).toEqual([true, false]);
+      }
+    },
+  );
 
-  test.each([-1, 0, Infinity, Number.NaN])('is disabled by the rate %d', (rpcRate) => {
+  test.each([-1, 0, Infinity, Number.NaN])('the RPC rate limit is disabled by the rate %d', (rpcRate) => {
     const limit = new RateLimit(new VirtualClock(), () => ({ rpcRate, rpcMaxBurst: 0 }));
     expect(Array.from({ length: 100 }, () => limit.take()).every(Boolean)).toBe(true);
   });
 
-  test('rejects with Consul’s message and increments a counter', async () => {
+  test('the RPC rate limit rejects with Consul’s message and increments a counter', async () => {
     const { clock, router, counts } = setUp({ s1: responds }, { limits: () => ({ rpcRate: 1, rpcMaxBurst: 1 }) });
     expect((await settle(clock, router.caller.call('KVS.Get', read))).value).toBe('answer');
     const { value } = await settle(clock, router.caller.call('KVS.Get', read));
@@ -487,6 +493,6 @@ test.each([
   [new CallError('x', { cause: new RpcError('server', 'Permission denied') }), false],
   [new CallError('x', { cause: new RpcError('aborted', 'enough') }), false],
   [new Error('No cluster leader'), false],
-])('%s is a server-side failure: %s', (error, fault) => {
+])('whether %s is a server-side failure is %s', (error, fault) => {
   expect(isServerFault(error)).toBe(fault);
 });

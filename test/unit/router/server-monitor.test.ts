@@ -31,21 +31,21 @@ function startMonitor(initial: Readonly<Record<string, string | Error>>, memberC
 }
 
 describe('the server monitor of a client', () => {
-  test('asks only the preferred server while it has a leader, and less often in a large cluster', async () => {
+  test('the server monitor of a client queries only the preferred server while it has a leader, and less often in a large cluster', async () => {
     const [small, large] = [4, 5_000].map((members) => startMonitor({ s1: leader, s2: leader }, members));
     await Promise.all([small!.clock.advance(59_000), large!.clock.advance(59_000)]);
     expect(small!.world.calls).toEqual(Array.from({ length: 12 }, () => 's1'));
     expect(large!.world.calls).toHaveLength(2);
   });
 
-  test('reports nothing if only the preferred server has lost the leader', async () => {
+  test('the server monitor of a client reports nothing if only the preferred server has lost the leader', async () => {
     const { clock, problems, monitor } = startMonitor({ s1: '', s2: leader });
     await clock.advance(60_000);
     expect(problems.current).toEqual([]);
     expect(monitor.hasLeader).toBe(true);
   });
 
-  test('does not report a short election', async () => {
+  test('the server monitor of a client does not report a short election', async () => {
     const { world, clock, problems } = startMonitor({ s1: '' });
     await clock.advance(7_000);
     expect(problems.current).toEqual([]);
@@ -54,7 +54,7 @@ describe('the server monitor of a client', () => {
     expect(problems.current).toEqual([]);
   });
 
-  test('reports one diagnosis at a time, without a gap when it changes', async () => {
+  test('the server monitor of a client reports one diagnosis at a time, without a gap when it changes', async () => {
     const refused = new Error('connection refused');
     const { world, clock, problems } = startMonitor({ s1: '', s2: refused });
     await clock.advance(10_000);

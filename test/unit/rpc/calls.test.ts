@@ -103,7 +103,7 @@ function outcome<T>(promise: Promise<T>) {
 }
 
 describe('a call', () => {
-  test('returns the response', async () => {
+  test('a call returns the response', async () => {
     const { client, settle } = setUp();
     const leader = outcome(client.call(server, 'Status.Leader', { Datacenter: 'dc1' }));
     await settle(1);
@@ -114,14 +114,14 @@ describe('a call', () => {
     [new Error('x', { cause: new RpcError('connect', 'refused') }), 'connect'],
     [new RpcError('server', 'passed on', { behind: 'away' }), 'away'],
     [new Error('Permission denied'), undefined],
-  ])('reports the error kind of a forwarded call: %s', async (error, behind) => {
+  ])('a call reports the error kind of a forwarded call: %s', async (error, behind) => {
     const { client, settle } = setUp({ handler: () => Promise.reject(error) });
     const failed = outcome(client.call(server, 'Status.Leader', { Datacenter: 'dc1' }));
     await settle();
     expect(failed.error).toMatchObject({ kind: 'server', behind });
   });
 
-  test("fails with the server's error, and the next call reuses the connection", async () => {
+  test("a call fails with the server's error, and the next call reuses the connection", async () => {
     const { client, settle, connections } = setUp();
     const failed = outcome(client.call(server, 'Test.Wait', { Key: 'fail' }));
     await settle();
@@ -132,7 +132,7 @@ describe('a call', () => {
     expect(connections).toHaveLength(1);
   });
 
-  test('shares one connection with concurrent calls', async () => {
+  test('a call shares one connection with concurrent calls', async () => {
     const { client, settle, connections, waiting } = setUp();
     const all = ['a', 'b', 'c'].map((Key) => outcome(client.call(server, 'Test.Wait', { Key })));
     await settle();
@@ -142,7 +142,7 @@ describe('a call', () => {
     expect(all).toEqual([{ value: ['a'] }, { value: ['b'] }, { value: ['c'] }]);
   });
 
-  test('reuses the connection of earlier calls', async () => {
+  test('a call reuses the connection of earlier calls', async () => {
     const { client, settle, connections } = setUp();
     const seen = connections;
     for (let i = 0; i < 3; i++) {
@@ -153,7 +153,7 @@ describe('a call', () => {
     expect(seen).toHaveLength(1);
   });
 
-  test('without a response times out and closes its stream', async () => {
+  test('a call without a response times out and closes its stream', async () => {
     const { client, settle, clock, waiting } = setUp();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
@@ -165,7 +165,7 @@ describe('a call', () => {
     expect(waiting.get('x')!.signal.aborted).toBe(true);
   });
 
-  test('has a timeout that includes its blocking wait time', () => {
+  test('a call has a timeout that includes its blocking wait time', () => {
     expect(callTimeoutMs({ MinQueryIndex: 0, MaxQueryTime: 10e9 })).toBe(60_000);
     expect(callTimeoutMs({ MinQueryIndex: 1, MaxQueryTime: 160e9 })).toBe(170_000 + 60_000);
     expect(callTimeoutMs({ MinQueryIndex: 1 })).toBe(318_750 + 60_000);
@@ -173,7 +173,7 @@ describe('a call', () => {
     expect(callTimeoutMs(undefined)).toBe(60_000);
   });
 
-  test("that is aborted also aborts the server's handler", async () => {
+  test("a call that is aborted also aborts the server's handler", async () => {
     const { client, settle, waiting, clock } = setUp();
     const abort = new AbortController();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }, { signal: abort.signal }));
@@ -188,7 +188,7 @@ describe('a call', () => {
     await clock.advance(0);
   });
 
-  test('fails immediately when the connection closes, and the next one dials again', async () => {
+  test('a call fails immediately when the connection closes, and the next one dials again', async () => {
     const { client, settle, connections } = setUp();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
@@ -201,7 +201,7 @@ describe('a call', () => {
     expect(connections).toHaveLength(2);
   });
 
-  test('fails with a connect error, as do all calls that waited for the same dial', async () => {
+  test('a call fails with a connect error, as do all calls that waited for the same dial', async () => {
     let refusing = true;
     const { client, settle, pool } = setUp({ refuse: () => refusing });
     const calls = [1, 2].map(() => outcome(client.call(server, 'Status.Ping', {})));
@@ -219,7 +219,7 @@ describe('a call', () => {
     expect(next.value).toEqual({});
   });
 
-  test('fails on a malformed response', async () => {
+  test('a call fails on a malformed response', async () => {
     const clock = new VirtualClock();
     const { a, b, settle } = streamPair();
     const peer = new YamuxSession(b, {
@@ -240,7 +240,7 @@ describe('a call', () => {
 });
 
 describe('the pool', () => {
-  test('closes a connection after 127 s of inactivity and leaves no timer', async () => {
+  test('the pool closes a connection after 127 s of inactivity and leaves no timer', async () => {
     const { client, settle, pool, clock, connections } = setUp();
     const call = outcome(client.call(server, 'Status.Ping', {}));
     await settle();
@@ -257,7 +257,7 @@ describe('the pool', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('serves more concurrent calls than its idle stream limit on one connection', async () => {
+  test('the pool serves more concurrent calls than its idle stream limit on one connection', async () => {
     const { client, settle, waiting, connections } = setUp();
     const all = Array.from({ length: 40 }, (_, at) => outcome(client.call(server, 'Test.Wait', { Key: `${at}` })));
     await settle();
@@ -267,7 +267,7 @@ describe('the pool', () => {
     expect(connections).toHaveLength(1);
   });
 
-  test('queues calls while the limit of unacknowledged streams is reached', async () => {
+  test('the pool queues calls while the limit of unacknowledged streams is reached', async () => {
     const clock = new VirtualClock();
     const wires = [streamPair(), streamPair()];
     const taken = wires.map((): Stream[] => []);
@@ -303,7 +303,7 @@ describe('the pool', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('fails all calls when it closes', async () => {
+  test('the pool fails all calls when it closes', async () => {
     const { client, settle, pool, clock } = setUp();
     const call = outcome(client.call(server, 'Test.Wait', { Key: 'x' }));
     await settle();
@@ -357,7 +357,7 @@ const pingRequest = '82a353657101ad536572766963654d6574686f64ab5374617475732e506
 const pingReply = '83a54572726f72a0a353657101ad536572766963654d6574686f64ab5374617475732e50696e6780';
 
 describe('the server', () => {
-  test('responds with the same bytes as Consul', async () => {
+  test('the server responds with the same bytes as Consul', async () => {
     const { vectors } = JSON.parse(readFileSync('test/fixtures/rpc/status.json', 'utf8')) as {
       readonly vectors: readonly Recorded[];
     };
@@ -371,7 +371,7 @@ describe('the server', () => {
     }
   });
 
-  test('handles pipelined requests sequentially and in order', async () => {
+  test('the server handles pipelined requests sequentially and in order', async () => {
     const responders: (() => void)[] = [];
     const { a, seen, settle } = rawServer(() => new Promise((resolve) => responders.push(() => resolve({}))));
     a.write(Buffer.from(pingRequest + pingRequest, 'hex'));
@@ -395,7 +395,7 @@ describe('the server', () => {
     ['Nope.Ping', "rpc: can't find service Nope.Ping"],
     ['Nope', 'rpc: service/method request ill-formed: Nope'],
     ['Status.constructor', "rpc: can't find method Status.constructor"],
-  ])('rejects the unknown method %s and ends the stream', async (method, text) => {
+  ])('the server rejects the unknown method %s and ends the stream', async (method, text) => {
     const { a, seen, settle } = rawServer();
     const head = Buffer.concat([
       Buffer.from('82a353657101ad536572766963654d6574686f64', 'hex'),
@@ -409,7 +409,7 @@ describe('the server', () => {
     expect(seen.ended).toBe(true);
   });
 
-  test('keeps the stream open after a handler error', async () => {
+  test('the server keeps the stream open after a handler error', async () => {
     let count = 0;
     const { a, seen, settle } = rawServer(async () => {
       if (count++ === 0) throw new Error('');
@@ -422,7 +422,7 @@ describe('the server', () => {
     expect(seen.ended).toBe(false);
   });
 
-  test('rejects a malformed request body', async () => {
+  test('the server rejects a malformed request body', async () => {
     const { a, seen, settle } = rawServer();
     a.write(Buffer.from(pingRequest.slice(0, -2) + 'a178', 'hex'));
     await settle();
@@ -433,7 +433,7 @@ describe('the server', () => {
   });
 
   test.each([['06'], ['16030100'], ['c1'], ['81a353657101'.replace('01', 'a178')]])(
-    'closes a stream that does not start with a valid header: %s',
+    'the server closes a stream that does not start with a valid header: %s',
     async (hex) => {
       const { a, seen, settle } = rawServer();
       a.write(Buffer.from(hex, 'hex'));
@@ -541,7 +541,7 @@ describe('the acceptor', () => {
     ['00', 'rpc'],
     ['01', 'raft'],
     ['05', 'snapshot'],
-  ])('dispatches selector %s to %s without losing the following bytes', async (byte, kind) => {
+  ])('the acceptor dispatches the protocol byte %s to %s without losing the following bytes', async (byte, kind) => {
     const { open, taken } = setUpAcceptor();
     const { settle, a } = await open(`${byte}aabb`, 'cc');
     expect(taken.map((each) => each.kind)).toEqual([kind]);
@@ -555,7 +555,7 @@ describe('the acceptor', () => {
   });
 
   test.each(['02', '03', '06', '07', '08', '09', '16', '63', 'ff'])(
-    'closes a connection with selector %s immediately',
+    'the acceptor closes a connection with the protocol byte %s immediately',
     async (byte) => {
       const { open, taken, acceptor, clock } = setUpAcceptor();
       const { seen } = await open(byte);
@@ -567,10 +567,10 @@ describe('the acceptor', () => {
   );
 
   test.each([false, true])(
-    'warns once about gRPC and names the setting to change (verify_incoming: %s)',
+    'the acceptor warns once about gRPC and names the setting to change (verify_incoming: %s)',
     async (verifyIncoming) => {
       const { open, lines } = setUpAcceptor({ verifyIncoming });
-      // The HTTP/2 connection preface follows the selector.
+      // The HTTP/2 connection preface follows the first byte, which selects the protocol.
       const { seen, b } = await open('08', Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n').toString('hex'));
       await open('08');
       expect(seen.closed).toBeDefined();
@@ -581,24 +581,27 @@ describe('the acceptor', () => {
     },
   );
 
-  test.each(['08', '0308'])('recognizes the gRPC selector both outside and inside TLS: %s', async (bytes) => {
-    // A pass-through stand-in for TLS.
-    const tls: TlsServer = {
-      mutual: true,
-      accept: async (stream) => Object.assign(stream, { alpn: null, peerChain: () => [] }),
-    };
-    const { open, lines } = setUpAcceptor({ tls });
-    expect((await open(bytes)).seen.closed).toBeDefined();
-    expect(lines.join()).toContain('use_streaming_backend = false');
-  });
+  test.each(['08', '0308'])(
+    'the acceptor recognizes the gRPC protocol byte both outside and inside TLS: %s',
+    async (bytes) => {
+      // A pass-through stand-in for TLS.
+      const tls: TlsServer = {
+        mutual: true,
+        accept: async (stream) => Object.assign(stream, { alpn: null, peerChain: () => [] }),
+      };
+      const { open, lines } = setUpAcceptor({ tls });
+      expect((await open(bytes)).seen.closed).toBeDefined();
+      expect(lines.join()).toContain('use_streaming_backend = false');
+    },
+  );
 
-  test('rejects plaintext when verify_incoming is set', async () => {
+  test('the acceptor rejects plaintext when verify_incoming is set', async () => {
     const { open, lines } = setUpAcceptor({ verifyIncoming: true });
     expect((await open('04')).seen.closed).toBeDefined();
     expect(lines.join()).toContain('verify_incoming');
   });
 
-  test('closes a connection that sends no selector within 5 s', async () => {
+  test('the acceptor closes a connection that sends no protocol byte within 5 s', async () => {
     const { open, clock, acceptor } = setUpAcceptor();
     const { seen, settle } = await open();
     await clock.advance(4_999);
@@ -610,7 +613,7 @@ describe('the acceptor', () => {
     expect(acceptor.connectionCount).toBe(0);
   });
 
-  test('rejects the 101st connection from one address', async () => {
+  test('the acceptor rejects the 101st connection from one address', async () => {
     const { open, acceptor } = setUpAcceptor();
     const first = await open('00');
     for (let i = 1; i < 100; i++) await open('00');
@@ -620,7 +623,7 @@ describe('the acceptor', () => {
     expect((await open('00')).seen.closed).toBeUndefined();
   });
 
-  test('closes open and new connections after it stops', async () => {
+  test('the acceptor closes open and new connections after it stops', async () => {
     const { open, acceptor } = setUpAcceptor();
     const { seen, settle } = await open('00');
     acceptor.close();

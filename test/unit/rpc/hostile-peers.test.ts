@@ -58,7 +58,7 @@ function setUpServer(handler: () => Promise<unknown> = () => Promise.resolve({ D
 }
 
 describe('a server', () => {
-  test('limits the unfinished requests of all clients together', () => {
+  test('a server limits the unfinished requests of all clients together', () => {
     const { from, lines } = setUpServer();
     const chunk = Buffer.alloc(60 * MiB);
     const clients = Array.from({ length: 5 }, (_, at) => from(`10.6.6.${at}`));
@@ -72,7 +72,7 @@ describe('a server', () => {
     expect(lines).toEqual([expect.stringContaining('unfinished requests exceed their memory budget')]);
   });
 
-  test('closes a stream whose client does not read its response for 60 s', async () => {
+  test('a server closes a stream whose client does not read its response for 60 s', async () => {
     const { from, clock } = setUpServer(() => Promise.resolve({ Data: new Uint8Array(10 * MiB) }));
     const { near: clientEnd } = from('10.6.6.6');
     clientEnd.pause();
@@ -87,7 +87,7 @@ describe('a server', () => {
     expect(clientEnd.peer.closed).toBe(true);
   });
 
-  test('limits the partial requests of one client and keeps serving others', () => {
+  test('a server limits the partial requests of one client and keeps serving others', () => {
     const { from, lines } = setUpServer();
     const chunk = Buffer.alloc(60 * MiB);
     const hostile = Array.from({ length: 5 }, () => from('10.6.6.6'));
@@ -114,7 +114,7 @@ describe('a server', () => {
     expect([other.near.closed, again.near.closed]).toEqual([false, false]);
   });
 
-  test('limits the responses that a client does not read', async () => {
+  test('a server limits the responses that a client does not read', async () => {
     const response = { Data: new Uint8Array(100 * MiB) };
     const { from, lines } = setUpServer(() => Promise.resolve(response));
     const hostile = Array.from({ length: 3 }, () => from('10.6.6.6'));
@@ -130,7 +130,7 @@ describe('a server', () => {
     expect(lines).toHaveLength(1);
   });
 
-  test('rejects an oversized method name', () => {
+  test('a server rejects an oversized method name', () => {
     const { from } = setUpServer();
     const { near: clientEnd, received } = from('10.6.6.6');
     clientEnd.write(encodeShape(struct({ ServiceMethod: str }), { ServiceMethod: 'x'.repeat(100_000) }));
@@ -190,7 +190,7 @@ describe('a client', () => {
     Error: '',
   });
 
-  test('limits the total size of partial responses from one server', async () => {
+  test('a client limits the total size of partial responses from one server', async () => {
     const { client, settle } = setUpClient(
       respondingWith([responseHead, partialBody(120 * MiB), Buffer.alloc(70 * MiB)]),
     );
@@ -199,7 +199,7 @@ describe('a client', () => {
     expect(await Promise.race(calls)).toContain('the responses from this server exceed 134217728 bytes');
   });
 
-  test('rejects an oversized error text', async () => {
+  test('a client rejects an oversized error text', async () => {
     const long = encodeShape(struct({ ServiceMethod: str, Error: str }), {
       ServiceMethod: 'Test.Ask',
       Error: 'x'.repeat(100_000),
@@ -210,7 +210,7 @@ describe('a client', () => {
     expect(await call).toBe('RpcError: rpc error making call: msgpack decode error: a value has more than 65536 bytes');
   });
 
-  test('does not leak connections to a server that sends GoAway on each one', async () => {
+  test('a client does not leak connections to a server that sends GoAway on each one', async () => {
     // A normal GoAway frame, which forbids new streams.
     const goAway = Buffer.from('000300000000000000000000', 'hex');
     const { client, clock, connections, settle } = setUpClient((stream) => {
@@ -230,7 +230,7 @@ describe('a client', () => {
 });
 
 describe('a session', () => {
-  test('discards data after the end of a stream', () => {
+  test('a session discards data after the end of a stream', () => {
     const { a, b, settle } = streamPair();
     const received: Recorder[] = [];
     void new YamuxSession(b, {

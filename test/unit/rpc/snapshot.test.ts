@@ -34,7 +34,7 @@ async function collect(archive: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 describe.each(vectors.map((vector, at) => [at, vector] as const))('the recorded exchange %i', (_, vector) => {
-  test('is requested with the same bytes', async () => {
+  test('the client sends the recorded request bytes', async () => {
     const { a, b, clock, settle } = connect();
     const seen = record(b);
     const pending = requestSnapshot(a, vector.request, { clock }).then(
@@ -51,7 +51,7 @@ describe.each(vectors.map((vector, at) => [at, vector] as const))('the recorded 
     else expect(await pending).toMatchObject({ kind: 'server', message: vector.response.Error });
   });
 
-  test('gets a response with the same bytes', async () => {
+  test('the server sends the recorded response bytes', async () => {
     const { a, b, clock, settle } = connect();
     const seen = record(a);
     const requests: unknown[] = [];

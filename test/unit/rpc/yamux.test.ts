@@ -86,7 +86,7 @@ const fin = 4;
 const rst = 8;
 
 describe('a stream', () => {
-  test('is announced with its first byte and not before', () => {
+  test('a stream is announced with its first byte and not before', () => {
     const { session, frames, wire } = raw('client');
     const stream = session.open();
     wire.settle();
@@ -96,7 +96,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 1 1 0', 'data 0 1 2']);
   });
 
-  test('that was never used closes without sending a frame', () => {
+  test('a stream that was never used closes without sending a frame', () => {
     const { session, frames, wire } = raw('client');
     const first = record(session.open());
     const [ended, destroyed] = [session.open(), session.open()];
@@ -108,7 +108,7 @@ describe('a stream', () => {
     expect(first.closed).toBeUndefined();
   });
 
-  test('carries data in both directions and supports half-close', () => {
+  test('a stream carries data in both directions and supports half-close', () => {
     const { client, accepted, settle } = pair();
     const stream = client.open();
     const seen = record(stream);
@@ -126,7 +126,7 @@ describe('a stream', () => {
     expect(client.streamCount).toBe(0);
   });
 
-  test('that is destroyed is closed on both sides', () => {
+  test('a stream that is destroyed is closed on both sides', () => {
     const { client, server, accepted, settle } = pair();
     const stream = client.open();
     const seen = record(stream);
@@ -139,7 +139,7 @@ describe('a stream', () => {
     expect(server.streamCount).toBe(0);
   });
 
-  test('respects the send window and continues after a window update', () => {
+  test('a stream respects the send window and continues after a window update', () => {
     const { session, frames, wire, send } = raw('client');
     const stream = session.open();
     const seen = record(stream);
@@ -160,7 +160,7 @@ describe('a stream', () => {
     expect(stream.queuedBytes).toBe(0);
   });
 
-  test('sends a window update when half of the window is consumed', () => {
+  test('a stream sends a window update when half of the window is consumed', () => {
     const { send, frames } = raw();
     send(frame('window', syn, 1, 0), frame('data', 0, 1, Buffer.alloc(131_071)));
     expect(frames()).toEqual(['window 2 1 0']);
@@ -168,7 +168,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 2 1 0', 'window 0 1 131072']);
   });
 
-  test('that is paused sends no window update and loses no data', () => {
+  test('a stream that is paused sends no window update and loses no data', () => {
     const { send, frames, accepted } = raw();
     send(frame('data', syn, 1, Buffer.from('a')));
     accepted[0]!.stream.pause();
@@ -181,7 +181,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 2 1 0']);
   });
 
-  test('ignores a frame with its ID that started before it was opened', () => {
+  test('a stream ignores a frame with its ID that started before it was opened', () => {
     const { session, send, frames } = raw('client');
     const early = frame('data', fin, 1, Buffer.alloc(262_144, 'x'));
     send(early.subarray(0, 100));
@@ -195,7 +195,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 1 1 0', 'data 0 1 2']);
   });
 
-  test('is interleaved fairly with other streams when the connection is full', () => {
+  test('a stream is interleaved fairly with other streams when the connection is full', () => {
     const { session, frames, wire } = raw('client');
     wire.a.pause();
     for (let i = 0; i < 5; i++) session.open().write(Buffer.alloc(262_144));
@@ -209,13 +209,13 @@ describe('a stream', () => {
 });
 
 describe('the session', () => {
-  test('acknowledges every stream, even one whose request ends with it', () => {
+  test('the session acknowledges every stream, even one whose request ends with it', () => {
     const { send, frames } = raw();
     send(frame('data', syn | fin, 1, Buffer.from('x')));
     expect(frames()).toEqual(['window 2 1 0']);
   });
 
-  test('serves a stream while another is silent, and survives streams that end unused', () => {
+  test('the session serves a stream while another is silent, and survives streams that end unused', () => {
     const { send, accepted, closed } = raw();
     send(frame('window', syn, 1, 0), frame('data', syn, 3, Buffer.from('x')));
     expect(accepted[1]!.seen.bytes.toString()).toBe('x');
@@ -224,13 +224,13 @@ describe('the session', () => {
     expect(accepted[2]!.seen.ended).toBe(true);
   });
 
-  test('acknowledges pings with their value', () => {
+  test('the session acknowledges pings with their value', () => {
     const { send, frames } = raw();
     send(frame('ping', syn, 0, 77));
     expect(frames()).toEqual(['ping 2 0 77']);
   });
 
-  test('pings every 30 s and closes if a ping is not acknowledged within 10 s', async () => {
+  test('the session pings every 30 s and closes if a ping is not acknowledged within 10 s', async () => {
     const { clock, frames, send, wire, closed } = raw();
     await clock.advance(30_000);
     wire.settle();
@@ -246,7 +246,7 @@ describe('the session', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('keeps its streams but opens no new ones after a normal GoAway', () => {
+  test('the session keeps its streams but opens no new ones after a normal GoAway', () => {
     const { session, send, closed, wire } = raw('client');
     const stream = session.open();
     stream.write(Buffer.from('x'));
@@ -270,7 +270,7 @@ describe('the session', () => {
       'a window overflow',
       [frame('window', syn, 1, 0), frame('window', 0, 1, 0xffff_ffff), frame('window', 0, 1, 0xffff_ffff)],
     ],
-  ])('closes with a protocol error on %s', (_, frames) => {
+  ])('the session closes with a protocol error on %s', (_, frames) => {
     const { send, closed, received } = raw();
     send(...frames.map((bytes) => (typeof bytes === 'string' ? Buffer.from(bytes, 'hex') : bytes)));
     expect(closed()?.error?.message).toMatch(/^yamux protocol error: /);
@@ -285,14 +285,14 @@ describe('the session', () => {
       [frame('window', syn, 8, 0), frame('window', syn, 0, 0), frame('window', syn, 4, 0)],
     ],
     ['the end of an unknown stream', [frame('window', fin, 9, 0), frame('window', rst, 9, 0)]],
-  ])('survives %s', (_, frames) => {
+  ])('the session survives %s', (_, frames) => {
     const { send, accepted, closed } = raw();
     send(frame('window', syn, 1, 0), ...frames, frame('data', 0, 1, Buffer.from('still here')));
     expect(accepted[0]!.seen.bytes.toString()).toBe('still here');
     expect(closed()).toBeUndefined();
   });
 
-  test('resets streams beyond its limit and streams that a server opens', () => {
+  test('the session resets streams beyond its limit and streams that a server opens', () => {
     const server = raw();
     for (let i = 0; i < 2049; i++) server.send(frame('window', syn, i * 2 + 1, 0));
     expect(server.session.streamCount).toBe(2048);
@@ -302,7 +302,7 @@ describe('the session', () => {
     expect(client.frames()).toEqual(['window 8 2 0']);
   });
 
-  test('allows 256 unacknowledged streams and closes if one stays unacknowledged for 75 s', async () => {
+  test('the session allows 256 unacknowledged streams and closes if one stays unacknowledged for 75 s', async () => {
     const { session, clock, send, closed } = raw('client');
     for (let i = 0; i < 256; i++) session.open().write(Buffer.from('x'));
     expect(() => session.open()).toThrow('streams exhausted');
@@ -316,7 +316,7 @@ describe('the session', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('disconnects a peer that keeps pinging without reading the acks', () => {
+  test('the session disconnects a peer that keeps pinging without reading the acks', () => {
     const { wire, closed } = raw();
     wire.a.pause();
     const pings = Buffer.concat(Array.from({ length: 100_000 }, (_, value) => frame('ping', syn, 0, value)));
@@ -327,7 +327,7 @@ describe('the session', () => {
     expect(closed()?.error?.message).toBe('the peer sends requests but does not read the responses');
   });
 
-  test('closes when writes make no progress for 10 s', async () => {
+  test('the session closes when writes make no progress for 10 s', async () => {
     const { clock, session, closed, wire } = raw('client');
     wire.a.pause();
     for (let i = 0; i < 10; i++) session.open().write(Buffer.alloc(200_000));
@@ -336,7 +336,7 @@ describe('the session', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('closes all streams when the connection closes', () => {
+  test('the session closes all streams when the connection closes', () => {
     const { client, a, settle, accepted, closed } = pair();
     const seen = record(client.open());
     const stream = client.open();

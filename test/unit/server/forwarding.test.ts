@@ -123,7 +123,7 @@ async function timed(work: Promise<unknown>): Promise<{ readonly said: unknown; 
   return { said: await outcome, tookMs: clock.monotonicMs() - began };
 }
 
-describe('whether a call is served locally', () => {
+describe('call routing', () => {
   const stale = { Datacenter: 'dc1', AllowStale: true };
   test.each([
     ['a read on the leader', 'KVS.Get', { Datacenter: 'dc1' }, { isReady: true }, true],
@@ -160,25 +160,28 @@ describe('whether a call is served locally', () => {
       { isReady: true },
       true,
     ],
-  ] as const)('%s', (_, method, request, situation, expected) => {
-    Object.assign(state, situation);
-    expect(forwarding.isLocal(method, request)).toBe(expected);
-  });
+  ] as const)(
+    'the server decides correctly whether to serve or forward %s',
+    (_, method, request, situation, expected) => {
+      Object.assign(state, situation);
+      expect(forwarding.isLocal(method, request)).toBe(expected);
+    },
+  );
 });
 
 describe('a follower', () => {
-  test('forwards calls to the leader', async () => {
+  test('a follower forwards calls to the leader', async () => {
     expect(await get()).toBe('from s2');
     expect(await put()).toBe('from s2');
     expect(calls).toEqual(['s2 KVS.Get', 's2 KVS.Apply']);
   });
 
-  test('uses the Raft address of a leader that is not in the gossip pool', async () => {
+  test('a follower uses the Raft address of a leader that is not in the gossip pool', async () => {
     state.leaderAddress = '[2001:db8::1]:8300';
     expect(await get()).toBe('from [2001:db8::1]:8300');
   });
 
-  test('waits for a leader and then forwards the call', async () => {
+  test('a follower waits for a leader and then forwards the call', async () => {
     state.leaderAddress = '';
     clock.after(3000, () => changeLeader(third));
     const { said: outcome, tookMs } = await timed(get());
@@ -187,13 +190,13 @@ describe('a follower', () => {
     expect(tookMs).toBeLessThan(3000 + holdMs / 16);
   });
 
-  test('serves the call itself if it becomes the leader while waiting', async () => {
+  test('a follower serves the call itself if it becomes the leader while waiting', async () => {
     state.leaderAddress = '';
     clock.after(1000, () => changeLeader(own));
     expect((await timed(put())).said).toBe('here');
   });
 
-  test('stops waiting after the hold time', async () => {
+  test('a follower stops waiting after the hold time', async () => {
     state.leaderAddress = '';
     const { said: outcome, tookMs } = await timed(put());
     expect(outcome).toBe('No cluster leader');
@@ -201,7 +204,7 @@ describe('a follower', () => {
     expect(tookMs).toBeGreaterThan(holdMs - holdMs / 16);
   });
 
-  test('stops waiting when the caller aborts', async () => {
+  test('a follower stops waiting when the caller aborts', async () => {
     state.leaderAddress = '';
     const abort = new AbortController();
     clock.after(500, () => abort.abort(new Error('the client has gone')));
@@ -215,7 +218,7 @@ describe('a follower', () => {
     ['a refused connection', new RpcError('connect', 'connection refused'), true, true],
     ['a lost connection', new RpcError('lost', 'EOF'), true, false],
     ['an error from the handler', new RpcError('server', 'Permission denied'), false, false],
-  ])('retries only where it is safe after %s', async (_, failure, retriesReads, retriesWrites) => {
+  ])('a follower retries only where it is safe after %s', async (_, failure, retriesReads, retriesWrites) => {
     respond = async (server, attempt) => {
       if (attempt === 1) throw failure;
       return `from ${server}`;
@@ -225,7 +228,7 @@ describe('a follower', () => {
     expect((await timed(put())).said).toBe(retriesWrites ? 'from s2' : failure.message);
   });
 
-  test('counts the hold time from the failure, not from the beginning of a blocking query', async () => {
+  test('a follower counts the hold time from the failure, not from the beginning of a blocking query', async () => {
     respond = async (server, attempt, signal) => {
       if (attempt > 1) return `from ${server}`;
       return await new Promise((_, reject) => {
@@ -243,7 +246,7 @@ describe('a follower', () => {
     });
   };
 
-  test('retries a read on the new leader after a leader change', async () => {
+  test('a follower retries a read on the new leader after a leader change', async () => {
     respond = frozenAtFirst;
     clock.after(2000, () => changeLeader(third));
     const { said: outcome, tookMs } = await timed(get());
@@ -251,7 +254,7 @@ describe('a follower', () => {
     expect(tookMs).toBeLessThan(2000 + holdMs / 16);
   });
 
-  test('fails a write after a leader change, because its outcome is unknown', async () => {
+  test('a follower fails a write after a leader change, because its outcome is unknown', async () => {
     respond = frozenAtFirst;
     clock.after(2000, () => changeLeader(third));
     const { said: outcome, tookMs } = await timed(put());
@@ -260,7 +263,7 @@ describe('a follower', () => {
     expect(calls).toEqual(['s2 KVS.Apply']);
   });
 
-  test('accepts a write’s response from a leader that was deposed in the meantime', async () => {
+  test('a follower accepts a write’s response from a leader that was deposed in the meantime', async () => {
     respond = async (server) => await new Promise((resolve) => clock.after(3000, () => resolve(`from ${server}`)));
     clock.after(2000, () => changeLeader(third));
     expect((await timed(put())).said).toBe('from s2');
@@ -268,7 +271,7 @@ describe('a follower', () => {
 });
 
 describe('a leader', () => {
-  test('verifies its leadership before a consistent read', async () => {
+  test('a leader verifies its leadership before a consistent read', async () => {
     changeLeader(own);
     let verified = 0;
     verifyLeader = async () => void verified++;
@@ -276,7 +279,7 @@ describe('a leader', () => {
     expect(verified).toBe(1);
   });
 
-  test('forwards a consistent read if the verification fails', async () => {
+  test('a leader forwards a consistent read if the verification fails', async () => {
     changeLeader(own);
     verifyLeader = async () => {
       verifyLeader = async () => {};
@@ -286,7 +289,7 @@ describe('a leader', () => {
     expect((await timed(get({ RequireConsistent: true }))).said).toBe('from s2');
   });
 
-  test('returns an error if it is not ready within the hold time', async () => {
+  test('a leader returns an error if it is not ready within the hold time', async () => {
     Object.assign(state, { isLeader: true, leaderAddress: own });
     expect((await timed(get({ RequireConsistent: true }))).said).toBe('Not ready to serve consistent reads');
     expect((await timed(get())).said).toBe('No cluster leader');
@@ -296,18 +299,18 @@ describe('a leader', () => {
 describe('another datacenter', () => {
   const server = (name: string): RpcServerAddress => ({ name, datacenter: 'dc2', address: '192.0.2.1', port: 8300 });
 
-  test.each(['', 'dc9'])('named %j has no route', async (Datacenter) => {
+  test.each(['', 'dc9'])('a datacenter named %j has no route', async (Datacenter) => {
     await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
     await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
   });
 
-  test('is unreachable if it has no live servers', async () => {
+  test('another datacenter is unreachable if it has no live servers', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
     await expect(get({ Datacenter: 'dc2' })).rejects.toThrow('Remote DC has no server currently reachable');
   });
 
-  test('is called through its first reachable server', async () => {
+  test('another datacenter is called through its first reachable server', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a'), server('b')], coordinates: () => [] };
     respond = async (name) => {
       if (name === 'a') throw new RpcError('connect', 'connection refused');
@@ -321,7 +324,7 @@ describe('another datacenter', () => {
     expect(calls).toHaveLength(3);
   });
 
-  test('fails the call if a ping times out, but is awaited if it is only slow', async () => {
+  test('another datacenter fails the call if a ping times out, but is awaited if it is only slow', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a')], coordinates: () => [] };
     const silence = (signal: AbortSignal | undefined): Promise<never> =>
       new Promise((_, reject) =>
@@ -337,7 +340,7 @@ describe('another datacenter', () => {
     expect(await timed(get({ Datacenter: 'dc2' }))).toEqual({ said: 'late', tookMs: 30_000 });
   });
 
-  test('does not receive local tokens', async () => {
+  test('another datacenter does not receive local tokens', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a')], coordinates: () => [] };
     localTokens.add('local');
     await get({ Datacenter: 'dc2', Token: 'local' });

@@ -33,7 +33,7 @@ describe('a standalone server', () => {
     await single.server.start();
   });
 
-  test('returns its Raft statistics', async () => {
+  test('a standalone server returns its Raft statistics', async () => {
     expect(await single.server.rpc.handler('Status.RaftStats', null, context)).toEqual({
       LastContact: '0',
       LastTerm: 2,
@@ -41,11 +41,11 @@ describe('a standalone server', () => {
     });
   });
 
-  test('lists its services', async () => {
+  test('a standalone server lists its services', async () => {
     expect(await rpc(single, 'Catalog.ServiceList', {})).toMatchObject({ Services: [{ Name: 'consul' }] });
   });
 
-  test('also serves the public API’s methods on the RPC port', async () => {
+  test('a standalone server also serves the public API’s methods on the RPC port', async () => {
     expect(await rpc(single, 'Status.Leader', {})).toBe('127.0.0.1:8300');
   });
 
@@ -57,7 +57,7 @@ describe('a standalone server', () => {
     ['ConnectCA.SignIntermediate', { CSR: '' }, 'Connect must be enabled in order to use this endpoint'],
     ['Catalog.ServiceList', { Datacenter: '' }, 'No path to datacenter'],
     ['AutoEncrypt.Sign', { Datacenter: 'dc2', CSR: '' }, 'No path to datacenter'],
-  ] as const)('rejects %s %j', async (method, request, message) => {
+  ] as const)('a standalone server rejects %s %j', async (method, request, message) => {
     await expect(rpc(single, method, request)).rejects.toThrow(message);
   });
 });

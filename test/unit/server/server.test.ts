@@ -84,7 +84,7 @@ const put = (Key: string, Value: string): Promise<boolean> =>
   call('KVS.Apply', { ...dc, Op: 'set', DirEnt: { Key, Value: Buffer.from(Value) } });
 const nsPerMs = 1_000_000;
 
-describe('error messages match Consul’s', () => {
+describe('error messages', () => {
   const noPath = 'No path to datacenter';
   test.each<readonly [CallName, object, string]>([
     ['Catalog.ListNodes', { Datacenter: '' }, noPath],
@@ -153,7 +153,7 @@ describe('error messages match Consul’s', () => {
       'Failed to create boolean expression evaluator: Selector "Bogus" is not valid',
     ],
     ['Bogus.Call' as CallName, {}, "rpc: can't find method Bogus.Call"],
-  ])('%s %j', async (method, request, text) => {
+  ])('the error of %s %j matches Consul’s', async (method, request, text) => {
     await expect(call(method, request as CallRequest<typeof method>)).rejects.toThrow(new CallError(text));
   });
 });
@@ -169,7 +169,7 @@ const serverMeta = {
 };
 
 describe('a standalone server', () => {
-  test('is the leader and registers itself as a Consul leader does', async () => {
+  test('a standalone server is the leader and registers itself as a Consul leader does', async () => {
     expect(await call('Status.Leader', { Datacenter: '' })).toBe('127.0.0.1:8300');
     expect(await call('Status.Peers', dc)).toEqual(['127.0.0.1:8300']);
     expect(await call('Catalog.ListDatacenters', {})).toEqual(['dc1']);
@@ -186,7 +186,7 @@ describe('a standalone server', () => {
     ]);
   });
 
-  test('registers itself only once', async () => {
+  test('a standalone server registers itself only once', async () => {
     const { lastIndex } = store;
     await server.start();
     expect(store.lastIndex).toBe(lastIndex);
@@ -207,7 +207,7 @@ describe('the leader’s catalog write for a member', () => {
   }));
 
   test.each(cases.filter(({ index }) => index !== 13))(
-    'matches Consul’s entry $index ($name)',
+    'the leader’s catalog write matches Consul’s entry $index ($name)',
     ({ index, payload }) => {
       const fresh = new StateStore();
       for (const earlier of cases.filter((entry) => entry.index < index)) {
@@ -229,7 +229,7 @@ describe('the leader’s catalog write for a member', () => {
     },
   );
 
-  test('does not overwrite a concurrent registration by the agent', () => {
+  test('the leader’s catalog write does not overwrite a concurrent registration by the agent', () => {
     const fresh = new StateStore();
     const member = { name: 'N', address: '192.0.2.1', id: selfId, status: 'alive' } as const;
     const created = reconcileMember(fresh, 'dc1', member)!;
@@ -246,7 +246,7 @@ describe('the leader’s catalog write for a member', () => {
     expect(fresh.nodeCheck('N', 'serfHealth')).toMatchObject({ Status: 'passing' });
   });
 
-  test('updates the address or ID and keeps the agent’s metadata', () => {
+  test('the leader’s catalog write updates the address or ID and keeps the agent’s metadata', () => {
     for (const change of [{ address: '192.0.2.2' }, { id: '02000000-0000-4000-8000-000000000002' }]) {
       const fresh = new StateStore();
       const agentRegistration = {
@@ -281,7 +281,7 @@ describe('a blocking query', () => {
     return server.blockingQueries;
   };
 
-  test('returns immediately and without a timer if its index is outdated', async () => {
+  test('a blocking query returns immediately and without a timer if its index is outdated', async () => {
     await register({ Node: 'N', Service: service({ Service: 'web' }) });
     const timers = clock.pendingTimers;
     const reply = call('Health.ServiceNodes', { ...dc, ServiceName: 'web', MinQueryIndex: 1 });
@@ -289,7 +289,7 @@ describe('a blocking query', () => {
     expect((await reply).Nodes.length).toBe(1);
   });
 
-  test('ignores changes to other services and wakes for its own', async () => {
+  test('a blocking query ignores changes to other services and wakes for its own', async () => {
     await register({ Node: 'N', Service: service({ Service: 'web' }) });
     const { Index } = await call('Health.ServiceNodes', { ...dc, ServiceName: 'web' });
     const timers = clock.pendingTimers;
@@ -307,7 +307,7 @@ describe('a blocking query', () => {
     ['explicit', 10_000, 0, 10_000],
     ['capped', 3_600_000, 0, 600_000],
     ['jittered', 16_000, 0.5, 16_500],
-  ])('returns the same index after the %s wait time', async (_, wantedMs, jitter, endsMs) => {
+  ])('a blocking query returns the same index after the %s wait time', async (_, wantedMs, jitter, endsMs) => {
     randomValue = jitter;
     const { Index } = await call('Catalog.ListNodes', dc);
     let reply: { readonly Index: number } | undefined;
@@ -320,7 +320,7 @@ describe('a blocking query', () => {
     expect(reply?.Index).toBe(Index);
   });
 
-  test('wakes for a key that is created later and for a deletion under its prefix', async () => {
+  test('a blocking query wakes for a key that is created later and for a deletion under its prefix', async () => {
     const { Index, Entries } = await call('KVS.Get', { ...dc, Key: 'a/b' });
     expect([Index, Entries]).toEqual([1, null]);
     const created = call('KVS.Get', { ...dc, Key: 'a/b', MinQueryIndex: Index });
@@ -333,7 +333,7 @@ describe('a blocking query', () => {
     expect((await list).Entries?.map((entry) => entry.Key)).toEqual(['a/b']);
   });
 
-  test('is aborted by its signal and leaks no timer or watch', async () => {
+  test('a blocking query is aborted by its signal and leaks no timer or watch', async () => {
     const timers = clock.pendingTimers;
     const watched = store.watchedKeys;
     const abort = new AbortController();
@@ -344,7 +344,7 @@ describe('a blocking query', () => {
     expect([server.blockingQueries, clock.pendingTimers, store.watchedKeys]).toEqual([0, timers, watched]);
   });
 
-  test('is rejected when the server stops', async () => {
+  test('a blocking query is rejected when the server stops', async () => {
     const reply = call('Catalog.ListNodes', { ...dc, MinQueryIndex: 1000 });
     server.stop();
     await expect(reply).rejects.toThrow('No cluster leader');
@@ -378,11 +378,11 @@ describe('filtered results', () => {
     [{ Filter: 'Node.Meta.r == `1` or green in Service.Tags' }, ['a', 'b']],
     [{ Connect: true }, []],
     [{ Ingress: true }, []],
-  ])('of Health.ServiceNodes %j', async (request, expected) => {
+  ])('the results of Health.ServiceNodes are filtered by %j', async (request, expected) => {
     expect(await nodesOf(request)).toEqual(expected);
   });
 
-  test('are the identical array while the state is unchanged', async () => {
+  test('filtered results are the identical array while the state is unchanged', async () => {
     const request = { ...dc, ServiceName: 'web', TagFilter: true, ServiceTags: ['blue'] };
     const first = (await call('Health.ServiceNodes', request)).Nodes;
     await put('k', '1');
@@ -391,7 +391,7 @@ describe('filtered results', () => {
     expect((await call('Health.ServiceNodes', request)).Nodes).not.toBe(first);
   });
 
-  test('are supported by all other list methods', async () => {
+  test('filtered results are supported by all other list methods', async () => {
     const meta = { ...dc, NodeMetaFilters: { r: '1' } };
     expect((await call('Catalog.ListNodes', meta)).Nodes.map((node) => node.Node)).toEqual(['a']);
     expect([...(await call('Catalog.ListServices', meta)).Services]).toEqual([['web', ['Blue', 'x']]]);
@@ -415,7 +415,7 @@ describe('filtered results', () => {
     expect((await call('Catalog.NodeServiceList', filtered)).NodeServices.Services).toEqual([]);
   });
 
-  test('are null with index 1 for an unknown node', async () => {
+  test('filtered results are null with index 1 for an unknown node', async () => {
     expect(await call('Catalog.NodeServices', { ...dc, Node: 'zz' })).toMatchObject({ Index: 1, NodeServices: null });
     expect((await call('Catalog.NodeServiceList', { ...dc, Node: 'zz' })).NodeServices).toEqual({
       Node: null,
@@ -423,7 +423,7 @@ describe('filtered results', () => {
     });
   });
 
-  test('are sorted by distance where coordinates are known', async () => {
+  test('filtered results are sorted by distance where coordinates are known', async () => {
     const Source = { Datacenter: 'dc1', Node: 'self' };
     expect(await nodesOf({ Source })).toEqual(['a', 'b']);
     await register({ Node: '0', Service: service({ Service: 'web' }) });

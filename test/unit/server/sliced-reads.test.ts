@@ -44,8 +44,8 @@ const reads: readonly (readonly [CallName, object, field: string])[] = [
   ['Internal.NodeDump', {}, 'Dump'],
 ];
 
-describe('a large read is consistent during concurrent writes', () => {
-  test.each(reads)('%s %j', async (method, request, field) => {
+describe('large reads during concurrent writes', () => {
+  test.each(reads)('%s %j returns a consistent view during concurrent writes', async (method, request, field) => {
     const clock = new BusyClock();
     const { call, put } = await populatedServer(clock);
     const before = clock.yields;
@@ -82,7 +82,7 @@ test('a blocking query on a large result returns on a change or at its timeout',
   expect((await timedOut).Nodes).toHaveLength(many / 2);
 });
 
-describe('large reads of one node or of keys run in bounded time slices', () => {
+describe('large reads of one node or of keys', () => {
   const Node = 'n';
   /** The number of clock reads per time slice. */
   const stepsPerSlice = 500;
@@ -98,7 +98,7 @@ describe('large reads of one node or of keys run in bounded time slices', () => 
     ['KVS.List', { Key: '' }, many],
     ['KVS.List', { Key: 'k/' }, many],
     ['KVS.ListKeys', { Prefix: 'k/', Seperator: '7' }, 2 * many],
-  ])('%s %j', async (method, request, steps) => {
+  ])('%s %j runs in bounded time slices', async (method, request, steps) => {
     const clock = new BusyClock();
     const { call } = singleServer({ clock });
     for (let at = 0; at < many; at++) {

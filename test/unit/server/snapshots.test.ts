@@ -48,7 +48,7 @@ const restore = (archive: Uint8Array, more: object = {}) =>
   single.server.snapshots.restore({ ...target, ...more }, streamOf(archive));
 
 describe('a standalone server', () => {
-  test('saves an archive with metadata', async () => {
+  test('a standalone server saves an archive with metadata', async () => {
     await put('before');
     const { meta, archive } = await single.server.snapshots.save(target);
     expect(meta).toEqual({ Index: single.store.lastIndex, LastContact: 0, KnownLeader: true });
@@ -57,7 +57,7 @@ describe('a standalone server', () => {
     expect(content.meta.Configuration.Servers).toMatchObject([{ Address: '127.0.0.1:8300' }]);
   });
 
-  test('restores an archive with a greater index and accepts writes afterwards', async () => {
+  test('a standalone server restores an archive with a greater index and accepts writes afterwards', async () => {
     await put('before');
     const archive = await saved();
     await put('after');
@@ -72,7 +72,7 @@ describe('a standalone server', () => {
     expect(await get()).toBe('again');
   });
 
-  test('gives restored nodes a minute to rejoin the gossip pool', async () => {
+  test('a standalone server gives restored nodes a minute to rejoin the gossip pool', async () => {
     const Node = 'n';
     const member = { name: Node, address: '192.0.2.1', id: '', status: 'alive' } as const;
     single.store.apply(single.store.lastIndex + 1, reconcileMember(single.store, 'dc1', member)!);
@@ -83,7 +83,7 @@ describe('a standalone server', () => {
     expect(single.store.node(Node)).toBeUndefined();
   });
 
-  test('wakes blocking queries on a restore', async () => {
+  test('a standalone server wakes blocking queries on a restore', async () => {
     await put('before');
     const archive = await saved();
     await put('after');
@@ -100,17 +100,17 @@ describe('a standalone server', () => {
     ['gzip data that is not an archive', () => gzipSync('hello'), /^failed to read snapshot file: /],
     ['a truncated archive', (archive: Buffer) => archive.subarray(0, archive.length / 2), /unexpected EOF$/],
     ['a corrupt archive', corrupted, /^failed to read snapshot file: hash check failed for "state.bin"$/],
-  ])('rejects %s and keeps its state', async (_, damage, message) => {
+  ])('a standalone server rejects %s and keeps its state', async (_, damage, message) => {
     await put('now');
     await expect(restore(damage(await saved()))).rejects.toThrow(message);
     expect(await get()).toBe('now');
   });
 
-  test('rejects a restore with the stale option', async () => {
+  test('a standalone server rejects a restore with the stale option', async () => {
     await expect(restore(await saved(), { stale: true })).rejects.toThrow('stale not allowed for restore');
   });
 
-  test('rejects a request for another datacenter', async () => {
+  test('a standalone server rejects a request for another datacenter', async () => {
     await expect(single.server.snapshots.save({ ...target, datacenter: 'dc2' })).rejects.toThrow(
       'No path to datacenter',
     );

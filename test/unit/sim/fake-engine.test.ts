@@ -47,7 +47,7 @@ function subscribe(options: { since?: string; types?: string[]; events?: string[
 const cursor = (timeNano: string): string => `${timeNano.slice(0, -9)}.${timeNano.slice(-9)}`;
 
 describe('events', () => {
-  test('are emitted in the same order as by a real engine', async () => {
+  test('events are emitted in the same order as by a real engine', async () => {
     const subscription = subscribe();
     await clock.advance(0);
     const id = engine.run({ name: 'web' });
@@ -69,7 +69,7 @@ describe('events', () => {
     );
   });
 
-  test('are filtered by type and by the word before the colon', async () => {
+  test('events are filtered by type and by the word before the colon', async () => {
     const subscription = subscribe({ types: ['container'], events: ['start', 'health_status'] });
     await clock.advance(0);
     const id = engine.run({ name: 'web', healthcheck: { Test: ['CMD', 'true'] } });
@@ -185,7 +185,7 @@ describe('inspect', () => {
 });
 
 describe('exec', () => {
-  test('returns the handler’s result with the last bytes of its output', async () => {
+  test('exec returns the handler’s result with the last bytes of its output', async () => {
     const id = engine.run({ name: 'web' });
     engine.onExec = () => ({ exitCode: 1, output: '0123456789' });
     const result = await engine.exec(id, { argv: ['x'], timeoutMs: 1000, outputBytesMax: 4 });
@@ -193,7 +193,7 @@ describe('exec', () => {
     expect(result).toMatchObject({ exitCode: 1, outputBytesTotal: 10, timedOut: false });
   });
 
-  test('times out in virtual time, and is rejected for a paused container', async () => {
+  test('exec times out in virtual time, and is rejected for a paused container', async () => {
     const id = engine.run({ name: 'web' });
     engine.onExec = () => ({ durationMs: 60_000 });
     const running = engine.exec(id, { argv: ['x'], timeoutMs: 1000, outputBytesMax: 4 });
@@ -206,7 +206,7 @@ describe('exec', () => {
   });
 });
 
-test('inspects a network by name or ID, and gives 404 for an unknown one', async () => {
+test('the engine inspects a network by name or ID, and gives 404 for an unknown one', async () => {
   engine.networks.set('backend', { Driver: 'bridge', Internal: true });
   engine.create({ name: 'db', networkMode: 'backend' });
   const { Id } = await engine.inspectNetwork('backend');

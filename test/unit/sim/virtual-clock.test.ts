@@ -4,7 +4,7 @@ import { sleep } from '../../../src/interfaces/index.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 describe('the virtual clock', () => {
-  test('fires timers in order of due time, and ties in order of creation', () => {
+  test('the virtual clock fires timers in order of due time, and ties in order of creation', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(50), { maxLength: 60 }), (delays) => {
         const clock = new VirtualClock();
@@ -24,7 +24,7 @@ describe('the virtual clock', () => {
     );
   });
 
-  test('does not fire timers that are cancelled or not yet due', () => {
+  test('the virtual clock does not fire timers that are cancelled or not yet due', () => {
     const clock = new VirtualClock();
     const fired: string[] = [];
     const cancelled = clock.after(5, () => fired.push('cancelled'));
@@ -38,7 +38,7 @@ describe('the virtual clock', () => {
     expect(clock.pendingTimers).toBe(1);
   });
 
-  test('drains promises between timers, so that a loop of sleeps stays on schedule', async () => {
+  test('the virtual clock drains promises between timers, so that a loop of sleeps stays on schedule', async () => {
     const clock = new VirtualClock();
     const at: number[] = [];
     void (async () => {

@@ -60,20 +60,20 @@ describe('before the proposal', () => {
 });
 
 describe('a committed command', () => {
-  test('with a value out of range fails and changes nothing', () => {
+  test('a committed command with a value out of range fails and changes nothing', () => {
     const store = new StateStore();
     const result = applyEntry(store, 'KVS', { Op: 'set', DirEnt: { Key: 'k', Flags: -1n } });
     expect(result).toBeInstanceOf(CommandFaultError);
     expect(store.kvGet('k').result).toBeNull();
   });
 
-  test('with an integer beyond 2^53, which Consul accepts, is applied', () => {
+  test('a committed command with an integer beyond 2^53, which Consul accepts, is applied', () => {
     const store = new StateStore();
     applyEntry(store, 'Register', { Node: 'n', Service: { ID: 'web', Service: 'web', Port: 2n ** 60n } });
     expect(store.nodeService('n', 'web')?.Port).toBe(Number.MAX_SAFE_INTEGER);
   });
 
-  test('with a missing field returns an error instead of throwing', () => {
+  test('a committed command with a missing field returns an error instead of throwing', () => {
     expect(applyEntry(new StateStore(), 'ConnectCA', { Op: 'set-config' })).toBeInstanceOf(CommandFaultError);
   });
 
@@ -86,7 +86,7 @@ describe('a committed command', () => {
     return applyEntry(store, 'Txn', { Ops });
   }
 
-  test('that exposes a bug is rolled back', () => {
+  test('a committed command that exposes a bug is rolled back', () => {
     const store = new StateStore();
     expect(applyThrowing(store, new TypeError('bug'))).toBeInstanceOf(CommandFaultError);
     expect(store.kvGet('k')).toEqual({ index: 1, result: null });
@@ -95,19 +95,19 @@ describe('a committed command', () => {
   test.each([
     new RangeError('Maximum call stack size exceeded'),
     Object.assign(new Error('Cannot create a string'), { code: 'ERR_STRING_TOO_LONG' }),
-  ])('stops the server with %s, because other servers may apply it', (error) => {
+  ])('a committed command stops the server with %s, because other servers may apply it', (error) => {
     expect(() => applyThrowing(new StateStore(), error)).toThrow(error);
   });
 });
 
-describe('a snapshot preserves', () => {
-  test('an intention without timestamps', async () => {
+describe('snapshots', () => {
+  test('a snapshot preserves an intention without timestamps', async () => {
     const store = new StateStore();
     applyEntry(store, 'Intention', { Op: 'create', Intention: { ID: uuid } });
     expect((await restored(store)).intentions.get(uuid).result?.CreatedAt).toBe(goZeroTime);
   });
 
-  test('a key that is locked at the highest lock index', async () => {
+  test('a snapshot preserves a key that is locked at the highest lock index', async () => {
     const store = new StateStore();
     register(store, { Node: 'n' });
     applyEntry(store, 'Session', { Op: 'create', Session: { ID: uuid, Node: 'n' } });
@@ -116,7 +116,7 @@ describe('a snapshot preserves', () => {
     expect((await restored(store)).kvGet('k').result).toEqual(store.kvGet('k').result);
   });
 
-  test('a record that several commands have made larger than any request', async () => {
+  test('a snapshot preserves a record that several commands have made larger than any request', async () => {
     const store = new StateStore();
     const Tags = Array.from({ length: 1_200_000 }, () => '');
     const Definition = { ScriptArgs: Tags };

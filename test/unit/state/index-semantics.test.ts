@@ -106,7 +106,7 @@ function opOf(given: object): TxnOp {
 
 const steps = recording.steps.slice(1);
 
-describe('every index changes as it does in Consul', () => {
+describe('recorded index changes', () => {
   const store = new StateStore();
   // Before the first step, the recorded server had registered itself at index 5 and synced its node metadata at 7.
   const self = { Datacenter: 'dc1', Node: 's1', Address: '127.0.0.1' };
@@ -130,24 +130,29 @@ describe('every index changes as it does in Consul', () => {
     expect(Object.keys(expected).toSorted()).toEqual(Object.keys(queries).toSorted());
   });
 
-  test.each(steps.map((step, at) => [at + 1, step.step, step] as const))('%i %s', (_, __, step) => {
-    const logged = step.index_changes['last'];
-    // A request that the endpoint rejects never reaches the log.
-    if (logged !== undefined) {
-      let outcome: unknown;
-      try {
-        const command = commandOf(step.request!, step.response);
-        outcome = store.apply(logged, command) ?? true;
-        if (command.type === 'Session' && command.request.Op === 'create') outcome = { ID: outcome };
-      } catch (error) {
-        if (!(error instanceof CallError)) throw error;
-        outcome = error.message;
+  test.each(steps.map((step, at) => [at + 1, step.step, step] as const))(
+    "the indexes match Consul's after step %i: %s",
+    (_, __, step) => {
+      const logged = step.index_changes['last'];
+      // A request that the endpoint rejects never reaches the log.
+      if (logged !== undefined) {
+        let outcome: unknown;
+        try {
+          const command = commandOf(step.request!, step.response);
+          outcome = store.apply(logged, command) ?? true;
+          if (command.type === 'Session' && command.request.Op === 'create') outcome = { ID: outcome };
+        } catch (error) {
+          if (!(error instanceof CallError)) throw error;
+          outcome = error.message;
+        }
+        // Records have more fields than their JSON form.
+        if (typeof step.response === 'object') expect(outcome).toMatchObject(step.response!);
+        else expect(outcome).toBe(step.response);
       }
-      // Records have more fields than their JSON form.
-      if (typeof step.response === 'object') expect(outcome).toMatchObject(step.response!);
-      else expect(outcome).toBe(step.response);
-    }
-    take(step.index_changes);
-    expect(Object.fromEntries(Object.entries(queries).map(([name, query]) => [name, query(store)]))).toEqual(expected);
-  });
+      take(step.index_changes);
+      expect(Object.fromEntries(Object.entries(queries).map(([name, query]) => [name, query(store)]))).toEqual(
+        expected,
+      );
+    },
+  );
 });

@@ -185,7 +185,9 @@ const queries: Readonly<Record<string, Query>> = {
 };
 /** Queries whose result keeps its identity while it is unchanged. */
 const keepsIdentity = /^(catalog|health|key|nodes$|any$|passing$|checks)/;
-/** Queries whose index, while the result is not empty, changes only when their watchers are notified. */
+/**
+ * Matches the queries whose index changes only when their watchers are notified, as long as the result is not empty.
+ */
 const precise = /^(catalog|health|nodes$)/;
 /** Queries whose index drops to 1 when their subject is deleted. */
 const mayDecrease = /^node /;

@@ -52,7 +52,7 @@ beforeEach(() => {
 });
 
 describe('creating a session', () => {
-  test('fills in defaults for omitted fields', () => {
+  test('creating a session fills in defaults for omitted fields', () => {
     expect(create({})).toBe(one);
     expect(store.session(one.toUpperCase()).result).toEqual([
       {
@@ -84,7 +84,7 @@ describe('creating a session', () => {
     ],
     ['an unknown check in the old form', { Checks: ['nope'] }, "Missing check 'nope' registration"],
     ['a critical check', { NodeChecks: ['node-check', 'BAD'] }, "Check 'BAD' is in critical state"],
-  ])('with %s is rejected', (_, session, problem) => {
+  ])('creating a session with %s is rejected', (_, session, problem) => {
     expect(() => create(session)).toThrow(new CallError(problem));
     expect(ids()).toEqual([]);
     expect(changes).toEqual([]);
@@ -96,7 +96,7 @@ describe('creating a session', () => {
   });
 });
 
-describe('a session ends', () => {
+describe('the end of a session', () => {
   const statusOf = (Status: string, CheckID = 'node-check', ServiceID = ''): Command => ({
     type: 'Register',
     request: {
@@ -116,7 +116,7 @@ describe('a session ends', () => {
     ['the service of a check is removed', gone({ ServiceID: 'web' })],
     ['its node is removed', gone({})],
     ['it is destroyed', { type: 'Session', request: { ...dc, Op: 'destroy', Session: { ID: one } } }],
-  ])('when %s', (_, command) => {
+  ])('a session ends when %s', (_, command) => {
     create({ NodeChecks: ['node-check'], ServiceChecks: [{ ID: 'web-check', Namespace: '' }], LockDelay: 5e9 });
     kvs('lock', 'b', one);
     kvs('lock', 'a', one);
@@ -128,7 +128,7 @@ describe('a session ends', () => {
     expect(changes.at(-1)).toEqual({ kind: 'ended', session, heldKeys: ['a', 'b'] });
   });
 
-  test('when its node is renamed', () => {
+  test('a session ends when its node is renamed', () => {
     const ID = '01000000-0000-4000-8000-00000000000a';
     register(store, { Node: 'old', ID });
     create({ Node: 'old' });
@@ -136,7 +136,7 @@ describe('a session ends', () => {
     expect(ids()).toEqual([]);
   });
 
-  test('but not when its check has a warning or an unrelated check fails', () => {
+  test('a session does not end when its check has a warning or an unrelated check fails', () => {
     create({ NodeChecks: ['node-check'] });
     register(store, { Node: 'n', Check: check({ Node: 'n', CheckID: 'node-check', Status: 'warning' }) });
     register(store, {
@@ -147,7 +147,7 @@ describe('a session ends', () => {
     expect(ids()).toEqual([one]);
   });
 
-  test('and its locked keys are deleted if its behavior is delete', () => {
+  test('the locked keys of a session that ends are deleted if its behavior is delete', () => {
     create({ Behavior: 'delete' });
     kvs('lock', 'mine', one);
     kvs('set', 'other');
@@ -172,7 +172,7 @@ describe('watchers of sessions', () => {
     ['another session', (store, watch) => store.session(two, watch), false],
     ['the sessions of its node', (store, watch) => store.nodeSessions('N', watch), true],
     ['the sessions of another node', (store, watch) => store.nodeSessions('m', watch), false],
-  ])('%s', (_, query, wakes) => {
+  ])('a watcher of %s is notified only if the change affects it', (_, query, wakes) => {
     for (const step of [() => create({}), () => destroy(one)]) {
       const watch: string[] = [];
       const { index } = query(store, watch);
@@ -193,7 +193,7 @@ describe('a lock', () => {
     create({ ID: two });
   });
 
-  test('is acquired, held, released and acquired by another session', () => {
+  test('a lock is acquired, held, released and acquired by another session', () => {
     const seen: unknown[] = [];
     const note = (outcome: unknown): unknown =>
       seen.push([outcome, entry('k')?.LockIndex, entry('k')?.Session, String(entry('k')?.Value)]);
@@ -218,7 +218,7 @@ describe('a lock', () => {
     ]);
   });
 
-  test('acquired again with the same value is not rewritten', () => {
+  test('a lock acquired again with the same value is not rewritten', () => {
     kvs('lock', 'k', one);
     const { index } = store.kvGet('k');
     expect(kvs('lock', 'k', one)).toBe(true);
@@ -235,7 +235,7 @@ describe('a lock', () => {
   });
 });
 
-// ---- random commands
+// The tests below compare random commands with a model.
 
 const nodes = ['n1', 'n2'];
 const checks = ['c1', 'c2'];

@@ -87,16 +87,16 @@ describe('a Consul snapshot', () => {
   test.each([
     ['with records of every type', everyType],
     ['of a cluster of three servers', stateOfArchive()],
-  ])('%s survives a round trip', (_, snapshot) => {
+  ])('a Consul snapshot %s survives a round trip', (_, snapshot) => {
     expect(differences(snapshot, written(restored(snapshot)))).toEqual([]);
   });
 
-  test('can be restored from chunks of any size', () => {
+  test('a Consul snapshot can be restored from chunks of any size', () => {
     const whole = written(restored(everyType));
     for (const size of [1, 7, 4096]) expect(written(restored(everyType, size)).equals(whole)).toBe(true);
   });
 
-  test('serves queries from its restored rows', () => {
+  test('a Consul snapshot serves queries from its restored rows', () => {
     const store = restored(everyType);
     expect(store.nodes().result.map(({ Node }) => Node)).toContain('s11');
     expect(store.connectNodes('web').result.map(({ ServiceKind }) => ServiceKind)).toContain('connect-proxy');
@@ -116,7 +116,7 @@ describe('a Consul snapshot', () => {
     ['an unknown record type', Buffer.from('81a94c617374496e646578010a80', 'hex'), /unknown record type 10/],
     ['plain text', Buffer.from('this is no snapshot at all'), /cannot restore the snapshot/],
     ['gzip data', Buffer.from(archive, 'base64'), /cannot restore the snapshot/],
-  ])('that consists of %s is rejected', (_, snapshot, text) => {
+  ])('a Consul snapshot that consists of %s is rejected', (_, snapshot, text) => {
     expect(() => restored(snapshot)).toThrow(SnapshotError);
     expect(() => restored(snapshot)).toThrow(text);
   });
@@ -144,7 +144,7 @@ describe('a restore', () => {
     return store;
   }
 
-  test('replaces the state atomically and notifies all watchers', async () => {
+  test('a restore replaces the state atomically and notifies all watchers', async () => {
     const store = filled();
     const other = new StateStore();
     register(other, { Node: 'old' });
@@ -162,7 +162,7 @@ describe('a restore', () => {
     expect(written(other).equals(written(store))).toBe(true);
   });
 
-  test('rebuilds the indexes of sessions by check and of locks by session', async () => {
+  test('a restore rebuilds the indexes of sessions by check and of locks by session', async () => {
     const other = new StateStore();
     await new ReplicatedState(other).restore(new ReplicatedState(filled()).snapshot());
     other.apply(100, {
@@ -179,7 +179,7 @@ describe('a restore', () => {
     expect(other.kvGet('held').result).toBeNull();
   });
 
-  test('reports ended and created sessions to session listeners', async () => {
+  test('a restore reports ended and created sessions to session listeners', async () => {
     const other = filled();
     const events: string[] = [];
     other.onSessionChange((change) => events.push(`${change.kind} ${change.session.ID}`));
@@ -187,7 +187,7 @@ describe('a restore', () => {
     expect(events).toEqual([`ended ${session}`, `created ${session}`]);
   });
 
-  test('that fails leaves the state unchanged', async () => {
+  test('a restore that fails leaves the state unchanged', async () => {
     const store = filled();
     const before = written(store);
     const half = new ReplicatedState(store);
@@ -195,7 +195,7 @@ describe('a restore', () => {
     expect(written(store).equals(before)).toBe(true);
   });
 
-  test('keeps the chunks of incomplete commands', async () => {
+  test('a restore keeps the chunks of incomplete commands', async () => {
     const Value = Buffer.alloc(600_000, 7);
     const command = encodeCommand({
       type: 'KVS',
@@ -216,7 +216,7 @@ describe('a restore', () => {
     expect(store.kvGet('big').result?.[0]?.Value?.length).toBe(Value.length);
   });
 
-  test('handles the index rows of 200,000 services', () => {
+  test('a restore handles the index rows of 200,000 services', () => {
     const indexRows = Array.from({ length: 200_000 }, (_, at) => ({ Key: `service.s${at}`, Value: at + 1 }));
     const restore = new SnapshotRestore();
     for (const chunk of writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length }))
@@ -224,7 +224,7 @@ describe('a restore', () => {
     expect(restore.finish().lastIndex).toBe(indexRows.length);
   });
 
-  test('uses buffers that are not much larger than their content', () => {
+  test('a restore uses buffers that are not much larger than their content', () => {
     // Off-heap allocations trigger a full garbage collection, which takes a second with a large state.
     const indexRows = Array.from({ length: 20_000 }, (_, at) => ({ Key: `service.s${at}`, Value: at + 1 }));
     const [, ...chunks] = writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length });
@@ -233,7 +233,7 @@ describe('a restore', () => {
     for (const { buffer, length } of chunks) expect(buffer.byteLength).toBeLessThan(length * 1.2);
   });
 
-  test('excludes writes that happen after the snapshot has started', async () => {
+  test('a snapshot excludes writes that happen after the snapshot has started', async () => {
     const store = filled();
     const before = written(store);
     const stream = new ReplicatedState(store).snapshot();
@@ -245,7 +245,7 @@ describe('a restore', () => {
 });
 
 describe('log entries', () => {
-  test('that fail return their error as the result', () => {
+  test('log entries that fail return their error as the result', () => {
     const state = new ReplicatedState(new StateStore());
     const Data = encodeCommand({
       type: 'Session',
@@ -255,7 +255,7 @@ describe('log entries', () => {
     expect(result).toEqual(new CallError('Missing node registration'));
   });
 
-  test('that are unknown and ignorable have no effect', () => {
+  test('log entries that are unknown and ignorable have no effect', () => {
     const state = new ReplicatedState(new StateStore());
     expect(state.apply({ Index: 5, Term: 1, Data: Buffer.from([0xc0, 0xc0]), Extensions: null })).toBeNull();
   });

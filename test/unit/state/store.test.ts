@@ -3,7 +3,7 @@ import { ReplicatedState, StateStore } from '../../../src/state/index.ts';
 
 const keyOf = (store: StateStore): string => store.kvGet('key').result?.[0]?.Key ?? '';
 
-test('calls onChange before each command, including failed ones, and before a restore', async () => {
+test('the store calls onChange before each command, including failed ones, and before a restore', async () => {
   const seen: string[] = [];
   const store: StateStore = new StateStore(() => seen.push(keyOf(store)));
   const pair = {

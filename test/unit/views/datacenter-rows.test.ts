@@ -38,7 +38,7 @@ test.each<[string, DatacenterView, object]>([
     { ...main, Error: lost },
     { state: 'critical', leader: 'unreachable', servers: '', why: lost },
   ],
-])('the row for %s', (_, view, expected) => {
+])('the row shows the correct status for %s', (_, view, expected) => {
   const [line] = datacenterRows([view, main], nowMs);
   for (const [key, value] of Object.entries(expected)) {
     const actual = line![key as keyof typeof line];

@@ -59,7 +59,7 @@ test.each([
   expect(reports.map(({ atMs }) => atMs - startMs)).toEqual([1, 2, 3].map((n) => n * intervalMs));
 });
 
-test('after a failed update, the next one is sent with the current token', async () => {
+test('after a failed coordinate update, the next update is sent with the current token', async () => {
   const { clock, reports } = setUp(1, 0);
   await clock.advance(30_000);
   const report = { Datacenter: 'dc1', Node: 'n', Segment: '', Coord: unmeasuredCoordinate };

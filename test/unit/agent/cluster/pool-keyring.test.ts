@@ -19,7 +19,7 @@ async function open(byte: number | null) {
 }
 const storedKeys = (): unknown => JSON.parse(files.files.get('serf/local.keyring') ?? 'null');
 
-test('a corrected key replaces an unconfirmed one', async () => {
+test('a corrected gossip key replaces a key that no other member has confirmed', async () => {
   await open(1);
   expect(storedKeys()).toEqual([base64(1)]);
   const { keys, lines } = await open(2);

@@ -147,7 +147,7 @@ describe('exit codes', () => {
   test.each<[string, Partial<ProcessResult>, string]>([
     ['a signal', { exitCode: null, signal: 'SIGKILL' }, '-1'],
     ['a program that does not start', { exitCode: null, startError: 'fork/exec x: no such file' }, '255'],
-  ])('after %s', async (_, result, code) => {
+  ])('the expected exit code is written after %s', async (_, result, code) => {
     await begin({ Command: 'x' });
     program.end(result);
     await running;

@@ -26,7 +26,7 @@ function startJoin(initial: { readonly entries: readonly string[]; readonly join
 }
 
 describe('retry_join', () => {
-  test('runs again at its interval while the agent is isolated, without a limit of attempts', async () => {
+  test('retry_join runs again at its interval while the agent is isolated, without a limit of attempts', async () => {
     const { world, clock } = startJoin({ entries: ['a'], joined: 1 });
     await clock.advance(100_000);
     expect(world.attempts).toHaveLength(1);
@@ -38,7 +38,7 @@ describe('retry_join', () => {
     expect(world.attempts).toHaveLength(5);
   });
 
-  test('uses entries that a reload has added, and ends when it is stopped', async () => {
+  test('retry_join uses entries that a reload has added, and ends when it is stopped', async () => {
     const { world, clock, retryJoin } = startJoin({ entries: [], joined: 1 });
     world.isIsolated = true;
     await clock.advance(20_000);
@@ -49,7 +49,7 @@ describe('retry_join', () => {
     expect(world.attempts).toEqual(['b']);
   });
 
-  test('makes no further attempt after the initial attempts are exhausted', async () => {
+  test('retry_join makes no further attempt after the initial attempts are exhausted', async () => {
     const { world, clock } = startJoin({ entries: ['a'], joined: 0 });
     world.isIsolated = true;
     await clock.advance(200_000);

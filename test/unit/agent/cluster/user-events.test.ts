@@ -62,7 +62,7 @@ describe('filters', () => {
     [{ ServiceFilter: 'web', TagFilter: 'red' }, false],
     [{ ServiceFilter: 'db', TagFilter: 'blue' }, false],
     [{ NodeFilter: 'b$', ServiceFilter: 'web' }, false],
-  ])('%j', async (filters, matches) => {
+  ])('an event with the filters %j is stored only if they match this agent', async (filters, matches) => {
     await fire(filters);
     expect(events.events.length).toBe(matches ? 1 : 0);
   });
@@ -90,7 +90,7 @@ test.each([
   expect(events.events).toEqual([]);
 });
 
-describe('firing is rejected for', () => {
+describe('invalid events', () => {
   const tooLarge =
     '1 error occurred:\n\t* error broadcasting event to segment "": ' +
     'user event exceeds configured limit of 512 bytes before encoding\n\n';
@@ -108,18 +108,18 @@ describe('firing is rejected for', () => {
       'Invalid tag filter: error parsing regexp: missing closing ): `(`',
     ],
     ['an oversized payload', { Payload: Buffer.alloc(450) }, tooLarge],
-  ])('%s', async (_, given, problem) => {
+  ])('firing an event is rejected for %s', async (_, given, problem) => {
     await expect(fire(given)).rejects.toThrow(new CallError(problem));
     expect(events.events).toEqual([]);
   });
 
-  test('more than 512 bytes, including 19 for the prefixed name and 59 for the other fields', async () => {
+  test('firing an event is rejected above 512 bytes, including 19 for the prefixed name and 59 for the other fields', async () => {
     await fire({ Payload: Buffer.alloc(512 - 19 - 59) });
     expect(events.events.length).toBe(1);
     await expect(fire({ Payload: Buffer.alloc(512 - 19 - 59 + 1) })).rejects.toThrow(new CallError(tooLarge));
   });
 
-  test('an unknown datacenter', async () => {
+  test('firing an event is rejected for an unknown datacenter', async () => {
     await expect(events.fire(none, { Datacenter: 'dc2' })).rejects.toThrow(new CallError('No path to datacenter'));
   });
 });

@@ -96,7 +96,7 @@ const identity = {
 };
 
 function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParameters<typeof AntiEntropy>[0]> = {}) {
-  // A round of many items is a longer chain of promises than the clock's default number of microtask rounds.
+  // A sync round with many items needs more microtasks than the virtual clock drains by default.
   const clock = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
   const random = new SeededRandom(1);
   const servers = new FakeServers();
@@ -132,7 +132,7 @@ function setUp(checkUpdateIntervalMs = 0, overrides: Partial<ConstructorParamete
 }
 
 describe('anti-entropy', () => {
-  test('sends a service and its checks in one call', async () => {
+  test('anti-entropy sends a service and its checks in one call', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     antiEntropy.start();
     await clock.advance(1);
@@ -741,7 +741,7 @@ describe('anti-entropy', () => {
     [256, 2],
     [512, 3],
     [8192, 7],
-  ])('with %i members the jitter factor is %i', (members, factor) => {
+  ])('with %i members, the sync jitter is scaled by the factor %i', (members, factor) => {
     expect(scaleFactor(members)).toBe(factor);
   });
 
@@ -843,7 +843,7 @@ describe('with servers of newer Consul versions', () => {
 });
 
 describe('one item that cannot be synced', () => {
-  test('does not delay the others when its failure looks like an outage', async () => {
+  test('an item that cannot be synced does not delay the others when its failure looks like an outage', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp(0, { isLimited: () => true });
     servers.reject = (_, { Service }) =>
       (Service as NodeService | undefined)?.ID === 'bad' ? 'No cluster leader' : undefined;
@@ -859,7 +859,7 @@ describe('one item that cannot be synced', () => {
     expect(servers.services.has('bad')).toBe(true);
   });
 
-  test('does not block its checks when the catalog holds an earlier version', async () => {
+  test('an item that cannot be synced does not block its checks when the catalog holds an earlier version', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
     antiEntropy.start();
     addService('web-1');

@@ -25,7 +25,7 @@ const service = serviceRecord({
 });
 
 describe('persisted registrations', () => {
-  test('use the file names and format of Consul', async () => {
+  test('persisted registrations use the file names and format of Consul', async () => {
     const { files, persistence } = setUp();
     await persistence.saveService({ service, token: 't' });
     // The file name is the MD5 hash of `web-1`.
@@ -45,7 +45,7 @@ describe('persisted registrations', () => {
     });
   });
 
-  test('are restored unchanged', async () => {
+  test('persisted registrations are restored unchanged', async () => {
     const { persistence } = setUp();
     await persistence.saveService({ service, token: 't' });
     expect(await persistence.services()).toEqual([{ service, token: 't' }]);
@@ -64,7 +64,7 @@ describe('persisted registrations', () => {
     expect(await persistence.checks()).toEqual([{ check, definition, token: '' }]);
   });
 
-  test('are restored unchanged with the fields of newer Consul versions', async () => {
+  test('persisted registrations are restored unchanged with the fields of newer Consul versions', async () => {
     const { persistence } = setUp();
     const here = { ...service, SocketPath: '/run/web.sock', Locality: { Region: 'eu', Zone: 'a' } };
     await persistence.saveService({ service: here, token: '' });
@@ -85,7 +85,7 @@ describe('persisted registrations', () => {
     );
   });
 
-  test('are restored despite one unreadable file, which is logged and skipped', async () => {
+  test('persisted registrations are restored despite one unreadable file, which is logged and skipped', async () => {
     const { files, lines, persistence } = setUp();
     await persistence.saveService({ service, token: '' });
     await files.write('services/broken', '{"Service": ');
@@ -93,7 +93,7 @@ describe('persisted registrations', () => {
     expect(lines.join('\n')).toContain('file=services/broken');
   });
 
-  test('do not prevent the start when the disk fails', async () => {
+  test('persisted registrations do not prevent the start when the disk fails', async () => {
     const { files, lines, persistence } = setUp();
     await persistence.saveService({ service, token: '' });
     await files.write('services/other', '{}');
@@ -109,7 +109,7 @@ describe('persisted registrations', () => {
     expect(await persistence.checkStates()).toEqual(new Map());
   });
 
-  test('report a write failure and keep the old file', async () => {
+  test('persisted registrations report a write failure and keep the old file', async () => {
     const { files, lines, persistence } = setUp();
     await persistence.saveService({ service, token: 'old' });
     const write = files.write.bind(files);
@@ -122,7 +122,7 @@ describe('persisted registrations', () => {
     expect(await persistence.services()).toEqual([{ service, token: 'old' }]);
   });
 
-  test('log a failure to save check states once, until a write succeeds', async () => {
+  test('persisted registrations log a failure to save check states once, until a write succeeds', async () => {
     const { clock, files, lines, persistence } = setUp();
     const state = { status: 'passing', output: '', expiresAtMs: clock.wallMs() + 30_000 } as const;
     const write = files.write.bind(files);
@@ -137,13 +137,13 @@ describe('persisted registrations', () => {
     expect(lines).toHaveLength(2);
   });
 
-  test('are removed even while a write is pending', async () => {
+  test('persisted registrations are removed even while a write is pending', async () => {
     const { files, persistence } = setUp();
     await Promise.all([persistence.saveService({ service, token: '' }), persistence.removeService(service.ID)]);
     expect(files.files.size).toBe(0);
   });
 
-  test('keep a TTL result until it expires, and other results indefinitely', async () => {
+  test('persisted registrations keep a TTL result until it expires, and other results indefinitely', async () => {
     const { clock, files, persistence } = setUp();
     const state = { status: 'passing', output: 'fine', expiresAtMs: clock.wallMs() + 30_000 } as const;
     await persistence.saveCheckState('c1', state);
@@ -160,25 +160,25 @@ describe('persisted registrations', () => {
 describe('the node ID', () => {
   const random = new SeededRandom(7);
 
-  test('is derived deterministically from the host ID if one is given', async () => {
+  test('the node ID is derived deterministically from the host ID if one is given', async () => {
     const id = await resolveNodeId('', undefined, random, '4c4c4544-0043-4b10-8051-b7c04f443132');
     expect(id).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
     expect(await resolveNodeId('', undefined, random, '4c4c4544-0043-4b10-8051-b7c04f443132')).toBe(id);
     expect(await resolveNodeId('', undefined, random, '4c4c4544-0043-4b10-8051-b7c04f443133')).not.toBe(id);
   });
 
-  test('is generated once and persisted', async () => {
+  test('the node ID is generated once and persisted', async () => {
     const files = new MemoryFiles();
     const first = await resolveNodeId('', files, random);
     expect(files.files.get('node-id')).toBe(first);
     expect(await resolveNodeId('', files, random)).toBe(first);
   });
 
-  test('is new at every start in dev mode', async () => {
+  test('the node ID is new at every start in dev mode', async () => {
     expect(await resolveNodeId('', undefined, random)).not.toBe(await resolveNodeId('', undefined, random));
   });
 
-  test('is lower-cased and not persisted if it is configured', async () => {
+  test('the node ID is lower-cased and not persisted if it is configured', async () => {
     const files = new MemoryFiles();
     expect(await resolveNodeId('ABCDEF01-0000-4000-8000-000000000001', files, random)).toBe(
       'abcdef01-0000-4000-8000-000000000001',
@@ -189,11 +189,11 @@ describe('the node ID', () => {
   test.each([
     ['1234', 'specified NodeID is invalid: uuid string is wrong length'],
     ['zzzzzzzz-0000-4000-8000-000000000001', 'specified NodeID is invalid: uuid is improperly formatted'],
-  ])('%s is rejected', async (id, text) => {
+  ])('the node ID %s is rejected', async (id, text) => {
     await expect(resolveNodeId(id, undefined, random)).rejects.toThrow(`failed to setup node ID: ${text}`);
   });
 
-  test('fails with an error that names a corrupt node-id file', async () => {
+  test('loading the node ID fails with an error that names a corrupt node-id file', async () => {
     const files = new MemoryFiles();
     await files.write('node-id', 'nonsense');
     await expect(resolveNodeId('', files, random)).rejects.toThrow('NodeID in node-id is invalid');

@@ -22,7 +22,7 @@ describe('warnings for a service that cannot be discovered or reached', () => {
       { taggedAddresses: { wan: { Address: 'http://x', Port: 1 } } },
       /^Service tagged address wan is not a valid IP address/,
     ],
-  ])('%j causes a warning', (definition, text) => {
+  ])('the service definition %j causes a warning', (definition, text) => {
     expect(warnings(definition)).toEqual([expect.stringMatching(text)]);
   });
 
@@ -33,7 +33,7 @@ describe('warnings for a service that cannot be discovered or reached', () => {
     { address: '::1', port: 65_535 },
     { address: 'db.example.com' },
     { address: '/run/app.sock' },
-  ])('%j causes no warning', (definition) => {
+  ])('the service definition %j causes no warning', (definition) => {
     expect(warnings(definition)).toEqual([]);
   });
 

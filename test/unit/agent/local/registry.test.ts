@@ -368,7 +368,7 @@ describe('the registry', () => {
     expect(seen.size).toBeGreaterThan(20);
   });
 
-  test('a reload yields to the event loop while it scans many API services', async () => {
+  test('a reload yields to the event loop while it scans many services that were registered through the API', async () => {
     const busy = new BusyClock();
     const { registry } = build(busy, new MemoryFiles());
     for (let at = 0; at < 2_000; at++) await registry.registerService({ name: `s${at}` }, api);
@@ -447,7 +447,7 @@ describe('the registry', () => {
     expect([...agent.state.services.keys()]).toEqual(['a']);
   });
 
-  test('a tagged address of the wrong family in a file changes nothing either', async () => {
+  test('a tagged address of the wrong IP family in a file changes nothing', async () => {
     await agent.registry.replaceFileDefinitions([{ name: 'a' }], []);
     const bad = { name: 'b', taggedAddresses: { lan_ipv4: { Address: '::1', Port: 1 } } };
     await expect(agent.registry.replaceFileDefinitions([bad], [])).rejects.toThrow('must be a valid ipv4 address');
@@ -463,7 +463,7 @@ describe('the registry', () => {
     expect(agent.state.checkRecords.get('alias')).toMatchObject({ Status: 'passing', Output: 'All checks passing.' });
   });
 
-  test("the registrator's docker checks survive a restart where the API may not register any", async () => {
+  test("the registrator's docker checks survive a restart even if the API does not allow such checks", async () => {
     const backend = createLocalBackend(agent.state, agent.registry);
     await backend.register({
       id: 'h:c:80',
@@ -520,7 +520,7 @@ describe('a full disk', () => {
   const full = (): Promise<never> => Promise.reject(new Error('ENOSPC: no space left on device, write'));
   const text = 'a registration could not be saved in the data directory: ENOSPC: no space left on device, write';
 
-  test('fails the request, although the registration takes effect and reaches the catalog', async () => {
+  test('a full disk fails the request, although the registration takes effect and reaches the catalog', async () => {
     const files = new MemoryFiles();
     const { server, registry, catalog } = build(new VirtualClock(), files);
     await server.start();
@@ -539,7 +539,7 @@ describe('a full disk', () => {
     expect(await catalog('web')).toHaveLength(0);
   });
 
-  test('does not keep containers from being registered', async () => {
+  test('a full disk does not keep containers from being registered', async () => {
     const files = new MemoryFiles();
     const clock = new VirtualClock();
     const { server, registry, state, catalog } = build(clock, files);

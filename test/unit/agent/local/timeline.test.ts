@@ -22,7 +22,7 @@ const engineEvent = (Action: string, Attributes: Readonly<Record<string, string>
 const check = (Status: string, Output: string) =>
   ({ CheckID: 'c', Name: 'HTTP', Status, Output, ServiceID: 'h:shop:80', ServiceName: 'web' }) as HealthCheck;
 
-test('records container, service and check events in order, with the container name', () => {
+test('the timeline records container, service and check events in order, with the container name', () => {
   const timeline = new Timeline(new VirtualClock());
   const web = service('h:shop:80', ofContainer);
   // Compose renames the container it replaces.
@@ -51,7 +51,7 @@ test('records container, service and check events in order, with the container n
   expect(timeline.read({ since: 0, container: 'other' })).toEqual([]);
 });
 
-test('keeps the last 2,000 events and counts all', async () => {
+test('the timeline keeps the last 2,000 events and counts all events', async () => {
   const clock = new VirtualClock();
   const timeline = new Timeline(clock);
   const before = timeline.index;
@@ -65,7 +65,7 @@ test('keeps the last 2,000 events and counts all', async () => {
   expect(timeline.read({ since: kept.at(-2)!.at, container: '' })).toHaveLength(1);
 });
 
-test('wakes a waiter on the next event', async () => {
+test('the timeline wakes a waiter on the next event', async () => {
   const timeline = new Timeline(new VirtualClock());
   const changed = timeline.changed(timeline.index, new AbortController().signal);
   timeline.recordLocalEvent({ kind: 'gone', service: service('s') }, () => undefined);

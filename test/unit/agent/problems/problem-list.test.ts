@@ -12,7 +12,7 @@ function createList() {
 const noLeader = { code: 'no_leader', cause: 'No quorum.', remedy: 'Start a server.' } as const;
 
 describe('the problem list', () => {
-  it('logs a problem once when it starts and once when it ends, and lists its latest cause', () => {
+  it('the problem list logs a problem once when it starts and once when it ends, and lists its latest cause', () => {
     const { clock, lines, list } = createList();
     list.raise(noLeader);
     list.raise({ ...noLeader, cause: 'Still no quorum.' });
@@ -27,7 +27,7 @@ describe('the problem list', () => {
     ]);
   });
 
-  it('neither lists nor logs a problem that ends within its grace period', () => {
+  it('the problem list neither lists nor logs a problem that ends within its grace period', () => {
     const { clock, lines, list } = createList();
     list.raise({ ...noLeader, graceMs: 5000 });
     clock.advanceSync(4999);
@@ -37,7 +37,7 @@ describe('the problem list', () => {
     expect(lines).toEqual([]);
   });
 
-  it('does not restart the grace period when a problem is raised again', () => {
+  it('the problem list does not restart the grace period when a problem is raised again', () => {
     const { clock, list } = createList();
     const since = new Date(clock.wallMs()).toISOString();
     list.raise({ ...noLeader, graceMs: 5000 });
@@ -47,7 +47,7 @@ describe('the problem list', () => {
     expect(list.current).toMatchObject([{ code: 'no_leader', since }]);
   });
 
-  it('limits the problems of each code and the length of their texts', () => {
+  it('the problem list limits the problems of each code and the length of their texts', () => {
     const { list } = createList();
     for (let index = 0; index < 100; index++) {
       list.raise({ code: 'registration_blocked', subject: `web-${index}`, cause: 'x'.repeat(5000), remedy: '' });

@@ -30,7 +30,7 @@ describe('certificate validity', async () => {
     expect(problemsOf(cert, current.cert)).toEqual(problems);
   });
 
-  test('in a bundle, only the issuer counts', async () => {
+  test('in a CA bundle, only the validity of the issuer is checked', async () => {
     const bundle = `${expired.cert}\n${current.cert}`;
     expect(problemsOf((await current.issue('agent', days(-1, 300))).cert, bundle)).toEqual([]);
     expect(problemsOf((await expired.issue('agent', days(-9, 300))).cert, bundle)).toEqual([

@@ -31,6 +31,6 @@ test.each<[string, object, string[], string | undefined]>([
     'portolan ps -http-addr=unix:///run/p.sock',
   ],
   ['no HTTP listener', { ports: { http: -1 } }, [], undefined],
-])('the usage hint with %s', (_, settings, served, expected) => {
+])('the usage hint is correct with %s', (_, settings, served, expected) => {
   expect(hintFor(settings, ...served)).toBe(expected === undefined ? undefined : `    View services: ${expected}`);
 });

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeGoBase64 } from '../../../../src/codec/index.ts';
 
 describe('base64', () => {
-  test('round-trips any bytes, with line breaks at any position', () => {
+  test('base64 round-trips any bytes, with line breaks at any position', () => {
     assert(
       property(uint8Array(), nat(), (bytes, cut) => {
         const text = Buffer.from(bytes).toString('base64');
@@ -26,7 +26,7 @@ describe('base64', () => {
     ['YQ==x', 4],
     ['YWI=YWI=', 4],
     ['YW-_', 2],
-  ])('%j is illegal at byte %i', (text, at) => {
+  ])('the input %j is reported as illegal base64 at byte %i', (text, at) => {
     expect(() => decodeGoBase64(text)).toThrow(new Error(`illegal base64 data at input byte ${at}`));
   });
 });

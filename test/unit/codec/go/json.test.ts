@@ -7,7 +7,7 @@ const plain = (value: unknown): unknown =>
   JSON.parse(JSON.stringify(value, (_, field: unknown) => (typeof field === 'bigint' ? Number(field) : field)));
 
 describe('parsing a request', () => {
-  test('agrees with JSON.parse on every JSON text', () => {
+  test('the request parser agrees with JSON.parse on every JSON text', () => {
     check(
       property(json(), (text) => {
         expect(plain(parseGoJson(text))).toEqual(plain(JSON.parse(text)));
@@ -43,7 +43,7 @@ describe('parsing a request', () => {
     ['1.a', "invalid character 'a' after decimal point in numeric literal"],
     ['1ea', "invalid character 'a' in exponent of numeric literal"],
     ['é', "invalid character 'Ã' looking for beginning of value"],
-  ])('%j fails with %s', (text, message) => {
+  ])('parsing %j fails with %s', (text, message) => {
     expect(() => parseGoJson(text)).toThrow(expect.objectContaining({ name: 'GoJsonError', message }) as GoJsonError);
   });
 
@@ -93,13 +93,13 @@ describe('parsing a request', () => {
     expect(parseGoJson(String.raw`"\ud83d\ude00"`)).toBe('😀');
   });
 
-  test('nesting is bounded', () => {
+  test('the nesting depth is limited', () => {
     expect(() => parseGoJson('['.repeat(100_000))).toThrow('exceeded max depth');
   });
 });
 
 describe('parsing a file', () => {
-  test('agrees with JSON.parse on any JSON text without duplicate keys', () => {
+  test('the file parser agrees with JSON.parse on any JSON text without duplicate keys', () => {
     check(
       property(jsonValue(), (value) => {
         const text = JSON.stringify(value);

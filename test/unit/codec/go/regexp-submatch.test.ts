@@ -20,11 +20,11 @@ describe('compileGoSubmatch', () => {
     ['b*', 'aab', ['']],
     ['x{0,2}?$', 'xxx', ['xx']],
     ['(\\w+)@', '😀me@', ['me@', 'me']],
-  ])('%j in %j: %j', (pattern, text, expected) => {
+  ])('the pattern %j applied to %j captures %j', (pattern, text, expected) => {
     expect(compileGoSubmatch(pattern)(text)).toEqual(expected);
   });
 
-  test("rejects an invalid pattern with Go's error", () => {
+  test("compileGoSubmatch rejects an invalid pattern with Go's error", () => {
     expect(() => compileGoSubmatch('(')).toThrow(new GoRegexpError('missing closing )', '('));
   });
 
@@ -36,7 +36,7 @@ describe('compileGoSubmatch', () => {
   const pattern = fc.array(sequence, { minLength: 1, maxLength: 3 }).map((parts) => parts.join('|'));
   const text = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 12 });
 
-  test('returns the same match as a backtracking engine', () => {
+  test('compileGoSubmatch returns the same match as a backtracking engine', () => {
     fc.assert(
       fc.property(pattern, text, (source, subject) => {
         const found = new RegExp(source).exec(subject);

@@ -41,7 +41,7 @@ describe('compileGoRegexp', () => {
     [String.raw`\x41\x{1F600}\101`, 'A😀A', true],
     ['^.$', '😀', true],
     [String.raw`a\.b`, 'axb', false],
-  ])('%j in %j: %j', (pattern, text, expected) => {
+  ])('the pattern %j applied to %j returns %j', (pattern, text, expected) => {
     expect(compileGoRegexp(pattern)(text)).toBe(expected);
   });
 
@@ -59,7 +59,7 @@ describe('compileGoRegexp', () => {
     [String.raw`\8`, String.raw`invalid escape sequence: ${'`\\8`'}`],
     [String.raw`(a)\1`, String.raw`invalid escape sequence: ${'`\\1`'}`],
     ['a\\', 'trailing backslash at end of expression: ``'],
-  ])('%j is rejected', (pattern, reason) => {
+  ])('the pattern %j is rejected', (pattern, reason) => {
     expect(() => compileGoRegexp(pattern)).toThrow(`error parsing regexp: ${reason}`);
   });
 
@@ -67,7 +67,7 @@ describe('compileGoRegexp', () => {
     expect(compileGoRegexp('^(a+)+$')(`${'a'.repeat(5000)}b`)).toBe(false);
   });
 
-  test('agrees with JavaScript regular expressions on their common syntax', () => {
+  test('compileGoRegexp agrees with JavaScript regular expressions on their common syntax', () => {
     const pattern = fc.letrec<{ tree: string }>((tie) => ({
       tree: fc.oneof(
         { maxDepth: 4 },

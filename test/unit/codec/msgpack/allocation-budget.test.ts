@@ -21,7 +21,7 @@ function raw(bytes: Uint8Array): Buffer {
   return Buffer.concat([head, bytes]);
 }
 
-describe('a million values in a megabyte are rejected', () => {
+describe('the allocation budget', () => {
   const million = 1_000_000;
   test.each([
     ['empty records', list(largeStruct), many(million, 0x80)],
@@ -35,7 +35,7 @@ describe('a million values in a megabyte are rejected', () => {
       list(wrapped(list(largeStruct))),
       Buffer.concat([Buffer.from('dd00000010', 'hex'), ...Array.from({ length: 16 }, () => raw(many(20_000, 0x80)))]),
     ],
-  ])('%s', (_, shape, bytes) => {
+  ])('a megabyte with a million values is rejected: %s', (_, shape, bytes) => {
     expect(() => decodeShape(shape, bytes)).toThrow(MsgpackError);
     expect(() => decodeShape(shape, bytes)).toThrow('too many values for a message of this length');
   });

@@ -72,7 +72,7 @@ describe('scalars', () => {
     ['the local zero time', localTime, '0001-01-01T00:00:00Z', 'af01000000000000000000000000ffff'],
     ['a time with a zone offset', time, '2026-11-20T05:04:30-04:50', 'af010000000ee2920fd600000000fede'],
     ['a wrapped value', wrapped(int), 5, 'a105'],
-  ])('%s', (_, shape, value, wire) => {
+  ])('%s is encoded as the expected bytes and decoded again', (_, shape, value, wire) => {
     expect(hex(encodeShape(shape, value as never))).toBe(wire);
     expect(decodeShape(shape, unhex(wire))).toEqual(value);
   });
@@ -105,7 +105,7 @@ describe('scalars', () => {
     ['a truncated string', str, 'a56162'],
     ['empty input', str, ''],
     ['lists that are nested too deeply', any, '91'.repeat(5000)],
-  ])('rejects %s', (_, shape, wire) => {
+  ])('the decoder rejects %s', (_, shape, wire) => {
     expect(() => decodeShape(shape, unhex(wire))).toThrow(MsgpackError);
   });
 
@@ -124,7 +124,7 @@ describe('scalars', () => {
     ['nil as bool', bool, 'c0', false],
     ['nil as time', time, 'c0', '0001-01-01T00:00:00Z'],
     ['nil as an empty list for fullList', fullList(str), 'c0', []],
-  ])('reads %s', (_, shape, wire, value) => {
+  ])('the decoder reads %s', (_, shape, wire, value) => {
     expect(decodeShape(shape, unhex(wire))).toEqual(value);
   });
 });
@@ -132,13 +132,13 @@ describe('scalars', () => {
 describe('a struct', () => {
   const shape = struct({ Port: int, Addr: str, Inner: inner, Pointer: nullable(inner) });
 
-  test('is written with all fields sorted by name, using zero values for omitted ones', () => {
+  test('a struct is written with all fields sorted by name, using zero values for omitted ones', () => {
     expect(hex(encodeShape(shape, { Port: 1, Addr: 'a', Inner: { Name: 'n' } }))).toBe(
       `84${hex(encodeMsgpack('Addr'))}a161${hex(encodeMsgpack('Inner'))}82${hex(encodeMsgpack('Name'))}a16e${hex(encodeMsgpack('Note'))}a0${hex(encodeMsgpack('Pointer'))}c0${hex(encodeMsgpack('Port'))}01`,
     );
   });
 
-  test('is read in any order, skipping unknown keys and zeroing missing fields', () => {
+  test('a struct is read in any order, skipping unknown keys and zeroing missing fields', () => {
     const wire = encodeMsgpack({ Zoo: [{ deep: [1n] }], Inner: { Note: 'y', Name: 'x' }, Addr: 'b' });
     expect(decodeShape(shape, wire)).toStrictEqual({
       Port: 0,
@@ -148,57 +148,57 @@ describe('a struct', () => {
     });
   });
 
-  test('uses the last value of a duplicate key', () => {
+  test('a struct uses the last value of a duplicate key', () => {
     expect(decodeShape(inner, unhex(`83a44e616d65a161a44e6f7465a162a44e616d65a163`))).toStrictEqual({
       Name: 'c',
       Note: 'b',
     });
   });
 
-  test('matches keys case-sensitively', () => {
+  test('a struct matches keys case-sensitively', () => {
     expect(decodeShape(inner, unhex('81a46e616d65a161'))).toStrictEqual({ Name: '', Note: '' });
   });
 
-  test('is read from an array of any length in declaration order', () => {
+  test('a struct is read from an array of any length in declaration order', () => {
     expect(decodeShape(shape, unhex('9305a16190'))).toMatchObject({ Port: 5, Addr: 'a', Inner: { Name: '' } });
     expect(decodeShape(inner, unhex('94a161a16205c0'))).toStrictEqual({ Name: 'a', Note: 'b' });
   });
 
-  test('decodes nil to its zero value', () => {
+  test('a struct decodes nil to its zero value', () => {
     const zero = { Port: 0, Addr: '', Inner: { Name: '', Note: '' }, Pointer: null };
     expect(shape.zero).toStrictEqual(zero);
     expect(decodeShape(shape, unhex('c0'))).toStrictEqual(zero);
   });
 
-  test('omits empty omitEmpty fields', () => {
+  test('a struct omits empty omitEmpty fields', () => {
     const record = struct({ A: str, B: int, C: list(str) }, { omitEmpty: ['A', 'C'] });
     expect(hex(encodeShape(record, { A: '', B: 0, C: [] }))).toBe('81a14200');
     expect(decodeShape(record, unhex('81a14200'))).toStrictEqual({ A: '', B: 0, C: null });
   });
 
-  test('reports the field path in an error', () => {
+  test('a struct reports the field path in an error', () => {
     const deep = struct({ Services: list(map(struct({ Port: int }))) });
     const wire = encodeMsgpack({ Services: [{}, { web: { Port: 'x' } }] });
     expect(() => decodeShape(deep, wire)).toThrow('Services.1.web.Port: an integer was expected, found raw');
   });
 
-  test('has an inferred TypeScript type', () => {
+  test('a struct has an inferred TypeScript type', () => {
     expectTypeOf<ShapeOf<typeof inner>>().toEqualTypeOf<{ readonly Name: string; readonly Note: string }>();
     expectTypeOf<ShapeOf<typeof shape>['Pointer']>().toEqualTypeOf<ShapeOf<typeof inner> | null>();
   });
 });
 
 describe('values without a schema', () => {
-  test('keep integers and floats apart', () => {
+  test('values without a schema keep integers and floats apart', () => {
     const value = { whole: 1n, float: 1, deep: [null, true, -5n, { text: 'é' }], big: 2n ** 64n - 1n };
     expect(decodeMsgpack(encodeMsgpack(value))).toEqual(value);
   });
 
-  test('keep bytes that are not valid UTF-8', () => {
+  test('values without a schema keep bytes that are not valid UTF-8', () => {
     expect(decodeMsgpack(unhex('a2ff00'))).toEqual(Uint8Array.of(255, 0));
   });
 
-  test('treat __proto__ as an ordinary key', () => {
+  test('values without a schema treat __proto__ as an ordinary key', () => {
     const value = decodeMsgpack(unhex('81a95f5f70726f746f5f5f81a16101')) as Record<string, unknown>;
     expect(Object.keys(value)).toEqual(['__proto__']);
     expect('a' in value).toBe(false);

@@ -25,16 +25,16 @@ const recorded: readonly (readonly [string, Buffer])[] = readdirSync(folder).fla
 });
 
 describe('messages recorded from Consul', () => {
-  test('exist in the fixtures', () => expect(recorded.length).toBeGreaterThan(400));
+  test('the recorded messages exist in the fixtures', () => expect(recorded.length).toBeGreaterThan(400));
 
-  test('round-trip byte for byte as schemaless values', () => {
+  test('the recorded messages round-trip byte for byte as schemaless values', () => {
     const other = recorded.filter(([, bytes]) => !bytes.equals(encodeMsgpack(decodeMsgpack(bytes))));
     // Splitter weights are float32 values, which a schemaless round trip widens to float64.
     expect(other.every(([, bytes]) => bytes.includes(0xca))).toBe(true);
     expect(other.length).toBeLessThan(10);
   });
 
-  test('are skipped to exactly their end', () => {
+  test('the recorded messages are skipped to exactly their end', () => {
     for (const [name, bytes] of recorded) {
       const reader = new MsgpackReader(bytes);
       reader.skip();
@@ -42,7 +42,7 @@ describe('messages recorded from Consul', () => {
     }
   });
 
-  test('are detected as incomplete when truncated at any offset', () => {
+  test('the recorded messages are detected as incomplete when truncated at any offset', () => {
     for (const [, bytes] of recorded.slice(0, 50)) {
       for (let length = 0; length < bytes.length; length++) {
         expect(() => new MsgpackReader(bytes.subarray(0, length)).skip()).toThrow(MsgpackTruncated);
@@ -52,7 +52,7 @@ describe('messages recorded from Consul', () => {
 });
 
 describe('a stream', () => {
-  test('returns each complete value once, regardless of chunk boundaries', () => {
+  test('the stream returns each complete value once, regardless of chunk boundaries', () => {
     const values = recorded.slice(0, 60).map(([, bytes]) => bytes);
     const all = Buffer.concat(values);
     fc.assert(
@@ -74,7 +74,7 @@ describe('a stream', () => {
   });
 
   test.each([16_000, 65_536, 1_500_000, 9_000_000])(
-    'returns long values whole or as chunks when the input arrives in chunks of %d bytes',
+    'the stream returns long values whole or as chunks when the input arrives in chunks of %d bytes',
     (size) => {
       const long = Buffer.from(encodeMsgpack(Array.from({ length: 600 }, (_, at) => `${at}`.repeat(2000))));
       const all = Buffer.concat([long, long]);
@@ -98,7 +98,7 @@ describe('a stream', () => {
     },
   );
 
-  test('does not copy a long value into one growing buffer', () => {
+  test('the stream does not copy a long value into one growing buffer', () => {
     const stream = new MsgpackStream(10_000_000);
     stream.push(Buffer.from(encodeMsgpack(Array.from({ length: 600 }, () => 'x'.repeat(9000)))));
     expect(stream.nextChunks()).toHaveLength(1);
@@ -112,7 +112,7 @@ describe('a stream', () => {
     expect(Math.max(...chunks.map((chunk) => chunk.buffer.byteLength))).toBeLessThan(1_200_000);
   });
 
-  test('returns the remaining bytes for a caller that switches to another format', () => {
+  test('the stream returns the remaining bytes for a caller that switches to another format', () => {
     const stream = new MsgpackStream(100);
     stream.push(Buffer.from('81a16101', 'hex'));
     stream.push(Buffer.from('1f8b', 'hex'));
@@ -122,7 +122,7 @@ describe('a stream', () => {
   });
 
   test.each(['db00000100', 'dd00000100', 'df00000100', 'dc0100', `a161${'91'.repeat(101)}`])(
-    'rejects an oversized value before all of it has arrived: %s',
+    'the stream rejects an oversized value before all of it has arrived: %s',
     (hex) => {
       const stream = new MsgpackStream(100);
       stream.push(Buffer.from(hex, 'hex'));
@@ -147,7 +147,7 @@ describe('arbitrary input', () => {
       }),
   );
 
-  test('is decoded or rejected, and the reader, the stream and the decoder agree on where it ends', () => {
+  test('arbitrary input is decoded or rejected, and the reader, the stream and the decoder agree on where it ends', () => {
     fc.assert(
       fc.property(bytes, (input) => {
         let end: number | undefined;

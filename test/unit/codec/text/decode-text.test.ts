@@ -13,7 +13,7 @@ describe('decodeText', () => {
     ['big-endian UTF-16', utf16(`\ufeff${text}`).swap16()],
     ['UTF-16 without a byte-order mark', utf16(text)],
     ['big-endian UTF-16 without a byte-order mark', utf16(text).swap16()],
-  ])('%s', (_, bytes) => {
+  ])('text is decoded from %s', (_, bytes) => {
     expect(decodeText(bytes)).toBe(text);
   });
 

@@ -36,7 +36,7 @@ describe('parseHcl', () => {
     ['a = .5 b = 1.', { a: 0.5, b: 1 }],
     ['# a \u2028 b\na = 1', { a: 1 }],
     ['{', undefined],
-  ])('%j', (text, expected) => {
+  ])('the text %j is parsed or rejected as expected', (text, expected) => {
     if (expected === undefined) expect(() => parseHcl(text)).toThrow(HclError);
     else expect(JSON.parse(JSON.stringify(parseHcl(text)))).toEqual(expected);
   });
@@ -60,7 +60,7 @@ describe('parseHcl', () => {
     ['= 1', 'At 1:1: expected: IDENT | STRING got: ASSIGN'],
     ['a = 1\n}', 'At 2:1: unexpected token: RBRACE'],
     [String.raw`a = "\q"`, 'At 1:6: illegal char escape'],
-  ])('%j: %s', (text, message) => {
+  ])('the text %j is rejected with: %s', (text, message) => {
     expect(() => parseHcl(text)).toThrow(new HclError(message.replace(/^At \d+:\d+: /, ''), ...positionOf(message)));
   });
 

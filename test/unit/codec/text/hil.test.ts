@@ -21,12 +21,12 @@ describe('compileHil', () => {
     ['${"a \\"b\\" ${match(1)}"}', 'a "b" db'],
     ['${match(1) == "db" ? "yes" : "no"}', 'yes'],
     ['${!(n < 8 && n >= 7) || n != 7 ? 1 : 2}', '2'],
-  ])('%s becomes %s', (text, expected) => {
+  ])('the template %s becomes %s', (text, expected) => {
     expect(compileHil(text)(scope)).toBe(expected);
   });
 
   test.each(['${', '${}', '${name.full', '${"a}', '${"\\q"}', '${match(1}', '${1 ? 2}', '${('.repeat(60)])(
-    '%s cannot be parsed',
+    'the template %s cannot be parsed',
     (text) => {
       expect(() => compileHil(text)).toThrow(HilError);
     },
@@ -39,7 +39,7 @@ describe('compileHil', () => {
     ['${match(name.full)}', 'not a number: geo-db'],
     ['${1 / 0}', 'divide by zero'],
     ['${n ? 1 : 2}', 'not a bool: 7'],
-  ])('%s: %s', (text, message) => {
+  ])('the template %s fails with: %s', (text, message) => {
     expect(() => compileHil(text)(scope)).toThrow(new HilError(message));
   });
 

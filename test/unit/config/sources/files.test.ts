@@ -19,7 +19,7 @@ function problemOf(path: string, text: string): string {
   return expect.unreachable('the file was accepted');
 }
 
-describe('repeated blocks are merged', () => {
+describe('repeated blocks', () => {
   test.each([
     ['a.hcl', 'service { name = "a" }\nservice { name = "b" }\nservices = [{ name = "c" }]\nservices { name = "d" }'],
     [
@@ -28,16 +28,16 @@ describe('repeated blocks are merged', () => {
     ],
     ['a.json', '{"Service": {"name": "a"}, "service": {"name": "b"}, "services": [{"name": "c"}, {"name": "d"}]}'],
     ['a.yaml', 'service: {name: a}\nservices: [{name: c}]\n---\nservice: {name: b}\nservices:\n  name: d\n'],
-  ])('services in %s: %s', (path, text) => {
+  ])('repeated service blocks in %s are merged: %s', (path, text) => {
     expect([...names(read(path, text))].sort()).toEqual(['a', 'b', 'c', 'd']);
   });
 
-  test('checks of a service', () => {
+  test('repeated check blocks of a service are merged', () => {
     const config = read('a.hcl', 'service { name = "a" check { ttl = "1s" } check { ttl = "2s" } }');
     expect(config.services[0]?.checks?.map(({ ttlMs }) => ttlMs)).toEqual([1000, 2000]);
   });
 
-  test('lists that are assigned twice, and blocks that are split in two', () => {
+  test('lists that are assigned twice and blocks that are split in two are merged', () => {
     const config = read(
       'a.hcl',
       'retry_join = ["x"]\nretry_join = ["y"]\nports { http = 1 }\nports { dns = 2 }\nacl { tokens { agent = "t" } }\n' +
@@ -58,7 +58,7 @@ describe('repeated blocks are merged', () => {
       'a.json',
       '{"config_entries": {"bootstrap": {"kind": "proxy-defaults", "name": "global", "config": {"protocol": "http"}}}}',
     ],
-  ])('a single config entry in %s: %s', (path, text) => {
+  ])('a single config entry in %s is read as a list: %s', (path, text) => {
     expect(read(path, text).server.configEntries).toEqual([
       { kind: 'proxy-defaults', name: 'global', config: { protocol: 'http' } },
     ]);
@@ -75,12 +75,12 @@ test('an empty file causes a warning', () => {
   expect(load({ 'a.json': '\n' }).warnings).toEqual(['a.json is empty']);
 });
 
-describe('a long YAML list, which is composed incrementally,', () => {
+describe('a long YAML list', () => {
   const numbers = Array.from({ length: 300 }, (_, i) => i);
   const list = (change: Readonly<Record<number, string>>, letter = 's'): string =>
     `services:\n${numbers.map((i) => `  # number ${i}\n  - name: ${letter}${i}\n    ${change[i] ?? `port: ${i}`}\n`).join('')}`;
 
-  test('keeps all elements, the surrounding keys and aliases between elements', () => {
+  test('incremental parsing of a long YAML list keeps all elements, the surrounding keys and aliases between elements', () => {
     const first = list({ 2: 'meta: &two {a: b}', 250: 'meta: *two', 251: 'meta: *all' });
     const config = read('a.yaml', `node_meta: &all {team: web}\n${first}ui: true\n---\n${list({}, 't')}`);
     expect(names(config)).toEqual(['s', 't'].flatMap((letter) => numbers.map((i) => `${letter}${i}`)));
@@ -96,7 +96,7 @@ describe('a long YAML list, which is composed incrementally,', () => {
     ['port: 1\n    port: 2', 'Map keys must be unique (line 332, column 5)'],
     ['prot: 1', 'invalid config key services[109].prot'],
     ['port: 1\n   id: x', '(line 332, column'],
-  ])('reports errors at the correct position: %s', (entry, position) => {
+  ])('incremental parsing of a long YAML list reports errors at the correct position: %s', (entry, position) => {
     expect(problemOf('a.yaml', list({ 109: entry }))).toContain(position);
   });
 });
@@ -158,12 +158,12 @@ describe('hand-written YAML', () => {
     ['node_name: !vault x', 'tag'],
     ['node_name: *x', 'x'],
     ['- a', 'settings must be an object, got a list'],
-  ])('%j is rejected with its cause', (text, message) => {
+  ])('the YAML text %j is rejected with its cause', (text, message) => {
     expect(problemOf('a.yaml', text)).toContain(message);
   });
 });
 
-describe('an error gives the position, the cause and the fix', () => {
+describe('error messages', () => {
   test.each([
     [
       'a.json',
@@ -204,11 +204,11 @@ describe('an error gives the position, the cause and the fix', () => {
     ['a.hcl', 'check {\n  name = "x"\n  ttl = "5"\n}', 'a.hcl, line 3, column 9'],
     ['a.hcl', 'performance {\n  raft_multiplier = 0\n}', 'Must be between 1 and 10\n  a.hcl, line 2, column 21'],
     ['a.json', '{"services": [\n{"name": "a", "weights": {"passing": 0}}]}', 'a.json, line 2, column 26'],
-  ])('%s %j: %s', (path, text, message) => {
+  ])('the error for %s with %j contains: %s', (path, text, message) => {
     expect(problemOf(path, text)).toContain(message);
   });
 
-  test('with several files, it names the file that set the value', () => {
+  test('with several files, the error names the file that set the value', () => {
     const files = {
       'a.hcl': 'performance { raft_multiplier = 1 }',
       'b.json': '{"performance":\n{"raft_multiplier": 11}}',

@@ -34,7 +34,7 @@ describe('parseFlags', () => {
     [['-server', '--', '-node=a'], { server: true }, ['-node=a']],
     [['-'], {}, ['-']],
     [[], {}, []],
-  ])('%j', (argv, values, args) => {
+  ])('the arguments %j are parsed into flags and positional arguments', (argv, values, args) => {
     const parsed = parseFlags(table, argv);
     expect(parsed.values).toEqual(values);
     expect(parsed.args).toEqual(args);
@@ -58,7 +58,7 @@ describe('parseFlags', () => {
     expect(() => parseFlags(table, argv)).toThrow(new FlagError(message));
   });
 
-  test.each(['-h', '-help', '--help'])('%s requests help', (word) => {
+  test.each(['-h', '-help', '--help'])('the argument %s requests help', (word) => {
     expect(parseFlags(table, ['-server', word, '-frob']).help).toBe(true);
   });
 

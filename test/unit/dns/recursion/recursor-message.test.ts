@@ -46,22 +46,22 @@ const authorities: Answer[] = [
 const whole = encode({ type: 'response', id: 7, flags: 0x0180, questions, answers, authorities });
 
 describe('a forwarded response', () => {
-  test('is compressed if it arrived uncompressed, and keeps all its records', () => {
+  test('a forwarded response is compressed if it arrived uncompressed, and keeps all its records', () => {
     const passed = forwarded(whole, query, true);
     expect(passed.length).toBeLessThan(whole.length);
     expect(decode(passed)).toEqual(decode(whole));
   });
 
-  test('is unchanged if it arrived compressed', () => {
+  test('a forwarded response is unchanged if it arrived compressed', () => {
     const compressed = forwarded(whole, query, true);
     expect(forwarded(compressed, query, true)).toBe(compressed);
   });
 
-  test('is decompressed if compression is disabled', () => {
+  test('a forwarded response is decompressed if compression is disabled', () => {
     expect(forwarded(forwarded(whole, query, true), query, false)).toEqual(whole);
   });
 
-  test('keeps a dot inside a label', () => {
+  test('a forwarded response keeps a dot inside a label', () => {
     const dotted = Buffer.from(encode({ type: 'response', id: 7, questions, answers: [answers[0]!] }));
     // `a.example.com` becomes the labels `a.example` and `com`.
     const at = dotted.lastIndexOf('\x01a\x07example');
@@ -69,7 +69,7 @@ describe('a forwarded response', () => {
     expect(forwarded(dotted, query, true)).toBe(dotted);
   });
 
-  test('keeps a question that dns-packet cannot write', () => {
+  test('a forwarded response keeps a question that dns-packet cannot write', () => {
     const request = Buffer.from(encode({ type: 'query', id: 7, questions: [{ type: 'A', name: 'a.b.example' }] }));
     // The labels `a` and `b` become `a.b`.
     request.write('\x03a.b', 12, 'latin1');
@@ -78,7 +78,7 @@ describe('a forwarded response', () => {
     expect(forwarded(answer, queryOf(request), false)).toBe(answer);
   });
 
-  test('is unchanged if it is truncated within a record', () => {
+  test('a forwarded response is unchanged if it is truncated within a record', () => {
     const cut = whole.subarray(0, -3);
     expect(forwarded(cut, query, true)).toBe(cut);
   });
@@ -101,17 +101,20 @@ test('a corrupt response never makes forwarding throw, and decoding throws only 
 });
 
 describe('the query for a host name', () => {
-  test.each(['db.example.test', 'bücher.example', 'under_score.example'])('%s', (text) => {
-    const { packet, questionEnd } = questionFor(parseName(text), 'A', 0xbeef)!;
-    expect(questionEnd).toBe(packet.length);
-    expect(decode(packet)).toMatchObject({
-      id: 0xbeef,
-      flag_rd: true,
-      questions: [{ name: text, type: 'A', class: 'IN' }],
-    });
-  });
+  test.each(['db.example.test', 'bücher.example', 'under_score.example'])(
+    'the query for %s is encoded correctly',
+    (text) => {
+      const { packet, questionEnd } = questionFor(parseName(text), 'A', 0xbeef)!;
+      expect(questionEnd).toBe(packet.length);
+      expect(decode(packet)).toMatchObject({
+        id: 0xbeef,
+        flag_rd: true,
+        questions: [{ name: text, type: 'A', class: 'IN' }],
+      });
+    },
+  );
 
-  test('cannot have a dot inside a label', () => {
+  test('a queried host name cannot have a dot inside a label', () => {
     expect(questionFor(parseName('a\\.b.example'), 'A', 1)).toBeNull();
   });
 });

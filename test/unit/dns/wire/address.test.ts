@@ -10,7 +10,7 @@ describe('addresses', () => {
     ['1:2:3:4:5:6:7:8', '00010002000300040005000600070008'],
     ['64:ff9b::192.0.2.33', '0064ff9b0000000000000000c0000221'],
     ['::ffff:10.0.0.1', '0a000001'],
-  ])('%s is %s', (text, hex) => {
+  ])('the address %s is parsed as %s', (text, hex) => {
     const bytes = parseAddress(text)!;
     expect(addressToHex(bytes)).toBe(hex);
     expect(parseAddress(addressToText(bytes))).toEqual(bytes);

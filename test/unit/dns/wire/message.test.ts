@@ -117,7 +117,7 @@ describe('encoding', () => {
 
   test('names are compressed, except SRV targets, which later names can point to', () => {
     const message = write(true);
-    // Header, question, A, SRV with its full target.
+    // The offset covers the header, the question, the A record and the SRV record with its uncompressed target.
     const srvEnd = 12 + 24 + 16 + (12 + 6 + 20);
     expect(message.subarray(srvEnd - 20, srvEnd)).toEqual(Buffer.from(target.wire));
     expect(message.readUInt16BE(srvEnd)).toBe(0xc000 | (srvEnd - 20));
@@ -192,7 +192,7 @@ describe('node metadata', () => {
     ['trail ', 'v', 'trail` =v'],
     ['a b', '', 'a b='],
     ['RFC1035-raw', 'just `text', 'just `text'],
-  ])('%j = %j is written %j', (key, value, text) => {
+  ])('the metadata pair %j = %j is written as %j', (key, value, text) => {
     const [record] = metaRecords(null, 0, { [key]: value }, () => undefined);
     expect(Buffer.from(record!.head).toString('latin1')).toBe(String.fromCharCode(text.length) + text);
   });

@@ -4,7 +4,7 @@ import { DnsFormatError, labelsOf, parseName, readName, rootName } from '../../.
 const wire = (hex: string): Buffer => Buffer.from(hex, 'hex');
 
 describe('names', () => {
-  test('keep their letter case and have special bytes escaped', () => {
+  test('names keep their letter case and have special bytes escaped', () => {
     const { name, end } = readName(wire('0157036f2e400261e900ff'), 0);
     expect(name.text).toBe('W.o\\.\\@.a\\233.');
     expect(end).toBe(10);
@@ -12,10 +12,13 @@ describe('names', () => {
     expect(Buffer.from(name.wire).toString('hex')).toBe('0157036f2e400261e900');
   });
 
-  test.each(['a.b.c.', 'x\\.y.z.', 'q\\007\\255.w.'])('round-trip from text to wire format and back: %s', (text) => {
-    const name = parseName(text);
-    expect(readName(name.wire, 0).name).toEqual(name);
-  });
+  test.each(['a.b.c.', 'x\\.y.z.', 'q\\007\\255.w.'])(
+    'names round-trip from text to wire format and back: %s',
+    (text) => {
+      const name = parseName(text);
+      expect(readName(name.wire, 0).name).toEqual(name);
+    },
+  );
 
   test('a missing final dot is added, even after an escaped dot', () => {
     expect(parseName('a.b').text).toBe('a.b.');

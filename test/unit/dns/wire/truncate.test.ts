@@ -44,7 +44,7 @@ describe('limits', () => {
     ['EDNS of 513 bytes limits by size', 'udp', 513, 3, 29],
     ['EDNS of 4096 bytes', 'udp', 4096, 3, 253],
     ['TCP', 'tcp', undefined, 3, 4000],
-  ])('addresses, %s', (_, transport, udpSize, udpAnswerLimit, kept) => {
+  ])('the number of address records is limited correctly: %s', (_, transport, udpSize, udpAnswerLimit, kept) => {
     const sections = addresses(4000);
     const trimmed = limitSections(transport, question(recordType.A, udpSize), sections, { ...plain, udpAnswerLimit });
     expect(sections.answer).toHaveLength(kept);

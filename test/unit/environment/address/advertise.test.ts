@@ -62,14 +62,26 @@ describe('address source priority', () => {
       'variable PORTOLAN_ADVERTISE_ADDR',
     ],
     [
-      'HOST_IP in a container',
+      'HOST_IP is used in a container',
       { ...bridge, variables: { HOST_IP: '10.5.5.5', NODE_IP: '10.5.5.6' } },
       {},
       '10.5.5.5',
       'variable HOST_IP',
     ],
-    ['NODE_IP in a container', { ...bridge, variables: { NODE_IP: '10.5.5.6' } }, {}, '10.5.5.6', 'variable NODE_IP'],
-    ['POD_IP in a pod', { ...bridge, variables: { ...pod, POD_IP: '10.5.5.7' } }, {}, '10.5.5.7', 'variable POD_IP'],
+    [
+      'NODE_IP is used in a container',
+      { ...bridge, variables: { NODE_IP: '10.5.5.6' } },
+      {},
+      '10.5.5.6',
+      'variable NODE_IP',
+    ],
+    [
+      'POD_IP is used in a pod',
+      { ...bridge, variables: { ...pod, POD_IP: '10.5.5.7' } },
+      {},
+      '10.5.5.7',
+      'variable POD_IP',
+    ],
     [
       'HOST_IP is ignored outside a container',
       { ...host, variables: { HOST_IP: '10.5.5.5' } },
@@ -85,8 +97,8 @@ describe('address source priority', () => {
       'interface ens5',
     ],
     // 3: not behind NAT
-    ['a host with one private address', host, {}, '10.1.2.3', 'interface ens5'],
-    ['host network', hostNetwork, {}, '10.1.2.3', 'interface ens5'],
+    ['a host with one private address advertises it', host, {}, '10.1.2.3', 'interface ens5'],
+    ["a container on the host network advertises the host's address", hostNetwork, {}, '10.1.2.3', 'interface ens5'],
     [
       'the default route selects among several private addresses',
       { ...host, interfaces: [lo, address('eth1', '192.168.7.1/24'), address('ens5', '10.1.2.3/24')] },
@@ -138,7 +150,7 @@ describe('address source priority', () => {
       '',
     ],
     [
-      'macvlan',
+      'a container on macvlan advertises its own address',
       {
         ...bridge,
         interfaces: [lo, address('eth0', '192.168.1.50/24')],
@@ -192,7 +204,13 @@ describe('address source priority', () => {
       'interface eth0',
     ],
     // 4: ECS metadata file
-    ['ECS metadata file', { ...bridge, ecsFile: ecsFile('10.3.3.3') }, {}, '10.3.3.3', 'ECS metadata file'],
+    [
+      'the address in the ECS metadata file is used',
+      { ...bridge, ecsFile: ecsFile('10.3.3.3') },
+      {},
+      '10.3.3.3',
+      'ECS metadata file',
+    ],
     [
       'the ECS metadata file overrides the instance metadata',
       { ...bridge, ecsFile: ecsFile('10.3.3.3'), cloud: ec2('10.6.6.6') },
@@ -216,7 +234,13 @@ describe('address source priority', () => {
       'cloud metadata',
     ],
     // 6-9: clouds
-    ['EC2', { ...bridge, cloud: ec2('10.6.6.6') }, {}, '10.6.6.6', 'cloud metadata'],
+    [
+      'the address in the EC2 metadata is used',
+      { ...bridge, cloud: ec2('10.6.6.6') },
+      {},
+      '10.6.6.6',
+      'cloud metadata',
+    ],
     [
       'EC2 local-ipv4 is not used for an awsvpc task',
       {
@@ -253,7 +277,7 @@ describe('address source priority', () => {
     ],
     // 11: swarm
     [
-      'the swarm node address',
+      'the swarm node address is used',
       {
         ...bridge,
         docker: docker({ publishedPorts: published('8301:8301/tcp', '8301:8301/udp') }, { swarmAddress: '10.99.0.10' }),
@@ -308,7 +332,7 @@ describe('the banner line', () => {
     [host, '10.1.2.3 (from interface ens5, the only private IPv4 address)'],
     [{ ...bridge, cloud: ec2('10.6.6.6') }, '10.6.6.6 (from cloud metadata, EC2 instance metadata v2)'],
     [{ ...bridge, ecsFile: ecsFile('10.3.3.3') }, '10.3.3.3 (from ECS metadata file, HostPrivateIPv4Address)'],
-  ])('%#: %s', (facts, expected) => {
+  ])('case %#: the banner line is %s', (facts, expected) => {
     expect(describeAdvertise(decideAdvertise(facts, settings))).toBe(expected);
   });
 });
@@ -317,7 +341,7 @@ describe('warnings', () => {
   const texts = (facts: EnvironmentFacts, changes: Partial<AdvertiseSettings> = {}) =>
     decideAdvertise(facts, { ...settings, ...changes }).warnings.map(({ text }) => text);
 
-  test('there are none on a host, on the host network, or with published ports and a detected address', () => {
+  test('there are no warnings on a host, on the host network, or with published ports and a detected address', () => {
     for (const facts of [host, hostNetwork, { ...publishedBridge, cloud: ec2('10.6.6.6') }]) {
       expect(texts(facts)).toEqual([]);
     }
@@ -330,7 +354,7 @@ describe('warnings', () => {
     expect(decideAdvertise(facts, settings).address).toBe('172.17.0.2');
   });
 
-  test('there are none behind NAT with a configured address and both ports published', () => {
+  test('there are no warnings behind NAT with a configured address and both ports published', () => {
     expect(texts(publishedBridge, { advertiseAddr: '10.9.9.9' })).toEqual([]);
   });
 
@@ -386,7 +410,7 @@ describe('warnings', () => {
       {},
       /"box" is not an IP address/,
     ],
-  ])('%s', (_title, facts, changes, expected) => {
+  ])('a warning is given when %s', (_title, facts, changes, expected) => {
     const { warnings } = decideAdvertise(facts, { ...settings, ...changes });
     const warning = warnings.find(({ text }) => expected.test(text));
     expect(warning, JSON.stringify(warnings)).toBeDefined();
@@ -395,7 +419,7 @@ describe('warnings', () => {
 });
 
 describe('advertised ports', () => {
-  test('are the published ports if those differ from the bound ports', () => {
+  test('the advertised ports are the published ports if those differ from the bound ports', () => {
     const facts = {
       ...bridge,
       docker: docker({ publishedPorts: published('18301:8301/tcp', '18301:8301/udp', '8300:8300/tcp') }),
@@ -407,13 +431,13 @@ describe('advertised ports', () => {
   test.each([
     ["the container's own address is advertised", '172.17.0.2', []],
     ['the bound port is published too', '10.9.9.9', ['8301:8301/tcp', '8301:8301/udp']],
-  ])('are the bound ports if %s', (_title, advertiseAddr, more) => {
+  ])('the advertised ports are the bound ports if %s', (_title, advertiseAddr, more) => {
     const publishedPorts = published('18301:8301/tcp', '18301:8301/udp', ...more);
     const facts = { ...bridge, docker: docker({ publishedPorts }) };
     expect(decideAdvertise(facts, { ...settings, advertiseAddr }).ports).toEqual({});
   });
 
-  test('are the bound ports without NAT', () => {
+  test('the advertised ports are the bound ports without NAT', () => {
     const facts = { ...hostNetwork, docker: docker({ networkMode: 'host', publishedPorts: published('1:8301/tcp') }) };
     expect(decideAdvertise(facts, settings).ports).toEqual({});
   });

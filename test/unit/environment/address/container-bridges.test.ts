@@ -22,7 +22,7 @@ function hostWith(interfaces: EnvironmentFacts['interfaces'], defaultInterface: 
   return { ...host, interfaces, defaultInterface, isolatedBridges: ['mail', 'br0'] };
 }
 
-describe('the host address does not depend on container bridges', () => {
+describe('container bridges', () => {
   test.each([
     ['a public address', [address('eth0', '198.51.100.10/24')], 'eth0', '198.51.100.10'],
     ['a public address without a default route', [address('eth0', '198.51.100.10/24')], null, '198.51.100.10'],
@@ -35,22 +35,30 @@ describe('the host address does not depend on container bridges', () => {
       '10.1.2.3',
     ],
     ['a bridge that has the default route', [address('br0', '198.51.100.10/24')], 'br0', '198.51.100.10'],
-  ])('on a host with %s', (_title, hostInterfaces, defaultInterface, expected) => {
-    for (const bridges of bridgeSets) {
-      const facts = hostWith([...bridges, ...hostInterfaces], defaultInterface);
-      expect(decideHostAddress(facts, hostSettings)).toMatchObject({ ipv4: expected, reach: 'everyone' });
-      expect(decideAdvertise(facts, nodeSettings).address).toBe(expected);
-    }
-  });
+  ])(
+    'container bridges do not affect the host address on a host with %s',
+    (_title, hostInterfaces, defaultInterface, expected) => {
+      for (const bridges of bridgeSets) {
+        const facts = hostWith([...bridges, ...hostInterfaces], defaultInterface);
+        expect(decideHostAddress(facts, hostSettings)).toMatchObject({ ipv4: expected, reach: 'everyone' });
+        expect(decideAdvertise(facts, nodeSettings).address).toBe(expected);
+      }
+    },
+  );
 
   test.each([
     ['only IPv6', [address('eth0', '2a01:db8::5/64')], { ipv6: '2a01:db8::5' }],
     ['two addresses', [address('eth0', '10.1.2.3/24'), address('eth1', '10.9.9.9/24')], { source: 'none' }],
-  ])('on a host with %s and no IPv4 default route', (_title, hostInterfaces, expected) => {
-    for (const bridges of bridgeSets) {
-      expect(decideHostAddress(hostWith([...bridges, ...hostInterfaces], null), hostSettings)).toMatchObject(expected);
-    }
-  });
+  ])(
+    'container bridges do not affect the host address on a host with %s and no IPv4 default route',
+    (_title, hostInterfaces, expected) => {
+      for (const bridges of bridgeSets) {
+        expect(decideHostAddress(hostWith([...bridges, ...hostInterfaces], null), hostSettings)).toMatchObject(
+          expected,
+        );
+      }
+    },
+  );
 });
 
 describe('findIsolatedBridges', () => {
@@ -59,7 +67,7 @@ describe('findIsolatedBridges', () => {
     fileExists: (path: string) => Promise.resolve(path in files),
   });
 
-  test('skips bridges that have a network card or a VLAN as a port', async () => {
+  test('findIsolatedBridges skips bridges that have a network card or a VLAN as a port', async () => {
     const probes = probesOf({
       '/sys/class/net/lan/uevent': 'DEVTYPE=bridge\nINTERFACE=lan\n',
       '/sys/class/net/storage/uevent': 'DEVTYPE=bridge\nINTERFACE=storage\n',
@@ -77,7 +85,7 @@ describe('findIsolatedBridges', () => {
     ]);
   });
 
-  test('uses multicast memberships when /sys describes another network namespace', async () => {
+  test('findIsolatedBridges uses multicast memberships when /sys describes another network namespace', async () => {
     const probes = probesOf({
       '/proc/net/dev_mcast': '2    eth0   1     0     01005e000001\n3    mail   1     0     01005e00006a\n',
     });

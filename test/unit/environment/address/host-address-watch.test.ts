@@ -42,7 +42,7 @@ async function setUp(first: HostAddressDecision = found('10.0.0.1')) {
 }
 
 describe('HostAddressWatch', () => {
-  test('reports a changed address once and logs the old and new address', async () => {
+  test('HostAddressWatch reports a changed address once and logs the old and new address', async () => {
     const { clock, lines, answers: results, watch, changes } = await setUp();
     await clock.advance(60_000);
     expect(changes()).toBe(0);
@@ -53,18 +53,21 @@ describe('HostAddressWatch', () => {
     expect(lines).toEqual([expect.stringMatching(/from=10.0.0.1 to=10.0.0.2/)]);
   });
 
-  test.each([[missing], [new Error('no interface')]])('keeps the address if a refresh yields %s', async (next) => {
-    const { clock, answers: results, watch, changes } = await setUp();
-    results.next = next;
-    await clock.advance(90_000);
-    expect(watch.current.ipv4).toBe('10.0.0.1');
-    expect(changes()).toBe(0);
-    results.next = found('10.0.0.3');
-    await clock.advance(30_000);
-    expect(watch.current.ipv4).toBe('10.0.0.3');
-  });
+  test.each([[missing], [new Error('no interface')]])(
+    'HostAddressWatch keeps the address if a refresh yields %s',
+    async (next) => {
+      const { clock, answers: results, watch, changes } = await setUp();
+      results.next = next;
+      await clock.advance(90_000);
+      expect(watch.current.ipv4).toBe('10.0.0.1');
+      expect(changes()).toBe(0);
+      results.next = found('10.0.0.3');
+      await clock.advance(30_000);
+      expect(watch.current.ipv4).toBe('10.0.0.3');
+    },
+  );
 
-  test('finds the address within seconds if the engine starts after the agent', async () => {
+  test('HostAddressWatch finds the address within seconds if the engine starts after the agent', async () => {
     const { clock, lines, answers: results, watch, changes } = await setUp(missing);
     expect(lines).toEqual([]);
     results.next = found('172.18.0.1', { reach: 'this-host' });
@@ -73,7 +76,7 @@ describe('HostAddressWatch', () => {
     expect(changes()).toBe(1);
   });
 
-  test('backs off while the engine is unreachable and refreshes immediately when it connects', async () => {
+  test('HostAddressWatch backs off while the engine is unreachable and refreshes immediately when it connects', async () => {
     const { clock, answers: results, watch, refreshes } = await setUp(missing);
     await clock.advance(600_000);
     expect(refreshes()).toBeLessThan(25);
@@ -83,21 +86,21 @@ describe('HostAddressWatch', () => {
     expect(watch.current.ipv4).toBe('172.18.0.1');
   });
 
-  test('refreshes every few seconds if the engine responds but provides no address', async () => {
+  test('HostAddressWatch refreshes every few seconds if the engine responds but provides no address', async () => {
     const { clock, answers: results, refreshes } = await setUp(missing);
     results.next = unknown;
     await clock.advance(300_000);
     expect(refreshes()).toBeGreaterThan(90);
   });
 
-  test('warns once about a missing address after the engine has responded', async () => {
+  test('HostAddressWatch warns once about a missing address after the engine has responded', async () => {
     const { clock, lines, answers: results } = await setUp(missing);
     results.next = unknown;
     await clock.advance(60_000);
     expect(lines).toEqual([expect.stringMatching(/WARN.*published ports are not registered: rootless.*set it/i)]);
   });
 
-  test('does not fall back to the bridge gateway or the swarm address after one failed metadata request', async () => {
+  test('HostAddressWatch does not fall back to the bridge gateway or the swarm address after one failed metadata request', async () => {
     const { clock, answers: results, watch } = await setUp(found('10.6.6.6', { source: 'cloud metadata' }));
     const silent = { source: 'cloud metadata', verdict: 'absent', address: null, detail: 'no answer' } as const;
     results.next = found('172.17.0.1', { source: 'gateway of network bridge', reach: 'this-host', rungs: [silent] });
@@ -108,7 +111,7 @@ describe('HostAddressWatch', () => {
     expect(watch.current.ipv4).toBe('10.6.6.6');
   });
 
-  test('does not refresh after stop()', async () => {
+  test('HostAddressWatch does not refresh after stop()', async () => {
     const { clock, answers: results, watch, changes } = await setUp();
     watch.stop();
     results.next = found('10.0.0.2');
@@ -117,7 +120,7 @@ describe('HostAddressWatch', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('does not refresh if a setting determines the address', async () => {
+  test('HostAddressWatch does not refresh if a setting determines the address', async () => {
     const clock = new VirtualClock();
     const watch = new HostAddressWatch({ first: found('10.0.0.1'), clock, logger: recordingLogger().logger });
     await watch.start(() => undefined, { isNeeded: true });

@@ -155,13 +155,13 @@ describe('the host address', () => {
       '172.17.0.1',
       'interface docker0',
     ],
-  ])('%s', (_title, facts, changes, expected, source) => {
+  ])('the host address %s', (_title, facts, changes, expected, source) => {
     const decision = decideHostAddress(facts, { ...open, ...changes });
     expect([decision.ipv4, decision.source]).toEqual([expected, source]);
     expect(decision.missing).toBeUndefined();
   });
 
-  test('includes both IP families of a dual-stack bridge', () => {
+  test('the host address includes both IP families of a dual-stack bridge', () => {
     const both = network('six', '172.17.0.2', { gateway: '172.17.0.1', gatewayV6: '2001:db8:9::1' });
     const facts = { ...bridge, docker: docker({ networkMode: 'six', networks: [both] }) };
     expect(decideHostAddress(facts, open)).toMatchObject({ ipv4: '172.17.0.1', ipv6: '2001:db8:9::1' });
@@ -181,7 +181,7 @@ describe('the host address', () => {
       { ...hostNetwork, docker: docker({ networkMode: 'host' }, { desktop: true }) },
       'this-host',
     ],
-  ])('%s has the correct reach', (_title, facts, reach) => {
+  ])('the address %s is classified by where it is reachable from', (_title, facts, reach) => {
     expect(decideHostAddress(facts, open).reach).toBe(reach);
   });
 
@@ -217,14 +217,14 @@ describe('the host address', () => {
       /Multiple private IPv4 addresses/,
       false,
     ],
-  ])('is missing rather than guessed when %s', (_title, facts, reason, waits) => {
+  ])('the host address is missing rather than guessed when %s', (_title, facts, reason, waits) => {
     const { ipv4, ipv6, missing } = decideHostAddress(facts, open);
     expect([ipv4, ipv6]).toEqual([undefined, undefined]);
     expect(missing).toMatchObject({ reason: expect.stringMatching(reason), waits });
     expect(missing!.hint).toContain('-advertise');
   });
 
-  test("is never an address of the agent's own container", () => {
+  test("the host address is never an address of the agent's own container", () => {
     const containerAddress = '172.17.0.2';
     const some = fc.constantFrom(containerAddress, '10.6.6.6', '127.0.0.1', '0.0.0.0');
     const environments = fc.constantFrom(
@@ -251,6 +251,6 @@ test.each<[EnvironmentFacts, string]>([
     { ...bridge, docker: docker(null) },
     'none (the host address for published ports cannot be determined from inside this container: the Docker daemon at unix:///var/run/docker.sock does not manage this container)',
   ],
-])('banner text %#: %s', (facts, expected) => {
+])('case %#: the banner text is %s', (facts, expected) => {
   expect(describeHostAddress(decideHostAddress(facts, open))).toBe(expected);
 });

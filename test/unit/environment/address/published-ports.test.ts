@@ -24,7 +24,7 @@ test.each<[string, readonly string[], number | null, RegExp | null, string]>([
   ['loopback', ['127.0.0.1:8301:8301/tcp', '127.0.0.1:8301:8301/udp'], null, /on 127\.0\.0\.1 only/, '-p 8301:8301'],
   ['UDP on loopback', ['8301:8301/tcp', '127.0.0.1:8301:8301/udp'], null, /on 127\.0\.0\.1 only/, '-p 8301:8301'],
   ['loopback and a wildcard binding', ['127.0.0.1:8301:8301/tcp', '8301:8301/tcp', '8301:8301/udp'], 8301, null, ''],
-])('%s', (_title, specs, hostPort, warning, fix) => {
+])('the gossip port check gives the expected host port and warning for %s', (_title, specs, hostPort, warning, fix) => {
   const [check] = checkPublishedPorts(published(...specs), client);
   expect(check!.hostPort).toBe(hostPort);
   expect(check!.warnings).toHaveLength(warning === null ? 0 : 1);

@@ -30,7 +30,7 @@ test('members on a local container network count as this host, and members on th
 });
 
 describe('a member on another host', () => {
-  test('causes a warning with a fix if services are registered with a bridge gateway', () => {
+  test('a member on another host causes a warning with a fix if services are registered with a bridge gateway', () => {
     const { text, fix } = warning(['10.1.2.9'], compose)!;
     expect(text).toContain('10.1.2.9');
     expect(text).toContain('published ports are registered at 172.17.0.1 (gateway of network shop_default)');
@@ -38,14 +38,14 @@ describe('a member on another host', () => {
     expect(fix).toMatch(/-advertise.*publish the gossip port/);
   });
 
-  test('causes a warning that mentions the registrator if only the published ports are unreachable', () => {
+  test('a member on another host causes a warning that mentions the registrator if only the published ports are unreachable', () => {
     const advertise = { ...decideAdvertise(compose, settings), address: '10.1.2.3' };
     const hostAddress = decideHostAddress(compose, { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 });
     expect(poolReachWarning(['10.1.2.9'], compose, advertise, hostAddress)!.fix).toMatch(/-advertise.*registrator\.ip/);
     expect(poolReachWarning(['10.1.2.9'], compose, advertise, undefined)).toBeUndefined();
   });
 
-  test('causes a warning that mentions the hop limit if the metadata token timed out', () => {
+  test('a member on another host causes a warning that mentions the hop limit if the metadata token timed out', () => {
     expect(warning(['10.1.2.9'], { ...compose, metadataTokenTimedOut: true })!.fix).toContain('hop-limit 2');
   });
 
@@ -59,7 +59,7 @@ describe('a member on another host', () => {
       { ...publishedBridge, cloud: ec2('10.6.6.6') },
       null,
     ],
-  ])('causes no warning when %s', (_title, members, facts, advertiseAddr) => {
+  ])('a member on another host causes no warning when %s', (_title, members, facts, advertiseAddr) => {
     expect(warning(members, facts, advertiseAddr)).toBeUndefined();
   });
 });

@@ -21,14 +21,14 @@ async function lookUp(responses: Readonly<Record<string, string>>, hosts: readon
   return { address, asked: requested };
 }
 
-test('returns the address of the container’s task', async () => {
+test('the lookup returns the address of the container’s task', async () => {
   const networks = [{ NetworkMode: 'awsvpc', IPv4Addresses: ['10.0.4.6'], IPv6Addresses: ['2001:db8::6'] }];
   const { address, asked: requested } = await lookUp({ '127.0.0.1': task(networks) }, ['192.0.2.1']);
   expect(address).toEqual({ ipv4: '10.0.4.6', ipv6: '2001:db8::6' });
   expect(requested).toEqual([`http://127.0.0.1:51678/v1/tasks?dockerid=${id}`]);
 });
 
-test('falls back to the host’s address if loopback refuses the connection', async () => {
+test('the lookup falls back to the host’s address if loopback refuses the connection', async () => {
   const { address, asked: requested } = await lookUp({ '192.0.2.1': task([{ IPv4Addresses: ['10.0.4.6'] }]) }, [
     '192.0.2.1',
   ]);
@@ -37,13 +37,13 @@ test('falls back to the host’s address if loopback refuses the connection', as
 });
 
 test.each(['{}', 'not json', task(undefined), task([{ NetworkMode: 'awsvpc' }])])(
-  'returns undefined for the response %s',
+  'the lookup returns undefined for the response %s',
   async (body) => {
     expect((await lookUp({ '127.0.0.1': body })).address).toBeUndefined();
   },
 );
 
-test('returns the last known address while the ECS agent does not respond', async () => {
+test('the lookup returns the last known address while the ECS agent does not respond', async () => {
   const bodies = [task([{ IPv4Addresses: ['10.0.4.6'] }])];
   const http: HttpRequest = () => {
     const body = bodies.shift();

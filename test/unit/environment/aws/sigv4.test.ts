@@ -53,7 +53,7 @@ test.each([
     'Param1=value1',
     'ff11897932ad3f4e8b18135d722051e5ac45fc38421b1da7b9d196a0fe09473a',
   ],
-] as const)('%s', (_, method, path, headers, body, signature) => {
+] as const)('the signature matches the AWS test case %s', (_, method, path, headers, body, signature) => {
   const { Authorization } = signRequest({ method, url: host + path, headers, body }, scope, credentials);
   expect(Authorization).toMatch(
     /^AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE\/20150830\/us-east-1\/service\/aws4_request, /,
@@ -73,7 +73,7 @@ test('post-sts-header-before: the session token is sent and signed', () => {
   });
 });
 
-test('the ListUsers example from the AWS documentation', () => {
+test('the signature matches the ListUsers example from the AWS documentation', () => {
   const request = {
     method: 'GET',
     url: 'https://iam.amazonaws.com/?Action=ListUsers&Version=2010-05-08',

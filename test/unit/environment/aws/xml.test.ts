@@ -2,7 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { descend, parseXml, textAt, type XmlElement } from '../../../../src/environment/aws/xml.ts';
 
-test('parses elements, attributes, CDATA sections, comments and entities', () => {
+test('the parser reads elements, attributes, CDATA sections, comments and entities', () => {
   const root = parseXml(
     '\uFEFF<?xml version="1.0" encoding="UTF-8"?>\n<!-- x -->\n<a xmlns="http://example.com/" b=\'1\'>\n' +
       '  <item><k>1 &lt; 2 &amp;&#x41;&#66;</k><none/></item><item ><k><![CDATA[<&>]]></k></item>\n</a>\n',
@@ -45,7 +45,7 @@ describe('a generated document', () => {
   const write = ({ name, children, text }: XmlElement): string =>
     `<${name}>${escape(text)}${children.map(write).join('')}</${name}>`;
 
-  test('parses to the original tree', () => {
+  test('a generated document parses to the original tree', () => {
     fc.assert(
       fc.property(element, (root) => {
         expect(parseXml(write(root))).toEqual(root);
@@ -53,7 +53,7 @@ describe('a generated document', () => {
     );
   });
 
-  test('is rejected if it is truncated at any position', () => {
+  test('a generated document is rejected if it is truncated at any position', () => {
     fc.assert(
       fc.property(element, fc.nat(), (root, cut) => {
         const document = write(root);

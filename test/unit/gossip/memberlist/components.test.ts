@@ -60,16 +60,25 @@ function memberOf(name: string, state: MemberlistMember['state'] = 'alive'): Mem
 }
 
 describe('formulas', () => {
-  test.each(named('suspicionMin'))('minimum suspicion timeout, multiplier $mult, $n members', (f) => {
-    expect(suspicionMinMs(f.mult, f.n, f.probeIntervalMs)).toBe(f.resultMs);
-  });
-  test.each(named('suspicionRemaining'))('$confirmations of $k confirmations after $elapsedMs ms', (f) => {
-    expect(suspicionRemainingMs(f.confirmations, f.k, f.elapsedMs, f.minMs, f.maxMs)).toBe(f.resultMs);
-  });
-  test.each(named('retransmitLimit'))('transmissions, multiplier $mult, $n members', (f) => {
-    expect(retransmitLimit(f.mult, f.n)).toBe(f.result);
-  });
-  test.each(named('pushPullInterval'))('push/pull interval of $n members', (f) => {
+  test.each(named('suspicionMin'))(
+    'the minimum suspicion timeout matches memberlist for multiplier $mult and $n members',
+    (f) => {
+      expect(suspicionMinMs(f.mult, f.n, f.probeIntervalMs)).toBe(f.resultMs);
+    },
+  );
+  test.each(named('suspicionRemaining'))(
+    'the remaining suspicion time matches memberlist for $confirmations of $k confirmations after $elapsedMs ms',
+    (f) => {
+      expect(suspicionRemainingMs(f.confirmations, f.k, f.elapsedMs, f.minMs, f.maxMs)).toBe(f.resultMs);
+    },
+  );
+  test.each(named('retransmitLimit'))(
+    'the transmit limit matches memberlist for multiplier $mult and $n members',
+    (f) => {
+      expect(retransmitLimit(f.mult, f.n)).toBe(f.result);
+    },
+  );
+  test.each(named('pushPullInterval'))('the push/pull interval matches memberlist for $n members', (f) => {
     expect(pushPullScaledMs(f.baseMs, f.n)).toBe(f.resultMs);
   });
 });
@@ -81,7 +90,7 @@ describe('the broadcast queue', () => {
   const letters = (messages: readonly Uint8Array[]): string[] =>
     messages.map((message) => String.fromCharCode(message[0]!));
 
-  test('returns messages in the recorded order', () => {
+  test('the broadcast queue returns messages in the recorded order', () => {
     const queue = queueOf(50);
     for (const [letter, length] of Object.entries({ a: 10, b: 30, c: 20, d: 30, e: 5 })) {
       queue.queue(text(length, letter), { name: letter });
@@ -98,7 +107,7 @@ describe('the broadcast queue', () => {
     expect(queue.length).toBe(0);
   });
 
-  test('replaces a message with a newer one of the same name and finishes the old one', () => {
+  test('the broadcast queue replaces a message with a newer one of the same name and finishes the old one', () => {
     const queue = queueOf(1);
     const finished: string[] = [];
     queue.queue(text(3, 'x'), { name: 'n', onFinished: () => finished.push('x') });
@@ -108,7 +117,7 @@ describe('the broadcast queue', () => {
     expect(finished).toEqual(['x', 'y']);
   });
 
-  test('drops the most transmitted and then the oldest messages on overflow', () => {
+  test('the broadcast queue drops the most transmitted and then the oldest messages on overflow', () => {
     const queue = queueOf(50, 3);
     const dropped: string[] = [];
     for (const letter of 'abcd') {
@@ -121,7 +130,7 @@ describe('the broadcast queue', () => {
     expect(queue.length).toBe(3);
   });
 
-  test('sends each message up to its transmit limit and respects the size limit', () => {
+  test('the broadcast queue sends each message up to its transmit limit and respects the size limit', () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1, maxLength: 40 }),
@@ -155,7 +164,7 @@ describe('the broadcast queue', () => {
 describe('the keyring', () => {
   const key = (byte: number, length = 16): Uint8Array => new Uint8Array(length).fill(byte);
 
-  test('supports rotation with add, use and remove', () => {
+  test('the keyring supports rotation with add, use and remove', () => {
     const ring = new Keyring([key(1), key(2), key(1)]);
     expect(ring.keys).toEqual([key(1), key(2)]);
     ring.use(key(2));
@@ -166,7 +175,7 @@ describe('the keyring', () => {
     expect(ring.keys).toEqual([key(2), key(3, 32)]);
   });
 
-  test("rejects invalid operations with memberlist's messages", () => {
+  test("the keyring rejects invalid operations with memberlist's messages", () => {
     const ring = new Keyring([key(1)]);
     expect(() => ring.add(key(1, 15))).toThrow('key size must be 16, 24 or 32 bytes');
     expect(() => ring.use(key(9))).toThrow('Requested key is not in the keyring');
@@ -176,7 +185,7 @@ describe('the keyring', () => {
 });
 
 describe('local health', () => {
-  test('stays within its bounds and scales intervals', () => {
+  test('the health score stays within its bounds and scales intervals', () => {
     const awareness = new Awareness(8);
     awareness.apply(-1);
     expect(awareness.scale(1_000)).toBe(1_000);
@@ -191,7 +200,7 @@ describe('local health', () => {
     [3, 3, 0],
     [3, 1, 2],
     [1, 4, 0],
-  ])('with %i nacks expected and %i received, the score rises by %i', (expected, received, delta) => {
+  ])('with %i nacks expected and %i received, the health score rises by %i', (expected, received, delta) => {
     expect(failedProbeDelta(expected, received)).toBe(delta);
   });
 });
@@ -236,11 +245,11 @@ describe('a suspicion', () => {
       ],
       9_000,
     ],
-  ] as const)('%s', (_, n, confirmations, firedMs) => {
+  ] as const)('a suspicion %s', (_, n, confirmations, firedMs) => {
     expect(run(n, confirmations).firedMs).toBe(firedMs);
   });
 
-  test('counts each accuser once, excludes the first and stops at the required number', () => {
+  test('a suspicion counts each accuser once, excludes the first and stops at the required number', () => {
     const { accepted } = run(10, [
       [1, 'first'],
       [2, 'x'],
@@ -275,7 +284,7 @@ describe('the member table', () => {
   const matchAll = (): boolean => true;
   const matchNone = (): boolean => false;
 
-  test('probes every member once per round, even with random selections in between', () => {
+  test('the member table probes every member once per round, even with random selections in between', () => {
     const table = tableOf(50);
     for (let round = 0; round < 3; round++) {
       const probed = Array.from({ length: 50 }, () => {
@@ -286,7 +295,7 @@ describe('the member table', () => {
     }
   });
 
-  test('selects all matching members uniformly and without duplicates', () => {
+  test('the member table selects all matching members uniformly and without duplicates', () => {
     const table = tableOf(20);
     const odd = ({ name }: MemberRecord): boolean => Number(name.slice(1)) % 2 === 1;
     expect(new Set(table.choose(30, odd)).size).toBe(10);
@@ -299,7 +308,7 @@ describe('the member table', () => {
     expect(Math.max(...counts.values())).toBeLessThan(2_300);
   });
 
-  test('removes expired records at the start of a round', () => {
+  test('the member table removes expired records at the start of a round', () => {
     const table = tableOf(5);
     table.replace(table.get('m2')!, memberOf('m2', 'dead'));
     expect([table.size, table.present]).toEqual([5, 4]);
@@ -309,7 +318,7 @@ describe('the member table', () => {
     expect(new Set(table.choose(9, matchAll)).size).toBe(4);
   });
 
-  test('returns undefined when there is no member to probe', () => {
+  test('the member table returns undefined when there is no member to probe', () => {
     expect(tableOf(0).nextToProbe(matchAll, matchNone)).toBeUndefined();
     expect(tableOf(5).nextToProbe(matchNone, matchNone)).toBeUndefined();
   });
@@ -329,7 +338,7 @@ describe('the handoff queue', () => {
     return { clock, handled, dropped, queue };
   };
 
-  test('handles messages asynchronously, urgent ones first and each priority in order', () => {
+  test('the handoff queue handles messages asynchronously, urgent ones first and each priority in order', () => {
     const { clock, handled, queue } = setUp(10);
     queue.push('r1', 'a', 'rest');
     queue.push('u1', 'a', 'urgent');
@@ -340,7 +349,7 @@ describe('the handoff queue', () => {
     expect(handled).toEqual(['u1', 'u2', 'r1', 'r2']);
   });
 
-  test('does not let urgent messages starve the others', () => {
+  test('the handoff queue does not let urgent messages starve the others', () => {
     const { clock, handled, queue } = setUp(1_024);
     for (let i = 0; i < 1_024; i++) queue.push('alive', `sender ${i % 8}`, 'urgent');
     queue.push('update', 'other', 'rest');
@@ -349,18 +358,21 @@ describe('the handoff queue', () => {
     expect(handled.indexOf('update')).toBeLessThan(256);
   });
 
-  test.each(['urgent', 'rest'] as const)('drops only the messages of a flooding sender (%s)', (priority) => {
-    const { clock, handled, dropped, queue } = setUp(100);
-    for (let i = 0; i < 1_000; i++) queue.push('noise', 'flooder', priority);
-    queue.push('update', 'other', priority);
-    clock.advanceSync(1);
-    expect(handled).toContain('update');
-    expect(handled.length).toBe(51);
-    expect(new Set(dropped)).toEqual(new Set(['flooder']));
-    for (let i = 0; i < 10; i++) queue.push('more', 'flooder', priority);
-    clock.advanceSync(1);
-    expect(handled.length).toBe(61);
-  });
+  test.each(['urgent', 'rest'] as const)(
+    'the handoff queue drops only the messages of a flooding sender (%s)',
+    (priority) => {
+      const { clock, handled, dropped, queue } = setUp(100);
+      for (let i = 0; i < 1_000; i++) queue.push('noise', 'flooder', priority);
+      queue.push('update', 'other', priority);
+      clock.advanceSync(1);
+      expect(handled).toContain('update');
+      expect(handled.length).toBe(51);
+      expect(new Set(dropped)).toEqual(new Set(['flooder']));
+      for (let i = 0; i < 10; i++) queue.push('more', 'flooder', priority);
+      clock.advanceSync(1);
+      expect(handled.length).toBe(61);
+    },
+  );
 });
 
 describe('versions', () => {
@@ -374,11 +386,11 @@ describe('versions', () => {
     delegate: { min: 2, max: 5, current },
   });
 
-  test("are compatible if all present members support each record's current version", () => {
+  test("protocol versions are compatible if all present members support each record's current version", () => {
     expect(validateVersions([withVersion('a', 4)], [record(withVersion('b', 5))])).toBeNull();
   });
 
-  test('of dead members are checked but do not narrow the supported range', () => {
+  test('protocol versions of dead members are checked but do not narrow the supported range', () => {
     const narrow = { ...memberOf('b', 'dead'), delegate: { min: 4, max: 4, current: 4 } };
     expect(validateVersions([withVersion('a', 5)], [record(narrow)])).toBeNull();
     expect(validateVersions([withVersion('a', 5)], [record(withVersion('old', 9, 'left'))])).toContain(
@@ -392,7 +404,7 @@ describe('addresses', () => {
     ['10.1.2.3', '0a010203'],
     ['::1', '00000000000000000000000000000001'],
     ['2001:db8::5', '20010db8000000000000000000000005'],
-  ])('%s', (text, hex) => {
+  ])('the address %s is parsed and formatted', (text, hex) => {
     expect(Buffer.from(addressBytesOf(text)!).toString('hex')).toBe(hex);
     expect(addressTextOf(Buffer.from(hex, 'hex'))).toBe(text);
   });
@@ -409,11 +421,11 @@ describe('addresses', () => {
     ['[::1]:80', { name: '', host: '::1', port: 80 }],
     ['[::1]', { name: '', host: '::1', port: 7946 }],
     ['n1/10.0.0.1:80', { name: 'n1', host: '10.0.0.1', port: 80 }],
-  ])('parses the join address %s', (text, expected) => {
+  ])('the parser parses the join address %s', (text, expected) => {
     expect(parseJoinAddress(text, 7946)).toEqual(expected);
   });
 
-  test.each(['', ':80', 'a:0', 'a:99999', '[::1', 'a b:x'])('rejects the join address %j', (text) => {
+  test.each(['', ':80', 'a:0', 'a:99999', '[::1', 'a b:x'])('the parser rejects the join address %j', (text) => {
     expect(() => parseJoinAddress(text, 7946)).toThrow('cannot join');
   });
 });

@@ -36,7 +36,7 @@ function open(packet: Uint8Array, security = plain): { readonly types: number[];
 }
 
 describe('a packet', () => {
-  test('that is truncated yields its complete parts', () => {
+  test('a packet that is truncated yields its complete parts', () => {
     const packet = makeCompound([nackOf(1), nackOf(2), nackOf(3)]);
     expect(open(packet.subarray(0, packet.length - 1))).toEqual({
       types: [11, 11],
@@ -44,14 +44,14 @@ describe('a packet', () => {
     });
   });
 
-  test('may contain 255 parts when received and at most 127 when sent', () => {
+  test('a packet may contain 255 parts when received and at most 127 when sent', () => {
     const messages = Array.from({ length: 255 }, (_, i) => nackOf(i));
     expect(open(makeCompound(messages)).types.length).toBe(255);
     const packets = sealPackets(messages.slice(1), plain, { compress: false, crc: false, random: new SeededRandom(1) });
     expect(packets.map((packet) => packet[1])).toEqual([127, 127]);
   });
 
-  test('is rejected if its checksum is wrong, and a nested checksum is not unwrapped', () => {
+  test('a packet is rejected if its checksum is wrong, and a nested checksum is not unwrapped', () => {
     const good = addCrc(nackOf(1));
     expect(open(good).types).toEqual([11]);
     const bad = Buffer.from(good);
@@ -60,7 +60,7 @@ describe('a packet', () => {
     expect(open(makeCompound([good])).types).toEqual([messageType.crc]);
   });
 
-  test('decompresses to at most 128 KiB across all its parts', () => {
+  test('a packet decompresses to at most 128 KiB across all its parts', () => {
     const bomb = compressMessage(Buffer.concat([Uint8Array.of(messageType.user), new Uint8Array(80_000)]));
     expect(bomb.length).toBeLessThan(2_000);
     const { types, problems } = open(makeCompound([bomb, bomb, bomb, nackOf(1)]));
@@ -68,14 +68,14 @@ describe('a packet', () => {
     expect(problems.length).toBe(2);
   });
 
-  test('has a limited nesting depth', () => {
+  test('a packet has a limited nesting depth', () => {
     let packet = nackOf(1);
     for (let depth = 0; depth < 4; depth++) packet = compressMessage(packet);
     expect(open(packet).types).toEqual([11]);
     expect(open(makeCompound([packet])).problems).toEqual(['more than 4 layers in a packet']);
   });
 
-  test('is encrypted if there is a keyring, unless verification is disabled', () => {
+  test('a packet is encrypted if there is a keyring, unless verification is disabled', () => {
     const options = { compress: true, crc: true, random: new SeededRandom(1) };
     const sealed = sealPackets([nackOf(1)], encrypted, options)[0]!;
     expect(open(sealed, encrypted).types).toEqual([11]);
@@ -89,7 +89,7 @@ describe('a packet', () => {
     expect(open(broken, encrypted).problems).toEqual(['refused: No installed keys could decrypt the message']);
   });
 
-  test('reserves space for encryption and the label', () => {
+  test('a packet reserves space for encryption and the label', () => {
     expect(packetBudget(1_400, plain, 0)).toBe(1_398);
     expect(packetBudget(1_400, encrypted, 100)).toBe(1_269);
     expect(packetBudget(1_400, { ...plain, label: Buffer.from('blue') }, 0)).toBe(1_392);
@@ -108,21 +108,21 @@ describe('a stream', () => {
       encodeMessage(messageType.pushPull, pushPullHeader, { Nodes: 0, UserStateLen: 1 << 30 }),
     ],
     ['an oversized user message', encodeMessage(messageType.user, userHeader, { UserMsgLen: 1 << 30 })],
-  ])('with %s is rejected immediately', (_, bytes) => {
+  ])('a stream with %s is rejected immediately', (_, bytes) => {
     expect(() => read(bytes)).toThrow('exceeds the limits');
   });
 
-  test('with an oversized frame is rejected immediately', () => {
+  test('a stream with an oversized frame is rejected immediately', () => {
     expect(() => read(Uint8Array.of(messageType.encrypt, 0xff, 0, 0, 0), encrypted)).toThrow('larger than limit');
   });
 
-  test('with an oversized value is rejected before the value arrives', () => {
+  test('a stream with an oversized value is rejected before the value arrives', () => {
     const writer = new MsgpackWriter();
     writer.encoded(Uint8Array.of(messageType.compress, 0x81, 0xa3, 0x42, 0x75, 0x66, 0xdb, 0x7f, 0xff, 0xff, 0xff));
     expect(() => read(writer.bytes())).toThrow('bytes');
   });
 
-  test('may be compressed only once', () => {
+  test('a stream may be compressed only once', () => {
     const once = compressMessage(nackOf(1));
     expect(read(once)).toEqual({ type: 'other', number: 11 });
     expect(() => read(compressMessage(once))).toThrow('cannot be nested');
@@ -130,7 +130,7 @@ describe('a stream', () => {
 });
 
 describe('a member under heavy load', () => {
-  test('closes idle streams and limits concurrent streams', async () => {
+  test('a member under heavy load closes idle streams and limits concurrent streams', async () => {
     const pool = new Pool(1);
     const a = await pool.add('a');
     const attacker = pool.network.host('10.9.9.9');
@@ -149,7 +149,7 @@ describe('a member under heavy load', () => {
     expect((await pool.join(b, a)).joined).toBe(1);
   });
 
-  test('keeps responding to pings during a packet flood', async () => {
+  test('a member under heavy load keeps responding to pings during a packet flood', async () => {
     const pool = new Pool(1);
     const [a] = await pool.grow(3);
     const socket = await pool.network.host('10.9.9.9').datagrams.bind({ address: '10.9.9.9', port: 1 }, () => {});

@@ -58,7 +58,7 @@ test('a single member sets no timers and starts them when a peer joins', async (
 });
 
 describe('joining', () => {
-  test('exchanges both member lists, and gossip informs the other members', async () => {
+  test('joining exchanges both member lists, and gossip informs the other members', async () => {
     const pool = new Pool(seed);
     const [a, b, c] = [await pool.add('a'), await pool.add('b'), await pool.add('c')];
     expect(await pool.join(b, a)).toEqual({ joined: 1, errors: [] });
@@ -69,7 +69,7 @@ describe('joining', () => {
     expect(c.memberlist.numRecords).toBe(3);
   });
 
-  test('resolves host names and counts every address that responds', async () => {
+  test('joining resolves host names and counts every address that responds', async () => {
     const pool = new Pool(seed);
     const [a, b] = [await pool.add('a'), await pool.add('b')];
     const c = await pool.add('c', { resolve: async (host) => (host === 'pool.test' ? [a.address, b.address] : []) });
@@ -84,7 +84,7 @@ describe('joining', () => {
     expect((await pool.settle(a.memberlist.join(['a.test']))).errors[0]).toContain('only IP addresses');
   });
 
-  test('reports the failed address and the cause', async () => {
+  test('joining reports the failed address and the cause', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const { joined, errors } = await pool.settle(a.memberlist.join(['10.0.0.1:9']));
@@ -92,7 +92,7 @@ describe('joining', () => {
     expect(errors).toEqual(['Failed to join 10.0.0.1: dial tcp 10.0.0.1:9: connect: connection refused']);
   });
 
-  test('does not add the node if the merge is rejected, and only a local rejection is reported', async () => {
+  test('joining does not add the node if the merge is rejected, and only a local rejection is reported', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { delegate: { notifyMerge: () => 'wrong datacenter' } });
     const b = await pool.add('b');
@@ -104,7 +104,7 @@ describe('joining', () => {
     expect(c.memberlist.numRecords).toBe(1);
   });
 
-  test('fails if the protocol versions are incompatible', async () => {
+  test('joining fails if the protocol versions are incompatible', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { delegateVersions: { min: 2, max: 5, current: 4 } });
     const b = await pool.add('b', { delegateVersions: { min: 5, max: 5, current: 5 } });
@@ -114,7 +114,7 @@ describe('joining', () => {
     expect(b.memberlist.numRecords).toBe(1);
   });
 
-  test('ignores an alive message that the delegate rejects', async () => {
+  test('joining ignores an alive message that the delegate rejects', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { delegate: { notifyAlive: ({ name }) => (name === 'b' ? 'not today' : null) } });
     const b = await pool.add('b');
@@ -124,7 +124,7 @@ describe('joining', () => {
     expect(a.log.join('\n')).toContain('not today');
   });
 
-  test('ignores members outside the allowed networks', async () => {
+  test('joining ignores members outside the allowed networks', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { allowedNetworks: ['10.0.0.0/24'] });
     const send = await rawSender(pool);
@@ -141,7 +141,7 @@ describe('joining', () => {
 });
 
 describe('leaving', () => {
-  test('marks the member as left everywhere while it keeps responding', async () => {
+  test('leaving marks the member as left everywhere while it keeps responding', async () => {
     const pool = new Pool(seed);
     const [a, b, c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     await pool.settle(c.memberlist.leave(5_000));
@@ -155,7 +155,7 @@ describe('leaving', () => {
     expect(stateOf(c, 'm2')).toBe('left');
   });
 
-  test('returns immediately without peers and times out when they are unreachable', async () => {
+  test('leaving returns immediately without peers and times out when they are unreachable', async () => {
     const alone = new Pool(seed);
     await (await alone.add('a')).memberlist.leave(5_000);
     const pool = new Pool(seed);
@@ -166,7 +166,7 @@ describe('leaving', () => {
     );
   });
 
-  test('frees the name for immediate use from another address', async () => {
+  test('leaving frees the name for immediate use from another address', async () => {
     const pool = new Pool(seed);
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     await pool.settle(c.memberlist.leave(5_000));
@@ -195,7 +195,7 @@ describe('leaving', () => {
 });
 
 describe('failure detection', () => {
-  test('detects a crash within the suspicion timeout and notifies the delegate', async () => {
+  test('failure detection detects a crash within the suspicion timeout and notifies the delegate', async () => {
     const pool = new Pool(seed);
     const [a, b, c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
@@ -207,7 +207,7 @@ describe('failure detection', () => {
     expect(a.events.at(-1)).toBe('dead m2');
   });
 
-  test('eventually removes a dead member and frees its name', async () => {
+  test('failure detection eventually removes a dead member and frees its name', async () => {
     const pool = new Pool(seed);
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
@@ -219,7 +219,7 @@ describe('failure detection', () => {
     expect(stateOf(a, 'm2')).toBe('alive');
   });
 
-  test('lets a restarted member refute its death', async () => {
+  test('a restarted member refutes its death', async () => {
     const pool = new Pool(seed);
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
@@ -231,7 +231,7 @@ describe('failure detection', () => {
     expect(a.events.slice(-2)).toEqual(['dead m2', 'join m2']);
   });
 
-  test("protects a dead member's name from other addresses until the reclaim time", async () => {
+  test("failure detection protects a dead member's name from other addresses until the reclaim time", async () => {
     const pool = new Pool(seed, { profile: { deadNodeReclaimMs: 10_000 } });
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
@@ -246,7 +246,7 @@ describe('failure detection', () => {
     expect(a.memberlist.member('m2')).toMatchObject({ state: 'alive', address: claimant.address });
   });
 
-  test('tolerates a single failed link through indirect probes', async () => {
+  test('failure detection tolerates a single failed link through indirect probes', async () => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(4)) as [PoolMember, PoolMember];
     pool.network.block(a.address, b.address);
@@ -256,7 +256,7 @@ describe('failure detection', () => {
     expect(a.log.join('\n')).not.toContain('marking a member as suspect');
   });
 
-  test('falls back to TCP pings when all UDP packets are lost', async () => {
+  test('failure detection falls back to TCP pings when all UDP packets are lost', async () => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(2)) as [PoolMember, PoolMember];
     const dead = { ...pool.network.conditions, loss: 1 };
@@ -267,7 +267,7 @@ describe('failure detection', () => {
     expect(a.log.join('\n')).toContain('UDP probes failed');
   });
 
-  test('treats a suspect message with a later incarnation as a new suspicion', async () => {
+  test('failure detection treats a suspect message with a later incarnation as a new suspicion', async () => {
     const pool = new Pool(seed);
     const members = await pool.grow(6);
     const [a, b] = members as [PoolMember, PoolMember];
@@ -289,7 +289,7 @@ describe('failure detection', () => {
     expect(stateOf(a, b.name)).toBe('dead');
   });
 
-  test('declares no member dead after a local stall', async () => {
+  test('failure detection declares no member dead after a local stall', async () => {
     const pool = new Pool(seed);
     const members = await pool.grow(5);
     const slow = members[2]!;
@@ -309,7 +309,7 @@ describe('messages about the local node', () => {
       (name: string) => encodeMessage(messageType.suspect, suspect, { Node: name, Incarnation: 50, From: 'x' }),
     ],
     ['dead', (name: string) => encodeMessage(messageType.dead, dead, { Node: name, Incarnation: 50, From: 'x' })],
-  ])('of type %s are refuted with a higher incarnation', async (_, accuse) => {
+  ])('%s messages about the local node are refuted with a higher incarnation', async (_, accuse) => {
     const pool = new Pool(seed);
     const [a, b] = (await pool.grow(2)) as [PoolMember, PoolMember];
     const send = await rawSender(pool);
@@ -319,7 +319,7 @@ describe('messages about the local node', () => {
     expect(b.memberlist.member('m0')).toMatchObject({ state: 'alive', incarnation: 51 });
   });
 
-  test('get a rate-limited direct refutation, even when they are outdated', async () => {
+  test('messages about the local node get a rate-limited direct refutation, even when they are outdated', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const receivedIncarnations: number[] = [];
@@ -361,7 +361,7 @@ describe('messages about the local node', () => {
     expect(a.memberlist.localMember.incarnation).toBe(2);
   });
 
-  test('of type alive are refuted if their metadata differs, but not if they are echoes', async () => {
+  test('alive messages about the local node are refuted if their metadata differs, but not if they are echoes', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const send = await rawSender(pool);
@@ -375,7 +375,7 @@ describe('messages about the local node', () => {
     expect(a.memberlist.healthScore).toBe(1);
   });
 
-  test('are ignored if they use the maximum incarnation', async () => {
+  test('messages about the local node are ignored if they use the maximum incarnation', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const send = await rawSender(pool);
@@ -524,7 +524,7 @@ test('a label keeps pools apart', async () => {
   expect(a.memberlist.numRecords).toBe(2);
 });
 
-describe('unusual encodings are handled as in memberlist', () => {
+describe('unusual encodings', () => {
   interface Vector {
     readonly name: string;
     readonly hex: string;
@@ -537,19 +537,22 @@ describe('unusual encodings are handled as in memberlist', () => {
   /** Portolan is stricter here: it does not forward version bytes that would crash other members. */
   const rejectedByPortolan = new Set(['vsn-nil']);
 
-  test.each(recorded.map((vector) => [vector.name, vector] as const))('%s', async (name, vector) => {
-    const pool = new Pool(seed);
-    const a = await pool.add('a');
-    const send = await rawSender(pool);
-    send(a, Buffer.from(vector.hex, 'hex'));
-    await pool.clock.advance(100);
-    const isAdded = a.memberlist.numRecords === 2;
-    expect(isAdded).toBe(vector.observed.result.startsWith('member added') && !rejectedByPortolan.has(name));
-  });
+  test.each(recorded.map((vector) => [vector.name, vector] as const))(
+    'the encoding %s is handled as in memberlist',
+    async (name, vector) => {
+      const pool = new Pool(seed);
+      const a = await pool.add('a');
+      const send = await rawSender(pool);
+      send(a, Buffer.from(vector.hex, 'hex'));
+      await pool.clock.advance(100);
+      const isAdded = a.memberlist.numRecords === 2;
+      expect(isAdded).toBe(vector.observed.result.startsWith('member added') && !rejectedByPortolan.has(name));
+    },
+  );
 });
 
 describe('starting', () => {
-  test('with known members probes them without broadcasting them', async () => {
+  test('a node that starts with known members probes them without broadcasting them', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const b = await pool.add('b', { knownMembers: [a.memberlist.localMember] });
@@ -559,19 +562,19 @@ describe('starting', () => {
     expect(pool.isConverged()).toBe(true);
   });
 
-  test('needs an address that peers can reach', async () => {
+  test('a node needs an address that peers can reach', async () => {
     await expect(new Pool(seed).add('a', {}, '0.0.0.0')).rejects.toThrow(
       'set the address at which peers reach this member',
     );
   });
 
-  test('with advertise port 0 advertises the bound port', async () => {
+  test('a node with advertise port 0 advertises the bound port', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { advertise: { address: '192.0.2.7', port: 0 } });
     expect(a.memberlist.localMember).toMatchObject({ address: '192.0.2.7', port: a.memberlist.local.port });
   });
 
-  test('needs a name', async () => {
+  test('a node needs a name', async () => {
     await expect(new Pool(seed).add('')).rejects.toThrow('needs a name');
   });
 });

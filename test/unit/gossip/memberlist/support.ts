@@ -21,7 +21,7 @@ export interface PoolMember {
   readonly address: string;
   readonly host: SimHost;
   readonly memberlist: Memberlist;
-  /** `join b`, `dead b`, `left b`, `update b`, `conflict b`, in order. */
+  /** The received membership events in order, such as `join b`, `dead b`, `left b`, `update b` and `conflict b`. */
   readonly events: string[];
   readonly messages: Uint8Array[];
   readonly log: string[];
@@ -122,7 +122,7 @@ export class Pool {
     return this.members;
   }
 
-  /** Whether every member sees exactly these (default: all) as alive. */
+  /** Returns whether every member sees exactly the given members, by default all, as alive. */
   isConverged(members: readonly PoolMember[] = this.members): boolean {
     return members.every(({ memberlist }) => {
       if (memberlist.numAlive !== members.length) return false;

@@ -114,7 +114,7 @@ function securityOf(vector: Vector): Security {
 }
 
 describe('packets', () => {
-  test.each(vectorsOf('udp'))('%s', (_, vector) => {
+  test.each(vectorsOf('udp'))('the packet %s is re-encoded to the recorded bytes', (_, vector) => {
     const security = securityOf(vector);
     const packet = bytesOf(vector.hex);
     let message = stripLabel(packet, security.label);
@@ -171,7 +171,7 @@ describe('streams', () => {
   const labelOfPool = (vector: Vector): string | undefined =>
     vector.label ?? (vector.name.includes('label') ? 'blue' : undefined);
 
-  test.each(vectorsOf('tcp'))('%s', (_, vector) => {
+  test.each(vectorsOf('tcp'))('the stream %s is re-encoded as recorded', (_, vector) => {
     const label = labelOfPool(vector);
     const security = securityOf(label === undefined ? vector : { ...vector, label });
     const stream = bytesOf(vector.hex);

@@ -18,7 +18,7 @@ function setUp() {
 }
 
 describe('the event coalescer', () => {
-  test('delivers events grouped by type after a quiet period', () => {
+  test('the event coalescer delivers events grouped by type after a quiet period', () => {
     const { clock, delivered, member } = setUp();
     member('member-join', 'a');
     member('member-failed', 'c');
@@ -31,7 +31,7 @@ describe('the event coalescer', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('delivers a batch after three seconds of continuous events', () => {
+  test('the event coalescer delivers a batch after three seconds of continuous events', () => {
     const { clock, delivered, member } = setUp();
     for (let i = 0; i < 7; i++) {
       member('member-join', `n${i}`);
@@ -40,7 +40,7 @@ describe('the event coalescer', () => {
     expect(delivered).toEqual(['member-join n0,n1,n2,n3,n4,n5']);
   });
 
-  test("delivers only a member's last event and suppresses repeats", () => {
+  test("the event coalescer delivers only a member's last event and suppresses repeats", () => {
     const { clock, delivered, member } = setUp();
     member('member-join', 'a');
     clock.advanceSync(1000);
@@ -55,7 +55,7 @@ describe('the event coalescer', () => {
     expect(delivered.slice(1)).toEqual(['member-update a', 'member-update a']);
   });
 
-  test('keeps the newest user events of each name', () => {
+  test('the event coalescer keeps the newest user events of each name', () => {
     const { clock, delivered, user } = setUp();
     user('deploy', 3);
     user('deploy', 5);
@@ -66,7 +66,7 @@ describe('the event coalescer', () => {
     expect(delivered).toEqual(['user deploy@5', 'user deploy@5', 'user other@1']);
   });
 
-  test('delivers non-coalescable events immediately', () => {
+  test('the event coalescer delivers non-coalescable events immediately', () => {
     const { delivered, user } = setUp();
     user('now', 1, false);
     expect(delivered).toEqual(['user now@1']);

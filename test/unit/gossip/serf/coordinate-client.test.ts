@@ -24,11 +24,11 @@ const [printed, sequence] = JSON.parse(readFileSync(path, 'utf8')) as [
 ];
 
 describe('a coordinate', () => {
-  test('has the distance that the recorded agent printed', () => {
+  test('a coordinate has the distance that the recorded agent printed', () => {
     expect(coordinateDistance(printed.a, printed.b)).toBeCloseTo(printed.computedSeconds, 15);
   });
 
-  test('matches the recorded updates step by step', () => {
+  test('a coordinate matches the recorded updates step by step', () => {
     const client = new CoordinateClient(new SeededRandom(1));
     for (const { after, peer, rttNs, distanceBeforeNs } of sequence.steps) {
       const other = sequence.peers[peer]!;
@@ -49,13 +49,13 @@ describe('a coordinate', () => {
     ['a wrong number of dimensions', { Vec: [1, 2, 3] }, 0.01],
     ['an infinite height', { Height: Infinity }, 0.01],
     ['a vector with NaN', { Vec: [Number.NaN, 0, 0, 0, 0, 0, 0, 0] }, 0.01],
-  ])('is not changed by %s', (_, wrong, seconds) => {
+  ])('a coordinate is not changed by %s', (_, wrong, seconds) => {
     const client = new CoordinateClient(new SeededRandom(1));
     expect(client.update('n', { ...unmeasuredCoordinate, ...wrong }, seconds)).not.toBeNull();
     expect(client.coordinate).toBe(unmeasuredCoordinate);
   });
 
-  test('uses the median of the last three measurements of a node', () => {
+  test('a coordinate uses the median of the last three measurements of a node', () => {
     const withOutlier = new CoordinateClient(new SeededRandom(1));
     const withoutOutlier = new CoordinateClient(new SeededRandom(1));
     const other = { ...unmeasuredCoordinate, Vec: [0.01, 0, 0, 0, 0, 0, 0, 0] };
@@ -70,14 +70,14 @@ describe('a coordinate', () => {
     expect(withOutlier.coordinate).toEqual(withoutOutlier.coordinate);
   });
 
-  test('is reset on numeric overflow', () => {
+  test('a coordinate is reset on numeric overflow', () => {
     const client = new CoordinateClient(new SeededRandom(1));
     client.update('n', { ...unmeasuredCoordinate, Vec: [1e200, 0, 0, 0, 0, 0, 0, 0] }, 0.01);
     expect(client.coordinate).toBe(unmeasuredCoordinate);
     expect(client.resets).toBe(1);
   });
 
-  test('stays valid for arbitrary updates', () => {
+  test('a coordinate stays valid for arbitrary updates', () => {
     const double = fc.double({ min: -1e6, max: 1e6, noNaN: true });
     const coordinate = fc.record({
       Vec: fc.array(double, { minLength: 8, maxLength: 8 }),
@@ -97,7 +97,7 @@ describe('a coordinate', () => {
     );
   });
 
-  test('converges to the round trip times of nodes on a line', () => {
+  test('a coordinate converges to the round trip times of nodes on a line', () => {
     const random = new SeededRandom(3);
     const clients = Array.from({ length: 6 }, (_, i) => new CoordinateClient(new SeededRandom(i + 1)));
     const seconds = (a: number, b: number): number => Math.abs(a - b) * 0.01 + 0.001;
@@ -114,7 +114,7 @@ describe('a coordinate', () => {
     }
   });
 
-  test('is encoded as doubles, even for integer values', () => {
+  test('a coordinate is encoded as doubles, even for integer values', () => {
     const payload = encodePing(unmeasuredCoordinate);
     expect(payload[0]).toBe(1);
     expect(Buffer.from(payload).toString('hex')).toContain('cb0000000000000000'.repeat(8));

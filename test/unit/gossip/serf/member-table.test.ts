@@ -48,7 +48,7 @@ const join = (lTime: number, of = 'a'): Intent => ({ type: 'join', node: of, lTi
 const leave = (lTime: number, of = 'a', prune = false): Intent => ({ type: 'leave', node: of, lTime, prune });
 
 describe('a member', () => {
-  test('that becomes unreachable is failed', () => {
+  test('a member that becomes unreachable gets the status failed', () => {
     const { events, table, status } = setUp();
     table.handleLeave(node('a'));
     expect(status()).toBe(memberStatus.failed);
@@ -56,7 +56,7 @@ describe('a member', () => {
     expect(events).toEqual(['member-failed a']);
   });
 
-  test('that becomes unreachable after a leave intent is left', () => {
+  test('a member that becomes unreachable after a leave intent gets the status left', () => {
     const { events, table, status } = setUp();
     expect(table.intent(leave(3))).toBe('spread');
     expect(status()).toBe(memberStatus.leaving);
@@ -65,7 +65,7 @@ describe('a member', () => {
     expect(events).toEqual(['member-leave a']);
   });
 
-  test('that failed is alive again when it rejoins', () => {
+  test('a failed member gets the status alive when it rejoins', () => {
     const { events, table, status } = setUp();
     table.handleLeave(node('a'));
     table.joined(node('a', { role: 'db' }));
@@ -74,7 +74,7 @@ describe('a member', () => {
     expect(events).toEqual(['member-failed a', 'member-join a']);
   });
 
-  test('that failed becomes left on a leave intent', () => {
+  test('a failed member gets the status left on a leave intent', () => {
     const { events, table, status } = setUp();
     table.handleLeave(node('a'));
     table.intent(leave(1));
@@ -82,7 +82,7 @@ describe('a member', () => {
     expect(events).toEqual(['member-failed a', 'member-leave a']);
   });
 
-  test('that is leaving becomes alive on a later join intent', () => {
+  test('a leaving member gets the status alive on a later join intent', () => {
     const { table, status } = setUp();
     table.intent(leave(3));
     expect(table.intent(join(3))).toBe('none');
@@ -91,7 +91,7 @@ describe('a member', () => {
     expect(status()).toBe(memberStatus.alive);
   });
 
-  test('that is still reachable a minute after a leave intent is alive again', () => {
+  test('a member that is still reachable a minute after a leave intent gets the status alive again', () => {
     const { clock, events, table, status } = setUp();
     table.intent(leave(3));
     clock.advanceSync(60_000);
@@ -103,7 +103,7 @@ describe('a member', () => {
     expect(events).toEqual([]);
   });
 
-  test('ignores outdated intents', () => {
+  test('outdated intents for a member are ignored', () => {
     const { table, status } = setUp();
     table.intent(join(5));
     expect(table.intent(leave(5))).toBe('none');
@@ -112,7 +112,7 @@ describe('a member', () => {
     expect(table.statusTimes().get('a')).toBe(5);
   });
 
-  test('changes its tags', () => {
+  test("a member's tags can be updated", () => {
     const { events, table } = setUp();
     table.handleUpdate(node('a', { role: 'db' }));
     expect(table.member('a')!.Tags).toEqual({ role: 'db' });
@@ -121,7 +121,7 @@ describe('a member', () => {
 });
 
 describe('intents for unknown nodes', () => {
-  test('are applied when the node appears', () => {
+  test('intents for unknown nodes are applied when the node appears', () => {
     const { table, status } = setUp();
     expect(table.intent(join(7, 'b'))).toBe('spread');
     expect(table.intent(join(7, 'b'))).toBe('none');
@@ -132,7 +132,7 @@ describe('intents for unknown nodes', () => {
     expect(table.statusTimes().get('b')).toBe(8);
   });
 
-  test('expire after five minutes', () => {
+  test('intents for unknown nodes expire after five minutes', () => {
     const { clock, table, status } = setUp();
     table.intent(leave(8, 'b'));
     clock.advanceSync(5 * 60_000 + 1);
@@ -141,7 +141,7 @@ describe('intents for unknown nodes', () => {
     expect(status('b')).toBe(memberStatus.alive);
   });
 
-  test('are limited in number', () => {
+  test('intents for unknown nodes are limited in number', () => {
     const { table } = setUp();
     for (let i = 0; i < 4096; i++) expect(table.intent(join(1, `n${i}`))).toBe('spread');
     expect(table.intent(join(1, 'one-more'))).toBe('none');
@@ -150,13 +150,13 @@ describe('intents for unknown nodes', () => {
 });
 
 describe('this node', () => {
-  test('refutes a leave intent about itself', () => {
+  test('the local node refutes a leave intent about itself', () => {
     const { table, status } = setUp();
     expect(table.intent(leave(9, 'self'))).toBe('refute');
     expect(status('self')).toBe(memberStatus.alive);
   });
 
-  test('accepts a leave intent while it is leaving', () => {
+  test('the local node accepts a leave intent while it is leaving', () => {
     const { table, status } = setUp({ leaving: true });
     expect(table.intent(leave(9, 'self'))).toBe('spread');
     expect(status('self')).toBe(memberStatus.leaving);
@@ -164,7 +164,7 @@ describe('this node', () => {
 });
 
 describe('reaping', () => {
-  test('removes a failed member after the reconnect timeout', () => {
+  test('reaping removes a failed member after the reconnect timeout', () => {
     const { clock, events, table } = setUp();
     table.handleLeave(node('a'));
     clock.advanceSync(72 * hourMs);
@@ -176,7 +176,7 @@ describe('reaping', () => {
     expect(events).toEqual(['member-failed a', 'member-reap a']);
   });
 
-  test('removes a member that left after the tombstone timeout', () => {
+  test('reaping removes a member that left after the tombstone timeout', () => {
     const { clock, events, table } = setUp();
     table.intent(leave(1));
     table.handleLeave(node('a'));
@@ -186,14 +186,14 @@ describe('reaping', () => {
     expect(table.members.map(({ Name }) => Name)).toEqual(['self']);
   });
 
-  test('removes a pruned failed member immediately', () => {
+  test('reaping removes a pruned failed member immediately', () => {
     const { events, table } = setUp();
     table.handleLeave(node('a'));
     table.intent(leave(1, 'a', true));
     expect(events).toEqual(['member-failed a', 'member-leave a', 'member-reap a']);
   });
 
-  test('removes a pruned reachable member after a delay', () => {
+  test('reaping removes a pruned reachable member after a delay', () => {
     const { clock, events, table } = setUp();
     table.intent(leave(1, 'a', true));
     clock.advanceSync(5_999);
@@ -202,7 +202,7 @@ describe('reaping', () => {
     expect(events).toEqual(['member-reap a']);
   });
 
-  test('keeps a pruned member that refutes the intent', () => {
+  test('reaping keeps a pruned member that refutes the intent', () => {
     const { clock, table, status } = setUp();
     table.intent(leave(1, 'a', true));
     table.intent(join(2));

@@ -100,7 +100,7 @@ const response = (fields: {
 }): Uint8Array => encodeMessage(messageType.queryResponse, queryResponse, fields).subarray(1);
 
 describe('a local query', () => {
-  test('is broadcast and also delivered locally', async () => {
+  test('a local query is broadcast and also delivered locally', async () => {
     const { clock, delivered, lamport, queries, spread } = setUp();
     const handle = queries.send('uptime', bytes('q'), { wantsAcks: true });
     expect(lamport.time).toBe(handle.lTime + 1);
@@ -111,7 +111,7 @@ describe('a local query', () => {
     expect(handle.responses.map(({ from, payload }) => [from, text(payload)])).toEqual([['self', 'mine']]);
   });
 
-  test('accepts one ack and one response per member until its deadline', async () => {
+  test('a local query accepts one ack and one response per member until its deadline', async () => {
     const { clock, queries } = setUp();
     const seen: string[] = [];
     const handle = queries.send('uptime', bytes(''), {
@@ -137,7 +137,7 @@ describe('a local query', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('is rejected if it exceeds a limit', () => {
+  test('a local query is rejected if it exceeds a limit', () => {
     const { queries } = setUp();
     expect(() => queries.send('q', new Uint8Array(1024))).toThrow('query exceeds limit of 1024 bytes');
     expect(() => queries.send('q', bytes(''), { relayFactor: 256 })).toThrow(
@@ -150,7 +150,7 @@ describe('a local query', () => {
 });
 
 describe('a remote query', () => {
-  test('is delivered once and rebroadcast once', () => {
+  test('a remote query is delivered once and rebroadcast once', () => {
     const { delivered, lamport, queries, spread } = setUp();
     queries.handle(queryMessage({}));
     queries.handle(queryMessage({}));
@@ -160,7 +160,7 @@ describe('a remote query', () => {
     expect(lamport.time).toBe(6);
   });
 
-  test('gets one direct response before its deadline', () => {
+  test('a remote query gets one direct response before its deadline', () => {
     const { clock, delivered, queries, sent } = setUp();
     queries.handle(queryMessage({}));
     const [received] = delivered as [ReceivedQuery];
@@ -174,7 +174,7 @@ describe('a remote query', () => {
     expect(() => delivered[1]!.respond(bytes('late'))).toThrow('response is past the deadline');
   });
 
-  test('is acknowledged on request, directly and through relays', () => {
+  test('a remote query is acknowledged on request, directly and through relays', () => {
     const { queries, sent } = setUp();
     queries.handle(queryMessage({ Flags: 1, RelayFactor: 2 }));
     expect(sent.length).toBe(3);
@@ -191,7 +191,7 @@ describe('a remote query', () => {
     expect(targets).not.toContain('10.0.0.1');
   });
 
-  test('is not relayed in a pool that is too small', () => {
+  test('a remote query is not relayed in a pool that is too small', () => {
     const { queries, sent } = setUp(1);
     queries.handle(queryMessage({ Flags: 1, RelayFactor: 2 }));
     expect(sent.length).toBe(1);
@@ -220,7 +220,7 @@ describe('a remote query', () => {
     ['the local name and a tag that does not match', [nodesFilter('self'), tagFilter('role', 'x')], false],
     ['an invalid expression', [tagFilter('role', '(')], false],
     ['an unknown type', [Uint8Array.of(9, 0x90)], false],
-  ])('with a filter of %s', (_, Filters, matches) => {
+  ])('a remote query is delivered only if its filter matches: %s', (_, Filters, matches) => {
     const { delivered, queries, sent, spread } = setUp();
     queries.handle(queryMessage({ Filters, ...{ Flags: 1 } }));
     expect(spread().length).toBe(1);
@@ -228,7 +228,7 @@ describe('a remote query', () => {
     expect(sent.length).toBe(matches ? 1 : 0);
   });
 
-  test('with the noBroadcast flag is not rebroadcast', () => {
+  test('a remote query with the noBroadcast flag is not rebroadcast', () => {
     const { delivered, queries, spread } = setUp();
     queries.handle(queryMessage({ Flags: 2 }));
     expect(spread()).toEqual([]);
@@ -271,7 +271,7 @@ describe('a key query', () => {
     };
   }
 
-  test('performs a full rotation and persists each step', async () => {
+  test('a key query performs a full rotation and persists each step', async () => {
     const saved: string[] = [];
     const run = setUpKeys(new Keyring([keyA]), async (keys) => void saved.push(keys.map((key) => key[0]).join()));
     expect(await run('install', keyB.toString('base64'))).toMatchObject({ numResponses: 1, error: null });
@@ -288,7 +288,7 @@ describe('a key query', () => {
     ['use', keyB, 'Requested key is not in the keyring'],
     ['remove', keyA, 'Removing the primary key is not allowed'],
     ['install', Buffer.alloc(5), 'key size must be 16, 24 or 32 bytes'],
-  ] as const)("to %s an invalid key fails with Serf's message", async (operation, key, message) => {
+  ] as const)("a key query to %s an invalid key fails with Serf's message", async (operation, key, message) => {
     const result = await setUpKeys(new Keyring([keyA]))(operation, key.toString('base64'));
     expect(result.error).toBe('1/1 nodes reported failure');
     expect(result.messages).toEqual(new Map([['self', message]]));
@@ -297,24 +297,24 @@ describe('a key query', () => {
   test.each([
     ['list', 'Keyring is empty (encryption not enabled)'],
     ['install', 'No keyring to modify (encryption not enabled)'],
-  ] as const)('to %s fails without encryption', async (operation, message) => {
+  ] as const)('a key query to %s fails without encryption', async (operation, message) => {
     const result = await setUpKeys(undefined)(operation, keyA.toString('base64'));
     expect(result).toMatchObject({ error: '1/1 nodes reported failure', messages: new Map([['self', message]]) });
   });
 
-  test('fails if the keyring cannot be saved', async () => {
+  test('a key query fails if the keyring cannot be saved', async () => {
     const run = setUpKeys(new Keyring([keyA]), () => Promise.reject(new Error('disk full')));
     expect((await run('install', keyB.toString('base64'))).messages.get('self')).toBe('disk full');
   });
 
-  test('lists as many keys as fit in a packet and reports the truncation', async () => {
+  test('a key query lists as many keys as fit in a packet and reports the truncation', async () => {
     const many = Array.from({ length: 60 }, (_, i) => Buffer.alloc(32, i));
     const { keys, messages } = await setUpKeys(new Keyring(many))('list');
     expect(keys.size).toBeGreaterThan(15);
     expect(messages.get('self')).toBe(`truncated key list response, showing first ${keys.size} of 60 keys`);
   });
 
-  test('is rejected before it is sent if the key is not valid base64', async () => {
+  test('a key query is rejected before it is sent if the key is not valid base64', async () => {
     await expect(setUpKeys(new Keyring([keyA]))('install', 'a*b')).rejects.toThrow(
       'illegal base64 data at input byte 1',
     );
@@ -322,14 +322,14 @@ describe('a key query', () => {
 });
 
 describe('a keyring file', () => {
-  test('is a JSON array of base64 keys with the primary key first', () => {
+  test('a keyring file is a JSON array of base64 keys with the primary key first', () => {
     const keys = [Buffer.alloc(16, 1), Buffer.alloc(32, 2)];
     const file = formatKeyringFile(keys);
     expect(file).toBe(`[\n  "${keys[0]!.toString('base64')}",\n  "${keys[1]!.toString('base64')}"\n]`);
     expect(parseKeyringFile(file)).toEqual(keys);
   });
 
-  test.each(['', '{}', '[]', '[1]', '["a*"]'])('with the content %j is rejected', (file) => {
+  test.each(['', '{}', '[]', '[1]', '["a*"]'])('a keyring file with the content %j is rejected', (file) => {
     expect(() => parseKeyringFile(file)).toThrow(/keyring file|base64/);
   });
 });

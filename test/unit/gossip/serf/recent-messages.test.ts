@@ -5,27 +5,27 @@ import { RecentMessages, recentBufferSize } from '../../../../src/gossip/serf/re
 const ring = (): RecentMessages<string> => new RecentMessages((a, b) => a === b);
 
 describe('the buffer of recent messages', () => {
-  test('accepts each message of a Lamport time once', () => {
+  test('the buffer accepts each message of a Lamport time once', () => {
     const recent = ring();
     expect(recent.add(5, 'a', 6)).toBe(true);
     expect(recent.add(5, 'a', 6)).toBe(false);
     expect(recent.add(5, 'b', 6)).toBe(true);
   });
 
-  test('reuses a slot for a later time', () => {
+  test('the buffer reuses a slot for a later time', () => {
     const recent = ring();
     recent.add(5, 'a', 6);
     expect(recent.add(5 + recentBufferSize, 'b', 5 + recentBufferSize)).toBe(true);
     expect(recent.slots[5]).toEqual({ lTime: 5 + recentBufferSize, messages: ['b'] });
   });
 
-  test('drops messages older than the buffer', () => {
+  test('the buffer drops messages older than the buffer', () => {
     const recent = ring();
     expect(recent.add(10, 'a', 10 + recentBufferSize)).toBe(true);
     expect(recent.add(9, 'a', 10 + recentBufferSize)).toBe(false);
   });
 
-  test('drops messages before the ignore threshold', () => {
+  test('the buffer drops messages before the ignore threshold', () => {
     const recent = ring();
     recent.ignoreBefore(7);
     recent.ignoreBefore(3);
@@ -33,13 +33,13 @@ describe('the buffer of recent messages', () => {
     expect(recent.add(7, 'a', 8)).toBe(true);
   });
 
-  test('limits the number of messages per time', () => {
+  test('the buffer limits the number of messages per time', () => {
     const recent = ring();
     for (let i = 0; i < 1000; i++) recent.add(5, `${i}`, 6);
     expect(recent.slots[5]!.messages.length).toBe(256);
   });
 
-  test('delivers no duplicates for any message order', () => {
+  test('the buffer delivers no duplicates for any message order', () => {
     const message = fc.tuple(fc.integer({ min: 1, max: 2000 }), fc.constantFrom('a', 'b'));
     fc.assert(
       fc.property(fc.array(message, { maxLength: 300 }), (messages) => {

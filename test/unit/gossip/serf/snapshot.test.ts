@@ -10,7 +10,7 @@ const replay = (text: string, rejoinAfterLeave = false) => {
 };
 
 describe('reading a snapshot', () => {
-  test('returns the alive members and the clocks', () => {
+  test('reading a snapshot returns the alive members and the clocks', () => {
     const text = [
       'alive: a 10.0.0.1:7946',
       'clock: 3',
@@ -34,18 +34,18 @@ describe('reading a snapshot', () => {
 
   const left = 'alive: a 10.0.0.1:1\nclock: 4\nevent-clock: 2\nleave\n';
 
-  test('returns an empty state after a leave', () => {
+  test('reading a snapshot returns an empty state after a leave', () => {
     expect(replay(left)).toEqual({ alive: {}, memberTime: 0, eventTime: 0, queryTime: 0 });
   });
 
-  test('ignores a leave with rejoinAfterLeave', () => {
+  test('reading a snapshot ignores a leave with rejoinAfterLeave', () => {
     expect(replay(left, true)).toEqual({ alive: { a: '10.0.0.1:1' }, memberTime: 4, eventTime: 2, queryTime: 0 });
   });
 
   test.each([
     ['a line truncated by a crash', 'alive: a 10.0.0.1:1\nalive: b 10.0'],
     ['unknown and malformed lines', 'alive: a 10.0.0.1:1\nfoo: bar\nalive:\nclock: x\nclock: 99999999999999999999\n'],
-  ])('skips %s', (_, text) => {
+  ])('reading a snapshot skips %s', (_, text) => {
     expect(replay(text)).toEqual({ alive: { a: '10.0.0.1:1' }, memberTime: 0, eventTime: 0, queryTime: 0 });
   });
 });
@@ -68,7 +68,7 @@ describe('writing a snapshot', () => {
     return { clock, file, snapshot, setMemberTime: (time: number) => (memberTime = time) };
   }
 
-  test('appends a line for each change', async () => {
+  test('writing a snapshot appends a line for each change', async () => {
     const { clock, file, snapshot, setMemberTime } = setUp();
     snapshot.memberAlive('a', '10.0.0.1:7946');
     snapshot.memberAlive('b', '10.0.0.2:7946');
@@ -89,7 +89,7 @@ describe('writing a snapshot', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('records only the clocks after a leave', async () => {
+  test('writing a snapshot records only the clocks after a leave', async () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('a', '10.0.0.1:1');
     await snapshot.leave();
@@ -100,14 +100,14 @@ describe('writing a snapshot', () => {
     expect(file.text).toBe('alive: a 10.0.0.1:1\nleave\n');
   });
 
-  test('prevents line injection through a member name', () => {
+  test('writing a snapshot prevents line injection through a member name', () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('evil\nleave', '10.0.0.1:1');
     snapshot.memberNotAlive('evil\nleave');
     expect(file.text).toBe('');
   });
 
-  test('compacts a large file without changing its state', () => {
+  test('writing a snapshot compacts a large file without changing its state', () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('stays', '10.0.0.9:1');
     let largest = 0;
@@ -121,15 +121,18 @@ describe('writing a snapshot', () => {
     expect(replay(file.text)).toMatchObject({ alive: { stays: '10.0.0.9:1' }, eventTime: 19_999 });
   });
 
-  test.each([false, true])('preserves a leave across compaction (rejoin: %s)', async (rejoinAfterLeave) => {
-    const { file, snapshot } = setUp({ rejoinAfterLeave });
-    snapshot.memberAlive('a', '10.0.0.1:1');
-    await snapshot.leave();
-    for (let i = 1; i < 20_000; i++) snapshot.recordEvent(i);
-    expect(Object.keys(replay(file.text, rejoinAfterLeave).alive)).toEqual(rejoinAfterLeave ? ['a'] : []);
-  });
+  test.each([false, true])(
+    'writing a snapshot preserves a leave across compaction (rejoin: %s)',
+    async (rejoinAfterLeave) => {
+      const { file, snapshot } = setUp({ rejoinAfterLeave });
+      snapshot.memberAlive('a', '10.0.0.1:1');
+      await snapshot.leave();
+      for (let i = 1; i < 20_000; i++) snapshot.recordEvent(i);
+      expect(Object.keys(replay(file.text, rejoinAfterLeave).alive)).toEqual(rejoinAfterLeave ? ['a'] : []);
+    },
+  );
 
-  test('repairs a file that was truncated by a crash', () => {
+  test('writing a snapshot repairs a file that was truncated by a crash', () => {
     const { file, snapshot } = setUp({ text: 'alive: a 10.0.0.1:1\nalive: b 10.0' });
     snapshot.memberAlive('c', '10.0.0.3:1');
     expect(replay(file.text).alive).toEqual({ a: '10.0.0.1:1', c: '10.0.0.3:1' });

@@ -118,18 +118,21 @@ const vectors = [...fixture('serf-messages'), ...fixture('encryption')].filter(
 );
 
 describe('recorded messages', () => {
-  test('are all loaded', () => {
+  test('all recorded messages are loaded', () => {
     expect(vectors.length).toBeGreaterThanOrEqual(19);
   });
 
-  test.each(vectors.map((vector) => [vector.name, vector] as const))('%s', (_, vector) => {
-    const messages = userMessages(vector).flatMap(roundTrip);
-    const expected = described(vector.decoded);
-    expect(messages.map(({ serfType }) => serfType)).toEqual(expected.map(({ serfType }) => serfType));
-    for (const [i, { serfType, fields }] of expected.entries()) {
-      if (fields !== undefined && serfType !== messageType.keyRequest) expect(messages[i]!.fields).toEqual(fields);
-    }
-  });
+  test.each(vectors.map((vector) => [vector.name, vector] as const))(
+    'the message %s is decoded as recorded and re-encoded unchanged',
+    (_, vector) => {
+      const messages = userMessages(vector).flatMap(roundTrip);
+      const expected = described(vector.decoded);
+      expect(messages.map(({ serfType }) => serfType)).toEqual(expected.map(({ serfType }) => serfType));
+      for (const [i, { serfType, fields }] of expected.entries()) {
+        if (fields !== undefined && serfType !== messageType.keyRequest) expect(messages[i]!.fields).toEqual(fields);
+      }
+    },
+  );
 
   test('query filters round-trip', () => {
     const vector = vectors.find(({ name }) => name === 'query-node-and-tag-filter')!;
@@ -147,31 +150,37 @@ describe('recorded messages', () => {
 describe('recorded push/pull states', () => {
   const streams = fixture('memberlist-tcp').filter(({ name }) => name.startsWith('pushpull'));
 
-  test.each(streams.map((vector) => [vector.name, vector] as const))('%s', (_, vector) => {
-    const reader = new StreamMessageReader(securityOf(vector), { accepted: true });
-    const message = reader.push(Buffer.from(vector.hex, 'hex'));
-    if (message?.type !== 'pushPull') throw new Error('no push/pull');
-    const { userState } = message;
-    expect(userState[0]).toBe(messageType.pushPull);
-    const state = decodeShape(pushPull, userState.subarray(1));
-    const [recorded] = described(vector.decoded) as { fields: Record<string, unknown> }[];
-    const { Events, ...rest } = recorded!.fields;
-    expect(state).toMatchObject(rest);
-    // Real Serf nodes send all slots. They also accept a missing list, but that cannot be re-encoded identically.
-    expect(Events === null).toBe(vector.direction === 'to-real-peer');
-    if (Events === null) return;
-    expect(state.Events.length).toBe(512);
-    expect(Buffer.from(encodeMessage(messageType.pushPull, pushPull, state)).toString('hex')).toBe(
-      Buffer.from(userState).toString('hex'),
-    );
-  });
+  test.each(streams.map((vector) => [vector.name, vector] as const))(
+    'the push/pull state %s is decoded as recorded',
+    (_, vector) => {
+      const reader = new StreamMessageReader(securityOf(vector), { accepted: true });
+      const message = reader.push(Buffer.from(vector.hex, 'hex'));
+      if (message?.type !== 'pushPull') throw new Error('no push/pull');
+      const { userState } = message;
+      expect(userState[0]).toBe(messageType.pushPull);
+      const state = decodeShape(pushPull, userState.subarray(1));
+      const [recorded] = described(vector.decoded) as { fields: Record<string, unknown> }[];
+      const { Events, ...rest } = recorded!.fields;
+      expect(state).toMatchObject(rest);
+      // Real Serf nodes send all slots. They also accept a missing list, but that cannot be re-encoded identically.
+      expect(Events === null).toBe(vector.direction === 'to-real-peer');
+      if (Events === null) return;
+      expect(state.Events.length).toBe(512);
+      expect(Buffer.from(encodeMessage(messageType.pushPull, pushPull, state)).toString('hex')).toBe(
+        Buffer.from(userState).toString('hex'),
+      );
+    },
+  );
 });
 
 describe('recorded tags', () => {
-  test.each(fixture('tags').map((vector) => [vector.name, vector] as const))('%s', (_, vector) => {
-    const meta = Buffer.from(vector.hex, 'hex');
-    const decoded = vector.decoded as { readonly tags?: Record<string, string>; readonly roleOnly?: string };
-    expect(decodeTags(meta)).toEqual(decoded.tags ?? { role: decoded.roleOnly });
-    if (decoded.tags !== undefined) expect(encodeTags(decodeTags(meta))).toEqual(meta);
-  });
+  test.each(fixture('tags').map((vector) => [vector.name, vector] as const))(
+    'the tags of %s are decoded as recorded',
+    (_, vector) => {
+      const meta = Buffer.from(vector.hex, 'hex');
+      const decoded = vector.decoded as { readonly tags?: Record<string, string>; readonly roleOnly?: string };
+      expect(decodeTags(meta)).toEqual(decoded.tags ?? { role: decoded.roleOnly });
+      if (decoded.tags !== undefined) expect(encodeTags(decodeTags(meta))).toEqual(meta);
+    },
+  );
 });

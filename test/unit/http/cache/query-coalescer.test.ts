@@ -85,7 +85,9 @@ const settled = async (): Promise<void> => {
 };
 const bodyOf = (response: string): string => response.split('\r\n\r\n')[1]!;
 
-/** Returns clients that have sent the same blocking query. The first one is the flight's leader. */
+/**
+ * Returns clients that have sent the same blocking query. The first client is the leader, whose RPC the others share.
+ */
 async function blocked(count: number): Promise<readonly Client[]> {
   const requester = Array.from({ length: count }, () => new Client(harness));
   clients.push(...requester);
@@ -159,7 +161,7 @@ test('queries that arrive after a write are coalesced with each other', async ()
   expect(bodyOf(await before!.nextResponse())).toBe('of 6');
 });
 
-test('a waiter whose leader times out does not join a newer flight', async () => {
+test('a waiter whose leader times out does not join a newer shared query', async () => {
   const [first] = await blocked(1);
   await harness.clock.advance(3_000);
   const left = new Client(harness);

@@ -100,17 +100,17 @@ test('cached responses are counted in the metrics', async () => {
   const before = harness.samples.length;
   for (let count = 0; count < 5; count++) await requester.get('/v1/kv/a');
   expect(harness.samples.slice(before)).toEqual(Array.from({ length: 5 }, () => 'http.GET.v1.kv._'));
-  // The Raft server counts the first query, and this test has none.
+  // The first query would be counted by the Raft server, which this test does not have.
   expect(harness.counts).toEqual({ 'rpc.query': 4 });
 });
 
-describe('a cached response is not served', () => {
+describe('cache invalidation', () => {
   test.each<[string, () => void | Promise<void>]>([
     ['after a write, a leader change or a restore', () => cacheGeneration.clusterChanged()],
     ['after a change to the configuration or tokens', () => cacheGeneration.allChanged()],
     ['while this server is not the leader', () => void (isLeader = false)],
     ['after a reload', () => harness.server.reload({ ...settings, responseHeaders: { 'X-New': 'yes' } })],
-  ])('%s', async (_, change) => {
+  ])('a cached response is not served %s', async (_, change) => {
     // Both clients get the cached response first. They also share the one that replaces it.
     const [one, other] = [await client(), await client()];
     for (const requester of [one, other, one, other]) expect(bodyOf(await requester.get('/v1/kv/a?raw'))).toBe('one');
@@ -120,7 +120,7 @@ describe('a cached response is not served', () => {
     for (const requester of [one, other, one, other]) expect(bodyOf(await requester.get('/v1/kv/a?raw'))).toBe('two');
   });
 
-  test('after a local service has changed', async () => {
+  test('a cached response is not served after a local service has changed', async () => {
     const requester = await client();
     const list = async (): Promise<string> => bodyOf(await requester.get('/v1/agent/services'));
     expect([await list(), await list()]).toEqual(['{}', '{}']);
@@ -131,8 +131,8 @@ describe('a cached response is not served', () => {
   });
 });
 
-describe('the cache is bypassed for', () => {
-  test('no request with only supported parameters (control case)', async () => {
+describe('cache bypass', () => {
+  test('a request with only supported parameters does not bypass the cache (control case)', async () => {
     expect(await countRpcs('/v1/kv/a?stale&dc=dc1&pretty')).toBe(1);
   });
 
@@ -145,16 +145,16 @@ describe('the cache is bypassed for', () => {
     ['a missing key', '/v1/kv/none'],
     ['a browser request', '/v1/kv/a', 'Accept-Language: de\r\nUser-Agent: Mozilla/5.0\r\n'],
     ['a blocking query that times out', '/v1/kv/a?index=5&wait=1ms'],
-  ])('%s', async (_, path, headers = '') => {
+  ])('the cache is bypassed for %s', async (_, path, headers = '') => {
     expect(await countRpcs(path, headers)).toBe(3);
   });
 
-  test('every request while debug logging is enabled', async () => {
+  test('the cache is bypassed for every request while debug logging is enabled', async () => {
     const loud = await listen({ 'KVS.Get': () => ({ ...meta, Entries: [{ ...entry, Value: null }] }) });
     expect(await countRpcs('/v1/kv/a', '', loud)).toBe(3);
   });
 
-  test('configured headers that Node.js also generates', async () => {
+  test('the cache is bypassed for configured headers that Node.js also generates', async () => {
     const other = await started({ responseHeaders: { Date: 'any' } });
     expect(await countRpcs('/v1/kv/a', '', other)).toBe(3);
   });

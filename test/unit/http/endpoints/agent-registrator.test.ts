@@ -41,7 +41,7 @@ function registratorApi(...engines: readonly Registrator[]): RegistratorApi {
   return { settings: { internal: true } as RegistratorApi['settings'], hostAddress, engines };
 }
 
-test("returns the settings, the host address and every engine's containers, or one container by name", async () => {
+test("the endpoint returns the settings, the host address and every engine's containers, or one container by name", async () => {
   const [docker, podman] = [registrator('unix:///docker', ['web']), registrator('unix:///podman', ['db'])];
   const { get } = await start({}, {}, { registrator: registratorApi(docker.self, podman.self) });
   const all = await get('/v1/agent/registrator');
@@ -96,7 +96,7 @@ test('a request with the current index blocks until an engine changes or the wai
   expect((await quiet.answer).headers['X-Consul-Index']).toBe('7');
 });
 
-test('requires agent:read', async () => {
+test('the endpoint requires agent:read', async () => {
   const allowed = new Set<string>();
   const acl = {
     enabled: true,

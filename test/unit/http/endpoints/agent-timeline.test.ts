@@ -22,7 +22,7 @@ function timeline() {
   return { api, changes, filters };
 }
 
-test('filters events by time and container', async () => {
+test('the endpoint filters events by time and container', async () => {
   const { api, filters } = timeline();
   const { get } = await start({}, {}, { timeline: api });
   const { status, body } = await get('/v1/agent/timeline?container=web&since=1000');
@@ -42,7 +42,7 @@ test('a request with the current index blocks until the next event', async () =>
   expect(Number((await next).headers['X-Consul-Index'])).toBeGreaterThan(Number(index));
 });
 
-test('requires agent:read', async () => {
+test('the endpoint requires agent:read', async () => {
   const { api } = timeline();
   const acl = {
     enabled: true,

@@ -47,7 +47,7 @@ function withService(harness: Harness, ...checks: HealthCheck[]): void {
 const anonymous = { token: '', authorizer: null };
 
 describe('registration', () => {
-  test('decodes a definition with any letter case, aliases, and durations as text or nanoseconds', async () => {
+  test('registration decodes a definition with any letter case, aliases, and durations as text or nanoseconds', async () => {
     const { put, agentCalls } = await start();
     const got = await put('/v1/agent/service/register?replace-existing-checks=true&token=t', {
       nAmE: 'web',
@@ -156,7 +156,7 @@ describe('updates', () => {
     ['/v1/agent/force-leave/n2?prune', '', ['forceLeave', 'n2', true]],
     ['/v1/agent/leave', '', ['leave']],
     ['/v1/agent/reload', '', ['reload']],
-  ])('PUT %s', async (path, body, expected) => {
+  ])('PUT %s calls the matching agent method', async (path, body, expected) => {
     const { put, agentCalls } = await start();
     const got = await put(path, body);
     expect([got.status, got.body, got.headers['Content-Type']]).toEqual([200, '', undefined]);
@@ -267,7 +267,7 @@ describe('reads', () => {
     expect(await harness.get('/v1/agent/service/x?wait=abc')).toMatchObject({ status: 400, body: 'Invalid wait time' });
   });
 
-  describe('a request with the current hash blocks', () => {
+  describe('blocking on a service hash', () => {
     async function waiting(): Promise<{ harness: Harness; hash: string; answer: ReturnType<Harness['get']> }> {
       const harness = await start();
       withService(harness);
@@ -277,7 +277,7 @@ describe('reads', () => {
       return { harness, hash, answer: response };
     }
 
-    test('until the service changes', async () => {
+    test('a request with the current hash blocks until the service changes', async () => {
       const { harness, hash, answer: response } = await waiting();
       harness.changed();
       expect(harness.clock.pendingTimers).toBe(1);
@@ -287,14 +287,14 @@ describe('reads', () => {
       expect(harness.clock.pendingTimers).toBe(0);
     });
 
-    test('until the service is deregistered', async () => {
+    test('a request with the current hash blocks until the service is deregistered', async () => {
       const { harness, answer: response } = await waiting();
       harness.services.clear();
       harness.changed();
       expect(await response).toMatchObject({ status: 404, body: 'unknown service ID: web-1' });
     });
 
-    test('for at most the wait time plus 1/16', async () => {
+    test('a request with the current hash blocks for at most the wait time plus 1/16', async () => {
       const { harness, hash, answer: response } = await waiting();
       await harness.clock.advance(9_999);
       expect(harness.clock.pendingTimers).toBe(1);
@@ -406,7 +406,7 @@ describe('health of a local service', () => {
     ['passing', [check(), check({ CheckID: 'other', ServiceID: 'db', Status: 'critical' })], 200],
     ['maintenance', [check({ CheckID: '_service_maintenance:web-1', Status: 'critical' })], 503],
     ['maintenance', [check({ CheckID: '_node_maintenance', ServiceID: '', Status: 'critical' })], 503],
-  ])('%s', async (word, checks, status) => {
+  ])('a service with the status %s gets the matching response', async (word, checks, status) => {
     const harness = await start();
     withService(harness, ...checks);
     for (const path of ['id/web-1', 'name/web']) {

@@ -81,7 +81,7 @@ describe('read parameters', () => {
     ],
     ['?node-meta=a:b:c&node-meta=d', { Datacenter: 'dc1', NodeMetaFilters: { a: 'b:c', d: '' } }],
     ['?cached', { Datacenter: 'dc1' }],
-  ])('catalog/nodes%s', async (query, request) => {
+  ])('catalog/nodes%s passes its parameters to the RPC', async (query, request) => {
     const { get, calls } = await start({ 'Catalog.ListNodes': () => ({ ...meta, Nodes: [] }) });
     expect(await get(`/v1/catalog/nodes${query}`)).toMatchObject({ status: 200, body: '[]' });
     expect(calls).toHaveLength(1);
@@ -99,7 +99,7 @@ describe('read parameters', () => {
     ['index=-1', 'Invalid index'],
     ['index=18446744073709551616', 'Invalid index'],
     [`index=${'9'.repeat(1000)}`, 'Invalid index'],
-  ])('?%s is rejected', async (query, message) => {
+  ])('the query ?%s is rejected', async (query, message) => {
     const { get, calls } = await start();
     for (const path of ['/v1/catalog/nodes', '/v1/kv/x', '/v1/health/node/n', '/v1/status/leader']) {
       const got = await get(`${path}?${query}`);
@@ -405,7 +405,7 @@ describe('kv', () => {
     ['p?keys&separator=/&seperator=-', 'p', '/', 200, '["a"]'],
     ['p?keys&seperator=-', 'p', '-', 200, '["a"]'],
     ['p?recurse&keys', 'p', '', 200, '["a"]'],
-  ])('lists keys for %s', async (path, Prefix, Seperator, status, body) => {
+  ])('the keys are listed for %s', async (path, Prefix, Seperator, status, body) => {
     const { get, calls } = await start({ 'KVS.ListKeys': () => ({ ...meta, Keys: ['a'] }) });
     expect(await get(`/v1/kv/${path}`)).toMatchObject({ status, body });
     expect(calls[0]!.request).toEqual({ Datacenter: 'dc1', Prefix, Seperator });
@@ -443,7 +443,7 @@ describe('kv', () => {
     ['DELETE', '', { Op: 'delete', DirEnt: { Key: 'a' } }, false, 'true'],
     ['DELETE', '?recurse', { Op: 'delete-tree', DirEnt: { Key: 'a' } }, false, 'true'],
     ['DELETE', '?cas=0', { Op: 'delete-cas', DirEnt: { Key: 'a', ModifyIndex: 0 } }, false, 'false'],
-  ])('%s a%s', async (method, query, request, applied, body) => {
+  ])('the request %s a%s is converted to the expected RPC', async (method, query, request, applied, body) => {
     const { send, calls } = await start({ 'KVS.Apply': () => applied });
     const got = await send(method, `/v1/kv/a${query}`, { body: method === 'PUT' ? 'v' : '' });
     expect([got.status, got.body]).toEqual([200, body]);
@@ -461,7 +461,7 @@ describe('kv', () => {
       500,
       'strconv.ParseUint: parsing "18446744073709551616": value out of range',
     ],
-  ])('%s a%s is rejected', async (method, query, status, body) => {
+  ])('the request %s a%s is rejected', async (method, query, status, body) => {
     const { send, calls } = await start();
     expect(await send(method, `/v1/kv/a${query}`, { body: method === 'PUT' ? 'v' : '' })).toMatchObject({
       status,

@@ -15,7 +15,7 @@ const server = (Node: string, Status = 'passing') => ({
 const copies = [{ What: 'roles', LastSuccess: '2026-03-01T11:58:00Z', Error: '' }];
 const acl = { Enabled: true, SourceDatacenter: 'main', ReplicationType: 'policies' };
 
-test('reports the leader and replication status of each datacenter', async () => {
+test('the endpoint reports the leader and replication status of each datacenter', async () => {
   const { get, calls, clock } = await start({
     'Catalog.ListDatacenters': () => ['main', 'branch', 'consul', 'gone', 'silent'],
     'Status.Leader': ({ Datacenter }, signal) => {

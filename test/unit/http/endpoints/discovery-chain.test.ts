@@ -48,7 +48,7 @@ test.each([
     `1 error(s) decoding:\n\n* error decoding 'OverrideConnectTimeout': time: invalid duration "x"`,
   ],
   ['{"OverrideMeshGateway":"x"}', "1 error(s) decoding:\n\n* 'OverrideMeshGateway' expected a map, got 'string'"],
-])('%s is rejected', async (body, problem) => {
+])('the body %s is rejected', async (body, problem) => {
   const { send } = await start();
   const reply = await send('POST', '/v1/discovery-chain/web', { body });
   expect([reply.status, reply.body]).toEqual([400, `Bad request: Request decoding failed: ${problem}`]);

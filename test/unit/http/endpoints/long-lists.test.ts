@@ -27,7 +27,7 @@ const lists: readonly (readonly [path: string, CallName, field: string, record: 
   ['query/web/execute', 'PreparedQuery.Execute', 'Nodes', instance],
 ];
 
-describe.each([false, true])('time-sliced encoding equals single-pass encoding (pretty: %s)', (pretty) => {
+describe.each([false, true])('time-sliced encoding (pretty: %s)', (pretty) => {
   async function expectTimeSliced(
     path: string,
     replies: object,
@@ -42,16 +42,16 @@ describe.each([false, true])('time-sliced encoding equals single-pass encoding (
     expect(clock.yields).toBeGreaterThan(3);
   }
 
-  test.each(lists)('%s', (path, method, field, record) =>
+  test.each(lists)('time-sliced encoding of %s equals single-pass encoding', (path, method, field, record) =>
     expectTimeSliced(path, { [method]: () => ({ ...meta, DNS: { TTL: '' }, [field]: names.map(record) }) }),
   );
 
-  test('config/service-intentions', () => {
+  test('time-sliced encoding of config/service-intentions equals single-pass encoding', () => {
     const ends = { SourceNS: 'default', SourceName: 'web', DestinationNS: 'default' };
     const Intentions = names.toReversed().map((DestinationName) => ({ ...ends, DestinationName, Meta: null }));
     return expectTimeSliced('config/service-intentions', { 'Intention.List': () => ({ ...meta, Intentions }) });
   });
 
-  test('agent/members', () =>
+  test('time-sliced encoding of agent/members equals single-pass encoding', () =>
     expectTimeSliced('agent/members', {}, { members: () => names.map((Name) => ({ Name, Tags: {} })) }));
 });

@@ -114,7 +114,7 @@ describe('requests from a current Go client', () => {
 });
 
 describe('usage', () => {
-  test('counts services, instances and nodes, including the server itself', async () => {
+  test('the usage endpoint counts services, instances and nodes, including the server itself', async () => {
     await register('a', 'web');
     await register('b', 'web', { Connect: { Native: true } });
     await register('b', 'web-proxy', { Kind: 'connect-proxy', Proxy: { DestinationServiceName: 'web' } });
@@ -135,7 +135,7 @@ describe('usage', () => {
     expect(await read('/v1/operator/usage?global')).toMatchObject({ Usage: { dc1: usage } });
   });
 
-  test('requires permission to read everything that it counts', async () => {
+  test('the usage endpoint requires permission to read everything that it counts', async () => {
     expect(await http.get('/v1/operator/usage')).toMatchObject({
       status: 403,
       body: 'Permission denied: Missing operator:read',
@@ -238,7 +238,7 @@ describe('templated policies', () => {
   const preview = (name: string, body: string) =>
     http.send('POST', `/v1/acl/templated-policy/preview/${name}`, { headers: asMaster, body });
 
-  test('are listed and read by name', async () => {
+  test('templated policies are listed and read by name', async () => {
     const all = (await read('/v1/acl/templated-policies')) as Readonly<Record<string, object>>;
     expect(Object.keys(all).sort()).toEqual([
       'builtin/api-gateway',
@@ -290,7 +290,7 @@ describe('templated policies', () => {
     expect([response.status, response.body]).toEqual([400, expect.stringContaining(reason)]);
   });
 
-  test('require acl:read', async () => {
+  test('reading templated policies requires acl:read', async () => {
     for (const path of ['templated-policies', 'templated-policy/name/builtin/dns']) {
       expect((await http.get(`/v1/acl/${path}`)).status).toBe(403);
     }

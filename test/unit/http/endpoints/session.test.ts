@@ -49,7 +49,7 @@ describe('creating a session', () => {
     [{ Checks: ['a'], NodeChecks: [] }, { NodeChecks: [] }],
     [{ ID: 'any', CreateIndex: 5, Bogus: 1 }, {}],
     [{ ServiceChecks: [{ ID: 'a' }] }, { ServiceChecks: [{ ID: 'a', Namespace: '' }] }],
-  ])('%j', async (body, expected) => {
+  ])('the body %j is converted to the expected session', async (body, expected) => {
     const { put, calls } = await start({ 'Session.Apply': () => id });
     const reply = await put('/v1/session/create?dc=dc2', body);
     expect([reply.status, reply.body]).toEqual([200, `{"ID":"${id}"}`]);
@@ -73,7 +73,7 @@ describe('creating a session', () => {
       'Request decode failed: json: cannot unmarshal number -1 into Go struct field CreateIndex of type uint64',
     ],
     ['{"TTL":5}', 400, 'Request decode failed: json: cannot unmarshal number into Go struct field TTL of type string'],
-  ])('%s is rejected', async (body, status, text) => {
+  ])('the body %s is rejected', async (body, status, text) => {
     const { put } = await start();
     const reply = await put('/v1/session/create', body);
     expect([reply.status, reply.body]).toEqual([status, text]);
@@ -81,7 +81,7 @@ describe('creating a session', () => {
 });
 
 describe('sessions', () => {
-  test('are listed with the legacy Checks field only if it is not empty', async () => {
+  test('sessions are listed with the legacy Checks field only if it is not empty', async () => {
     const Sessions = [session, { ...session, Checks: ['a'] }];
     const { get } = await start({ 'Session.List': () => ({ ...meta, Sessions }) });
     const reply = await get('/v1/session/list');
@@ -91,7 +91,7 @@ describe('sessions', () => {
     );
   });
 
-  test('are read with the ID in both RPC fields, and the read can block', async () => {
+  test('sessions are read with the ID in both RPC fields, and the read can block', async () => {
     const { get, calls } = await start({ 'Session.Get': () => ({ ...meta, Sessions: null }) });
     const reply = await get(`/v1/session/info/${id}?index=5&wait=1s&token=t`);
     expect([reply.status, reply.body]).toEqual([200, '[]']);
@@ -106,19 +106,19 @@ describe('sessions', () => {
     expect(calls[0]?.signal).toBeInstanceOf(AbortSignal);
   });
 
-  test('are listed by node', async () => {
+  test('sessions are listed by node', async () => {
     const { get, calls } = await start({ 'Session.NodeSessions': () => ({ ...meta, Sessions: [session] }) });
     expect((await get('/v1/session/node/n%201')).body).toBe(shown);
     expect(calls[0]?.request).toEqual({ Datacenter: 'dc1', Node: 'n 1' });
   });
 
-  test('are destroyed', async () => {
+  test('sessions are destroyed', async () => {
     const { put, calls } = await start({ 'Session.Apply': () => '' });
     expect((await put(`/v1/session/destroy/${id}`)).body).toBe('true');
     expect(calls[0]?.request).toEqual({ Datacenter: 'dc1', Op: 'destroy', Session: { ID: id } });
   });
 
-  test('are renewed, or get a 404 if they do not exist', async () => {
+  test('sessions are renewed, or get a 404 if they do not exist', async () => {
     const { put, calls } = await start({
       'Session.Renew': ({ SessionID }: { SessionID: string }) => ({
         ...meta,

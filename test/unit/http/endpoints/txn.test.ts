@@ -31,7 +31,7 @@ describe('the RPC', () => {
       [{ Node: { Verb: 'set' }, KV: { Verb: 'get' } }],
       false,
     ],
-  ])('is chosen correctly for %s', async (_, ops, writes) => {
+  ])('the RPC of a transaction is chosen correctly for %s', async (_, ops, writes) => {
     const { put, calls } = await start({ 'Txn.Apply': done, 'Txn.Read': read });
     const reply = await put('/v1/txn?dc=dc2&token=t&stale', ops);
     expect(calls[0]?.method).toBe(writes ? 'Txn.Apply' : 'Txn.Read');
@@ -45,7 +45,7 @@ describe('the RPC', () => {
     );
   });
 
-  test('carries complete records', async () => {
+  test('the RPC of a transaction carries complete records', async () => {
     const { put, calls } = await start({ 'Txn.Apply': done });
     await put(
       '/v1/txn',

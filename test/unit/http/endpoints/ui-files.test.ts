@@ -29,17 +29,17 @@ describe('files in ui_dir', () => {
     ['/ui/dc1/services', 'text/html; charset=utf-8', '<p>start</p>'],
     ['/ui/assets/', 'text/html; charset=utf-8', '<p>start</p>'],
     ['/ui/link', 'text/html; charset=utf-8', '<p>start</p>'],
-  ])('%s', async (path, type, body) => {
+  ])('the path %s is served from ui_dir', async (path, type, body) => {
     const got = await (await serve()).get(path);
     expect([got.status, got.headers['Content-Type'], got.body]).toEqual([200, type, body]);
   });
 
-  test('are not served from outside the directory', async () => {
+  test('files in ui_dir are not served from outside the directory', async () => {
     const { get } = await serve();
     expect(await get('/ui/%2e%2e%2fsecret')).toMatchObject({ status: 301, headers: { Location: '/secret' } });
   });
 
-  test('have the configured headers, and / redirects to them', async () => {
+  test('files in ui_dir have the configured headers, and / redirects to them', async () => {
     const { get } = await start(
       {},
       { ui: { contentPath: '/board/', dir: join(directory, 'ui'), ...own }, responseHeaders: { 'x-a': 'b' } },
@@ -66,7 +66,7 @@ describe('the built-in UI', () => {
   const look = (contentPath = '/ui/') =>
     start({}, { datacenter: 'a"><b>', ui: { contentPath, dir: '', ...own, builtInDir } });
 
-  test('serves the same page for every path, with HTML-escaped settings', async () => {
+  test('the built-in UI serves the same page for every path, with HTML-escaped settings', async () => {
     const { get } = await look('/board/');
     for (const path of ['/board/', '/board/dc1/services/web', '/board/dc1/kv/a%2fb/edit']) {
       const { status, body, headers } = await get(path);
@@ -79,7 +79,7 @@ describe('the built-in UI', () => {
     }
   });
 
-  test('serves assets as immutable, and no other files', async () => {
+  test('the built-in UI serves assets as immutable, and no other files', async () => {
     const { get } = await look();
     const file = await get('/ui/assets/a.js');
     expect([file.status, file.body, file.headers['Content-Type']]).toEqual([
@@ -95,7 +95,7 @@ describe('the built-in UI', () => {
     }
   });
 
-  test('reports the expected directory if its files are missing', async () => {
+  test('the built-in UI reports the expected directory if its files are missing', async () => {
     const { get } = await start({}, { ui: { contentPath: '/ui/', dir: '', ...own } });
     expect(await get('/ui/')).toMatchObject({
       status: 404,
@@ -105,25 +105,25 @@ describe('the built-in UI', () => {
 });
 
 describe('profiles', () => {
-  test('are rejected without enable_debug', async () => {
+  test('profiles are rejected without enable_debug', async () => {
     const { get } = await start();
     expect(await get('/debug/pprof/heap')).toMatchObject({ status: 401, body: 'ACL support disabled' });
   });
 
-  test('require a permission if ACLs are enabled, even with enable_debug', async () => {
+  test('profiles require a permission if ACLs are enabled, even with enable_debug', async () => {
     const acl = { enabled: true, defaultToken: () => '', resolve: () => Promise.resolve({ maySingle: () => false }) };
     const { get } = await start({}, { enableDebug: true }, { acl } as unknown as Partial<AgentApi>);
     expect(await get('/debug/pprof/cmdline')).toMatchObject({ status: 403, body: '' });
   });
 
-  test.each(['', 'heap', 'goroutine', 'cmdline'])('/debug/pprof/%s', async (name) => {
+  test.each(['', 'heap', 'goroutine', 'cmdline'])('/debug/pprof/%s returns a non-empty response', async (name) => {
     const { get } = await start({}, { enableDebug: true });
     const got = await get(`/debug/pprof/${name}`);
     expect(got.status).toBe(200);
     expect(got.bytes.length).toBeGreaterThan(0);
   });
 
-  test('of the CPU run for the requested duration, one at a time', async () => {
+  test('CPU profiles run for the requested duration, one at a time', async () => {
     const { get, clock } = await start({}, { enableDebug: true });
     const timers = clock.pendingTimers;
     const profile = get('/debug/pprof/profile?seconds=5');

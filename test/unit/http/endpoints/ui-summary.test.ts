@@ -12,7 +12,7 @@ const meta = { Index: 7, KnownLeader: true, LastContact: 0 };
 const web = service({ Service: 'web', ID: 'web-1', Tags: ['v1'] });
 const check = { CheckID: 'c', Status: 'critical' };
 
-test("returns the servers' summary as compact JSON with its index", async () => {
+test("the endpoint returns the servers' summary as compact JSON with its index", async () => {
   const lists = { Services: [{ Name: 'web', Instances: 2 }], Nodes: [{ Node: 'n1' }] };
   const { get, calls } = await start({ 'Internal.Summary': () => ({ ...meta, ...lists }) });
   const { status, headers, body } = await get('/v1/internal/ui/summary?dc=dc2&index=3&wait=5s');
@@ -22,7 +22,7 @@ test("returns the servers' summary as compact JSON with its index", async () => 
 });
 
 test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])(
-  'falls back to the records after the error %s',
+  'the endpoint falls back to the records after the error %s',
   async (message) => {
     const { get, calls } = await start({
       'Internal.Summary': () => {
@@ -44,7 +44,7 @@ test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])(
   },
 );
 
-test("lists this host's containers for the local datacenter if the token has agent:read", async () => {
+test("the endpoint lists this host's containers for the local datacenter if the token has agent:read", async () => {
   const names = ['work', 'shop'];
   const engine = { index: 1, containerNames: () => names } as unknown as Registrator;
   const registrator = { engines: [engine] } as unknown as RegistratorApi;

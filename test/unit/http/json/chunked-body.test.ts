@@ -12,7 +12,7 @@ import { OrderedMap } from '../../../../src/state/index.ts';
 import { BusyClock } from '../../../helpers/busy-clock.ts';
 
 describe('a body of 100,000 records', () => {
-  test('yields to the event loop repeatedly', async () => {
+  test('encoding a body of 100,000 records yields to the event loop repeatedly', async () => {
     const clock = new BusyClock();
     const pieces = Array.from({ length: 100_000 }, (_, at) => `${at % 10}`);
     const { bytes } = await joinChunks(pieces, clock);
@@ -20,7 +20,7 @@ describe('a body of 100,000 records', () => {
     expect(Buffer.from(bytes).toString()).toBe('0123456789'.repeat(10_000));
   });
 
-  test('is never concatenated into one buffer, even when compressed', async () => {
+  test('a body of 100,000 records is never concatenated into one buffer, even when compressed', async () => {
     // Random data compresses poorly.
     const texts = Array.from({ length: 64 }, () => randomBytes(5e4).toString('hex'));
     const body = await joinChunks(texts, new BusyClock());
@@ -35,7 +35,7 @@ describe('a body of 100,000 records', () => {
     expect(body.gzipped()).toBe(compressed);
   });
 
-  test('is a single chunk if it fits in one write', async () => {
+  test('a body is a single chunk if it fits in one write', async () => {
     const body = await joinChunks(['a'.repeat(3e5), 'b'], new BusyClock());
     expect(body.chunks).toHaveLength(1);
     expect(Buffer.from(body.bytes).toString()).toBe(`${'a'.repeat(3e5)}b`);
@@ -47,13 +47,16 @@ describe('/v1/agent/self with thousands of definitions', () => {
   const Member = { Name: 'n', Tags: { b: '1', a: '2' } };
   const self = { Config: { Server: true }, DebugConfig: { A: 1, Checks: [], Services: definitions(3_000) }, Member };
 
-  test.each([false, true])('is time-sliced and equals single-pass encoding (pretty: %s)', async (pretty) => {
-    const clock = new BusyClock();
-    const { bytes } = await agentSelfBody(self as never, { pretty, clock });
-    expect(clock.yields).toBeGreaterThan(3);
-    const expected = encodeGoJson({ ...self, Member: { ...Member, Tags: { a: '2', b: '1' } } }, { pretty });
-    expect(Buffer.from(bytes).toString()).toBe(expected);
-  });
+  test.each([false, true])(
+    '/v1/agent/self is time-sliced and equals single-pass encoding (pretty: %s)',
+    async (pretty) => {
+      const clock = new BusyClock();
+      const { bytes } = await agentSelfBody(self as never, { pretty, clock });
+      expect(clock.yields).toBeGreaterThan(3);
+      const expected = encodeGoJson({ ...self, Member: { ...Member, Tags: { a: '2', b: '1' } } }, { pretty });
+      expect(Buffer.from(bytes).toString()).toBe(expected);
+    },
+  );
 });
 
 test('a long list is a consistent snapshot and is encoded once for concurrent callers', async () => {

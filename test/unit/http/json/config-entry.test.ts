@@ -4,7 +4,7 @@ import { configEntryView, decodeConfigEntry } from '../../../../src/http/json/co
 import type { ConfigEntry } from '../../../../src/model/index.ts';
 
 describe('decoding', () => {
-  test('accepts camelCase and snake_case field names in any letter case', () => {
+  test('decoding accepts camelCase and snake_case field names in any letter case', () => {
     const camel = {
       Kind: 'service-router',
       Name: 'x',
@@ -77,11 +77,11 @@ describe('decoding', () => {
       { Kind: 'service-defaults', Protocol: {} },
       "1 error(s) decoding:\n\n* 'Protocol' expected type 'string', got unconvertible type 'map[string]interface {}'",
     ],
-  ])('%j is rejected', (body, message) => {
+  ])('the body %j is rejected', (body, message) => {
     expect(() => decodeConfigEntry(body)).toThrow(message);
   });
 
-  test('converts between numbers and strings', () => {
+  test('decoding converts between numbers and strings', () => {
     const body = { Kind: 'ingress-gateway', Name: 5, Listeners: { Port: '80', Services: [{ Name: 'a', Hosts: 'h' }] } };
     expect(decodeConfigEntry(body)).toEqual({
       Kind: 'ingress-gateway',
@@ -133,7 +133,7 @@ describe('encoding', () => {
       { Kind: 'service-router', Name: 'x', ...indexes },
       '{"Kind":"service-router","Name":"x","Routes":null,"CreateIndex":1,"ModifyIndex":2}',
     ],
-  ])('%j', (entry, text) => {
+  ])('the config entry %j is encoded as expected', (entry, text) => {
     expect(encodeGoJson(configEntryView(entry))).toBe(text);
   });
 });

@@ -25,8 +25,8 @@ const check = {
   Definition: { Interval: '10s', HTTP: 'http://x/', TLSServerName: '', UDP: '', OSService: '', SessionName: '' },
 };
 
-describe('empty fields of newer versions are ignored in', () => {
-  test('a catalog registration with checks', () => {
+describe('empty fields of newer versions', () => {
+  test('empty fields of newer versions are ignored in a catalog registration with checks', () => {
     const body = { Node: 'n1', Address: '10.0.0.9', Locality: null, PeerName: '', Checks: [check] };
     expect(decodeBody(bytes(body), registerBody).Checks?.[0]).toMatchObject({
       CheckID: 'c1',
@@ -34,12 +34,12 @@ describe('empty fields of newer versions are ignored in', () => {
     });
   });
 
-  test('a transaction with a check', () => {
+  test('empty fields of newer versions are ignored in a transaction with a check', () => {
     const body = [{ Check: { Verb: 'set', Check: check } }];
     expect(decodeBody(bytes(body), txnBody).Ops?.[0]?.Check?.Check.CheckID).toBe('c1');
   });
 
-  test('a service and a config entry', () => {
+  test('empty fields of newer versions are ignored in a service and a config entry', () => {
     const later = {
       Locality: {},
       EnvoyExtensions: [],
@@ -68,7 +68,7 @@ test('an operation of an unknown kind is rejected even if it is empty', () => {
 describe('supported fields of newer versions', () => {
   const place = { SocketPath: '/run/web.sock', Locality: { Region: 'eu-west-1', Zone: 'a' } };
 
-  test('of a service survive a round trip through the catalog', () => {
+  test('newer fields of a service survive a round trip through the catalog', () => {
     const definition = decodeBody(bytes({ Name: 'web', ...place }), serviceDefinitionBody);
     const record = serviceRecord({ ...definition, name: 'web' });
     const { request } = callShapes['Catalog.Register'];
@@ -87,7 +87,7 @@ describe('supported fields of newer versions', () => {
     ['os_service', { OSService: 'nginx' }],
     ['tcp', { TCP: '127.0.0.1:443', TCPUseTLS: true, TLSServerName: 'web.example' }],
     ['http', { HTTP: 'http://127.0.0.1/', DisableRedirects: true }],
-  ])('of a %s check survive a round trip through the catalog', (type, fields) => {
+  ])('newer fields of a %s check survive a round trip through the catalog', (type, fields) => {
     const body = { Name: 'web', Check: { ...fields, Interval: '10s', FailuresBeforeWarning: 2 } };
     const [definition] = decodeBody(bytes(body), serviceDefinitionBody).checks ?? [];
     expect(definition).toMatchObject({ intervalMs: 10_000, failuresBeforeWarning: 2 });

@@ -89,7 +89,7 @@ describe.each(layouts)('a node with many services, with %j', (layout) => {
   };
   const node: Node = { ...info, Datacenter: 'dc1', CreateIndex: 1, ModifyIndex: 2 };
 
-  test('is encoded in chunks with the same result as in one pass', async () => {
+  test('a node with many services is encoded in chunks with the same result as in one pass', async () => {
     expect(await textOf(nodeInfoBody(info, { ...layout, clock }))).toBe(encodeGoJson(nodeInfoView(info), layout));
     const few = { ...info, Services: info.Services.slice(0, 2) };
     expect(await textOf(new NodeDumpEncoder().body([few, info, few], { ...layout, clock }))).toBe(
@@ -97,7 +97,7 @@ describe.each(layouts)('a node with many services, with %j', (layout) => {
     );
   });
 
-  test('has its service lists encoded with the same result too', async () => {
+  test('a node with many services has its service lists encoded with the same result too', async () => {
     const byId = new Map(info.Services.map((each) => [each.ID, each] as const).sort(([a], [b]) => (a < b ? -1 : 1)));
     const Services = new Map([...byId].map(([id, each]) => [id, serviceView(each)]));
     expect(await textOf(nodeServicesBody(node, byId, { ...layout, clock }))).toBe(

@@ -34,7 +34,7 @@ describe('pipelined requests', () => {
   }
   const leaderRequest = 'GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n';
 
-  test('are handled one at a time, in order', async () => {
+  test('pipelined requests are handled one at a time, in order', async () => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
     socket.write(leaderRequest.repeat(3));
@@ -57,7 +57,7 @@ describe('pipelined requests', () => {
   test.each([
     [pipelinedMax + 1, false],
     [pipelinedMax + 2, true],
-  ])('close the connection if %d arrive at once: %j', async (count, isClosed) => {
+  ])('pipelined requests close the connection if %d arrive at once: %j', async (count, isClosed) => {
     const { harness, waiting } = await blocked();
     const { socket } = open(harness);
     const closed = once(socket, 'close');
@@ -76,29 +76,32 @@ describe('pipelined requests', () => {
   test.each([
     ['malformed bytes', 'nonsense\r\n\r\n', '400 Bad Request'],
     ['a request without a Host header', 'GET /v1/status/leader HTTP/1.1\r\n\r\n', 'missing required Host header'],
-  ])('get their responses before the error for %s, and later requests are dropped', async (_, refused, reason) => {
-    const { harness, waiting } = await blocked();
-    const { socket, read } = open(harness);
-    const closed = once(socket, 'close');
-    socket.write(leaderRequest);
-    await waitUntil('the first request', () => waiting.length === 1);
-    socket.write(refused);
-    socket.write(leaderRequest);
-    await new Promise((resolve) => setTimeout(resolve, 20));
-    expect(read()).toBe('');
-    waiting[0]!('the leader');
-    await waitUntil(
-      () => read(),
-      () => read().includes(reason),
-    );
-    await harness.clock.advance(1_000);
-    await closed;
-    expect(read()).toMatch(/^HTTP\/1\.1 200 [^]*"the leader"[^]*HTTP\/1\.1 400 /);
-    expect(read().endsWith(reason)).toBe(true);
-    expect(harness.calls).toHaveLength(1);
-  });
+  ])(
+    'pipelined requests get their responses before the error for %s, and later requests are dropped',
+    async (_, refused, reason) => {
+      const { harness, waiting } = await blocked();
+      const { socket, read } = open(harness);
+      const closed = once(socket, 'close');
+      socket.write(leaderRequest);
+      await waitUntil('the first request', () => waiting.length === 1);
+      socket.write(refused);
+      socket.write(leaderRequest);
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      expect(read()).toBe('');
+      waiting[0]!('the leader');
+      await waitUntil(
+        () => read(),
+        () => read().includes(reason),
+      );
+      await harness.clock.advance(1_000);
+      await closed;
+      expect(read()).toMatch(/^HTTP\/1\.1 200 [^]*"the leader"[^]*HTTP\/1\.1 400 /);
+      expect(read().endsWith(reason)).toBe(true);
+      expect(harness.calls).toHaveLength(1);
+    },
+  );
 
-  test('with bodies continue after they were queued', async () => {
+  test('pipelined requests with bodies continue after they were queued', async () => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
     const body = 'x'.repeat(300_000);
@@ -122,7 +125,7 @@ describe('pipelined requests', () => {
     expect(read()).toContain('405 Method Not Allowed');
   });
 
-  test('all get responses after the client half-closes', async () => {
+  test('pipelined requests all get responses after the client half-closes', async () => {
     const harness = await listen({
       // Respond after the client has half-closed.
       'Status.Leader': () => new Promise((resolve) => setTimeout(resolve, 5, `leader ${harness.calls.length}`)),
@@ -134,7 +137,7 @@ describe('pipelined requests', () => {
     expect([...read().matchAll(/leader (\d)/g)].map(([, turn]) => turn)).toEqual(['1', '2', '3', '4', '5']);
   });
 
-  test('that would block close the connection if the client has half-closed', async () => {
+  test('pipelined requests that would block close the connection if the client has half-closed', async () => {
     let waiting = 0;
     const harness = await listen({
       'Status.Leader': () => 'one',
@@ -165,14 +168,14 @@ test('oversized headers get a 431 and the connection is closed', async () => {
   expect(read()).toMatch(/\r\n\r\n431 Request Header Fields Too Large$/);
 });
 
-describe('a 413 reaches a client that reads only after it has sent the whole body', () => {
+describe('oversized bodies', () => {
   const body = Buffer.alloc(16 * 1024 * 1024, ' ');
   const chunked = `Transfer-Encoding: chunked\r\n\r\n${body.length.toString(16)}\r\n`;
   test.each([
     ['a KV value', `PUT /v1/kv/big HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n`, ''],
     ['a transaction', `PUT /v1/txn HTTP/1.1\r\nHost: x\r\nContent-Length: ${body.length}\r\n\r\n`, ''],
     ['a transaction of unknown size', `PUT /v1/txn HTTP/1.1\r\nHost: x\r\n${chunked}`, '\r\n0\r\n\r\n'],
-  ])('%s', async (_, head, tail) => {
+  ])('the 413 for %s reaches a client that reads only after it has sent the whole body', async (_, head, tail) => {
     const { socket, read } = open(await listen());
     const closed = once(socket, 'close');
     socket.pause();
@@ -184,7 +187,7 @@ describe('a 413 reaches a client that reads only after it has sent the whole bod
     expect(read()).toMatch(/^HTTP\/1\.1 413 Payload Too Large\r\n[^]*\r\n\r\nRequest body.* too large, max size: /);
   });
 
-  test('but the connection is closed after 60 s', async () => {
+  test('the connection is closed 60 s after the 413 if the body does not arrive', async () => {
     const harness = await listen();
     const { socket, read } = open(harness);
     const closed = once(socket, 'close');

@@ -69,38 +69,38 @@ async function exchange(port: number, bytes: string): Promise<string> {
 }
 
 describe('the HTTPS listener', () => {
-  test('serves the API', async () => {
+  test('the HTTPS listener serves the API', async () => {
     const { port } = await serve();
     expect(await get(port)).toBe('200 "192.0.2.1:8300"');
   });
 
-  test('negotiates HTTP/1.1 with a client that also offers HTTP/2', async () => {
+  test('the HTTPS listener negotiates HTTP/1.1 with a client that also offers HTTP/2', async () => {
     const { port } = await serve();
     const socket = await handshake(port, { ALPNProtocols: ['h2', 'http/1.1'] });
     expect(socket.alpnProtocol).toBe('http/1.1');
     socket.destroy();
   });
 
-  test('responds to plain HTTP with an explanation', async () => {
+  test('the HTTPS listener responds to plain HTTP with an explanation', async () => {
     const { port } = await serve();
     const response = await exchange(port, 'GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n');
     expect(response).toMatch(/^HTTP\/1\.1 400 Bad Request\r\n/);
     expect(response).toContain('\r\n\r\nClient sent an HTTP request to an HTTPS server.');
   });
 
-  test('survives an invalid handshake and a connection that closes immediately', async () => {
+  test('the HTTPS listener survives an invalid handshake and a connection that closes immediately', async () => {
     const { port } = await serve();
     expect(await exchange(port, '\u0016\u0003nonsense')).not.toContain('HTTP/');
     connectTcp(port, '127.0.0.1').end();
     expect(await get(port)).toMatch(/^200 /);
   });
 
-  test('listens without a certificate and fails each handshake', async () => {
+  test('the HTTPS listener listens without a certificate and fails each handshake', async () => {
     const { port } = await serve({ cert: '', key: '', ca: [] });
     await expect(handshake(port)).rejects.toThrow(/handshake failure/);
   });
 
-  test('closes a connection that stays idle before the handshake', async () => {
+  test('the HTTPS listener closes a connection that stays idle before the handshake', async () => {
     const { port, clock } = await serve({ handshakeTimeoutMs: 3_000 });
     const socket = connectTcp(port, '127.0.0.1');
     socket.on('error', () => undefined);
@@ -116,7 +116,7 @@ describe('the HTTPS listener', () => {
     ['tls12', 'TLSv1.2', true],
     ['tls13', 'TLSv1.2', false],
     ['tls10', 'TLSv1', true],
-  ] as const)('with minimum version %s accepts %s: %j', async (minVersion, version, isAccepted) => {
+  ] as const)('the HTTPS listener with minimum version %s accepts %s: %j', async (minVersion, version, isAccepted) => {
     const { port } = await serve({ minVersion });
     const connecting = handshake(port, { minVersion: version, maxVersion: version, ciphers: 'DEFAULT:@SECLEVEL=0' });
     if (!isAccepted) await expect(connecting).rejects.toThrow();
@@ -127,7 +127,7 @@ describe('the HTTPS listener', () => {
     }
   });
 
-  test('accepts only the configured cipher suites', async () => {
+  test('the HTTPS listener accepts only the configured cipher suites', async () => {
     const { port } = await serve({ cipherSuites: ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'] });
     const socket = await handshake(port, { maxVersion: 'TLSv1.2' });
     expect(socket.getCipher().standardName).toBe('TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384');
@@ -139,7 +139,7 @@ describe('the HTTPS listener', () => {
   test.each([
     [true, 'ECDHE-ECDSA-AES256-GCM-SHA384'],
     [false, 'ECDHE-ECDSA-AES128-GCM-SHA256'],
-  ])('with preferServerCipherSuites=%j chooses %s', async (preferServerCipherSuites, chosen) => {
+  ])('with preferServerCipherSuites=%j, the listener chooses %s', async (preferServerCipherSuites, chosen) => {
     const cipherSuites = ['TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384', 'TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256'];
     const { port } = await serve({ cipherSuites, preferServerCipherSuites });
     const ciphers = 'ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-ECDSA-AES256-GCM-SHA384';
@@ -149,7 +149,7 @@ describe('the HTTPS listener', () => {
   });
 
   describe('with client certificate verification', () => {
-    test('serves a client with a valid certificate', async () => {
+    test('the listener serves a client with a valid certificate', async () => {
       const { port } = await serve({ verifyIncoming: true });
       expect(await get(port, client)).toMatch(/^200 /);
     });
@@ -157,14 +157,14 @@ describe('the HTTPS listener', () => {
     test.each([
       ['a client without a certificate', {}],
       ['a certificate from another CA', stranger],
-    ])('rejects %s', async (_, presented) => {
+    ])('the listener rejects %s', async (_, presented) => {
       const { port, calls } = await serve({ verifyIncoming: true });
       await expect(get(port, presented)).rejects.toThrow();
       expect(calls).toEqual([]);
     });
   });
 
-  test('applies reloaded TLS settings to new connections and keeps open ones', async () => {
+  test('the HTTPS listener applies reloaded TLS settings to new connections and keeps open ones', async () => {
     const harness = await serve();
     const open = await handshake(harness.port);
     const next = await TestAuthority.create('next authority');
@@ -178,14 +178,14 @@ describe('the HTTPS listener', () => {
     expect(response.toString()).toContain('200 OK');
   });
 
-  test('keeps its settings if a reload has an invalid key', async () => {
+  test('the HTTPS listener keeps its settings if a reload has an invalid key', async () => {
     const harness = await serve();
     const broken = tlsOf({ key: (await authority.issue('other')).key });
     expect(() => harness.server.reload({ ...httpOptionDefaults, datacenter: 'dc1', tls: broken })).toThrow(/key/);
     expect(await get(harness.port)).toMatch(/^200 /);
   });
 
-  test("counts a client's connections before the handshake and responds with 429 over the limit", async () => {
+  test("the HTTPS listener counts a client's connections before the handshake and responds with 429 over the limit", async () => {
     const harness = await start({ 'Status.Leader': () => '' }, { tls: tlsOf(), maxConnsPerClient: 1 }, {}, [
       { kind: 'tcp', host: '127.0.0.1', port: 0, tls: true },
     ]);

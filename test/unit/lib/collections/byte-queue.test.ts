@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { ByteQueue, PeerBudget } from '../../../../src/lib/index.ts';
 
 describe('a byte queue', () => {
-  test('returns the pushed bytes in order, for any chunk sizes', () => {
+  test('a byte queue returns the pushed bytes in order, for any chunk sizes', () => {
     const chunkSize = fc.oneof(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 4_000, max: 5_000 }));
     const step = fc.oneof(
       chunkSize.map((bytes) => ({ push: bytes })),
@@ -30,7 +30,7 @@ describe('a byte queue', () => {
     );
   });
 
-  test('coalesces small chunks', () => {
+  test('a byte queue coalesces small chunks', () => {
     const queue = new ByteQueue();
     for (let at = 0; at < 100_000; at++) queue.push(Uint8Array.of(at & 0xff));
     let chunks = 0;
@@ -38,14 +38,14 @@ describe('a byte queue', () => {
     expect(chunks).toBeLessThan(10);
   });
 
-  test('returns unshifted bytes first', () => {
+  test('a byte queue returns unshifted bytes first', () => {
     const queue = new ByteQueue();
     queue.push(Uint8Array.of(3, 4));
     queue.unshift(Uint8Array.of(1, 2));
     expect([...queue.shift()!, ...queue.shift()!]).toEqual([1, 2, 3, 4]);
   });
 
-  test('does not modify a chunk after returning it', () => {
+  test('a byte queue does not modify a chunk after returning it', () => {
     const queue = new ByteQueue();
     queue.push(Uint8Array.of(1));
     queue.push(Uint8Array.of(2));
@@ -57,7 +57,7 @@ describe('a byte queue', () => {
 });
 
 describe('a peer budget', () => {
-  test('applies to each peer separately and can be released', () => {
+  test('a peer budget applies to each peer separately and can be released', () => {
     const budget = new PeerBudget(100);
     expect(budget.change('a', 100)).toBe(true);
     expect(budget.change('b', 1)).toBe(true);

@@ -47,19 +47,19 @@ const recorded = readdirSync(folder)
   .filter(({ method, request_body_hex: hex }) => method !== undefined && hex !== undefined);
 
 describe('recorded calls', () => {
-  test('exist in the fixtures, and every method has a shape', () => {
+  test('recorded calls exist in the fixtures, and every method has a shape', () => {
     expect(recorded.length).toBeGreaterThan(250);
     expect(recorded.map(({ method }) => method!).filter((method) => !shapes.has(method))).toEqual([]);
   });
 
-  test.each(recorded)('$title: request', ({ method, request_body_hex: hex, sparse }) => {
+  test.each(recorded)('the request of $title is re-encoded unchanged', ({ method, request_body_hex: hex, sparse }) => {
     expectRoundTrip(method!, shapes.get(method!)!.request, hex!, sparse);
   });
 
   const succeeded = recorded.filter(
     ({ response_body_hex: hex, response_header: header }) => hex && (header?.Error ?? '') === '',
   );
-  test.each(succeeded)('$title: reply', ({ method, response_body_hex: hex }) => {
+  test.each(succeeded)('the reply of $title is re-encoded unchanged', ({ method, response_body_hex: hex }) => {
     expectRoundTrip(method!, shapes.get(method!)!.reply, hex!, false);
   });
 });

@@ -61,7 +61,7 @@ function roundTrip({ shape, bytes }: Message): { readonly once: unknown; readonl
 }
 
 describe('every shape', () => {
-  test('round-trips any decoded value', () => {
+  test('every shape round-trips any decoded value', () => {
     assert(
       property(constantFrom(...messages), array(boolean(), { minLength: 1, maxLength: 40 }), (message, choices) => {
         let at = 0;

@@ -59,7 +59,7 @@ const json = (response: ServerResponse, status: number, body: unknown): void => 
 };
 
 describe('requests', () => {
-  test('negotiate the API version once and use the engine’s if it is older', async () => {
+  test('requests negotiate the API version once and use the engine’s if it is older', async () => {
     handleRequest = (_request, response) => json(response, 200, []);
     const docker = engine();
     await Promise.all([docker.listContainers({ all: true }), docker.listContainers({ all: false })]);
@@ -70,7 +70,7 @@ describe('requests', () => {
     ]);
   });
 
-  test('work through a proxy that allows only /_ping and versioned paths, and name a request that it denies', async () => {
+  test('requests work through a proxy that allows only /_ping and versioned paths, and name a request that it denies', async () => {
     server.removeAllListeners('request').on('request', ({ url = '' }: IncomingMessage, response: ServerResponse) => {
       if (url === '/_ping') response.writeHead(200, { 'Api-Version': '1.54' }).end('OK');
       else if (url === '/v1.54/version') json(response, 200, { ApiVersion: '1.54', MinAPIVersion: '1.52' });
@@ -82,13 +82,13 @@ describe('requests', () => {
     await expect(docker.info()).rejects.toThrow('denied GET /info with status 403; allow this request');
   });
 
-  test('escape the ID', async () => {
+  test('requests escape the ID', async () => {
     handleRequest = (_request, response) => json(response, 200, { Id: 'x' });
     await engine().inspectContainer('a/b c');
     expect(requests).toContain('GET /v1.41/containers/a%2Fb%20c/json');
   });
 
-  test('turn an error response into an EngineError with its status and message', async () => {
+  test('requests turn an error response into an EngineError with its status and message', async () => {
     handleRequest = (_request, response) => json(response, 404, { message: 'No such container: x' });
     await expect(engine().inspectContainer('x')).rejects.toEqual(new EngineError('No such container: x', 404));
     handleRequest = (_request, response) => response.writeHead(500).end('plain text');
@@ -98,7 +98,7 @@ describe('requests', () => {
     });
   });
 
-  test('time out if the engine does not respond', async () => {
+  test('requests time out if the engine does not respond', async () => {
     handleRequest = () => undefined;
     const docker = engine();
     let error: unknown;
@@ -113,7 +113,7 @@ describe('requests', () => {
     });
   });
 
-  test('fail by their timeout if the connection breaks during the response', async () => {
+  test('requests fail by their timeout if the connection breaks during the response', async () => {
     handleRequest = (_request, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('{"half');
       setImmediate(() => response.destroy());
@@ -129,7 +129,7 @@ describe('requests', () => {
     expect(error).toBeInstanceOf(EngineError);
   });
 
-  test('reject with the reason of an abort', async () => {
+  test('requests reject with the reason of an abort', async () => {
     handleRequest = () => undefined;
     const abort = new AbortController();
     const running = engine().info(abort.signal);
@@ -208,7 +208,7 @@ describe('events', () => {
   const event =
     '{"Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{}},"time":1,"timeNano":1000000000000000001}';
 
-  test('are requested with filters and since, and are delivered in order until the stream ends', async () => {
+  test('events are requested with filters and since, and are delivered in order until the stream ends', async () => {
     handleRequest = (_request, response) => {
       response.writeHead(200).write(event.slice(0, 20));
       setImmediate(() => response.end(`${event.slice(20)}\n${event}\n`));
@@ -224,7 +224,7 @@ describe('events', () => {
     });
   });
 
-  test('reject if the connection breaks or the signal aborts', async () => {
+  test('the event stream fails if the connection breaks or the signal aborts', async () => {
     let open: ServerResponse | undefined;
     handleRequest = (_request, response) => {
       response.writeHead(200).write(`${event}\n`);
@@ -264,14 +264,14 @@ test('onOpen is called after a delay if the engine sends its headers only with t
 });
 
 describe('connection errors', () => {
-  test('suggest a fix for a missing socket', async () => {
+  test('connection errors suggest a fix for a missing socket', async () => {
     await expect(engine(join(dir, 'nothing.sock')).info()).rejects.toMatchObject({
       statusCode: undefined,
       message: expect.stringMatching(/the socket does not exist\. Start Docker, mount .* or set DOCKER_HOST/),
     });
   });
 
-  test('point out that a socket without a listener may be stale', async () => {
+  test('connection errors point out that a socket without a listener may be stale', async () => {
     const path = join(dir, 'docker.sock');
     const docker = engine();
     // A killed listener leaves its socket file. A normal close removes it, so the file is moved first.
@@ -283,7 +283,7 @@ describe('connection errors', () => {
     await expect(docker.info()).rejects.toBeInstanceOf(EngineError);
   });
 
-  test('name the required group if permission is denied', () => {
+  test('connection errors name the required group if permission is denied', () => {
     const endpoint = engineEndpoint({ DOCKER_HOST: `unix://${dir}/docker.sock` });
     const advice = connectionErrorMessage(endpoint, 'EACCES', 'connect EACCES');
     expect(advice).toMatch(/^permission denied at unix:.*--group-add \d+"/);
@@ -293,7 +293,7 @@ describe('connection errors', () => {
     ['ECONNREFUSED', 'connect ECONNREFUSED', 'Check DOCKER_HOST'],
     ['SELF_SIGNED_CERT_IN_CHAIN', 'self-signed certificate', 'Check DOCKER_TLS_VERIFY'],
     ['EPIPE', 'write EPIPE', 'failed: write EPIPE'],
-  ])('explain %s over TCP', (code, message, advice) => {
+  ])('connection errors explain %s over TCP', (code, message, advice) => {
     expect(connectionErrorMessage(engineEndpoint({ DOCKER_HOST: 'tcp://h' }), code, message)).toContain(advice);
   });
 });

@@ -27,7 +27,7 @@ describe('the engine endpoint', () => {
       { DOCKER_HOST: 'tcp://h:2375', DOCKER_TLS_VERIFY: '', DOCKER_CERT_PATH: '/x' },
       { kind: 'tcp', tls: undefined },
     ],
-  ])('%j', (env, expected) => {
+  ])('the environment %j selects the expected engine endpoint', (env, expected) => {
     expect(engineEndpoint(env)).toMatchObject(expected);
   });
 
@@ -80,7 +80,7 @@ describe('the engine endpoint', () => {
     const use = (name: string): void =>
       writeFileSync(join(dir, 'config.json'), JSON.stringify({ currentContext: name }));
 
-    test('selects the engine, unless DOCKER_HOST or DOCKER_CONTEXT overrides it', () => {
+    test('a docker context selects the engine, unless DOCKER_HOST or DOCKER_CONTEXT overrides it', () => {
       create('rootless', { Host: 'unix:///run/user/1000/docker.sock', SkipTLSVerify: false });
       create('far', { Host: 'tcp://h:2376' }, ['ca.pem', 'cert.pem', 'key.pem']);
       use('rootless');
@@ -97,7 +97,7 @@ describe('the engine endpoint', () => {
       expect(engineEndpoint(env, 'unix:///y')).toMatchObject({ socketPath: '/y' });
     });
 
-    test('that is unusable fails if DOCKER_CONTEXT names it, and otherwise falls back to the system socket', () => {
+    test('a docker context that is unusable fails if DOCKER_CONTEXT names it, and otherwise falls back to the system socket', () => {
       create('remote', { Host: 'ssh://me@h' });
       expect(() => engineEndpoint({ DOCKER_CONFIG: dir, DOCKER_CONTEXT: 'remote' })).toThrow(
         /^the docker context "remote" \(DOCKER_CONTEXT\) cannot be used: .*ssh:\/\/ is not supported/,

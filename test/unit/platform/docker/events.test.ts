@@ -6,7 +6,7 @@ const line = (timeNano: string, name = 'web'): string =>
   `{"status":"start","id":"abc","Type":"container","Action":"start","Actor":{"ID":"abc","Attributes":{"name":${JSON.stringify(name)}}},"scope":"local","time":1795168321,"timeNano":${timeNano}}`;
 
 describe('the event stream', () => {
-  test('yields the same events regardless of chunk boundaries', () => {
+  test('the event stream yields the same events regardless of chunk boundaries', () => {
     const nanos = ['1795168321901857300', '1795168321901857301', '1795168321674844123'];
     // A chunk boundary can split a multi-byte character in a label.
     const all = Buffer.from(nanos.map((nano) => `${line(nano, 'wéb ☃')}\n`).join(''));
@@ -21,33 +21,33 @@ describe('the event stream', () => {
     );
   });
 
-  test('keeps all 19 digits of timeNano, also when a label imitates it', () => {
+  test('the event stream keeps all 19 digits of timeNano, also when a label imitates it', () => {
     expect(parseEvent(line('1795168321901857301', 'x"timeNano":5'))?.timeNano).toBe('1795168321901857301');
   });
 
-  test('falls back to seconds without timeNano', () => {
+  test('the event stream falls back to seconds without timeNano', () => {
     const text = '{"Type":"container","Action":"die","Actor":{"ID":"a"},"time":5}';
     expect(parseEvent(text)).toMatchObject({ timeNano: '5000000000', Actor: { Attributes: {} } });
   });
 
-  test('normalizes Podman’s died event and its exit code', () => {
+  test('the event stream normalizes Podman’s died event and its exit code', () => {
     const text =
       '{"Type":"container","Action":"died","Actor":{"ID":"a","Attributes":{"containerExitCode":"137","name":"web"}},"time":5}';
     expect(parseEvent(text)).toMatchObject({ Action: 'die', Actor: { Attributes: { exitCode: '137', name: 'web' } } });
   });
 
   test.each(['', '   ', 'no json', '{}', '{"message":"server error"}', '{"Type":"container","Action":"x","Actor":{}}'])(
-    'skips %j',
+    'the event stream skips %j',
     (text) => {
       expect(parseEvent(text)).toBeUndefined();
     },
   );
 
-  test('reads records of a JSON text sequence', () => {
+  test('the event stream reads records of a JSON text sequence', () => {
     expect(parseEvent(`\u001e${line('1')}`)?.Action).toBe('start');
   });
 
-  test('rejects a line that exceeds the length limit', () => {
+  test('the event stream rejects a line that exceeds the length limit', () => {
     const lines = new EventStreamParser();
     expect(() => {
       for (let i = 0; i < 6; i++) lines.push(Buffer.alloc(1 << 20, 0x20));

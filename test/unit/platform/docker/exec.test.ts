@@ -85,7 +85,7 @@ beforeEach(() => {
 const options = { argv: ['probe'], timeoutMs: 1000, outputBytesMax: 4096 };
 
 describe('a timed-out command', () => {
-  test('is killed only after the engine has started it', async () => {
+  test('a timed-out command is killed only after the engine has started it', async () => {
     inspects = [{ ...running, Pid: 0 }, { Running: false, ExitCode: null, Pid: 0 }, running, exited];
     const result = exec.run('web', options);
     await clock.advance(5000);
@@ -100,14 +100,14 @@ describe('a timed-out command', () => {
     ]);
   });
 
-  test('that survives the kill is reported and counted as an orphan', async () => {
+  test('a timed-out command that survives the kill is reported and counted as an orphan', async () => {
     const result = exec.run('web', options);
     await clock.advance(10_000);
     expect(await result).toMatchObject({ exitCode: null, timedOut: true, ended: { gone: false } });
     expect(counters.get('docker.exec.orphan')).toBe(1);
   });
 
-  test('that could not be killed is killed once, before the next run in its container', async () => {
+  test('a timed-out command that could not be killed is killed once, before the next run in its container', async () => {
     killer = { errorStatus: 409 };
     const first = exec.run('web', options);
     await clock.advance(10_000);

@@ -28,11 +28,11 @@ describe.each<[string, () => { readonly file: AppendFile; readonly content: () =
     },
   ],
 ])('an append-only file %s', (_, open) => {
-  test('is empty at first', async () => {
+  test('the file is empty at first', async () => {
     expect(await open().file.read()).toBe('');
   });
 
-  test('holds what was appended, in order', async () => {
+  test('the file holds what was appended, in order', async () => {
     const { file, content } = open();
     for (let i = 0; i < 200; i++) file.append(`${i}\n`);
     await file.sync();
@@ -41,7 +41,7 @@ describe.each<[string, () => { readonly file: AppendFile; readonly content: () =
     expect(content()).toBe(`${Array.from({ length: 200 }, (_, i) => `${i}\n`).join('')}end\n`);
   });
 
-  test('holds the replacement and the later appends', async () => {
+  test('the file holds the replacement and the later appends', async () => {
     const { file, content } = open();
     file.append('old\n');
     await file.sync();

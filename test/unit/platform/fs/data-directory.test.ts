@@ -11,7 +11,7 @@ beforeEach(() => {
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 describe('the data directory', () => {
-  test('writes, lists, reads and removes files', async () => {
+  test('the data directory writes, lists, reads and removes files', async () => {
     const files = await openDataDirectory(join(root, 'made'));
     await files.write('services/b', 'two', { sync: true });
     await files.write('services/a', 'one', { sync: false });
@@ -22,7 +22,7 @@ describe('the data directory', () => {
     expect(await files.list('nothing')).toEqual([]);
   });
 
-  test('removes only leftover temporary files when it is opened', async () => {
+  test('the data directory removes only leftover temporary files when it is opened', async () => {
     const kept = ['node-id', 'services/abc', 'services/notes.tmp', 'checks/state/def', 'raft/x.1.1.tmp'];
     const left = ['node-id.77.1.tmp', 'services/abc.77.2.tmp', 'checks/abc.1.3.tmp', 'checks/state/def.9.4.tmp'];
     for (const directory of ['services', 'checks/state', 'raft']) mkdirSync(join(root, directory), { recursive: true });
@@ -32,7 +32,7 @@ describe('the data directory', () => {
     expect(left.filter((name) => existsSync(join(root, name)))).toEqual([]);
   });
 
-  test('keeps the old file and leaves no temporary file when a write fails', async () => {
+  test('the data directory keeps the old file and leaves no temporary file when a write fails', async () => {
     const files = await openDataDirectory(root);
     await files.write('services/a', 'old', { sync: true });
     // A file cannot be renamed over a non-empty directory.
@@ -42,13 +42,13 @@ describe('the data directory', () => {
     expect(readFileSync(join(root, 'services/a'), 'utf8')).toBe('old');
   });
 
-  test('is created with its parents, and fails at once where that is impossible', async () => {
+  test('the data directory is created with its parents, and fails at once where that is impossible', async () => {
     await (await openDataDirectory(join(root, 'a/b/c'))).write('x', 'y', { sync: false });
     expect(readFileSync(join(root, 'a/b/c/x'), 'utf8')).toBe('y');
     await expect(openDataDirectory('/proc/portolan/data')).rejects.toThrow(/^ENOENT/);
   });
 
-  test('is rejected if it is a regular file', async () => {
+  test('the data directory is rejected if it is a regular file', async () => {
     writeFileSync(join(root, 'file'), '');
     await expect(openDataDirectory(join(root, 'file'))).rejects.toThrow('is not a directory');
   });

@@ -35,7 +35,7 @@ describe.each<[string, () => Disk]>([
   ],
   ['the simulated disk', () => faulty().mount()],
 ])('%s', (_, makeDisk) => {
-  test('writes at any offset, reads up to the end, truncates and extends', async () => {
+  test('the disk writes at any offset, reads up to the end, truncates and extends', async () => {
     const disk = makeDisk();
     const file = await disk.open('file', { create: true });
     await file.write(bytes('hello world'), 0);
@@ -50,7 +50,7 @@ describe.each<[string, () => Disk]>([
     expect(await text(disk, 'file')).toBe('hello\0\0!');
   });
 
-  test('opens an existing file unchanged, and throws ENOENT for a missing one', async () => {
+  test('the disk opens an existing file unchanged, and throws ENOENT for a missing one', async () => {
     const disk = makeDisk();
     const file = await disk.open('file', { create: true, durable: true });
     await file.write(bytes('kept'), 0);
@@ -60,7 +60,7 @@ describe.each<[string, () => Disk]>([
     await expect(disk.open('other', { create: false })).rejects.toMatchObject({ code: 'ENOENT' });
   });
 
-  test('lists, renames and removes files and directories', async () => {
+  test('the disk lists, renames and removes files and directories', async () => {
     const disk = makeDisk();
     expect(await disk.list('deep')).toEqual([]);
     await disk.makeDirectory('deep/inside');
@@ -92,7 +92,7 @@ describe('a crash', () => {
     return found;
   }
 
-  test('preserves a synced name and content', async () => {
+  test('a crash preserves a synced name and content', async () => {
     const synced = async (disk: Disk): Promise<void> => {
       const file = await disk.open('file', { create: true });
       await file.write(bytes('content'), 0);
@@ -102,14 +102,14 @@ describe('a crash', () => {
     expect(await outcomes(synced)).toEqual(new Set(['content']));
   });
 
-  test('can lose a file whose directory was not synced', async () => {
+  test('a crash can lose a file whose directory was not synced', async () => {
     const found = await outcomes(async (disk) => {
       await (await disk.open('file', { create: true, durable: true })).write(bytes('content'), 0);
     });
     expect(found).toEqual(new Set(['content', 'nothing']));
   });
 
-  test('tears unsynced writes at sector boundaries', async () => {
+  test('a crash tears unsynced writes at sector boundaries', async () => {
     const found = await outcomes(async (disk) => {
       const file = await disk.open('file', { create: true });
       await disk.syncDirectory('');
@@ -120,7 +120,7 @@ describe('a crash', () => {
     expect(found.size).toBe(4);
   });
 
-  test('prevents further operations from finishing', async () => {
+  test('a crash prevents further operations from finishing', async () => {
     const disk = faulty();
     const mounted = disk.mount();
     const file = await mounted.open('file', { create: true });

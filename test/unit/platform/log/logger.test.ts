@@ -116,31 +116,31 @@ describe('the text format', () => {
     ['    2026-11-20T10:14:02.104Z [TRACE] agent: tick: n=1 on=true\n', 'trace', 'agent', 'tick', { n: 1n, on: true }],
   ];
 
-  test.each(lines)('%j', (expected, level, name, message, fields) => {
+  test.each(lines)('the logger writes the recorded line %j', (expected, level, name, message, fields) => {
     const { logger, written } = open({ level: 'trace' });
     at(logger, name)[level](message, fields);
     expect(written).toEqual([expected]);
   });
 
-  test('omits a field whose value is undefined', () => {
+  test('the logger omits a field whose value is undefined', () => {
     const { logger, written } = open();
     logger.info('hello', { address: undefined });
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [INFO]  agent: hello\n']);
   });
 
-  test('escapes terminal control characters', () => {
+  test('the logger escapes terminal control characters', () => {
     const { logger, written } = open();
     logger.info('name \u001b[2J', { label: 'a\u0007b\rc' });
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [INFO]  agent: name \\x1b[2J: label=a\\x07b\\x0dc\n']);
   });
 
-  test('escapes line breaks in the message, the field names and the values', () => {
+  test('the logger escapes line breaks in the message, the field names and the values', () => {
     const { logger, written } = open();
     logger.info('a\nb', { 'c\nd': 'e\u2028f', list: ['g\nh'] });
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [INFO]  agent: a\\nb: c\\nd=e\\u2028f list=["g\\nh"]\n']);
   });
 
-  test('truncates long messages, texts and lists', () => {
+  test('the logger truncates long messages, texts and lists', () => {
     const { logger, written } = open();
     const long = 'x'.repeat(1_000_000);
     logger.info(long, { long, list: Array.from({ length: 100_000 }, () => 'item'), last: 1 });
@@ -148,7 +148,7 @@ describe('the text format', () => {
     expect(written[0]).toMatch(/x\.\.\.\(1000000 characters\)"? list=\[item, .*, \.\.\.\] last=1\n$/);
   });
 
-  test('replaces a field that throws when it is read', () => {
+  test('the logger replaces a field that throws when it is read', () => {
     const { logger, written } = open();
     logger.info('x', {
       get broken() {
@@ -158,7 +158,7 @@ describe('the text format', () => {
     expect(written[0]).toContain('x: broken=[Unreadable]');
   });
 
-  test('counts the lines that standard output rejects and reports them when it recovers', () => {
+  test('the logger counts the lines that standard output rejects and reports them when it recovers', () => {
     const lines: string[] = [];
     let isBroken = true;
     const write = (text: string): void => {
@@ -173,7 +173,7 @@ describe('the text format', () => {
     expect(lines).toEqual([expect.stringContaining('three'), expect.stringContaining('dropped_count=2')]);
   });
 
-  test('handles values that JSON cannot represent', () => {
+  test('the logger handles values that JSON cannot represent', () => {
     const circle: Record<string, unknown> = {};
     circle['self'] = circle;
     const text = open();
@@ -190,7 +190,7 @@ describe('the JSON format', () => {
     .trimEnd()
     .split('\n');
 
-  test('matches every recorded line of a Consul agent', () => {
+  test('the JSON format matches every recorded line of a Consul agent', () => {
     expect(recorded.length).toBeGreaterThan(40);
     const { logger, written } = open({ json: true });
     for (const line of recorded) {
@@ -205,13 +205,13 @@ describe('the JSON format', () => {
 });
 
 describe('the level', () => {
-  test.each(logLevels)('%s writes lines of that level and above', (level) => {
+  test.each(logLevels)('the level %s writes lines of that level and above', (level) => {
     const { logger, written } = open({ level });
     for (const each of logLevels) logger[each](each);
     expect(written.map((line) => line.trim().split(' ').at(-1))).toEqual(logLevels.slice(logLevels.indexOf(level)));
   });
 
-  test('changes at run time for loggers that exist already', () => {
+  test('the level changes at run time for loggers that exist already', () => {
     const { logger, written, setLevel, level } = open({ level: 'error' });
     const http = logger.named('http');
     http.debug('before');
@@ -221,7 +221,7 @@ describe('the level', () => {
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [DEBUG] agent.http: after\n']);
   });
 
-  test('prevents a disabled call from reading its fields', () => {
+  test('the level prevents a disabled call from reading its fields', () => {
     const { logger } = open({ level: 'warn' });
     const fields = Object.defineProperty({}, 'expensive', {
       enumerable: true,
@@ -234,13 +234,13 @@ describe('the level', () => {
 });
 
 describe('colour', () => {
-  test('applies only to the level label', () => {
+  test('colour applies only to the level label', () => {
     const { logger, written } = open({ color: true });
     logger.warn('x');
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z \u001b[33m[WARN] \u001b[0m agent: x\n']);
   });
 
-  test('is never used in JSON or for a monitor client', () => {
+  test('colour is never used in JSON or for a monitor client', () => {
     const { logger, written, subscribe, flush } = open({ color: true, json: true });
     const lines: string[] = [];
     subscribe({ level: 'info', json: false }, (line) => lines.push(line));
@@ -251,7 +251,7 @@ describe('colour', () => {
 });
 
 describe('a monitor client', () => {
-  test('gets lines below the level of stdout, without indentation, in its requested format', () => {
+  test('a monitor client gets lines below the level of stdout, without indentation, in its requested format', () => {
     const { logger, written, subscribe, runDeferred } = open({ level: 'error' });
     const text: string[] = [];
     const json: string[] = [];
@@ -276,7 +276,7 @@ describe('a monitor client', () => {
     ]);
   });
 
-  test('gets no lines after it unsubscribes, not even buffered ones', () => {
+  test('a monitor client gets no lines after it unsubscribes, not even buffered ones', () => {
     const { logger, subscribe, runDeferred } = open();
     const lines: string[] = [];
     const leave = subscribe({ level: 'info', json: false }, (line) => void lines.push(line));
@@ -288,7 +288,7 @@ describe('a monitor client', () => {
     expect(lines).toEqual([]);
   });
 
-  test('can log in its callback without recursion', () => {
+  test('a monitor client can log in its callback without recursion', () => {
     const { logger, subscribe, runDeferred } = open();
     const lines: string[] = [];
     subscribe({ level: 'info', json: false }, (line) => {
@@ -302,7 +302,7 @@ describe('a monitor client', () => {
     expect(lines).toHaveLength(2);
   });
 
-  test('that is too slow loses lines, and their number is logged when it unsubscribes', () => {
+  test('a monitor client that is too slow loses lines, and their number is logged when it unsubscribes', () => {
     const { logger, written, subscribe, runDeferred } = open();
     let taken = 0;
     const leave = subscribe({ level: 'info', json: false }, () => ++taken <= 500);
@@ -323,7 +323,7 @@ describe('the log file', () => {
       .sort()
       .map((name) => readFileSync(join(path, name), 'utf8'));
 
-  test('has a nanosecond timestamp in its name, mode 0640 and the same lines as stdout', () => {
+  test('the log file has a nanosecond timestamp in its name, mode 0640 and the same lines as stdout', () => {
     const path = directory();
     const { logger, written } = open({ color: true, file: { path: join(path, 'agent.txt') } });
     logger.info('x');
@@ -340,18 +340,18 @@ describe('the log file', () => {
     ['logs/agent', { directory: 'logs', base: 'agent', extension: '.log' }],
     ['logs/agent.txt', { directory: 'logs', base: 'agent', extension: '.txt' }],
     [tmpdir(), { directory: tmpdir(), base: 'consul', extension: '.log' }],
-  ])('%s is split into directory, base and extension', (path, parts) => {
+  ])('the log path %s is split into directory, base and extension', (path, parts) => {
     expect(logFileParts(path)).toEqual(parts);
   });
 
-  test('is rotated after rotateBytes', () => {
+  test('the log file is rotated after rotateBytes', () => {
     const path = directory();
     const { logger } = open({ file: { path: `${path}/`, rotateBytes: 60 } });
     for (const message of ['one', 'two', 'three']) logger.info(message);
     expect(read(path).map((text) => text.trim().split('\n').length)).toEqual([2, 1]);
   });
 
-  test('is rotated after 24 hours', () => {
+  test('the log file is rotated after 24 hours', () => {
     const path = directory();
     const { logger } = open({ file: { path: `${path}/` } });
     logger.info('one');
@@ -367,7 +367,7 @@ describe('the log file', () => {
     [0, 4],
     [2, 3],
     [-1, 1],
-  ])('with filesMax %i leaves %i of four files', (filesMax, left) => {
+  ])('with filesMax %i, rotation leaves %i of four files', (filesMax, left) => {
     const path = directory();
     const { logger } = open({ file: { path: `${path}/`, rotateBytes: 1, filesMax } });
     for (const message of ['one', 'two', 'three', 'four']) logger.info(message);
@@ -376,7 +376,7 @@ describe('the log file', () => {
     expect(files.at(-1)).toContain('four');
   });
 
-  test('is rotated without deleting files that have another base name', () => {
+  test('the log file is rotated without deleting files that have another base name', () => {
     const path = directory();
     const first = open({ file: { path: join(path, 'other-1'), filesMax: -1 } });
     first.logger.info('x');
@@ -386,14 +386,14 @@ describe('the log file', () => {
     expect(readdirSync(path).filter((name) => name.startsWith('other-1-'))).toHaveLength(1);
   });
 
-  test('fails with a suggested fix if its directory does not exist', () => {
+  test('the log file fails with a suggested fix if its directory does not exist', () => {
     const path = join(directory(), 'missing');
     expect(() => open({ file: { path: `${path}/` } })).toThrow(
       new RegExp(`log_file: cannot open .*ENOENT.*Create the directory ${path}`),
     );
   });
 
-  test('gets no lines after close, but stdout does', () => {
+  test('the log file gets no lines after close, but stdout does', () => {
     const path = directory();
     const { logger, close, written } = open({ file: { path: `${path}/` } });
     close();

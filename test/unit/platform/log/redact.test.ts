@@ -30,7 +30,7 @@ function open(secrets: readonly string[] = []) {
   return { write };
 }
 
-describe('a log line never contains', () => {
+describe('redaction', () => {
   test.each([
     ['a token in a URL', 'PUT /v1/kv/a?token=s3cret&raw', undefined],
     ['a token in a URL whatever its case', 'x', { url: '/v1/agent/monitor?Token=s3cret' }],
@@ -46,13 +46,13 @@ describe('a log line never contains', () => {
     ['an Authorization header', 'x', { error: new Error('refused (Authorization: Bearer s3cret)') }],
     ['a token in a record', 'x', { request: { Name: 'a', Token: 's3cret' } }],
     ['a token in a quoted body', 'cannot read {"SecretID": "s3cret"}', undefined],
-  ])('%s', (_, message, fields) => {
+  ])('a log line never contains %s', (_, message, fields) => {
     const line = open().write(message, fields);
     expect(line).not.toContain('s3cret');
     expect(line).toContain('<hidden>');
   });
 
-  test('a secret of the agent in any position', () => {
+  test('a log line never contains a secret of the agent in any position', () => {
     const secret = 'c2VjcmV0"\\ko=';
     expect(open([secret]).write(`peer said ${secret}`, { a: { b: [secret] } })).not.toContain('ko=');
   });
@@ -66,7 +66,7 @@ test.each([
   expect(open(['short']).write(message, fields)).not.toContain('hidden');
 });
 
-test('a secret that the length limit divides is still hidden', () => {
+test('a secret that is cut by the length limit is still hidden', () => {
   const padding = 'x'.repeat(logValueLengthMax - 20);
   expect(open().write(`${padding} http://u:s3cret${'y'.repeat(100)}@host`)).not.toContain('s3cret');
 });

@@ -22,7 +22,7 @@ function open(options: Partial<MetricsOptions> = {}, wallStartMs = start) {
 }
 
 describe('an interval', () => {
-  test('is returned with its statistics once it is complete', () => {
+  test('a metrics interval is returned with its statistics once it is complete', () => {
     const { clock, metrics, snapshot } = open();
     for (const value of [2, 4, 4, 4, 5, 5, 7, 9]) metrics.sample(['raft', 'commitTime'], value);
     metrics.count(['serf', 'events']);
@@ -65,7 +65,7 @@ describe('an interval', () => {
     });
   });
 
-  test('is passed to the listeners when it ends', () => {
+  test('a metrics interval is passed to the listeners when it ends', () => {
     const { clock, metrics, onInterval } = open();
     const ended: string[] = [];
     const leave = onInterval(({ Counters }) => void ended.push(Counters.map(({ Name }) => Name).join()));
@@ -77,7 +77,7 @@ describe('an interval', () => {
     expect(ended).toEqual(['consul.a', 'consul.b']);
   });
 
-  test('is aligned to multiples of ten seconds of wall time', () => {
+  test('a metrics interval is aligned to multiples of ten seconds of wall time', () => {
     const { clock, metrics, snapshot } = open({}, start + 7000);
     metrics.count(['a']);
     expect(snapshot()).toMatchObject({ Timestamp: '2026-11-20 10:22:20 +0000 UTC', Counters: [{ Sum: 1 }] });
@@ -90,7 +90,7 @@ describe('an interval', () => {
     expect(snapshot().Counters).toEqual([]);
   });
 
-  test('keeps one series per set of labels, sorted', () => {
+  test('a metrics interval keeps one series per set of labels, sorted', () => {
     const { metrics, snapshot } = open();
     metrics.count(['q'], 1, [{ name: 'service', value: 'web' }]);
     metrics.count(['q'], 1, [{ name: 'service', value: 'api' }]);
@@ -101,7 +101,7 @@ describe('an interval', () => {
     ]);
   });
 
-  test('drops and counts series beyond the limit', () => {
+  test('a metrics interval drops and counts series beyond the limit', () => {
     const { clock, metrics, snapshot } = open();
     for (let n = 0; n < metricsSeriesMax + 3; n++) metrics.count(['q'], 1, [{ name: 'n', value: String(n) }]);
     metrics.gauge(['g'], 1);
@@ -114,7 +114,7 @@ describe('an interval', () => {
     expect(Counters.find(({ Labels }) => Labels['n'] === '0')).toMatchObject({ Sum: 2 });
   });
 
-  test('has the gauges that collect sets at its end', () => {
+  test('a metrics interval has the gauges that collect sets at its end', () => {
     let value = 0;
     const { clock, snapshot } = open({ collect: (metrics) => metrics.gauge(['runtime', 'x'], ++value) });
     expect(snapshot().Gauges).toMatchObject([{ Value: 1 }]);
@@ -124,7 +124,7 @@ describe('an interval', () => {
     expect(snapshot().Gauges).toMatchObject([{ Value: 3 }]);
   });
 
-  test('no longer ends after stop', () => {
+  test('a metrics interval no longer ends after stop', () => {
     let calls = 0;
     const { clock, stop } = open({ collect: () => void calls++ });
     stop();
@@ -134,7 +134,7 @@ describe('an interval', () => {
 });
 
 describe('names', () => {
-  test('of gauges have the host name after the prefix, others do not', () => {
+  test('gauge names have the host name after the prefix, and other names do not', () => {
     const { metrics, snapshot } = open({ hostName: 'box-1', prefix: 'p' });
     metrics.gauge(['g'], 1);
     metrics.count(['c']);
@@ -152,7 +152,7 @@ describe('names', () => {
     ['the longer rule wins', ['-consul.a', '+consul.a.b'], true, 'consul.a.b.c', true],
     ['the longer rule wins in any order', ['+consul.a.b', '-consul.a'], true, 'consul.a.x', false],
     ['the blocking rule wins for equal prefixes', ['+consul.a', '-consul.a'], true, 'consul.a', false],
-  ])('%s', (_title, rules, byDefault, name, passes) => {
+  ])('metric filter: %s', (_title, rules, byDefault, name, passes) => {
     expect(prefixFilter(rules, byDefault)(name)).toBe(passes);
   });
 
@@ -171,11 +171,11 @@ describe('names', () => {
 });
 
 describe('Prometheus text', () => {
-  test('is off without a retention time', () => {
+  test('the Prometheus exporter is off without a retention time', () => {
     expect(open({ prometheusRetentionMs: 0 }).prometheus()).toBeNull();
   });
 
-  test('has cumulative counters, gauges, and summaries with quantiles, sum and count', () => {
+  test('the Prometheus exporter has cumulative counters, gauges, and summaries with quantiles, sum and count', () => {
     const { clock, metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.count(['rpc', 'request'], 2);
     clock.advanceSync(20_000);
@@ -202,7 +202,7 @@ describe('Prometheus text', () => {
     );
   });
 
-  test('has help texts with any prefix and host name, including for names with variable parts', () => {
+  test('the Prometheus exporter has help texts with any prefix and host name, including for names with variable parts', () => {
     const { metrics, prometheus } = open({
       prometheusRetentionMs: 60_000,
       prefix: 'a.b',
@@ -245,7 +245,7 @@ describe('Prometheus text', () => {
     expect(prometheus()).toBe('# HELP consul_q consul_q\n# TYPE consul_q counter\nconsul_q{service="here"} 1\n');
   });
 
-  test('escapes label values and cleans names', () => {
+  test('the Prometheus exporter escapes label values and cleans names', () => {
     const { metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.count(['q'], 1, [{ name: 'a-b', value: 'x"y\\z\nw' }]);
     expect(prometheus()).toContain('consul_q{a_b="x\\"y\\\\z\\nw"} 1\n');
@@ -253,7 +253,7 @@ describe('Prometheus text', () => {
     expect(prometheusName(['9lives'])).toBe('_9lives');
   });
 
-  test('writes infinities as Prometheus reads them', () => {
+  test('the Prometheus exporter writes infinities as Prometheus reads them', () => {
     const { metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.gauge(['up'], Number.POSITIVE_INFINITY);
     metrics.gauge(['down'], Number.NEGATIVE_INFINITY);
@@ -261,14 +261,14 @@ describe('Prometheus text', () => {
     expect(prometheus()).toContain('consul_down -Inf\n');
   });
 
-  test('never gives one name two types', () => {
+  test('the Prometheus exporter never gives one name two types', () => {
     const { metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.count(['x']);
     metrics.gauge(['x'], 7);
     expect(prometheus()!.match(/# TYPE consul_x /g)).toHaveLength(1);
   });
 
-  test('accepts no series beyond the limit until others expire', () => {
+  test('the Prometheus exporter accepts no series beyond the limit until others expire', () => {
     const { clock, metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     const count = (value: string): void => metrics.count(['q'], 1, [{ name: 'n', value }]);
     for (let n = 0; n < metricsSeriesMax; n++) count(String(n));
@@ -289,7 +289,7 @@ describe('statsd', () => {
     return { clock, sent, metrics };
   };
 
-  test('lines are batched for 100 ms', () => {
+  test('statsd lines are batched for 100 ms', () => {
     const { clock, sent, metrics } = observe();
     metrics.count(['c'], 2, [{ name: 'service', value: 'web:1' }]);
     metrics.gauge(['g'], 1.5);
@@ -300,7 +300,7 @@ describe('statsd', () => {
     expect(sent).toEqual(['consul.c.web_1:2.000000|c\nconsul.box.g:1.500000|g\nconsul.s:3.000000|ms\n']);
   });
 
-  test('DogStatsD has tags', () => {
+  test('DogStatsD lines have tags', () => {
     const { clock, sent, metrics } = observe(['env:test']);
     metrics.count(['c'], 1, [{ name: 'service', value: 'a,b' }]);
     clock.advanceSync(100);
@@ -316,7 +316,7 @@ describe('statsd', () => {
     expect(sent.join('').split('\n')).toHaveLength(201);
   });
 
-  test('reaches a real socket', async () => {
+  test('statsd lines reach a real socket', async () => {
     const server = createSocket('udp4').bind(0, '127.0.0.1');
     await once(server, 'listening');
     const socket = openStatsdSocket(`127.0.0.1:${server.address().port}`);
@@ -329,7 +329,7 @@ describe('statsd', () => {
 });
 
 describe('runtime metrics', () => {
-  test('report heap, system bytes and open handles under Consul’s names', () => {
+  test('runtime metrics report heap, system bytes and open handles under Consul’s names', () => {
     const runtime = startRuntimeMetrics();
     const { snapshot, prometheus } = open({ ...runtime, prometheusRetentionMs: 60_000 });
     const gauges = new Map(snapshot().Gauges.map(({ Name, Value }) => [Name, Value]));

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { openStatsiteSocket } from '../../../../src/platform/metrics/statsd.ts';
 
-test('lines arrive, also after a reconnect', async () => {
+test('lines reach statsite, including after a reconnect', async () => {
   const server = createServer().listen(0, '127.0.0.1');
   await once(server, 'listening');
   const statsite = openStatsiteSocket(`127.0.0.1:${(server.address() as AddressInfo).port}`);

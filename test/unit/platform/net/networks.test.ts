@@ -86,7 +86,7 @@ function record(stream: Stream): { readonly data: Buffer[]; ended: boolean; drai
 }
 
 describe.each(worlds)('%s packets', (_, makeWorld) => {
-  test('arrive intact with the sender’s address, and can be replied to', async () => {
+  test('packets arrive intact with the sender’s address, and can be replied to', async () => {
     const { datagrams, until, settle } = makeWorld();
     const seen: { readonly text: string; readonly from: Endpoint }[] = [];
     const server = await settle(
@@ -106,7 +106,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     client.close();
   });
 
-  test('keep their bytes when the sender reuses its buffer', async () => {
+  test('packets keep their bytes when the sender reuses its buffer', async () => {
     const { datagrams, until, settle } = makeWorld();
     const seen: Uint8Array[] = [];
     const server = await settle(datagrams.bind(anyPort, (packet) => seen.push(packet)));
@@ -121,7 +121,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     server.close();
   });
 
-  test('need a port that is not yet bound, and close frees it', async () => {
+  test('packets need a port that is not yet bound, and close frees it', async () => {
     const { datagrams, settle } = makeWorld();
     const first = await settle(datagrams.bind(anyPort, () => {}));
     await expect(settle(datagrams.bind(first.local, () => {}))).rejects.toThrow('address already in use');
@@ -132,7 +132,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     again.close();
   });
 
-  test('that cannot be sent are dropped without an error', async () => {
+  test('packets that cannot be sent are dropped without an error', async () => {
     const { datagrams, until, settle } = makeWorld();
     let arrived = 0;
     const socket = await settle(datagrams.bind(anyPort, () => arrived++));
@@ -145,7 +145,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     expect(() => socket.send(new Uint8Array(3), socket.local)).not.toThrow();
   });
 
-  test('cannot be received on a non-local address', async () => {
+  test('packets cannot be received on a non-local address', async () => {
     const { datagrams, settle } = makeWorld();
     await expect(settle(datagrams.bind({ address: '192.0.2.1', port: 0 }, () => {}))).rejects.toThrow(
       'cannot assign requested address',
@@ -168,7 +168,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     return { world, here, there: there!, close: () => listener.close() };
   }
 
-  test('carry bytes in order in both directions, and each direction closes independently', async () => {
+  test('streams carry bytes in order in both directions, and each direction closes independently', async () => {
     const { world, here, there, close } = await pair();
     const seenHere = record(here);
     const seenThere = record(there);
@@ -186,7 +186,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('report the local and remote addresses', async () => {
+  test('streams report the local and remote addresses', async () => {
     const { here, there, close } = await pair();
     expect(here.remote).toEqual(there.local);
     expect(there.remote).toEqual(here.local);
@@ -195,7 +195,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('lose no data before the first subscription or when the subscriber changes', async () => {
+  test('streams lose no data before the first subscription or when the subscriber changes', async () => {
     const { world, here, there, close } = await pair();
     here.write(Buffer.from('early'));
     const idle = record(here);
@@ -214,7 +214,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('apply backpressure from a paused reader and lose no data', async () => {
+  test('streams apply backpressure from a paused reader and lose no data', async () => {
     const { world, here, there, close } = await pair();
     const seenHere = record(here);
     const seenThere = record(there);
@@ -236,7 +236,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('close on both ends after destroy', async () => {
+  test('streams close on both ends after destroy', async () => {
     const { world, here, there, close } = await pair();
     const seenHere = record(here);
     const seenThere = record(there);
@@ -254,7 +254,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await close();
   });
 
-  test('fail to connect to a closed port', async () => {
+  test('streams fail to connect to a closed port', async () => {
     const world = makeWorld();
     const listener = await world.settle(world.streams.listen(anyPort, () => {}));
     await listener.close();
@@ -263,14 +263,14 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     );
   });
 
-  test('stop connecting on abort', async () => {
+  test('streams stop connecting on abort', async () => {
     const world = makeWorld();
     const reason = new Error('changed my mind');
     const options = { timeoutMs, signal: AbortSignal.abort(reason) };
     await expect(world.settle(world.streams.connect({ address, port: 9 }, options))).rejects.toBe(reason);
   });
 
-  test('cannot listen on a port that is in use', async () => {
+  test('streams cannot listen on a port that is in use', async () => {
     const world = makeWorld();
     const listener = await world.settle(world.streams.listen(anyPort, () => {}));
     await expect(world.settle(world.streams.listen(listener.local, () => {}))).rejects.toThrow('already in use');
@@ -293,7 +293,7 @@ describe('a real stream', () => {
     return { stream: new TcpStream(socket as Socket, ends), calls };
   }
 
-  test('combines the writes of one tick', async () => {
+  test('a real stream combines the writes of one tick', async () => {
     const { stream, calls } = written();
     for (const text of ['a', 'b', 'c']) stream.write(Buffer.from(text));
     await new Promise((resolve) => setImmediate(resolve));
@@ -302,7 +302,7 @@ describe('a real stream', () => {
     expect(calls).toEqual([['a', 'b', 'c'], ['d']]);
   });
 
-  test('flushes pending writes before it is destroyed', () => {
+  test('a real stream flushes pending writes before it is destroyed', () => {
     const { stream, calls } = written();
     stream.write(Buffer.from('farewell'));
     stream.destroy();

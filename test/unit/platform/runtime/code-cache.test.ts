@@ -34,7 +34,7 @@ afterEach(() => rmSync(program, { recursive: true, force: true }));
 const files = (): readonly string[] => readdirSync(join(program, 'cache')).map((name) => join(program, 'cache', name));
 
 describe('compiled code', () => {
-  test('is returned unchanged and accepted by V8', () => {
+  test('compiled code is returned unchanged and accepted by V8', () => {
     expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
     cache.write('agent-AA.cjs', source, code);
     const cachedData = cache.read('agent-AA.cjs', source);
@@ -44,7 +44,7 @@ describe('compiled code', () => {
   test.each([
     ['small', ''],
     ['large', ' '.repeat(200_000)],
-  ])('of a %s source is rejected for another source or chunk, or if it is corrupt', (_size, rest) => {
+  ])('compiled code of a %s source is rejected for another source or chunk, or if it is corrupt', (_size, rest) => {
     const source = Buffer.from(`(function answer() { return 42; })${rest}`);
     const made = code();
     cache.write('agent-AA.cjs', source, () => made);
@@ -64,7 +64,7 @@ describe('compiled code', () => {
     }
   });
 
-  test('is rejected if other users could have written it', () => {
+  test('compiled code is rejected if other users could have written it', () => {
     cache.write('agent-AA.cjs', source, code);
     const [file] = files();
     chmodSync(file!, 0o664);
@@ -74,7 +74,7 @@ describe('compiled code', () => {
   });
 
   test.runIf(isRoot)(
-    'is rejected if another user owns it, and the home cache is used for another user’s program',
+    'compiled code is rejected if another user owns it, and the home cache is used for another user’s program',
     () => {
       cache.write('agent-AA.cjs', source, code);
       chownSync(files()[0]!, otherUser, otherUser);
@@ -90,7 +90,7 @@ describe('compiled code', () => {
     },
   );
 
-  test('of a previous build is removed on the next write, and no partial file remains', () => {
+  test('compiled code of a previous build is removed on the next write, and no partial file remains', () => {
     cache.write('agent-AA.cjs', source, code);
     cache.write('table-AA.cjs', source, code);
     cache.write('agent-BB.cjs', source, code);
@@ -100,7 +100,7 @@ describe('compiled code', () => {
     expect(files().map((file) => /(\w+-\w+)\.cjs/.exec(file)![1])).toEqual(['agent-BB', 'table-AA']);
   });
 
-  test('is silently not saved if the directory cannot be created', () => {
+  test('compiled code is silently not saved if the directory cannot be created', () => {
     writeFileSync(join(program, 'cache'), 'a file');
     cache.write('agent-AA.cjs', source, code);
     expect(cache.read('agent-AA.cjs', source)).toBeUndefined();

@@ -39,7 +39,7 @@ test('the heap becomes small again only after a sustained idle period', () => {
   expect(observe(policy, idle, 1)).toBe('small');
 });
 
-test('moderate load keeps the mode and resets the idle count', () => {
+test('moderate load keeps the GC mode and resets the idle count', () => {
   const policy = new HeapPolicy();
   observe(policy, 1, busySamples);
   expect(observe(policy, between, 100)).toBe('fast');
@@ -92,7 +92,7 @@ test.each([
   ['24.1.0', 'false', false],
   ['25.0.0', undefined, false],
   ['26.0.0', undefined, false],
-])('on Node.js %s with PORTOLAN_GC_TUNING=%s, tuning is enabled: %s', (version, setting, expected) => {
+])('on Node.js %s with PORTOLAN_GC_TUNING=%s, whether tuning is enabled is %s', (version, setting, expected) => {
   expect(isGcTuningEnabled(version, { PORTOLAN_GC_TUNING: setting })).toBe(expected);
 });
 

@@ -113,7 +113,7 @@ function connected(handler: Handler, chunkBytes = 7) {
 }
 
 describe('requests', () => {
-  test('are handled concurrently and their responses are sent in order', async () => {
+  test('requests are handled concurrently and their responses are sent in order', async () => {
     const waiting: ((response: RaftReply) => void)[] = [];
     const { client, dialled, settle } = connected(() => new Promise((resolve) => waiting.push(resolve)));
     const responses = [0, 1, 2].map((prev) => client.call(peer, append(prev)));
@@ -129,7 +129,7 @@ describe('requests', () => {
     expect(lastLogs).toEqual([0, 1, 2]);
   });
 
-  test('for votes do not wait behind entries', async () => {
+  test('requests for votes do not wait behind entries', async () => {
     const { client, settle } = connected((request) =>
       request.rpc === 'requestVote' ? Promise.resolve(voted) : new Promise(() => {}),
     );
@@ -140,7 +140,7 @@ describe('requests', () => {
     await client.close();
   });
 
-  test("with an unsupported protocol version get hashicorp/raft's error, and the connection stays open", async () => {
+  test("requests with an unsupported protocol version get hashicorp/raft's error, and the connection stays open", async () => {
     const { client, dialled, settle } = connected(() => Promise.resolve(voted));
     const rejected = client.call(peer, vote(4, 1));
     rejected.catch(() => {});
@@ -151,7 +151,7 @@ describe('requests', () => {
     expect(dialled).toHaveLength(1);
   });
 
-  test('that the peer does not support fail with UnsupportedRequest', async () => {
+  test('requests that the peer does not support fail with UnsupportedRequest', async () => {
     const { client, settle } = connected(() => Promise.resolve({ ...voted, error: 'unexpected command' }));
     const rejected = client.call(peer, vote(1));
     rejected.catch(() => {});
@@ -159,7 +159,7 @@ describe('requests', () => {
     await expect(rejected).rejects.toThrow(UnsupportedRequest);
   });
 
-  test('time out after ten seconds, and the next one dials again', async () => {
+  test('requests time out after ten seconds, and the next one dials again', async () => {
     const { client, clock, dialled, settle } = connected(() => new Promise(() => {}));
     const lost = client.call(peer, append(0));
     lost.catch(() => {});
@@ -174,7 +174,7 @@ describe('requests', () => {
     await client.close();
   });
 
-  test('fail together when the connection breaks', async () => {
+  test('requests fail together when the connection breaks', async () => {
     const { client, dialled, settle } = connected(() => new Promise(() => {}));
     const calls = [client.call(peer, append(0)), client.call(peer, append(1))];
     for (const call of calls) call.catch(() => {});
@@ -183,7 +183,7 @@ describe('requests', () => {
     for (const call of calls) await expect(call).rejects.toThrow('connection reset by peer');
   });
 
-  test('to a server that moved go to its new address', async () => {
+  test('requests to a server that moved go to its new address', async () => {
     const { client, dialled, settle } = connected(() => Promise.resolve(appended(1)));
     const first = client.call(peer, append(0));
     await settle();
@@ -200,7 +200,7 @@ describe('a connection', () => {
     ['an unknown request type', '0980'],
     ['a malformed request', '01c3'],
     ['a float as the term', '0181a45465726dcb4000000000000000'],
-  ])('is closed without a response after %s', async (_, hex) => {
+  ])('a connection is closed without a response after %s', async (_, hex) => {
     const { server } = connected(() => Promise.resolve(voted));
     const pair = streamPair();
     const { a, b } = pair;
@@ -212,7 +212,7 @@ describe('a connection', () => {
     expect(seen.bytes).toHaveLength(0);
   });
 
-  test('is closed after 30 s of inactivity', async () => {
+  test('a connection is closed after 30 s of inactivity', async () => {
     const { client, clock, dialled, settle } = connected(() => Promise.resolve(appended(1)));
     const call = client.call(peer, append(0));
     await settle();
@@ -227,7 +227,7 @@ describe('a connection', () => {
 describe('a snapshot', () => {
   const state = Buffer.alloc(200_000, 'state ');
 
-  test('is transferred over a dedicated connection, which is then closed', async () => {
+  test('a snapshot is transferred over a dedicated connection, which is then closed', async () => {
     const got: Uint8Array[] = [];
     const { client, dialled, settle } = connected(async (_, body) => {
       for await (const chunk of body!.chunks) got.push(chunk);
@@ -240,7 +240,7 @@ describe('a snapshot', () => {
     expect(dialled.map(({ closed }) => closed)).toEqual([true]);
   });
 
-  test('that is not read is discarded, so that the next request can be parsed', async () => {
+  test('a snapshot that is not read is discarded, so that the next request can be parsed', async () => {
     const { server } = connected(() => Promise.resolve(installed));
     const pair = streamPair();
     const { a, b } = pair;
@@ -257,7 +257,7 @@ describe('a snapshot', () => {
     expect(seen.bytes.toString('hex')).toBe(Buffer.concat([one, one]).toString('hex'));
   });
 
-  test('that is truncated causes an error in its reader', async () => {
+  test('a snapshot that is truncated causes an error in its reader', async () => {
     let failure: Error | undefined;
     const { client, dialled, settle } = connected(async (_, body) => {
       try {

@@ -54,7 +54,7 @@ test('the recordings cover every request type and include rejected requests', ()
 
 describe('requests', () => {
   test.each(served.filter(({ sender }) => sender === 'real').map((vector) => [vector.name, vector] as const))(
-    'round-trip byte for byte: %s',
+    'requests round-trip byte for byte: %s',
     (_, { request_hex, rpc_type }) => {
       const bytes = hex(request_hex);
       const [type, request] = splitValues(bytes);
@@ -68,7 +68,7 @@ describe('requests', () => {
 
   const decoded = served.flatMap((vector) => (vector.request ? [[vector.name, vector, vector.request] as const] : []));
 
-  test.each(decoded)('are decoded as Consul decodes them: %s', (_, vector, fields) => {
+  test.each(decoded)('requests are decoded as Consul decodes them: %s', (_, vector, fields) => {
     const [, request] = splitValues(hex(vector.request_hex));
     const message = decodeRequest(rpcOfType(vector.rpc_type)!, request!);
     for (const field of ['Term', 'LastLogIndex', 'PrevLogEntry', 'Size', 'Leader', 'Candidate', 'LeadershipTransfer']) {
@@ -79,7 +79,7 @@ describe('requests', () => {
   });
 
   test.each(known.filter(({ outcome }) => outcome !== undefined).map((v) => [v.name, v] as const))(
-    'that Consul cannot decode are rejected: %s',
+    'requests that Consul cannot decode are rejected: %s',
     (_, { rpc_type, request_hex }) => {
       // Portolan supports pre-vote, although Consul 1.8 does not.
       if (rpc_type === 4) return;
@@ -89,7 +89,7 @@ describe('requests', () => {
   );
 
   test.each(served.map((vector) => [vector.name, vector] as const))(
-    'pass or fail the version check as in Consul: %s',
+    'requests pass or fail the version check as in Consul: %s',
     (_, vector) => {
       const [, request] = splitValues(hex(vector.request_hex));
       const versionError = validateProtocolVersion(decodeRequest(rpcOfType(vector.rpc_type)!, request!));
@@ -110,22 +110,25 @@ describe('requests', () => {
 describe('responses', () => {
   const withReply = served.filter(({ reply_hex }) => reply_hex);
 
-  test.each(withReply.map((vector) => [vector.name, vector] as const))('round-trip byte for byte: %s', (_, vector) => {
-    const rpc = rpcOfType(vector.rpc_type) as RaftRpc;
-    const bytes = hex(vector.reply_hex!);
-    const [error, value] = splitValues(bytes);
-    if (vector.reply_error) {
-      expect(() => decodeReply(rpc, error!, value!)).toThrow(vector.reply_error);
-      if (vector.reply === null) {
-        const reencoded = encodeReply({ error: vector.reply_error, message: null });
-        expect(Buffer.from(reencoded).toString('hex')).toBe(vector.reply_hex);
+  test.each(withReply.map((vector) => [vector.name, vector] as const))(
+    'responses round-trip byte for byte: %s',
+    (_, vector) => {
+      const rpc = rpcOfType(vector.rpc_type) as RaftRpc;
+      const bytes = hex(vector.reply_hex!);
+      const [error, value] = splitValues(bytes);
+      if (vector.reply_error) {
+        expect(() => decodeReply(rpc, error!, value!)).toThrow(vector.reply_error);
+        if (vector.reply === null) {
+          const reencoded = encodeReply({ error: vector.reply_error, message: null });
+          expect(Buffer.from(reencoded).toString('hex')).toBe(vector.reply_hex);
+        }
+        return;
       }
-      return;
-    }
-    const message = decodeReply(rpc, error!, value!);
-    expect(message.response).toEqual(vector.reply);
-    expect(Buffer.from(encodeReply({ error: '', message })).toString('hex')).toBe(vector.reply_hex);
-  });
+      const message = decodeReply(rpc, error!, value!);
+      expect(message.response).toEqual(vector.reply);
+      expect(Buffer.from(encodeReply({ error: '', message })).toString('hex')).toBe(vector.reply_hex);
+    },
+  );
 });
 
 describe('configurations', () => {
@@ -141,7 +144,7 @@ describe('configurations', () => {
   const entries = scenarios.flatMap((scenario) => scenario.entries);
 
   test.each(entries.filter(({ log_type }) => log_type === 5).map((entry) => [entry.index, entry] as const))(
-    'entry %i round-trips byte for byte',
+    'the configuration in entry %i round-trips byte for byte',
     (_, { data_hex, payload }) => {
       const configuration = decodeConfiguration(hex(data_hex));
       expect(configuration).toEqual(payload);
@@ -149,7 +152,7 @@ describe('configurations', () => {
     },
   );
 
-  test('of protocol 2 are lists of voter addresses', () => {
+  test('configurations of protocol 2 are lists of voter addresses', () => {
     const old = entries.filter(({ log_type }) => log_type === 3);
     expect(old.length).toBeGreaterThan(0);
     for (const { index, data_hex, payload } of old) {

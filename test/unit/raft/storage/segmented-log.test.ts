@@ -49,7 +49,7 @@ async function readAll(log: SegmentedLog): Promise<LogEntry[]> {
 const texts = (found: readonly LogEntry[]): string[] =>
   found.map(({ Index, Term, Data }) => `${Index}/${Term} ${Buffer.from(Data!).toString()}`);
 
-test('caches a few megabytes of recent entries and reads older ones from disk', async () => {
+test('the log caches a few megabytes of recent entries and reads older ones from disk', async () => {
   const disk = realDisk();
   const log = await SegmentedLog.open({ disk, directory: 'log', logger: quietLogger });
   const large = 'x'.repeat(1024 * 1024);
@@ -67,7 +67,7 @@ test('caches a few megabytes of recent entries and reads older ones from disk', 
   await log.close();
 });
 
-test('caches at most a few hundred entries, however small they are', async () => {
+test('the log caches at most a few hundred entries, however small they are', async () => {
   const disk = realDisk();
   const log = await SegmentedLog.open({ disk, directory: 'log', logger: quietLogger });
   for (let index = 1; index <= 1_000; index += 100) await log.append(entries(index, index + 99));
@@ -202,7 +202,7 @@ describe('preallocated space', () => {
   const sizeOf = async (disk: Disk): Promise<number> =>
     (await disk.open(`log/${(await disk.list('log')).at(-1)}`, { create: false })).size();
 
-  test('is used by later writes and released on close', async () => {
+  test('preallocated space is used by later writes and released on close', async () => {
     const disk = faultyDisk().mount();
     const log = await open(disk, 1 << 20);
     await log.append(entries(1, 1));
@@ -213,7 +213,7 @@ describe('preallocated space', () => {
     expect(await sizeOf(disk)).toBe(16 + 9 * 56 + markBytes);
   });
 
-  test('is not reported as a torn write after a crash and contains no truncated entries', async () => {
+  test('preallocated space is not reported as a torn write after a crash and contains no truncated entries', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount(), 1 << 20);
     await log.append(entries(1, 9));
@@ -230,7 +230,7 @@ describe('preallocated space', () => {
     expect(warn).not.toHaveBeenCalled();
   });
 
-  test('does not mask entries that were overwritten with zeros', async () => {
+  test('preallocated space does not mask entries that were overwritten with zeros', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount());
     for (const entry of entries(1, 20)) await log.append([entry]);
@@ -305,7 +305,7 @@ describe('after a crash', () => {
 });
 
 describe('corruption', () => {
-  test('anywhere in acknowledged data is detected and never served', async () => {
+  test('corruption anywhere in acknowledged data is detected and never served', async () => {
     const random = new SeededRandom(3);
     for (let round = 0; round < 200; round++) {
       const faulty = faultyDisk(round);
@@ -325,7 +325,7 @@ describe('corruption', () => {
     }
   });
 
-  test('is reported with the entry, file and offset', async () => {
+  test('corruption is reported with the entry, file and offset', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount(), 1 << 20);
     for (const entry of entries(1, 9)) await log.append([entry]);
@@ -335,7 +335,7 @@ describe('corruption', () => {
     );
   });
 
-  test('in a running server is detected when the entry is read from disk', async () => {
+  test('corruption in a running server is detected when the entry is read from disk', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount());
     for (const entry of entries(1, 200)) await log.append([entry]);
@@ -343,7 +343,7 @@ describe('corruption', () => {
     await expect(log.read(1, 1, 1000)).rejects.toThrow(LogCorruptionError);
   });
 
-  test('by a missing segment is detected', async () => {
+  test('a missing segment is detected as corruption', async () => {
     const faulty = faultyDisk();
     const log = await open(faulty.mount());
     for (const entry of entries(1, 60)) await log.append([entry]);

@@ -46,13 +46,13 @@ async function collect(all: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 describe('checksums', () => {
-  test('CRC-32C of known bytes', () => {
+  test('CRC-32C matches the checksum of known bytes', () => {
     expect(crc32c(Buffer.from('123456789')).toString(16)).toBe('e3069283');
     expect(crc32c(new Uint8Array(32)).toString(16)).toBe('8a9136aa');
     expect(crc32c(Buffer.from('xx123456789'), 2)).toBe(0xe3069283);
   });
 
-  test('CRC-64/XZ of known bytes, in one chunk or several', () => {
+  test('CRC-64/XZ matches the checksum of known bytes, in one chunk or several', () => {
     const whole = new Crc64();
     whole.update(Buffer.from('123456789'));
     expect(Buffer.from(whole.digest()).toString('hex')).toBe('995dc9bbdf1939fa');
@@ -61,7 +61,7 @@ describe('checksums', () => {
     expect(parts.digest()).toEqual(whole.digest());
   });
 
-  test('CRC-64 of a state recorded from Consul', () => {
+  test('CRC-64 matches the checksum of a state recorded from Consul', () => {
     const crc = new Crc64();
     crc.update(state);
     expect(Buffer.from(crc.digest()).toString('base64')).toBe(archive.on_disk[0]!.crc64_computed_base64);
@@ -69,7 +69,7 @@ describe('checksums', () => {
 });
 
 describe('term and vote', () => {
-  test('are initially empty and persist once written', async () => {
+  test('term and vote are initially empty and persist once written', async () => {
     const disk = faulty();
     const store = await FileStableStore.open(disk.mount(), 'raft', 'vote');
     expect(await store.read()).toEqual({ currentTerm: 0, votedTerm: 0, votedFor: '' });
@@ -84,7 +84,7 @@ describe('term and vote', () => {
     expect(await reopened.read()).toEqual(states[2]);
   });
 
-  test('are at least as new as the last acknowledged write after any crash', async () => {
+  test('term and vote are at least as new as the last acknowledged write after any crash', async () => {
     for (let seed = 0; seed < 200; seed++) {
       const time = new VirtualClock();
       const disk = new FaultyDisk({ clock: time, random: new SeededRandom(seed), latencyMs: 4 });
@@ -105,7 +105,7 @@ describe('term and vote', () => {
     }
   });
 
-  test('survive a flipped bit in either copy, and damage to both is an error', async () => {
+  test('term and vote survive a flipped bit in either copy, and damage to both is an error', async () => {
     const disk = faulty();
     const store = await FileStableStore.open(disk.mount(), 'raft', 'vote');
     const newest = { currentTerm: 2, votedTerm: 2, votedFor: 'b' };
@@ -134,7 +134,7 @@ describe('snapshots on the disk', () => {
     return await sink.commit();
   }
 
-  test('are read back, newest first, and two are kept', async () => {
+  test('snapshots on the disk are read back, newest first, and two are kept', async () => {
     const disk = faulty();
     const store = await open(disk);
     for (const index of [10, 30, 20]) await write(store, index, `state ${index}`);
@@ -152,7 +152,7 @@ describe('snapshots on the disk', () => {
     });
   });
 
-  test('that are unfinished are not listed and are cleaned up', async () => {
+  test('snapshots on the disk that are unfinished are not listed and are cleaned up', async () => {
     const disk = faulty();
     const store = await open(disk);
     const sink = await store.create({ index: 5, term: 1, configuration, configurationIndex: 1 });
@@ -164,7 +164,7 @@ describe('snapshots on the disk', () => {
     expect(disk.files()).toEqual([]);
   });
 
-  test('with a flipped bit fail the checksum', async () => {
+  test('snapshots on the disk with a flipped bit fail the checksum', async () => {
     const disk = faulty();
     const store = await open(disk);
     const meta = await write(store, 10, 'the state');
@@ -172,7 +172,7 @@ describe('snapshots on the disk', () => {
     await expect(collect(store.read(meta))).rejects.toThrow('is damaged: its CRC-64 is');
   });
 
-  test('use the same meta.json format as Consul', () => {
+  test('snapshots on the disk use the same meta.json format as Consul', () => {
     const text = archive.on_disk[0]!.meta_json;
     expect(`${JSON.stringify(parseSnapshotMeta(text))}\n`).toBe(text);
     expect(() =>
@@ -186,13 +186,13 @@ describe('snapshots on the disk', () => {
 describe('archives', () => {
   const meta = parseSnapshotMeta(archive.members[0]!.text!);
 
-  test('written by Consul can be read', async () => {
+  test('archives written by Consul can be read', async () => {
     const content = await readArchive(streamOf(tar.subarray(0, 700), tar.subarray(700)));
     expect(content.meta).toEqual(meta);
     expect(Buffer.concat(content.state).equals(state)).toBe(true);
   });
 
-  test("written by Portolan have the same members and contents as Consul's", async () => {
+  test("archives written by Portolan have the same members and contents as Consul's", async () => {
     const withCrc = parseSnapshotMeta(archive.on_disk[0]!.meta_json);
     const written = await collect(writeArchive(withCrc, streamOf(state.subarray(0, 9), state.subarray(9)), 0));
     const content = await readArchive(streamOf(written));
@@ -203,7 +203,7 @@ describe('archives', () => {
     expect(written.includes(sums)).toBe(true);
   });
 
-  test('that are corrupt, truncated or have unexpected members are rejected', async () => {
+  test('archives that are corrupt, truncated or have unexpected members are rejected', async () => {
     const flipped = Buffer.from(tar);
     flipped[flipped.indexOf(state.subarray(0, 64)) + 20]! ^= 1;
     await expect(readArchive(streamOf(flipped))).rejects.toThrow('hash check failed for "state.bin"');
@@ -214,7 +214,7 @@ describe('archives', () => {
     await expect(readArchive(streamOf(Buffer.alloc(1024)))).rejects.toThrow('file missing for "meta.json"');
   });
 
-  test('require a state of the size in meta.json', async () => {
+  test('archives require a state of the size in meta.json', async () => {
     await expect(collect(writeArchive(meta, streamOf(Buffer.from('short')), 0))).rejects.toThrow('has 5 bytes');
   });
 });
@@ -226,7 +226,7 @@ describe('peers.json', () => {
   const otherId = '0a000000-0000-4000-8000-000000000002';
   const address = '10.0.0.1:8300';
 
-  test('lists servers by ID, with keys in any case', () => {
+  test('peers.json lists servers by ID, with keys in any case', () => {
     expect(parsePeers(good).Servers).toEqual([
       { Suffrage: 0, ID: 'a', Address: '10.0.0.1:8300' },
       { Suffrage: 1, ID: 'b', Address: '10.0.0.2:8300' },
@@ -266,13 +266,13 @@ describe('peers.json', () => {
       ],
       'listed as a non-voter',
     ],
-  ])('with %s is rejected and kept', async (_, peers, message) => {
+  ])('peers.json with %s is rejected and kept', async (_, peers, message) => {
     const { disk, recover } = await diskWith(peers);
     await expect(recover()).rejects.toThrow(message);
     expect(await disk.list('raft')).toEqual(['log', 'peers.info', 'peers.json']);
   });
 
-  test('is rejected and kept on a server without state', async () => {
+  test('peers.json is rejected and kept on a server without state', async () => {
     const { disk, recover } = await diskWith([{ id, address }], 0);
     await expect(recover()).rejects.toThrow('no state to recover');
     expect(await disk.list('raft')).toContain('peers.json');

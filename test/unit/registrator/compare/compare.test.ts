@@ -43,7 +43,7 @@ const formatDifferences = ({ differences }: Comparison): string[][] =>
   ]);
 
 describe('no difference', () => {
-  test('for the services that gliderlabs/registrator creates for typical containers', () => {
+  test('no difference is reported for the services that gliderlabs/registrator creates for typical containers', () => {
     const several = { name: 'db', image: 'acme/two', publish: { 80: ['1080'], 443: ['1443'], '53/udp': ['53'] } };
     const result = compared(
       [web, several],
@@ -57,7 +57,7 @@ describe('no difference', () => {
     expect(result).toEqual({ wanted: 4, same: 4, differences: [], others: [] });
   });
 
-  test('for reordered tags, check variables in the metadata, or an agent that omits check types', () => {
+  test('no difference is reported for reordered tags, check variables in the metadata, or an agent that omits check types', () => {
     const spec = {
       ...web,
       env: ['SERVICE_TAGS=a,b', 'SERVICE_REGION=eu', 'SERVICE_CHECK_HTTP=/health', 'SERVICE_CHECK_INTERVAL=5s'],
@@ -70,7 +70,7 @@ describe('no difference', () => {
     expect(compared([spec], [registered]).differences).toEqual([]);
   });
 
-  test("for another Portolan registrator's ownership metadata and container state check", () => {
+  test("no difference is reported for another Portolan registrator's ownership metadata and container state check", () => {
     const { definition } = map(web).services[0]!;
     const registered = registeredService('reghost:web1:80', 'web', 8080, {
       meta: { ...definition.meta },
@@ -79,7 +79,7 @@ describe('no difference', () => {
     expect(compared([web], [registered]).differences).toEqual([]);
   });
 
-  test('for services that no registrator created', () => {
+  test('no difference is reported for services that no registrator created', () => {
     const others = [
       registeredService('postgres', 'postgres', 5432),
       registeredService('otherhost:gone:80', 'web', 80),
@@ -92,7 +92,7 @@ describe('no difference', () => {
   });
 });
 
-describe('one difference, with the settings that preserve the current value', () => {
+describe('single differences', () => {
   const cases: readonly (readonly [
     title: string,
     box: ContainerSpec,
@@ -184,13 +184,16 @@ describe('one difference, with the settings that preserve the current value', ()
       [['check: tcp -> none', 'SERVICE_80_CHECK_TCP=']],
     ],
   ];
-  test.each(cases.map(([title, ...rest]) => ({ title, rest })))('$title', ({ rest }) => {
-    const [spec, registered, expected, options] = rest;
-    const result = compared([spec], [registeredService('reghost:web1:80', 'web', 8080, registered)], options);
-    expect(formatDifferences(result)).toEqual(expected);
-    expect(result).toMatchObject({ wanted: 1, same: 0, others: [] });
-    expect(result.differences[0]).toMatchObject({ service: 'reghost:web1:80', container: 'web1' });
-  });
+  test.each(cases.map(([title, ...rest]) => ({ title, rest })))(
+    'one difference is reported with the settings that avoid it: $title',
+    ({ rest }) => {
+      const [spec, registered, expected, options] = rest;
+      const result = compared([spec], [registeredService('reghost:web1:80', 'web', 8080, registered)], options);
+      expect(formatDifferences(result)).toEqual(expected);
+      expect(result).toMatchObject({ wanted: 1, same: 0, others: [] });
+      expect(result.differences[0]).toMatchObject({ service: 'reghost:web1:80', container: 'web1' });
+    },
+  );
 });
 
 describe('services that exist on only one side', () => {

@@ -1,4 +1,5 @@
-// Tests how the inspector identifies an engine and the agent's own container, and what the mapping makes of it.
+// Tests how the inspector identifies an engine and the agent's own container, and how that affects the registered
+// services.
 import { describe, expect, test } from 'vitest';
 import { type ContainerInspect, type DockerEngine, EngineError } from '../../../../src/interfaces/index.ts';
 import { createDryRunner, type RegistratorOptions } from '../../../../src/registrator/index.ts';
@@ -44,7 +45,7 @@ describe('an engine with a TCP endpoint', () => {
     ['uses the configured IP if it is the first engine', '192.0.2.7', { ip: '192.0.2.1' }, '192.0.2.1'],
     ['ignores the IP of the first engine', '192.0.2.7', { ip: '192.0.2.1', isAdditionalEngine: true }, '192.0.2.7'],
     ["is local if it runs the agent's container", '192.0.2.7', { ownContainerIds: [idOf('agent')] }, hostAddress],
-  ])('%s', async (_, address, options, expected) => {
+  ])('an engine with a TCP endpoint %s', async (_, address, options, expected) => {
     expect(await endpoints([web, inspectOf({ name: 'agent' })], options, at(address))).toEqual([
       `one ${expected}:8080`,
     ]);
@@ -66,11 +67,11 @@ describe("the agent's container", () => {
     return new Set((await endpoints(containers, options)).map((each) => each.split(' ')[0]));
   };
 
-  test('is skipped as a sidecar, and the container whose network it uses is registered', async () => {
+  test("the agent's container is skipped as a sidecar, and the container whose network it uses is registered", async () => {
     expect(await namesOf(app, agent)).toEqual(new Set(['app']));
   });
 
-  test('is skipped if another container uses its network', async () => {
+  test("the agent's container is skipped if another container uses its network", async () => {
     expect(await namesOf(agent, app)).toEqual(new Set(['app']));
   });
 });
@@ -89,7 +90,7 @@ test.each([
   ['passed in this run', '2026-11-21T09:01:00Z', [0, 1], 'healthy'],
   ['passed only in an earlier run', '2026-11-21T08:00:00Z', [0], 'starting'],
   ['has failed three times since', '2026-11-21T09:01:00Z', [0, 1, 1, 1], 'starting'],
-])('a HEALTHCHECK that is reset after it %s', async (_, Start, exitCodes, expected) => {
+])('the status of a reset HEALTHCHECK is derived from its log if it %s', async (_, Start, exitCodes, expected) => {
   const Health = { Status: 'starting', Log: exitCodes.map((ExitCode) => ({ Start, ExitCode })) };
   const { containers } = await dryRun([{ ...web, State: { ...web.State, Health } }]);
   expect(containers[0]?.inspect.State?.Health?.Status).toBe(expected);

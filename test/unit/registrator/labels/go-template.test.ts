@@ -48,7 +48,7 @@ describe('templates', () => {
     ['{{and true "x"}} {{or "" "y"}} {{not false}} {{lt 1 2}} {{print "a" 1}}', 'x y true true a1'],
     ['{{range $n, $net := .NetworkSettings.Networks}}{{$n}}={{$net.IPAddress}}{{end}}', 'bridge=172.17.0.2'],
     ['{{slice .Name 1}} {{slice "abcdef" 1 3}} {{slice .Config.Env 1}} {{urlquery "a b&c"}}', 'web bc [B=2] a+b%26c'],
-  ])('%s', (text, expected) => {
+  ])('the template %s is rendered as expected', (text, expected) => {
     expect(render(text)).toBe(expected);
   });
 
@@ -58,7 +58,7 @@ describe('templates', () => {
     ['{{.Created.Unix}} {{.Created.Year}} {{.State.FinishedAt.IsZero}}', '1700000000 2023 true'],
     ['{{.Created.UTC.Format "Mon 2 Jan 2006-01-02T15:04:05Z07:00"}}', 'Tue 14 Nov 2023-11-14T22:13:20Z'],
     ['{{join " " .Config.Cmd}}', 'serve --requirepass <hidden> <hidden> --port 80 <hidden>'],
-  ])('%s reads the inspect response as in gliderlabs/registrator', (text, expected) => {
+  ])('the template %s reads the inspect response as in gliderlabs/registrator', (text, expected) => {
     const inspect = {
       Id: 'a',
       Created: '2023-11-14T22:13:20.123456789Z',
@@ -84,13 +84,13 @@ describe('templates', () => {
     ['{{(print "a"}}', 'unclosed left paren'],
     ['{{}}', 'missing value'],
     [`{{${'('.repeat(100)}1${')'.repeat(100)}}}`, 'nested deeper'],
-  ])('%s fails when it is parsed: %s', (text, message) => {
+  ])('the template %s fails when it is parsed: %s', (text, message) => {
     expect(() => parseTemplate(text, sample)).toThrow(TemplateError);
     expect(() => parseTemplate(text, sample)).toThrow(message);
     expect(validateRegistratorOptions(optionsOf({ tags: text }))[0]).toContain(`-tags: `);
   });
 
-  test('output is bounded', () => {
+  test('template output is limited in size', () => {
     const long = `{{range .}}{{end}}`.replace('.', '(split "" $.ID)').replace('{{end}}', `${'x'.repeat(2000)}{{end}}`);
     expect(() => render(long)).toThrow('longer than');
   });

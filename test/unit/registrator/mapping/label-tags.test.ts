@@ -13,7 +13,7 @@ test('labels with a configured prefix become tags, and their commas stay', () =>
   ]);
 });
 
-test('without the setting, the explanation names it', () => {
+test('if no label prefix is configured, the explanation names the setting', () => {
   const [service] = map({ publish: { 80: ['8080'] }, labels: { 'traefik.enable': 'true' } }).services;
   expect(service!.definition.tags).toEqual([]);
   expect(service!.decisions.find(({ what }) => what === 'tags')!.because).toContain('tags_from_labels');
@@ -34,12 +34,12 @@ test('no label is copied if there are too many', () => {
 describe('Traefik labels', () => {
   const publish = { 80: ['8080'], 3000: ['32768'] };
 
-  test('go to the lowest port only, while other labels go to every service', () => {
+  test('Traefik labels go to the lowest port only, while other labels go to every service', () => {
     const labels = { 'traefik.enable': 'true', team: 'a', SERVICE_80_ALIAS: 'www' };
     expect(tagsOf({ publish, labels })).toEqual([['team=a', 'traefik.enable=true'], ['team=a'], ['team=a']]);
   });
 
-  test('go to the port that they name, with every container port replaced by its host port', () => {
+  test('Traefik labels go to the port that they name, with every container port replaced by its host port', () => {
     expect(tagsOf({ publish, labels: { [portLabel('a')]: '3000', [portLabel('b')]: '80' } })).toEqual([
       [],
       [`${portLabel('a')}=32768`, `${portLabel('b')}=8080`],
@@ -49,11 +49,11 @@ describe('Traefik labels', () => {
   test.each([
     ['that is already a host port', { [portLabel('a')]: '8080' }, '8080'],
     ['of a container address', { [portLabel('a')]: '80', SERVICE_INTERNAL: 'true' }, '80'],
-  ])('keep a port %s', (_title, labels, port) => {
+  ])('Traefik labels keep a port %s', (_title, labels, port) => {
     expect(tagsOf({ publish, labels })).toEqual([[`${portLabel('a')}=${port}`], []]);
   });
 
-  test('are not copied if they name a port that is not published', () => {
+  test('Traefik labels are not copied if they name a port that is not published', () => {
     const mapping = map({ publish, labels: { 'traefik.enable': 'true', [portLabel('a')]: '9000' } }, options);
     expect(mapping.services.flatMap(({ definition }) => definition.tags)).toEqual([]);
     expect(mapping.notes).toEqual([expect.stringContaining('port 9000 is not published')]);

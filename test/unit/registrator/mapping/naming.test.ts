@@ -32,10 +32,10 @@ describe('reading the variables', () => {
   test('entries are split at the first =, entries without = are skipped', () => {
     expect(names({ publish, env: ['SERVICE_NAME=a=b', 'SERVICE_NAME'] })).toEqual(['a=b']);
   });
-  test.each(['080', '+80'])('%s never matches port 80', (port) => {
+  test.each(['080', '+80'])('the variable %s never matches port 80', (port) => {
     expect(names({ publish, env: [`SERVICE_${port}_NAME=a`] })).toEqual(['one']);
   });
-  test('port-specific wins over general, whatever the order', () => {
+  test('a port-specific variable overrides a general variable in any order', () => {
     expect(names({ publish, env: ['SERVICE_80_NAME=port', 'SERVICE_NAME=general'] })).toEqual(['port']);
     expect(names({ publish, env: ['SERVICE_80_NAME=port'], labels: { SERVICE_NAME: 'general' } })).toEqual(['port']);
   });
@@ -84,7 +84,7 @@ describe('reading the variables', () => {
   });
 });
 
-describe("metadata that exceeds Consul's limits is corrected or dropped, and the service is kept", () => {
+describe("metadata that exceeds Consul's limits", () => {
   const many = Object.fromEntries(
     Array.from({ length: 80 }, (_, i) => [`SERVICE_K${String(i).padStart(2, '0')}`, 'v']),
   );
@@ -96,13 +96,16 @@ describe("metadata that exceeds Consul's limits is corrected or dropped, and the
     ['key starting consul-', { env: ['SERVICE_CONSUL-X=1'] }, {}],
     ['a reserved ownership key', { env: ['SERVICE_PORTOLAN-CONTAINER=1'] }, {}],
   ];
-  test.each(rows)('%s', (_, spec, expected) => {
-    const mapping = map({ publish, ...spec });
-    expect(mapping.services).toHaveLength(1);
-    expect(mapping.notes).toHaveLength(1);
-    expect(meta({ publish, ...spec })).toEqual(expected);
-  });
-  test('more than 64 pairs', () => {
+  test.each(rows)(
+    "metadata that exceeds Consul's limits is corrected or dropped, and the service is kept: %s",
+    (_, spec, expected) => {
+      const mapping = map({ publish, ...spec });
+      expect(mapping.services).toHaveLength(1);
+      expect(mapping.notes).toHaveLength(1);
+      expect(meta({ publish, ...spec })).toEqual(expected);
+    },
+  );
+  test('metadata beyond 64 pairs is dropped, and the service is kept', () => {
     const mapping = map({ publish, labels: many });
     expect(Object.keys(mapping.services[0]!.definition.meta!)).toHaveLength(64);
     expect(ownershipOf({ meta: mapping.services[0]!.definition.meta! })?.container).toBe(idOf('w1'));
@@ -117,14 +120,14 @@ describe('name and ID', () => {
     [`sha256:${'4e16'.repeat(16)}`, 'sha256'],
     ['repo@sha256:abcdef', 'repo'],
   ];
-  test.each(images)('default name of %s is %s', (image, expected) => {
+  test.each(images)('the default name of %s is %s', (image, expected) => {
     expect(names({ publish, image })).toEqual([expected]);
   });
   test('an image id resolves to the repository tag', () => {
     const { services } = map({ publish, image: 'sha256:4e16' }, {}, { imageTags: ['team/app:v2'] });
     expect(services[0]?.definition.name).toBe('app');
   });
-  test('ID = <host name>:<container name>:<container port>[:udp]', () => {
+  test('the service ID has the form <host name>:<container name>:<container port>[:udp]', () => {
     expect(ids({ name: 'web', publish })).toEqual(['reghost:web:80']);
     expect(ids({ name: 'web', publish: { '53/udp': ['53'] } })).toEqual(['reghost:web:53:udp']);
   });
@@ -138,19 +141,19 @@ describe('name and ID', () => {
   });
 });
 
-describe('names and tags that are invalid in DNS are registered with a warning', () => {
+describe('names and tags that are invalid in DNS', () => {
   test.each([
     ['api.v2.example', 'it contains a dot'],
     ['5"disk', 'it contains the character'],
     ['müller', 'it contains the character "ü"'],
     ['x'.repeat(80), 'it has 80 characters'],
-  ])('SERVICE_NAME=%s', (name, problem) => {
+  ])('SERVICE_NAME=%s is registered with a warning', (name, problem) => {
     const mapping = map({ publish, env: [`SERVICE_NAME=${name}`] });
     expect(mapping.services[0]?.definition.name).toBe(name);
     expect(mapping.notes).toEqual([expect.stringContaining(problem)]);
     expect(mapping.notes[0]).toContain('env SERVICE_NAME');
   });
-  test('SERVICE_TAGS', () => {
+  test('a tag in SERVICE_TAGS that is invalid in DNS is registered with a warning', () => {
     const mapping = map({ publish, env: ['SERVICE_TAGS=blue green,urlprefix-/a b,v1.2,a_b'] });
     expect(mapping.services[0]?.definition.tags).toHaveLength(4);
     expect(mapping.notes).toEqual([
@@ -165,7 +168,7 @@ describe('tags', () => {
     [String.raw`\,x\,,y`, [',x,', 'y']],
     [String.raw`\\,z`, [String.raw`\,z`]],
     ['blue, green ,, ', ['blue', 'green']],
-  ])('%s', (text, expected) => {
+  ])('the tag list %s is split as expected', (text, expected) => {
     expect(splitTags(text)).toEqual(expected);
   });
   test('tags are ordered as service tags, -tags and udp, each in written order', () => {
@@ -299,12 +302,12 @@ describe('label selectors', () => {
     ['team notin (b,c)', true],
     ['hidden notin (b)', true],
     ['com.example/tier=back', true],
-  ])('%s: %s', (term, expected) => {
+  ])('the label selector %s evaluates to %s', (term, expected) => {
     expect(chosen(term)).toBe(expected);
     expect(validateRegistratorOptions(optionsOf({ labelSelector: [term] }))).toEqual([]);
   });
   test.each(['', 'a b', '!a!=b', 'a in b', 'a in (b', '=a'])(
-    '%j is rejected with a list of the valid forms',
+    'the label selector %j is rejected with a list of the valid forms',
     (term) => {
       expect(validateRegistratorOptions(optionsOf({ labelSelector: [term] }))[0]).toContain('key in (a,b)');
     },

@@ -15,7 +15,7 @@ describe('the default name', () => {
     [['compose-project'], {}, 'one'],
     [['compose-project', 'container'], {}, 'w1'],
     [['container'], { SERVICE_NAME: 'mine' }, 'mine'],
-  ])('from %j with the labels %j is %s', (nameFrom, given, name) => {
+  ])('the default name from %j with the labels %j is %s', (nameFrom, given, name) => {
     expect(map({ publish, labels: given }, { nameFrom }).services[0]!.definition.name).toBe(name);
   });
 });
@@ -40,20 +40,20 @@ describe('the labels of a swarm service', () => {
   const serviceOf = async (swarm: SwarmServices, inspect: ContainerInspect) =>
     mapContainer({ inspect, ...(await swarm.factsOf(inspect)) }, settings).services[0]!;
 
-  test('apply to its tasks, and container labels override them', async () => {
+  test('the labels of a swarm service apply to its tasks, and container labels override them', async () => {
     const swarm = new SwarmServices(() => Promise.resolve(service));
     const { definition } = await serviceOf(swarm, task({ SERVICE_TAGS: 'b' }));
     expect(definition).toMatchObject({ name: 'shop', tags: ['b'] });
   });
 
-  test('still apply while the manager rejects requests', async () => {
+  test('the labels of a swarm service still apply while the manager rejects requests', async () => {
     const responses: ServiceInspect[] = [service];
     const swarm = new SwarmServices(() => Promise.resolve(responses.shift()));
     await serviceOf(swarm, task());
     expect((await serviceOf(swarm, task())).definition.name).toBe('shop');
   });
 
-  test('are unavailable on a worker, which the explanation states', async () => {
+  test('the labels of a swarm service are unavailable on a worker, which the explanation states', async () => {
     const { decisions } = await serviceOf(new SwarmServices(() => Promise.resolve(undefined)), task());
     expect(decisions[0]).toMatchObject({ value: 'one', because: expect.stringContaining('only a swarm manager') });
   });

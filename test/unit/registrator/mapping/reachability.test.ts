@@ -19,17 +19,17 @@ function mapFacts(facts: ContainerFacts): Mapping {
 describe('a container on macvlan and a bridge', () => {
   const spec = { mode: 'databases', networks: { databases: '172.18.0.2', lan: '192.0.2.130' }, expose: ['80'] };
 
-  test('is registered at its LAN address, whichever network provides the gateway', () => {
+  test('a container on macvlan and a bridge is registered at its LAN address, whichever network provides the gateway', () => {
     expect(endpointsOf(map(spec, {}, { networks }))).toEqual(['one 192.0.2.130:80']);
     expect(endpointsOf(map({ ...spec, runtime: {} }, {}, { networks }))).toEqual(['one 192.0.2.130:80']);
   });
 
-  test('registers only its published ports if it has any', () => {
+  test('a container on macvlan and a bridge registers only its published ports if it has any', () => {
     const mapping = map({ ...spec, publish: { 443: ['8443'] } }, {}, { networks });
     expect(endpointsOf(mapping)).toEqual([`one ${hostAddress}:8443`]);
   });
 
-  test('is not registered if its networks cannot be inspected', () => {
+  test('a container on macvlan and a bridge is not registered if its networks cannot be inspected', () => {
     expect(endpointsOf(map(spec))).toEqual([]);
   });
 });
@@ -47,11 +47,14 @@ describe('a port that is published in routed mode', () => {
     },
   });
 
-  test.each(['8082', ''])('has the container address and port if the IPv6 host port is "%s"', (ipv6Port) => {
-    expect(endpointsOf(map(routed('', ipv6Port), {}, { networks }))).toEqual(['one 198.51.100.2:80']);
-  });
+  test.each(['8082', ''])(
+    'a port that is published in routed mode has the container address and port if the IPv6 host port is "%s"',
+    (ipv6Port) => {
+      expect(endpointsOf(map(routed('', ipv6Port), {}, { networks }))).toEqual(['one 198.51.100.2:80']);
+    },
+  );
 
-  test('keeps the host port if only IPv6 is routed', () => {
+  test('a port that is published in routed mode keeps the host port if only IPv6 is routed', () => {
     expect(endpointsOf(map(routed('8082', ''), {}, { networks }))).toEqual([`one ${hostAddress}:8082`]);
   });
 });
@@ -65,7 +68,7 @@ describe('the network for SERVICE_INTERNAL', () => {
     ['is not internal', { 'aa-db': 0, front: 0 }, {}, 'front'],
     ['is the network mode if priorities are equal', { front: 5, databases: 5 }, {}, 'front'],
     ['is the one that SERVICE_NETWORK names', { 'aa-db': 0, front: 100 }, { SERVICE_NETWORK: 'aa-db' }, 'aa-db'],
-  ])('%s', (_title, priorities, labels, expected) => {
+  ])('the network for SERVICE_INTERNAL %s', (_title, priorities, labels, expected) => {
     const mode = Object.keys(priorities)[0]!;
     const base = inspectOf({ mode, expose: ['80'], labels: { SERVICE_INTERNAL: 'true', ...labels } });
     const Networks = Object.fromEntries(
@@ -83,14 +86,14 @@ describe("a container on another container's network", () => {
     return { ...owner, State: { ...owner.State, StartedAt: '2026-11-21T09:05:00Z' } };
   };
 
-  test('is not registered after the owner has restarted', () => {
+  test("a container on another container's network is not registered after the owner has restarted", () => {
     expect(mapFacts({ inspect, owner: restarted({ publish: { 80: ['8002'] } }) })).toMatchObject({
       services: [],
       skipped: [{ reason: expect.stringContaining('lost its network'), hint: 'restart it: docker restart w1' }],
     });
   });
 
-  test('stays registered if the restarted owner uses the host network', () => {
+  test("a container on another container's network stays registered if the restarted owner uses the host network", () => {
     expect(endpointsOf(mapFacts({ inspect, owner: restarted({ mode: 'host' }) }))).toEqual([`one ${hostAddress}:80`]);
   });
 });

@@ -94,7 +94,7 @@ describe('events', () => {
     expect(h.ids).toEqual([web]);
     expect(h.backend.writes).toEqual([`register ${web}`]);
   });
-  test('pause makes the service critical, unpause reverts it', async () => {
+  test('pause makes the service critical, and unpause reverts it', async () => {
     const h = await host();
     const id = h.run('web');
     await h.settle();
@@ -299,7 +299,7 @@ describe('deregister modes', () => {
     [143, false],
     [192, false],
     [255, true],
-  ])('exit %i is a failure: %s', (code, failure) => {
+  ])('whether exit code %i counts as a failure is %s', (code, failure) => {
     expect(isFailure(code)).toBe(failure);
   });
   test('on-success: a failure keeps the service through cleanup, until the container is removed', async () => {
@@ -484,7 +484,7 @@ describe('deregister modes', () => {
       expect(h.ids.map((service) => h.check(service, 'container'))).toEqual([undefined, undefined]);
     });
   });
-  test('parseDeregisterMode', () => {
+  test('parseDeregisterMode parses the deregister modes', () => {
     expect(parseDeregisterMode('keep-critical=10m', parseGoDurationMs)).toEqual({
       kind: 'keep-critical',
       keepMs: 600_000,

@@ -99,7 +99,7 @@ function setUp(overrides: Partial<RemoteAclSettings> = {}) {
 const down = new CallError('No known Consul servers');
 
 describe('permissions', () => {
-  test('come from policies, roles and role policies, each fetched once', async () => {
+  test('permissions come from policies, roles and role policies, each fetched once', async () => {
     const { may, calls } = setUp();
     expect([await may('key:read', 'a'), await may('key:write', 'a'), await may('key:write', 'b')]).toEqual([
       true,
@@ -109,13 +109,13 @@ describe('permissions', () => {
     expect(calls).toEqual(['ACL.TokenRead secret', 'ACL.RoleResolve r1', 'ACL.PolicyResolve p1,p2']);
   });
 
-  test('are fetched once for concurrent callers', async () => {
+  test('permissions are fetched once for concurrent callers', async () => {
     const { may, calls } = setUp();
     await Promise.all(Array.from({ length: 20 }, () => may('key:read', 'a')));
     expect(calls).toHaveLength(3);
   });
 
-  test('are refreshed when the cache expires', async () => {
+  test('permissions are refreshed when the cache expires', async () => {
     const { clock, may, calls, policies } = setUp();
     expect(await may('key:write', 'a')).toBe(false);
     policies.set('p1', { ...emptyPolicy, ID: 'p1', ModifyIndex: 2, Rules: 'key "a" { policy = "write" }' });
@@ -126,7 +126,7 @@ describe('permissions', () => {
     expect(calls).toHaveLength(6);
   });
 
-  test('of tokens that share a policy use the same cached policy', async () => {
+  test('permissions of tokens that share a policy use the same cached policy', async () => {
     const { may, calls, tokens } = setUp();
     tokens.set('other', { ...emptyToken, SecretID: 'other', Policies: [link('p1')] });
     await may('key:read', 'a');
@@ -134,13 +134,13 @@ describe('permissions', () => {
     expect(calls.slice(3)).toEqual(['ACL.TokenRead other']);
   });
 
-  test('of an empty token are those of the anonymous token', async () => {
+  test('permissions of an empty token are those of the anonymous token', async () => {
     const { may, calls } = setUp();
     expect(await may('key:read', 'a', '')).toBe(false);
     expect(calls).toEqual(['ACL.TokenRead anonymous']);
   });
 
-  test('are not checked if ACLs are disabled on the agent or the servers', async () => {
+  test('permissions are not checked if ACLs are disabled on the agent or the servers', async () => {
     expect(await setUp({ enabled: false }).resolver.resolveToken('secret')).toBeNull();
     const { clock, resolver, trouble: fault, calls } = setUp();
     fault.error = new CallError('rpc error making call: ACL support disabled');
@@ -154,20 +154,20 @@ describe('permissions', () => {
   });
 });
 
-describe('resolution fails', () => {
-  test.each(['allow', 'deny', 'manage'])('for the legacy root policy name %s', async (word) => {
+describe('failed resolution', () => {
+  test.each(['allow', 'deny', 'manage'])('token resolution fails for the legacy root policy name %s', async (word) => {
     const { resolver, calls } = setUp();
     await expect(resolver.resolveToken(word)).rejects.toThrow('Permission denied: Cannot resolve root ACL');
     expect(calls).toEqual([]);
   });
 
-  test('for an unknown token, and the result is cached', async () => {
+  test('token resolution fails for an unknown token, and the result is cached', async () => {
     const { resolver, calls } = setUp();
     for (let i = 0; i < 3; i++) await expect(resolver.resolveToken('nobody')).rejects.toThrow(/^ACL not found$/);
     expect(calls).toEqual(['ACL.TokenRead nobody']);
   });
 
-  test('for a deleted token once a server has reported the deletion', async () => {
+  test('token resolution fails for a deleted token once a server has reported the deletion', async () => {
     const { clock, resolver, trouble: fault } = setUp();
     await resolver.resolveToken('secret');
     fault.error = new CallError('rpc error making call: ACL not found');
@@ -177,7 +177,7 @@ describe('resolution fails', () => {
     await expect(resolver.resolveToken('secret')).rejects.toThrow('ACL not found');
   });
 
-  test('for an expired token', async () => {
+  test('token resolution fails for an expired token', async () => {
     const { clock, resolver, tokens } = setUp();
     const ExpirationTime = new Date(clock.wallMs() + 10_000).toISOString();
     tokens.set('short', { ...emptyToken, SecretID: 'short', ExpirationTime });
@@ -186,7 +186,7 @@ describe('resolution fails', () => {
     await expect(resolver.resolveToken('short')).rejects.toThrow('ACL not found');
   });
 
-  test('for a local token of another datacenter', async () => {
+  test('token resolution fails for a local token of another datacenter', async () => {
     const { resolver, tokens } = setUp();
     for (const SecretID of ['own', 'foreign']) tokens.set(SecretID, { ...emptyToken, SecretID, Local: true });
     expect(await resolver.resolveToken('own')).not.toBeNull();
@@ -278,22 +278,25 @@ describe('templated policies of newer servers', () => {
     [policy(8, 'api-gateway', 'gw'), ['service:write gw', 'service:read x', 'node:read x'], ['x']],
     [policy(9, 'nomad-client'), ['agent:read x', 'node:read x', 'service:write x', 'key:read x'], []],
     [policy(9, 'nomad-client', 'n1'), ['agent:read n1', 'node:write n1', 'service:write x', 'key:read x'], []],
-  ] as const)('%j grants the template’s permissions', async (templated, allowed, othersServices) => {
-    const { tokens, resolver } = setUp();
-    tokens.set('secret', tokenWith(templated));
-    const authorizer = (await resolver.resolveToken('secret'))!;
-    const may = (right: string): boolean => {
-      const [access = '', name] = right.split(' ');
-      return name === undefined
-        ? authorizer.maySingle(access as 'acl:write')
-        : authorizer.may(access as 'node:read', name);
-    };
-    expect(allowed.filter((right) => !may(right))).toEqual([]);
-    expect(othersServices.filter((name) => may(`service:write ${name}`) || may(`node:write ${name}`))).toEqual([]);
-    expect([may('key:write x'), may('operator:read')]).toEqual([false, false]);
-  });
+  ] as const)(
+    'the templated policy %j grants the template’s permissions',
+    async (templated, allowed, othersServices) => {
+      const { tokens, resolver } = setUp();
+      tokens.set('secret', tokenWith(templated));
+      const authorizer = (await resolver.resolveToken('secret'))!;
+      const may = (right: string): boolean => {
+        const [access = '', name] = right.split(' ');
+        return name === undefined
+          ? authorizer.maySingle(access as 'acl:write')
+          : authorizer.may(access as 'node:read', name);
+      };
+      expect(allowed.filter((right) => !may(right))).toEqual([]);
+      expect(othersServices.filter((name) => may(`service:write ${name}`) || may(`node:write ${name}`))).toEqual([]);
+      expect([may('key:write x'), may('operator:read')]).toEqual([false, false]);
+    },
+  );
 
-  test('apply through roles, and are ignored if they are for other datacenters', async () => {
+  test('templated policies apply through roles, and are ignored if they are for other datacenters', async () => {
     const { tokens, roles, may } = setUp();
     const { TemplatedPolicies = [] } = tokenWith(policy(3, 'service', 'web'));
     roles.set('r1', { ...emptyRole, ID: 'r1', TemplatedPolicies });
@@ -304,7 +307,7 @@ describe('templated policies of newer servers', () => {
   test.each([
     ['with an unknown template', policy(7, 'future', 'web')],
     ['without a required name', policy(3, 'service')],
-  ])('%s grant nothing and are logged once', async (_, templated) => {
+  ])('templated policies %s grant nothing and are logged once', async (_, templated) => {
     const { tokens, may, lines } = setUp();
     tokens.set('secret', tokenWith(templated));
     tokens.set('other', { ...tokenWith(templated, policy(5, 'dns')), SecretID: 'other' });

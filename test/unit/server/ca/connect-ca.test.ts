@@ -56,7 +56,7 @@ test('CA and discovery chain calls fail while Connect is disabled', async () => 
 });
 
 describe('signing', () => {
-  test('issues service certificates with unique serial numbers', async () => {
+  test('signing issues service certificates with unique serial numbers', async () => {
     const { TrustDomain, Roots } = await roots();
     const uri = `spiffe://${TrustDomain}/ns/default/dc/dc1/svc/web`;
     const first = await sign(uri);
@@ -75,13 +75,13 @@ describe('signing', () => {
     ['spiffe://TRUST/ns/default/dc/dc2/svc/web', 'from a different datacenter: dc2'],
     ['spiffe://TRUST', 'must be a service ID'],
     ['http://x', 'must be a service ID'],
-  ])('rejects the URI %s', async (uri, message) => {
+  ])('signing rejects the URI %s', async (uri, message) => {
     const { TrustDomain } = await roots();
     await expect(sign(uri.replace('TRUST', TrustDomain))).rejects.toThrow(message);
   });
 
   test.each(['', '-----BEGIN CERTIFICATE REQUEST-----\nMA==\n-----END CERTIFICATE REQUEST-----\n'])(
-    'rejects the malformed CSR %j',
+    'signing rejects the malformed CSR %j',
     async (CSR) => {
       await expect(single.call('ConnectCA.Sign', { CSR })).rejects.toThrow('failed to parse CSR');
     },
@@ -94,7 +94,7 @@ const set = (Provider: string, Config: Readonly<Record<string, unknown>>) =>
   });
 
 describe('configuration', () => {
-  test('is replaced as a whole, and keeps the cluster ID and the root', async () => {
+  test('the CA configuration is replaced as a whole, and keeps the cluster ID and the root', async () => {
     const before = await single.call('ConnectCA.ConfigurationGet', {});
     const { ActiveRootID } = await roots();
     await set('consul', { LeafCertTTL: '1h' });
@@ -142,7 +142,7 @@ describe('the initial CA settings', () => {
   };
   const leafFor = async () => await sign(`spiffe://${(await roots()).TrustDomain}/ns/default/dc/dc1/svc/web`);
 
-  test('set the lifetimes and the key type', async () => {
+  test('the initial CA settings set the lifetimes and the key type', async () => {
     await begin({ LeafCertTTL: '24h', PrivateKeyType: 'rsa', PrivateKeyBits: 2048 });
     const { Config } = await single.call('ConnectCA.ConfigurationGet', {});
     expect(Config).toMatchObject({ LeafCertTTL: '24h', RotationPeriod: '2160h' });
@@ -150,14 +150,14 @@ describe('the initial CA settings', () => {
     expect(Date.parse((await leafFor()).ValidBefore) - single.clock.wallMs()).toBe(24 * 3_600_000);
   });
 
-  test('set the cluster ID, which determines the trust domain', async () => {
+  test('the initial CA settings set the cluster ID, which determines the trust domain', async () => {
     const ClusterID = '11111111-2222-3333-4444-555555555555';
     await begin({ ClusterID });
     expect((await roots()).TrustDomain).toBe(`${ClusterID}.consul`);
     expect(() => requireUsableCaSettings({ ClusterID: 'mine' })).toThrow('cluster_id must be a UUID');
   });
 
-  test('can supply a root, whose key is never returned', async () => {
+  test('the initial CA settings can supply a root, whose key is never returned', async () => {
     const { cert, key } = authority;
     requireUsableCaSettings({ RootCert: cert, PrivateKey: key });
     await begin({ RootCert: cert, PrivateKey: key });
@@ -167,7 +167,7 @@ describe('the initial CA settings', () => {
     expect(JSON.stringify(await single.call('ConnectCA.ConfigurationGet', {}))).not.toContain('PRIVATE');
   });
 
-  test('are ignored with a warning once the CA exists', async () => {
+  test('the initial CA settings are ignored with a warning once the CA exists', async () => {
     const warnings: unknown[] = [];
     const warn = (text: string, fields?: object): void => void warnings.push([text, fields]);
     const logger: Logger = { ...noopLogger, warn, named: () => logger };
@@ -183,7 +183,7 @@ describe('the initial CA settings', () => {
     [{ RootCert: 'x' }, 'must provide a private key when providing a root cert'],
     [{ RootCert: 'x', PrivateKey: '/etc/ca.key' }, 'PrivateKey must be PEM text, not the name of a file'],
     [{ RootCert: authority.cert, PrivateKey: pem(privateKey) }, 'PrivateKey does not match RootCert'],
-  ])('%j is rejected', (settings, message) => {
+  ])('the initial CA setting %j is rejected', (settings, message) => {
     expect(() => requireUsableCaSettings(settings)).toThrow(message);
   });
 });
@@ -197,7 +197,7 @@ describe('root rotation', () => {
   const chainOf = (pem: string) =>
     (pem.match(/-----BEGIN[^]+?-----END CERTIFICATE-----/g) ?? []).map((part) => new X509Certificate(part));
 
-  test('cross-signs the new root, so that peers with either root trust new certificates', async () => {
+  test('root rotation cross-signs the new root, so that peers with either root trust new certificates', async () => {
     const before = await roots();
     await set('consul', { PrivateKey: pem(privateKey) });
     expect(JSON.stringify(await single.call('ConnectCA.ConfigurationGet', {}))).not.toContain('PRIVATE');
@@ -218,7 +218,7 @@ describe('root rotation', () => {
     expect(crossed!.verify(byId(before.ActiveRootID).publicKey)).toBe(true);
   });
 
-  test('accepts an external root', async () => {
+  test('root rotation accepts an external root', async () => {
     const own = generateKeyPairSync('rsa', { modulusLength: 2048 });
     const RootCert = await makeCertificate({
       serial: 0xffff_ffff_ffff_ffff_ffffn,
@@ -239,7 +239,7 @@ describe('root rotation', () => {
     expect((await roots()).ActiveRootID).toBe(ActiveRootID);
   });
 
-  test('keeps the old root until its last certificate has expired', async () => {
+  test('root rotation keeps the old root until its last certificate has expired', async () => {
     await set('consul', { PrivateKey: pem(privateKey), LeafCertTTL: '1h' });
     await single.clock.advance(hourMs);
     expect((await roots()).Roots).toHaveLength(2);
@@ -300,7 +300,7 @@ describe('a certificate that is not yet valid', () => {
     return () => leaves.get('web', { Datacenter: 'dc1' });
   }
 
-  test('is replaced as soon as the clock is corrected', async () => {
+  test('a certificate that is not yet valid is replaced as soon as the clock is corrected', async () => {
     const get = newAgent(0);
     single.clock.jumpWall(dayMs);
     await get();
@@ -310,7 +310,7 @@ describe('a certificate that is not yet valid', () => {
     expect((await get()).hit).toBe(true);
   });
 
-  test("is replaced only once a minute while the server's clock is ahead", async () => {
+  test("a certificate that is not yet valid is replaced only once a minute while the server's clock is ahead", async () => {
     const get = newAgent(dayMs);
     await get();
     await single.clock.advance(59_000);
@@ -319,7 +319,7 @@ describe('a certificate that is not yet valid', () => {
     expect((await get()).hit).toBe(false);
   });
 
-  test('is kept if the clocks differ only a little', async () => {
+  test('a certificate that is not yet valid is kept if the clocks differ only a little', async () => {
     const get = newAgent(240_000);
     await get();
     await single.clock.advance(60_000);

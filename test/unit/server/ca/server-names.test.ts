@@ -14,12 +14,12 @@ test.each([
   '*.*.*',
   'node-1.server.dc1.consul',
   '*.server.dc1.consul',
-])('rejects %s', (name) => {
+])('the server name check rejects %s', (name) => {
   expect(() => rejectServerNames(['localhost', name], scope)).toThrow('reserved for servers');
 });
 
 test.each(['server.dc1.consul\0.example.com', 'a, DNS:server.dc1.consul', 'server.dc1.consul\n', ''])(
-  'rejects the malformed name %j',
+  'the server name check rejects the malformed name %j',
   (name) => {
     expect(() => rejectServerNames([name], scope)).toThrow('invalid DNS name');
   },
@@ -34,11 +34,11 @@ test.each([
   '*.ingress.dc1.consul',
   'server.example.com',
   '*.example.com',
-])('allows %s', (name) => {
+])('the server name check allows %s', (name) => {
   expect(() => rejectServerNames([name], scope)).not.toThrow();
 });
 
-test('uses the configured domain, and protects a datacenter whose name is also a DNS lookup label', () => {
+test('the server name check uses the configured domain, and protects a datacenter whose name is also a DNS lookup label', () => {
   const other = { domain: 'sd.Example.com', datacenters: ['service'] };
   expect(() => rejectServerNames(['server.dc1.sd.example.com'], other)).toThrow('reserved for servers');
   expect(() => rejectServerNames(['*.service.sd.example.com'], other)).toThrow('reserved for servers');

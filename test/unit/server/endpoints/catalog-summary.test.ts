@@ -23,7 +23,7 @@ const put = (node: string, name: string, id: string, Tags: string[] = []) =>
   });
 
 describe('the summary of a datacenter', () => {
-  test('has one row per service and node, and counts each instance once by its worst check', async () => {
+  test('the summary has one row per service and node, and counts each instance once by its worst check', async () => {
     await put('a', 'web', 'web-1', ['v2', 'v1']);
     await put('b', 'web', 'web-2', ['v1']);
     await put('b', 'db', 'db-1');
@@ -41,7 +41,7 @@ describe('the summary of a datacenter', () => {
     ]);
   });
 
-  test('is cached until something changes, and then recomputes only the changed rows', async () => {
+  test('the summary is cached until something changes, and then recomputes only the changed rows', async () => {
     await put('a', 'web', 'web-1');
     await put('a', 'db', 'db-1');
     const first = await single.call('Internal.Summary', {});
@@ -91,6 +91,6 @@ test.each([
   ['service_prefix "a" { policy = "read" }', false],
   ['service_prefix "" { policy = "read" } service "secret" { policy = "deny" }', false],
   ['node_prefix "" { policy = "read" }', false],
-])('%s grants read access to all services: %s', (rules, all) => {
+])('whether %s grants read access to all services is %s', (rules, all) => {
   expect(new Authorizer([parseRules(rules)], 'deny').mayAll('service:read')).toBe(all);
 });

@@ -19,7 +19,7 @@ const stateOf = async (Datacenter: string) =>
 const own = () => stateOf('dc1');
 
 describe('the federation state of the local datacenter', () => {
-  test('is written by the first leader even if there are no gateways', async () => {
+  test('the federation state of the local datacenter is written by the first leader even if there are no gateways', async () => {
     expect(await own()).toMatchObject({ Datacenter: 'dc1', MeshGateways: null });
     const { States } = await single.call('FederationState.List', {});
     expect(States).toHaveLength(1);
@@ -28,7 +28,7 @@ describe('the federation state of the local datacenter', () => {
     expect(gateways.DatacenterNodes).toEqual({});
   });
 
-  test('is updated only when the mesh gateways change', async () => {
+  test('the federation state of the local datacenter is updated only when the mesh gateways change', async () => {
     const before = (await own())?.ModifyIndex;
     await single.call('Catalog.Register', { Node: 'n', Address: '192.0.2.9' });
     await single.clock.advance(10_000);
@@ -44,7 +44,7 @@ describe('the federation state of the local datacenter', () => {
     expect(await own()).toMatchObject({ MeshGateways: null });
   });
 
-  test('is not written by a stopped server', async () => {
+  test('the federation state of the local datacenter is not written by a stopped server', async () => {
     const { result: before } = single.store.federationStates.get('dc1');
     const { caller } = single.server;
     const registered = gateway('g1');

@@ -22,7 +22,7 @@ async function gatewayServices(ServiceName: string) {
 }
 
 describe('services behind a gateway', () => {
-  test('come from its config entry and are sorted by name', async () => {
+  test('services behind a gateway come from its config entry and are sorted by name', async () => {
     await http('a');
     await http('b');
     await ingress({ Name: 'b', Hosts: ['h'] }, { Name: 'a' });
@@ -33,7 +33,7 @@ describe('services behind a gateway', () => {
     expect(await gatewayServices('nobody')).toEqual([]);
   });
 
-  test('include all other non-proxy services if the entry has a wildcard', async () => {
+  test('services behind a gateway include all other non-proxy services if the entry has a wildcard', async () => {
     await single.server.start();
     await register('web');
     await register('db');
@@ -49,7 +49,7 @@ describe('services behind a gateway', () => {
     ]);
   });
 
-  test('wake a blocking query when a new service matches the wildcard', async () => {
+  test('services behind a gateway wake a blocking query when a new service matches the wildcard', async () => {
     await terminating({ Name: '*' });
     const { Index } = await single.call('Catalog.GatewayServices', { ServiceName: 'out' });
     const waiting = single.call('Catalog.GatewayServices', { ServiceName: 'out', MinQueryIndex: Index });
@@ -83,7 +83,7 @@ describe('instances', () => {
 describe('summaries', () => {
   const ingressName = (name: string) => `${name}.ingress.dc1.consul.`;
 
-  test('count instances and checks, and collect tags and external sources', async () => {
+  test('summaries count instances and checks, and collect tags and external sources', async () => {
     await register('web', { ID: 'web-1', Tags: ['b', 'a'], Meta: { 'external-source': 'nomad' } });
     await register('web', { ID: 'web-2', Tags: ['a'] });
     await single.call('Catalog.Register', {
@@ -121,7 +121,7 @@ describe('summaries', () => {
     ]);
   });
 
-  test('list the hosts or the DNS name of services behind an ingress gateway', async () => {
+  test('summaries list the hosts or the DNS name of services behind an ingress gateway', async () => {
     await http('a');
     await http('b');
     await ingress({ Name: 'a', Hosts: ['h1', 'h2'] }, { Name: 'b' });
@@ -132,7 +132,7 @@ describe('summaries', () => {
     ]);
   });
 
-  test('can be restricted to one service kind', async () => {
+  test('summaries can be restricted to one service kind', async () => {
     await register('web');
     await register('gw', { Kind: 'mesh-gateway', Port: 1 });
     const { Nodes } = await single.call('Internal.ServiceDump', { ServiceKind: 'mesh-gateway', UseServiceKind: true });

@@ -79,11 +79,11 @@ describe('an agent that requests server-side health filtering', () => {
       { HealthFilterType: 1n, TagFilter: true, ServiceTags: ['x'] },
       [],
     ],
-  ])('receives %s', async (_, fields, expected) => {
+  ])('an agent that requests health filtering receives %s', async (_, fields, expected) => {
     expect((await instances(fields)).toSorted()).toEqual(expected);
   });
 
-  test('no longer receives an instance that becomes critical', async () => {
+  test('an agent that requests health filtering no longer receives an instance that becomes critical', async () => {
     expect(await instances({ HealthFilterType: 2n })).toEqual(['passing']);
     await single.call('Catalog.Register', {
       Node: 'passing',

@@ -39,12 +39,15 @@ test.each([
   ['default', 'a', '*', '*', 3],
   ['default', '*', '*', '*', 2],
   ['*', '*', '*', '*', 1],
-])('%s/%s => %s/%s has precedence %i', (SourceNS, SourceName, DestinationNS, DestinationName, precedence) => {
-  expect(intentionPrecedence({ SourceNS, SourceName, DestinationNS, DestinationName })).toBe(precedence);
-});
+])(
+  'the intention %s/%s => %s/%s has precedence %i',
+  (SourceNS, SourceName, DestinationNS, DestinationName, precedence) => {
+    expect(intentionPrecedence({ SourceNS, SourceName, DestinationNS, DestinationName })).toBe(precedence);
+  },
+);
 
 describe('creating an intention', () => {
-  test('applies defaults to omitted fields', async () => {
+  test('creating an intention applies defaults to omitted fields', async () => {
     const intention = await read(await create('web', 'db'));
     expect(intention).toMatchObject({ SourceNS: 'default', DestinationNS: 'default', SourceType: 'consul', Meta: {} });
     expect(intention).toMatchObject({ Precedence: 9, CreatedAt: intention.UpdatedAt });
@@ -73,18 +76,18 @@ describe('creating an intention', () => {
       { SourceName: 'a', DestinationName: 'b', Action: 'deny', Meta: { k: 'x'.repeat(513) } },
       ['Meta value for key "k" exceeds maximum length 512'],
     ],
-  ])('rejects %j', async (intention, problems) => {
+  ])('creating an intention rejects %j', async (intention, problems) => {
     const apply = single.call('Intention.Apply', { Op: 'create', Intention: intention });
     const head = problems.length === 1 ? '1 error' : `${problems.length} errors`;
     const lines = problems.map((problem) => `\t* ${problem}\n`).join('');
     await expect(apply).rejects.toThrow(`${head} occurred:\n${lines}\n`);
   });
 
-  test('rejects a request that has an ID', async () => {
+  test('creating an intention rejects a request that has an ID', async () => {
     await expect(create('a', 'b', 'allow', { ID: 'x' })).rejects.toThrow('ID must be empty when creating');
   });
 
-  test('rejects a duplicate for the same services and changes nothing', async () => {
+  test('creating an intention rejects a duplicate for the same services and changes nothing', async () => {
     const id = await create('web', 'db');
     await expect(create('WEB', 'db', 'deny')).rejects.toThrow(
       `duplicate intention found: ALLOW default/web => default/db (ID: ${id}, Precedence: 9)`,
@@ -94,7 +97,7 @@ describe('creating an intention', () => {
 });
 
 describe('updating an intention', () => {
-  test('keeps the creation time and resets all other omitted fields', async () => {
+  test('updating an intention keeps the creation time and resets all other omitted fields', async () => {
     const ID = await create('web', 'db', 'allow', { Description: 'd', Meta: { k: 'v' } });
     const before = await read(ID);
     await single.clock.advance(60_000);
@@ -143,7 +146,7 @@ describe('reading intentions', () => {
     ['web', 'db', true],
     ['api', 'db', false],
     ['web', 'cache', false],
-  ])('%s may connect to %s: %s', async (source, destination, may) => {
+  ])('whether %s may connect to %s is %s', async (source, destination, may) => {
     expect(await allowed(source, destination)).toBe(may);
   });
 

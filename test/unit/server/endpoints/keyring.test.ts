@@ -16,7 +16,7 @@ describe('without gossip encryption', () => {
     ]);
   });
 
-  test('key changes fail', async () => {
+  test('key changes fail without gossip encryption', async () => {
     const problem = 'No keyring to modify (encryption not enabled)';
     for (const Operation of ['install', 'use', 'remove'] as const) {
       expect(await operate({ Operation })).toMatchObject([
@@ -89,14 +89,14 @@ describe('other datacenters', () => {
   const responses = async (more: Partial<KeyringRequest> = {}) =>
     (await withOthers().call('Internal.KeyringOperation', { ...list, ...more })).Responses;
 
-  test('are queried for their LAN pools, and an unreachable one is reported as an error', async () => {
+  test('other datacenters are queried for their LAN pools, and an unreachable one is reported as an error', async () => {
     const results = await responses();
     expect(results.map(({ Datacenter }) => Datacenter)).toEqual(['dc1', 'dc1', 'dc2', 'dc3']);
     expect(results.at(-1)?.Error).toMatch(/connection refused/);
     expect(requests.every(({ Forwarded }) => Forwarded)).toBe(true);
   });
 
-  test.each([{ Forwarded: true }, { LocalOnly: true }])('are not queried with %j', async (more) => {
+  test.each([{ Forwarded: true }, { LocalOnly: true }])('other datacenters are not queried with %j', async (more) => {
     expect((await responses(more)).map(({ Datacenter }) => Datacenter)).toEqual(['dc1']);
   });
 });

@@ -12,7 +12,7 @@ beforeEach(async () => {
 });
 
 describe('the Raft configuration of a standalone server', () => {
-  test('lists the server under its catalog name', async () => {
+  test('the Raft configuration lists the server under its catalog name', async () => {
     expect(await single.call('Operator.RaftGetConfiguration', {})).toEqual({
       Servers: [{ ID: id, Node: 'self', Address: address, Leader: true, ProtocolVersion: '3', Voter: true }],
       Index: 1,
@@ -51,14 +51,14 @@ describe("autopilot's settings", () => {
     return single.call('Operator.AutopilotSetConfiguration', { Config, CAS });
   };
 
-  test('are written once, by the first leader', async () => {
+  test("autopilot's settings are written once, by the first leader", async () => {
     const first = await read();
     expect(first).toMatchObject({ MinQuorum: 3, CreateIndex: first.ModifyIndex });
     await single.server.start();
     expect(await read()).toBe(first);
   });
 
-  test('get a new ModifyIndex and keep their CreateIndex when replaced', async () => {
+  test("autopilot's settings get a new ModifyIndex and keep their CreateIndex when replaced", async () => {
     const { CreateIndex } = await read();
     expect(await write(false, 0)).toBe(false);
     const after = await read();
@@ -66,14 +66,14 @@ describe("autopilot's settings", () => {
     expect(after.ModifyIndex).toBeGreaterThan(CreateIndex);
   });
 
-  test('are replaced by a check-and-set only if the index matches', async () => {
+  test("autopilot's settings are replaced by a check-and-set only if the index matches", async () => {
     const { ModifyIndex } = await read();
     expect(await write(true, ModifyIndex + 1)).toBe(false);
     expect(await write(true, ModifyIndex)).toBe(true);
     expect(await write(true, ModifyIndex)).toBe(false);
   });
 
-  test('cannot be read before they are initialized', async () => {
+  test("autopilot's settings cannot be read before they are initialized", async () => {
     single = singleServer();
     await expect(read()).rejects.toThrow(new CallError('autopilot config not initialized yet'));
   });

@@ -85,7 +85,7 @@ beforeEach(async () => {
   }
 });
 
-describe('the result contains', () => {
+describe('query results', () => {
   test.each<readonly [string, Partial<PreparedQuery['Service']>, readonly string[]]>([
     ['no critical instances', {}, ['a', 'b', 'd']],
     ['passing instances only', { OnlyPassing: true }, ['a', 'd']],
@@ -96,12 +96,12 @@ describe('the result contains', () => {
     ['instances with matching metadata', { ServiceMeta: { n: 'd' } }, ['d']],
     ['no instances for an unknown service', { Service: 'nope' }, []],
     ['no instances for a Connect query if none supports Connect', { Connect: true }, []],
-  ])('%s', async (_, Service, expected) => {
+  ])('the result contains %s', async (_, Service, expected) => {
     await create({ Service });
     expect((await execute()).toSorted()).toEqual(expected);
   });
 
-  test('the matching instances in random order, up to the limit', async () => {
+  test('the result contains the matching instances in random order, up to the limit', async () => {
     await create();
     const orders = new Set<string>();
     for (let i = 0; i < 60; i++) orders.add((await execute()).join(''));
@@ -125,7 +125,7 @@ describe('sorting by distance', () => {
       { Source: { Datacenter: '', Node: '', Ip: '192.0.2.4' } },
       'dba',
     ],
-  ])('%s', async (_, Near, request, expected) => {
+  ])('sorting by distance %s', async (_, Near, request, expected) => {
     await create({ Service: { Near } });
     for (let i = 0; i < 10; i++) expect((await execute(request)).join('')).toBe(expected);
   });
@@ -133,14 +133,14 @@ describe('sorting by distance', () => {
   test.each([
     ['an unknown address', { Source: { Datacenter: '', Node: '', Ip: '192.0.2.99' } }],
     ['a node in another datacenter', { Source: { Datacenter: 'dc2', Node: 'a' } }],
-  ])('from %s leaves the order random', async (_, request) => {
+  ])('sorting by distance from %s leaves the order random', async (_, request) => {
     await create({ Service: { Near: '_ip' } });
     const firsts = new Set<string | undefined>();
     for (let i = 0; i < 60; i++) firsts.add((await execute(request))[0]);
     expect(firsts.size).toBe(3);
   });
 
-  test('puts the source node first among equally distant nodes', async () => {
+  test('sorting by distance puts the source node first among equally distant nodes', async () => {
     await setCoordinates({ a: 0.2, b: 0.2, d: 0.2 });
     await create({ Service: { Near: 'b' } });
     for (let i = 0; i < 20; i++) expect((await execute())[0]).toBe('b');
@@ -179,7 +179,7 @@ test('sorting is stable, with the nearest nodes first and unknown distances last
   );
 });
 
-describe('PreparedQuery.Apply rejects', () => {
+describe('PreparedQuery.Apply', () => {
   test.each<readonly [Given, string]>([
     [{ Name: '' }, 'Must be bound to a session'],
     [
@@ -194,11 +194,11 @@ describe('PreparedQuery.Apply rejects', () => {
     [{ Service: { Failover: { NearestN: -1, Datacenters: null } } }, "Bad NearestN '-1', must be >= 0"],
     [{ DNS: { TTL: 'abc' } }, `Bad DNS TTL 'abc': time: invalid duration "abc"`],
     [{ DNS: { TTL: '-10s' } }, "DNS TTL '-10000000000', must be >=0"],
-  ])('%j', async (given, problem) => {
+  ])('PreparedQuery.Apply rejects %j', async (given, problem) => {
     await expect(create(given)).rejects.toThrow(new CallError(`Invalid prepared query: ${problem}`));
   });
 
-  test('a create with an ID, and an update or delete with an unknown ID', async () => {
+  test('PreparedQuery.Apply rejects a create with an ID, and an update or delete with an unknown ID', async () => {
     await expect(create({ ID: session })).rejects.toThrow('ID must be empty when creating a new prepared query');
     for (const Op of ['update', 'delete'] as const) {
       await expect(single.call('PreparedQuery.Apply', { Op, Query: query({ ID: session }) })).rejects.toThrow(
@@ -251,7 +251,7 @@ describe('failover', () => {
     [1, ['far', 'near', 'has'], ['near', 'far', 'has'], 'has'],
     [4, null, ['near', 'mid', 'far', 'has'], 'has'],
     [0, ['broken', 'has'], ['broken', 'has'], 'has'],
-  ])('with NearestN %i and Datacenters %j queries %j', async (NearestN, Datacenters, expected, responder) => {
+  ])('failover with NearestN %i and Datacenters %j queries %j', async (NearestN, Datacenters, expected, responder) => {
     const queried: string[] = [];
     const reply = await failOver(query({ Service: { Failover: { NearestN, Datacenters } } }), empty, request, {
       clock: new VirtualClock(),
@@ -308,7 +308,7 @@ describe('failover', () => {
 });
 
 describe('Coordinate.Update', () => {
-  test('writes each node’s latest update after a delay, in a limited number of batches', async () => {
+  test('Coordinate.Update writes each node’s latest update after a delay, in a limited number of batches', async () => {
     const before = single.store.lastIndex;
     await setCoordinates({ a: 1 });
     expect(single.store.lastIndex).toBe(before + 1);
@@ -324,11 +324,11 @@ describe('Coordinate.Update', () => {
     [null, 'invalid coordinate'],
     [{ ...unmeasuredCoordinate, Height: Number.NaN }, 'invalid coordinate'],
     [{ ...unmeasuredCoordinate, Vec: [1] }, 'incompatible coordinate'],
-  ])('rejects %j', async (Coord, problem) => {
+  ])('Coordinate.Update rejects %j', async (Coord, problem) => {
     await expect(single.call('Coordinate.Update', { Node: 'a', Coord })).rejects.toThrow(new CallError(problem));
   });
 
-  test('is discarded if coordinates are disabled', async () => {
+  test('Coordinate.Update is discarded if coordinates are disabled', async () => {
     single = singleServer({ disableCoordinates: true });
     await single.server.start();
     await setCoordinates({ self: 1 });

@@ -74,7 +74,7 @@ describe('session RPC methods', () => {
       `Session TTL 'abc' invalid: time: invalid duration "abc"`,
     ],
     [{ Op: 'create', Session: {}, Datacenter: 'dc2' }, 'No path to datacenter'],
-  ])('%j is rejected', async (request, problem) => {
+  ])('the session request %j is rejected', async (request, problem) => {
     await expect(single.call('Session.Apply', request as never)).rejects.toThrow(new CallError(problem));
   });
 
@@ -91,7 +91,7 @@ describe('session RPC methods', () => {
 });
 
 describe('a session with a TTL', () => {
-  test('expires at twice its TTL after the last renewal', async () => {
+  test('a session with a TTL expires at twice its TTL after the last renewal', async () => {
     const ID = await create({ TTL: '10s' });
     await single.clock.advance(19_999);
     await single.call('Session.Renew', { SessionID: ID });
@@ -101,7 +101,7 @@ describe('a session with a TTL', () => {
     expect(await exists(ID)).toBe(false);
   });
 
-  test('leaves no timer after it is destroyed or the server stops', async () => {
+  test('a session with a TTL leaves no timer after it is destroyed or the server stops', async () => {
     const before = single.clock.pendingTimers;
     const ID = await create({ TTL: '10s' });
     await create({ TTL: '20s' });
@@ -112,7 +112,7 @@ describe('a session with a TTL', () => {
     expect(single.clock.pendingTimers).toBe(0);
   });
 
-  test('gets a full-length timer from a new leader', async () => {
+  test('a session with a TTL gets a full-length timer from a new leader', async () => {
     const ID = await create({ TTL: '10s' });
     await single.clock.advance(15_000);
     single.server.stop();
@@ -131,7 +131,7 @@ describe('a session with a TTL', () => {
     expect(store.session(ID).result).toBe(null);
   });
 
-  test('is destroyed with up to six attempts if the log rejects the command', async () => {
+  test('a session with a TTL is destroyed with up to six attempts if the log rejects the command', async () => {
     const clock = new VirtualClock();
     const store = new StateStore();
     const inner = new MemoryLog({ store, address: 'x', clock, metrics: silentMetrics });
@@ -159,7 +159,7 @@ describe('the lock delay', () => {
     ['comes from the session', 15e9, 15_000],
     ['is capped at one minute', 90e9, 60_000],
     ['can be zero', 0, 0],
-  ])('%s', async (_, LockDelay, delayMs) => {
+  ])('the lock delay %s', async (_, LockDelay, delayMs) => {
     const first = await create({ LockDelay });
     const second = await create();
     await lock('k', first);
@@ -178,14 +178,14 @@ describe('the lock delay', () => {
     expect(await lock('k', second)).toBe(true);
   });
 
-  test('applies to keys that were deleted with their session', async () => {
+  test('the lock delay applies to keys that were deleted with their session', async () => {
     const first = await create({ LockDelay: 5e9, Behavior: 'delete' });
     await lock('k', first);
     await destroy(first);
     expect(await lock('k', await create())).toBe(false);
   });
 
-  test('does not apply to a released lock', async () => {
+  test('the lock delay does not apply to a released lock', async () => {
     const first = await create({ LockDelay: 15e9 });
     await lock('k', first);
     await single.call('KVS.Apply', { Op: 'unlock', DirEnt: { Key: 'k', Session: first } });
@@ -193,7 +193,7 @@ describe('the lock delay', () => {
     expect(await lock('k', await create())).toBe(true);
   });
 
-  test('matches a reference model', async () => {
+  test('the lock delay matches a reference model', async () => {
     const keys = ['a', 'b'];
     const op = oneof(
       record({ op: constant('create' as const), delayS: integer({ min: 0, max: 90 }) }),

@@ -77,7 +77,7 @@ describe('transaction errors', () => {
     [chk('cas', 'n', 'c', { ModifyIndex: 1 }), 'failed to set check "c" on node "n", index is stale'],
     [chk('delete-cas', 'n', 'x', { ModifyIndex: 0 }), 'failed to delete check "x" on node "n", index is stale'],
     [{}, 'no operation specified'],
-  ])('%j', async (op, text) => {
+  ])('the operations %j fail with the expected error', async (op, text) => {
     const before = JSON.stringify(single.store.nodeDump());
     expect(await errorsOf(kv('set', 'other'), op)).toEqual([`1: ${text}`]);
     expect(single.store.kvGet('other').result).toBe(null);
@@ -192,7 +192,7 @@ describe('results', () => {
 });
 
 describe('Txn.Read', () => {
-  test('bypasses the log and returns no index', async () => {
+  test('Txn.Read bypasses the log and returns no index', async () => {
     const { lastIndex } = single.store;
     const reply = await single.call('Txn.Read', { Ops: [kv('get', 'k'), svc('get', 'n', 'web')] });
     expect(reply).toMatchObject({ Index: 0, KnownLeader: true, Errors: null });
@@ -203,7 +203,7 @@ describe('Txn.Read', () => {
     expect(single.store.lastIndex).toBe(lastIndex);
   });
 
-  test('collects errors as a write does', async () => {
+  test('Txn.Read collects errors as a write does', async () => {
     expect(await single.call('Txn.Read', { Ops: [kv('get', 'x'), kv('get', 'k')] })).toMatchObject({
       Results: null,
       Errors: [{ OpIndex: 0, What: `key "x" doesn't exist` }],
@@ -211,7 +211,7 @@ describe('Txn.Read', () => {
   });
 
   test.each([kv('set', 'k'), node('set', 'x'), svc('delete', 'n', 'web'), chk('jump', 'n', 'c')])(
-    'rejects the write %j',
+    'Txn.Read rejects the write %j',
     async (op) => {
       await expect(single.call('Txn.Read', { Ops: [op] })).rejects.toThrow(CallError);
       expect(single.store.kvGet('k').index).toBe(4);

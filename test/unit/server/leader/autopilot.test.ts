@@ -91,7 +91,7 @@ async function healthOf(number: number) {
 }
 
 describe('health', () => {
-  test('is reported for all servers', async () => {
+  test('server health is reported for all servers', async () => {
     expect(autopilot.health).toEqual({ Healthy: false, FailureTolerance: 0, Servers: [] });
     expect(await healthOf(1)).toEqual({
       ID: idOf(1),
@@ -122,19 +122,19 @@ describe('health', () => {
     ['is bad for a server in another term', { LastTerm: 2 }, false],
     ['is good at the trailing log limit', { LastIndex: 750 }, true],
     ['is bad beyond the trailing log limit', { LastIndex: 749 }, false],
-  ])('%s', async (_, more, expected) => {
+  ])('server health %s', async (_, more, expected) => {
     stats.set('s2', { ...healthyStats, ...more });
     expect((await healthOf(2))?.Healthy).toBe(expected);
     expect(autopilot.health).toMatchObject({ Healthy: expected, FailureTolerance: expected ? 1 : 0 });
   });
 
-  test('uses the configured thresholds', async () => {
+  test('server health uses the configured thresholds', async () => {
     settings({ LastContactThreshold: 1e9, MaxTrailingLogs: 900 });
     stats.set('s2', { ...healthyStats, LastContact: '900ms', LastIndex: 100 });
     expect((await healthOf(2))?.Healthy).toBe(true);
   });
 
-  test('is bad for unresponsive, failed and unknown servers', async () => {
+  test('server health is bad for unresponsive, failed and unknown servers', async () => {
     stats.set('s2', new Error('connection refused'));
     lan.update(serverMember(3, { Status: memberStatus.failed }));
     servers.push({ Suffrage: suffrage.voter, ID: idOf(9), Address: '10.0.0.9:8300' });
@@ -143,7 +143,7 @@ describe('health', () => {
     expect(await healthOf(9)).toMatchObject({ Healthy: false, SerfStatus: 'none', Name: '' });
   });
 
-  test('is polled every two seconds, and StableSince records the last change', async () => {
+  test('server health is polled every two seconds, and StableSince records the last change', async () => {
     const since = (await healthOf(2))!.StableSince;
     await clock.advance(healthIntervalMs);
     expect(await healthOf(2)).toMatchObject({ StableSince: since });
@@ -152,7 +152,7 @@ describe('health', () => {
     expect(await healthOf(2)).toMatchObject({ Healthy: false, StableSince: since + 2 * healthIntervalMs });
   });
 
-  test('is polled at a shorter interval only while it changes', async () => {
+  test('server health is polled at a shorter interval only while it changes', async () => {
     let polls = 0;
     const usual = fetchStats;
     fetchStats = (name) => {
@@ -171,7 +171,7 @@ describe('health', () => {
     expect(autopilot.health.Healthy).toBe(false);
   });
 
-  test('is not polled again while a request is pending', async () => {
+  test('server health is not polled again while a request is pending', async () => {
     let polls = 0;
     fetchStats = (name) => {
       if (name === 's2') polls++;
@@ -184,7 +184,7 @@ describe('health', () => {
 });
 
 describe('promotion', () => {
-  test('waits until a server has been healthy for the stabilization time', async () => {
+  test('promotion waits until a server has been healthy for the stabilization time', async () => {
     add(4, suffrage.nonvoter);
     stats.set('s4', new Error('starting'));
     autopilot.start();
@@ -198,7 +198,7 @@ describe('promotion', () => {
     expect(actions).toEqual([`promote ${idOf(4)}`]);
   });
 
-  test.each([-3_600_000, 3_600_000])('is not affected by a clock step of %i ms', async (stepMs) => {
+  test.each([-3_600_000, 3_600_000])('promotion is not affected by a clock step of %i ms', async (stepMs) => {
     settings({ ServerStabilizationTime: 15e9 });
     add(4, suffrage.nonvoter);
     autopilot.start();
@@ -210,7 +210,7 @@ describe('promotion', () => {
     expect(actions).toEqual([`promote ${idOf(4)}`]);
   });
 
-  test('uses the configured stabilization time', async () => {
+  test('promotion uses the configured stabilization time', async () => {
     settings({ ServerStabilizationTime: 60e9 });
     add(4, suffrage.nonvoter);
     autopilot.start();
@@ -229,29 +229,29 @@ describe('dead servers', () => {
     return actions;
   };
 
-  test('are removed if the others keep a quorum', async () => {
+  test('dead servers are removed if the others keep a quorum', async () => {
     fail(2);
     expect(await runCleanup()).toEqual(['force-leave s2']);
   });
 
-  test('are removed from Raft if they are not in the gossip pool', async () => {
+  test('dead servers are removed from Raft if they are not in the gossip pool', async () => {
     lan.remove('s2');
     expect(await runCleanup()).toEqual([`remove ${idOf(2)}`]);
   });
 
-  test('are kept if too many are dead', async () => {
+  test('dead servers are kept if too many are dead', async () => {
     fail(2);
     lan.remove('s3');
     expect(await runCleanup()).toEqual([]);
   });
 
-  test('are kept if fewer than MinQuorum would remain', async () => {
+  test('dead servers are kept if fewer than MinQuorum would remain', async () => {
     settings({ MinQuorum: 3 });
     fail(2);
     expect(await runCleanup()).toEqual([]);
   });
 
-  test('are always removed if they are non-voters', async () => {
+  test('dead servers are always removed if they are non-voters', async () => {
     add(4, suffrage.nonvoter);
     fail(4);
     fail(2);
@@ -259,18 +259,18 @@ describe('dead servers', () => {
     expect(await runCleanup()).toEqual(['force-leave s4']);
   });
 
-  test('are ignored if they are not in the Raft configuration', async () => {
+  test('dead servers are ignored if they are not in the Raft configuration', async () => {
     lan.update(serverMember(8, { Status: memberStatus.failed }));
     expect(await runCleanup()).toEqual([]);
   });
 
-  test('are kept if cleanup is disabled', async () => {
+  test('dead servers are kept if cleanup is disabled', async () => {
     settings({ CleanupDeadServers: false });
     fail(2);
     expect(await runCleanup()).toEqual([]);
   });
 
-  test('are checked for every ten seconds', async () => {
+  test('autopilot checks for dead servers every ten seconds', async () => {
     autopilot.start();
     fail(2);
     await clock.advance(9_999);

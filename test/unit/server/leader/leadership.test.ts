@@ -85,7 +85,7 @@ test('a server that never leads runs no duties', async () => {
 });
 
 describe('the leader loop', () => {
-  test('writes a barrier, starts the duties and then reconciles all members', async () => {
+  test('the leader loop writes a barrier, starts the duties and then reconciles all members', async () => {
     let pass: () => void = () => undefined;
     behaviour.barrier = () => new Promise((resolve) => (pass = resolve));
     await leadership.start();
@@ -101,7 +101,7 @@ describe('the leader loop', () => {
     expect(leadership.isReady).toBe(false);
   });
 
-  test('reconciles members on gossip events, and all members every minute', async () => {
+  test('the leader loop reconciles members on gossip events, and all members every minute', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
@@ -114,7 +114,7 @@ describe('the leader loop', () => {
     expect(takeEvents()).toBe('all');
   });
 
-  test('continues after a member fails to reconcile', async () => {
+  test('the leader loop continues after a member fails to reconcile', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
@@ -126,7 +126,7 @@ describe('the leader loop', () => {
     expect(takeEvents()).toBe('bad good');
   });
 
-  test('limits the queue of pending members', async () => {
+  test('the leader loop limits the queue of pending members', async () => {
     await leadership.start();
     lead(true);
     for (let i = 0; i < 1000; i++) leadership.enqueue('m');
@@ -138,7 +138,7 @@ describe('the leader loop', () => {
     ).toHaveLength(256);
   });
 
-  test('stops when leadership is lost', async () => {
+  test('the leader loop stops when leadership is lost', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
@@ -151,7 +151,7 @@ describe('the leader loop', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('restarts the duties after a restore', async () => {
+  test('the leader loop restarts the duties after a restore', async () => {
     await leadership.start();
     lead(true);
     await clock.advance(10);
@@ -163,7 +163,7 @@ describe('the leader loop', () => {
 });
 
 describe('if the duties fail to start', () => {
-  test('leadership is transferred', async () => {
+  test("leadership is transferred if the leader's duties fail to start", async () => {
     behaviour.establish = () => Promise.reject(new Error('no'));
     behaviour.transfer = async () => {};
     await leadership.start();
@@ -172,7 +172,7 @@ describe('if the duties fail to start', () => {
     expect(takeEvents()).toBe('announce establish revoke transfer');
   });
 
-  test('they are retried if the transfer fails', async () => {
+  test("the leader's duties are started again if the leadership transfer fails", async () => {
     behaviour.establish = async () => {
       behaviour.establish = async () => {};
       throw new Error('no');
@@ -210,12 +210,12 @@ describe('a server that starts as the leader', () => {
     isLeader = true;
   });
 
-  test('has started its duties when start resolves', async () => {
+  test('a server that starts as the leader has started its duties when start resolves', async () => {
     await leadership.start();
     expect(takeEvents()).toBe('announce establish all');
   });
 
-  test('fails to start if its duties fail', async () => {
+  test('a server that starts as the leader fails to start if its duties fail', async () => {
     behaviour.establish = () => Promise.reject(new Error('no'));
     await expect(leadership.start()).rejects.toThrow('no');
     leadership.stop();

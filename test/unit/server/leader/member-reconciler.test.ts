@@ -64,7 +64,7 @@ async function reconcile(member: Member, isReaped = false): Promise<void> {
 const statusOf = (node: string) => store.nodeCheck(node, 'serfHealth')?.Status;
 
 describe('the catalog', () => {
-  test('contains a client as long as it is a member', async () => {
+  test('the catalog contains a client as long as it is a member', async () => {
     await reconcile(clientMember(1));
     expect(store.node('c1')).toMatchObject({ Address: '10.0.1.1' });
     expect(statusOf('c1')).toBe('passing');
@@ -76,14 +76,14 @@ describe('the catalog', () => {
     expect(store.node('c1')).toBeUndefined();
   });
 
-  test('updates a node’s datacenter after the datacenter is renamed', async () => {
+  test('the catalog updates a node’s datacenter after the datacenter is renamed', async () => {
     const request = { Datacenter: 'dc0', Node: 'c1', Address: '10.0.1.1' };
     store.apply(1, { type: 'Register', request });
     await reconcile(clientMember(1));
     expect(store.node('c1')?.Datacenter).toBe('dc1');
   });
 
-  test('drops a reaped member regardless of its status', async () => {
+  test('the catalog drops a reaped member regardless of its status', async () => {
     await reconcile(clientMember(1, { Status: memberStatus.alive }));
     await reconcile(clientMember(1, { Status: memberStatus.failed }), true);
     expect(store.node('c1')).toBeUndefined();
@@ -94,13 +94,13 @@ describe('the catalog', () => {
     ['that are servers of another datacenter', serverMember(9, { datacenter: 'dc2' })],
     ['that are servers of a segment', serverMember(9, { tags: { segment: 'alpha' } })],
     ['with another role', { ...clientMember(1), Tags: { role: 'cook', dc: 'dc1' } }],
-  ])('ignores members %s', async (_, member) => {
+  ])('the catalog ignores members %s', async (_, member) => {
     await reconcile(member);
     expect(store.nodes().result).toEqual([]);
     expect(actions).toEqual([]);
   });
 
-  test('drops former members and keeps external nodes in a full reconciliation', async () => {
+  test('the catalog drops former members and keeps external nodes in a full reconciliation', async () => {
     await reconcile(clientMember(1));
     await reconcile(clientMember(2));
     store.apply(store.lastIndex + 1, {
@@ -118,7 +118,7 @@ describe('the catalog', () => {
     /** Enough nodes to need several time slices on the test's clock. */
     const many = 3000;
 
-    test('is scanned in time slices', async () => {
+    test('a catalog with many nodes is scanned in time slices', async () => {
       for (let at = 0; at < many; at++) {
         const request = { Datacenter: 'dc1', Node: `n${at}`, Address: '192.0.2.1' };
         store.apply(at + 1, { type: 'Register', request });
@@ -128,7 +128,7 @@ describe('the catalog', () => {
       expect(store.nodes().result).toHaveLength(many);
     });
 
-    test('is reconciled in time slices if the nodes are members', async () => {
+    test('a catalog with many nodes is reconciled in time slices if the nodes are members', async () => {
       const members = Array.from({ length: many }, (_, at) => clientMember(at));
       await reconciler.reconcileAll(() => members, never);
       const before = clock.yields;
@@ -136,7 +136,7 @@ describe('the catalog', () => {
       expect(clock.yields - before).toBeGreaterThan(3);
     });
 
-    test('keeps a node that rejoins during the reconciliation', async () => {
+    test('a catalog with many nodes keeps a node that rejoins during the reconciliation', async () => {
       await reconcile(clientMember(1));
       await reconcile(clientMember(2));
       const memberLists = [[], [clientMember(1)]];
@@ -145,7 +145,7 @@ describe('the catalog', () => {
     });
   });
 
-  test('is updated for the other members if one member fails', async () => {
+  test('a catalog with many nodes is updated for the other members if one member fails', async () => {
     await reconcile(serverMember(2));
     const invalidMember: Member = {
       ...clientMember(7),
@@ -158,26 +158,26 @@ describe('the catalog', () => {
 });
 
 describe('the Raft configuration', () => {
-  test('is unchanged by an event for an existing server', async () => {
+  test('the Raft configuration is unchanged by an event for an existing server', async () => {
     for (const number of [1, 2, 3]) await reconcile(serverMember(number));
     expect(actions).toEqual([]);
     expect(store.serviceHealth('consul').result).toHaveLength(3);
   });
 
-  test('adds a new server as a non-voter', async () => {
+  test('the Raft configuration adds a new server as a non-voter', async () => {
     await reconcile(serverMember(4));
     expect(actions).toEqual([`nonvoter ${idOf(4)} 10.0.0.4:8300`]);
     expect(added).toBe(1);
   });
 
-  test('adds a new server as a voter while any server uses an old Raft version', async () => {
+  test('the Raft configuration adds a new server as a voter while any server uses an old Raft version', async () => {
     await reconcile(serverMember(2, { tags: { raft_vsn: '2' } }));
     actions = [];
     await reconcile(serverMember(4));
     expect(actions).toEqual([`voter ${idOf(4)} 10.0.0.4:8300`]);
   });
 
-  test('uses the address as the ID of a server with an old Raft version', async () => {
+  test('the Raft configuration uses the address as the ID of a server with an old Raft version', async () => {
     await reconcile(serverMember(4, { tags: { raft_vsn: '2' } }));
     expect(actions).toEqual(['voter 10.0.0.4:8300 10.0.0.4:8300']);
   });
@@ -189,17 +189,17 @@ describe('the Raft configuration', () => {
       serverMember(2, { nodeId: idOf(7) }),
       [`remove ${idOf(2)}`, `nonvoter ${idOf(7)} 10.0.0.2:8300`],
     ],
-  ])('replaces the entry of a server that returns %s', async (_, member, expected) => {
+  ])('the Raft configuration replaces the entry of a server that returns %s', async (_, member, expected) => {
     await reconcile(member);
     expect(actions).toEqual(expected);
   });
 
-  test('updates the address of the leader itself', async () => {
+  test('the Raft configuration updates the address of the leader itself', async () => {
     await reconcile(serverMember(1, { Addr: '10.0.9.1' }));
     expect(actions).toEqual([`move ${idOf(1)} 10.0.9.1:8300`]);
   });
 
-  test('keeps the address of a server while a clone with its ID runs elsewhere', async () => {
+  test('the Raft configuration keeps the address of a server while a clone with its ID runs elsewhere', async () => {
     await reconcile(serverMember(2));
     await reconciler.reconcileOne({ member: serverMember(9, { nodeId: idOf(2) }), isReaped: true });
     lan.update(serverMember(9, { nodeId: idOf(2) }));
@@ -207,18 +207,18 @@ describe('the Raft configuration', () => {
     expect(actions).toEqual([]);
   });
 
-  test('does not add a server of another cluster', async () => {
+  test('the Raft configuration does not add a server of another cluster', async () => {
     await reconcile(serverMember(8));
     expect(actions).toEqual([]);
   });
 
-  test('does not add a second server in bootstrap mode', async () => {
+  test('the Raft configuration does not add a second server in bootstrap mode', async () => {
     await reconcile(serverMember(1, { bootstrap: true }));
     await reconcile(serverMember(4, { bootstrap: true }));
     expect(actions).toEqual([]);
   });
 
-  test('keeps the leader’s own entry in a small cluster', async () => {
+  test('the Raft configuration keeps the leader’s own entry in a small cluster', async () => {
     servers = [configured(1, { ID: 'earlier' }), configured(2)];
     await reconcile(serverMember(1));
     expect(actions).toEqual([]);
@@ -230,12 +230,12 @@ describe('the Raft configuration', () => {
     ['keeps a server that failed', serverMember(2, { Status: memberStatus.failed }), false, []],
     ['ignores a server that left and was not a peer', serverMember(9, { Status: memberStatus.left }), false, []],
     ['keeps the leader itself when it leaves', serverMember(1, { Status: memberStatus.left }), false, []],
-  ])('%s', async (_, member, isReaped, expected) => {
+  ])('the Raft configuration %s', async (_, member, isReaped, expected) => {
     await reconcile(member, isReaped);
     expect(actions).toEqual(expected);
   });
 
-  test('removes a server that remains only in the catalog', async () => {
+  test('the Raft configuration removes a server that remains only in the catalog', async () => {
     await reconcile(serverMember(2));
     lan.remove('s2');
     await reconciler.reconcileAll(() => [serverMember(1)], never);

@@ -8,7 +8,7 @@ import { idOf, serverMember } from '../members.ts';
 
 const [own, follower, outsider] = [1, 2, 9].map((number) => `10.0.0.${number}:8300`) as [string, string, string];
 let clock: VirtualClock;
-/** What the server outside the configuration reports. */
+/** The leader and peers that a server outside the Raft configuration reports. */
 let reported: { leader: string | Error; peers: readonly string[] };
 let events: string[];
 

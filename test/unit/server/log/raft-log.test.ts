@@ -95,14 +95,14 @@ describe('before the bootstrap', () => {
 describe('the leader’s log', () => {
   beforeEach(lead);
 
-  test('applies a command and returns its result', async () => {
+  test('the leader’s log applies a command and returns its result', async () => {
     expect(await put('k', Buffer.from('v'))).toBe(null);
     expect(await put('k', Buffer.from('w'), 'cas', { ModifyIndex: 0 })).toBe(false);
     expect(Buffer.from(valueOf('k')!).toString()).toBe('v');
     expect(log).toMatchObject({ leaderAddress: address, peers: [address], lastContactNs: 0 });
   });
 
-  test('records metrics', async () => {
+  test('the leader’s log records metrics', async () => {
     await put('k', Buffer.from('v'));
     await runToCompletion(log.barrier());
     await runToCompletion(log.verifyLeader());
@@ -118,20 +118,20 @@ describe('the leader’s log', () => {
     ]);
   });
 
-  test('throws the error of a failed command', async () => {
+  test('the leader’s log throws the error of a failed command', async () => {
     const session = '02000000-0000-4000-8000-000000000002';
     await expect(put('k', Buffer.from('v'), 'lock', { Session: session })).rejects.toThrow(
       new CallError(`invalid session "${session}"`),
     );
   });
 
-  test.each([1, 524_288, 524_289, 3 * 524_288 + 7])('stores a value of %i bytes', async (bytes) => {
+  test.each([1, 524_288, 524_289, 3 * 524_288 + 7])('the leader’s log stores a value of %i bytes', async (bytes) => {
     const value = Buffer.alloc(bytes, 'x');
     await put('large', value);
     expect(value.equals(valueOf('large')!)).toBe(true);
   });
 
-  test('applies the proposals of one caller in order', async () => {
+  test('the leader’s log applies the proposals of one caller in order', async () => {
     const values = Array.from({ length: 20 }, (_, i) => String(i));
     const applied: string[] = [];
     await runToCompletion(
@@ -141,7 +141,7 @@ describe('the leader’s log', () => {
     expect(Buffer.from(valueOf('k')!).toString()).toBe('19');
   });
 
-  test('saves a snapshot of acknowledged writes, even twice in a row', async () => {
+  test('the leader’s log saves a snapshot of acknowledged writes, even twice in a row', async () => {
     await put('k', Buffer.from('v'));
     const first = await runToCompletion(log.save());
     const second = await runToCompletion(log.save());
@@ -152,7 +152,7 @@ describe('the leader’s log', () => {
     expect(second.meta.Configuration.Servers).toMatchObject([{ ID: id }]);
   });
 
-  test('restores a snapshot and accepts further writes', async () => {
+  test('the leader’s log restores a snapshot and accepts further writes', async () => {
     await put('k', Buffer.from('before'));
     const saved = await runToCompletion(log.save());
     await put('k', Buffer.from('after'));
@@ -166,11 +166,11 @@ describe('the leader’s log', () => {
     expect(Buffer.from(valueOf('k')!).toString()).toBe('again');
   });
 
-  test('does not remove its last voter', async () => {
+  test('the leader’s log does not remove its last voter', async () => {
     await expect(runToCompletion(log.removeServer(id))).rejects.toThrow('need at least one voter in configuration');
   });
 
-  test('rejects proposals after the node has stopped', async () => {
+  test('the leader’s log rejects proposals after the node has stopped', async () => {
     await runToCompletion(node.close());
     await expect(put('k', Buffer.from('v'))).rejects.toBeInstanceOf(CallError);
   });

@@ -20,7 +20,7 @@ test.each([
     'port 8300 of the servers of main cannot be reached: i/o timeout',
   ],
   ['rpc error making call: something else', 'something else'],
-])('%s', (message, reason) => {
+])('the replication error %s is explained to the operator', (message, reason) => {
   expect(describeReplicationError(new CallError(message), { datacenter: 'main', replicationToken: 'a' })).toBe(reason);
 });
 

@@ -60,7 +60,7 @@ async function may(at: Datacenter, Token: string, Key: string): Promise<boolean>
 }
 
 describe('a datacenter without token replication', () => {
-  test('resolves tokens through the primary and notices deletions', async () => {
+  test('a datacenter without token replication resolves tokens through the primary and notices deletions', async () => {
     const branch = await addBranch('extend-cache', false);
     const token = await tokenFor('a');
     expect(await may(branch, token, 'a')).toBe(true);
@@ -78,21 +78,24 @@ describe('a datacenter without token replication', () => {
     ['async-cache', { seen: true, unseen: false }],
     ['deny', { seen: false, unseen: false }],
     ['allow', { seen: true, unseen: true }],
-  ] as const)('applies the down policy %s while the primary is unreachable for hours', async (downPolicy, allowed) => {
-    const branch = await addBranch(downPolicy, false);
-    const [seen, unseen] = [await tokenFor('a'), await tokenFor('b')];
-    expect(await may(branch, seen, 'a')).toBe(true);
-    all.unreachable.add('main');
-    for (let passed = 0; passed < 5; passed++) {
-      await all.clock.advance(hour);
-      expect(await may(branch, seen, 'a')).toBe(allowed.seen);
-      expect(await may(branch, unseen, 'b')).toBe(allowed.unseen);
-    }
-    all.unreachable.delete('main');
-    await all.clock.advance(60 * second);
-    expect(await may(branch, seen, 'a')).toBe(true);
-    expect(await may(branch, unseen, 'b')).toBe(true);
-  });
+  ] as const)(
+    'a datacenter without token replication applies the down policy %s while the primary is unreachable for hours',
+    async (downPolicy, allowed) => {
+      const branch = await addBranch(downPolicy, false);
+      const [seen, unseen] = [await tokenFor('a'), await tokenFor('b')];
+      expect(await may(branch, seen, 'a')).toBe(true);
+      all.unreachable.add('main');
+      for (let passed = 0; passed < 5; passed++) {
+        await all.clock.advance(hour);
+        expect(await may(branch, seen, 'a')).toBe(allowed.seen);
+        expect(await may(branch, unseen, 'b')).toBe(allowed.unseen);
+      }
+      all.unreachable.delete('main');
+      await all.clock.advance(60 * second);
+      expect(await may(branch, seen, 'a')).toBe(true);
+      expect(await may(branch, unseen, 'b')).toBe(true);
+    },
+  );
 });
 
 const listing = { ...allTokens, Token: master };
@@ -163,7 +166,7 @@ describe('a login', () => {
       Auth: { AuthMethod: 'jwt', BearerToken: bearerToken(), Meta: null },
     });
 
-  test('with the primary’s auth method creates a global token that is valid until it expires', async () => {
+  test('a login with the primary’s auth method creates a global token that is valid until it expires', async () => {
     const branch = await addBranch('extend-cache', true);
     await prepare(main, 'global');
     const token = await logIn('main', branch);
@@ -174,7 +177,7 @@ describe('a login', () => {
     await expect(branch.server.resolveToken(token.SecretID)).rejects.toThrow('ACL not found');
   });
 
-  test('with a local auth method creates a local token, even while the primary is unreachable', async () => {
+  test('a login with a local auth method creates a local token, even while the primary is unreachable', async () => {
     const branch = await addBranch('extend-cache', true);
     await prepare(branch, 'local');
     all.unreachable.add('main');

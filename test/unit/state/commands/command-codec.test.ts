@@ -33,11 +33,11 @@ const recorded = ['log-entries', 'leader-catalog-writes']
   .filter((entry) => entry.log_type === commandEntry);
 
 describe('commands in the log', () => {
-  test('are covered by recordings of nearly every type', () => {
+  test('commands in the log are covered by recordings of nearly every type', () => {
     expect(new Set(recorded.map((entry) => entry.message_type)).size).toBeGreaterThan(20);
   });
 
-  test.each(recorded)('$name', ({ data_hex: data }) => {
+  test.each(recorded)('the recorded command $name is re-encoded unchanged', ({ data_hex: data }) => {
     const command = decodeCommand(unhex(data!));
     expect(command).not.toBeNull();
     const again = encodeCommand(command!);
@@ -88,7 +88,7 @@ describe('chunked commands', () => {
   const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
   const term = 2;
 
-  test('are split exactly as in Consul', () => {
+  test('chunked commands are split exactly as in Consul', () => {
     const bytes = encodeCommand(set);
     expect([bytes.length, sha256(bytes)]).toEqual([reassembled.length, reassembled.sha256]);
     expect(
@@ -96,7 +96,7 @@ describe('chunked commands', () => {
     ).toEqual(chunks.map((one) => [one.extensions_hex, one.data_length, one.data_sha256]));
   });
 
-  test('are reassembled from chunks in any order', () => {
+  test('chunked commands are reassembled from chunks in any order', () => {
     const parts = splitCommand(encodeCommand(set), operation);
     const assembler = new ChunkAssembler();
     const results = [2, 0, 1].map((i) => assembler.add(term, parts[i]!.data, parts[i]!.extensions!));
@@ -105,7 +105,7 @@ describe('chunked commands', () => {
     expect(assembler.snapshot().size).toBe(0);
   });
 
-  test('from an earlier term are discarded', () => {
+  test('chunked commands from an earlier term are discarded', () => {
     const parts = splitCommand(encodeCommand(set), operation);
     const assembler = new ChunkAssembler();
     for (const { data, extensions } of parts.slice(0, 2)) assembler.add(term, data, extensions!);
@@ -113,7 +113,7 @@ describe('chunked commands', () => {
     expect([...assembler.snapshot().values()]).toHaveLength(1);
   });
 
-  test('survive a snapshot while they are incomplete', () => {
+  test('chunked commands survive a snapshot while they are incomplete', () => {
     const parts = splitCommand(encodeCommand(set), operation);
     const before = new ChunkAssembler();
     for (const { data, extensions } of parts.slice(0, 2)) before.add(term, data, extensions!);

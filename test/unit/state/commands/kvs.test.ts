@@ -14,7 +14,7 @@ function kvs(
 }
 
 describe('set', () => {
-  test('keeps all 64 bits of the flags and the creation index', () => {
+  test('a KV set keeps all 64 bits of the flags and the creation index', () => {
     const store = new StateStore();
     const Flags = 0xffff_ffff_ffff_fffen;
     kvs(store, 'set', { Key: 'k', Value: '1', Flags });
@@ -28,7 +28,7 @@ describe('set', () => {
     ['other flags', { Value: '1', Flags: 1n }, true],
     ['another lock index', { Value: '1', LockIndex: 3 }, true],
     ['no value', {}, true],
-  ])('with %s', (_, given, changes) => {
+  ])('setting a key again with %s changes its index only if the entry differs', (_, given, changes) => {
     const store = new StateStore();
     kvs(store, 'set', { Key: 'k', Value: '1' });
     const before = store.kvGet('k').result;
@@ -37,7 +37,7 @@ describe('set', () => {
     expect(store.kvGet('k').result === before).toBe(!changes);
   });
 
-  test('stores an empty value as null', () => {
+  test('a KV set stores an empty value as null', () => {
     const store = new StateStore();
     kvs(store, 'set', { Key: 'k', Value: '' });
     expect(store.kvGet('k').result?.[0]?.Value).toBeNull();
@@ -52,7 +52,7 @@ test.each([
   ['delete-cas', 5, 'absent', true],
   ['delete-cas', 0, 'present', false],
   ['delete-cas', 1, 'present', true],
-] as const)('%s with index %i on a key that is %s: %s', (op, ModifyIndex, state, applied) => {
+] as const)('%s with index %i on a key that is %s returns %s', (op, ModifyIndex, state, applied) => {
   const store = new StateStore();
   kvs(store, 'set', { Key: state === 'present' ? 'k' : 'other', Value: '1' });
   expect(kvs(store, op, { Key: 'k', Value: '2', ModifyIndex })).toBe(applied);
@@ -87,7 +87,7 @@ describe('lists', () => {
 
   const keysUnder = (prefix: string): string[] => (store.kvList(prefix).result ?? []).map(({ Key }) => Key);
 
-  test('are ordered by bytes', () => {
+  test('key lists are ordered by bytes', () => {
     expect(keysUnder('')).toEqual([
       'web-d-1',
       'web-d-2',
@@ -106,7 +106,7 @@ describe('lists', () => {
     ['web', '/', ['web-d-1', 'web-d-2', 'web/', 'webx']],
     ['web', '-d-', ['web-d-', 'web/', 'web/a/1', 'web/a/2', 'web/b/1', 'web/c', 'webx']],
     ['nope', '/', []],
-  ])('keys under %s with separator %s', (prefix, separator, expected) => {
+  ])('the keys under %s are listed with the separator %s', (prefix, separator, expected) => {
     expect(runSliced(new VirtualClock(), listKeyNames(keysUnder(prefix), prefix, separator))).toEqual(expected);
   });
 });

@@ -20,7 +20,7 @@ describe('node identity', () => {
     ['passing', false],
     ['warning', false],
     ['critical', true],
-  ])('a name whose owner has serfHealth %s can be taken over: %s', (Status, taken) => {
+  ])('whether a node name whose owner has serfHealth %s can be taken over is %s', (Status, taken) => {
     const store = new StateStore();
     const created = register(store, {
       Node: 'N',
@@ -60,7 +60,7 @@ describe('node identity', () => {
     expect(store.nodeServices(idA).result).toBeNull();
   });
 
-  test('is looked up by case-insensitive name or by a unique ID prefix', () => {
+  test('a node is looked up by case-insensitive name or by a unique ID prefix', () => {
     const store = new StateStore();
     register(store, { Node: 'Forms-1', ID: idA, Service: service({ Service: 'FS' }) });
     for (const form of ['forms-1', 'FORMS-1', idA, 'aaaaaaaa', 'AA']) {
@@ -72,7 +72,7 @@ describe('node identity', () => {
     expect(store.nodeServices(idA).result?.node.Node).toBe('Forms-1');
   });
 
-  test('returns a point-in-time map of services by ID in its original case', () => {
+  test("the store returns a point-in-time map of a node's services by ID in its original case", () => {
     const store = new StateStore();
     const ids = (map: Iterable<readonly [string, unknown]>): string[] => [...map].map(([id]) => id);
     for (const ID of ['b', 'a', 'C', 'd']) register(store, { Node: 'N', Service: service({ Service: 's', ID }) });
@@ -86,7 +86,7 @@ describe('node identity', () => {
     expect(ids(before)).toEqual(['C', 'a', 'b', 'd']);
   });
 
-  test('keeps the gateway list unchanged when other services change', () => {
+  test('the gateway list is unchanged when other services change', () => {
     const store = new StateStore();
     const gateways = () => store.healthOfKind('mesh-gateway').result;
     expect(gateways()).toEqual([]);
@@ -100,7 +100,7 @@ describe('node identity', () => {
     expect(gateways()).toEqual([]);
   });
 
-  test('is not updated with SkipNodeUpdate, but a missing node is created', () => {
+  test('a node is not updated with SkipNodeUpdate, but a missing node is created', () => {
     const store = new StateStore();
     const created = register(store, { Node: 'N', Address: '192.0.2.7', SkipNodeUpdate: true });
     register(store, { Node: 'N', Address: '192.0.2.8', ID: idA, SkipNodeUpdate: true });
@@ -123,7 +123,7 @@ describe('change detection', () => {
     ['an empty mode of the mesh gateway', { Proxy: { MeshGateway: { Mode: '' }, Expose: {} } }, false],
     ['an empty list of upstreams', { Proxy: { MeshGateway: {}, Expose: {}, Upstreams: [] } }, true],
     ['a field that only the agent uses', { LocallyRegisteredAsSidecar: true }, false],
-  ])('of a service: %s', (_, given, changes) => {
+  ])('a service is rewritten only if it differs: %s', (_, given, changes) => {
     const store = new StateStore();
     const first = register(store, { Node: 'N', Service: service(base) });
     const second = register(store, { Node: 'N', Service: service({ ...base, ...given }) });
@@ -139,7 +139,7 @@ describe('change detection', () => {
     ['node addresses', { TaggedAddresses: {} }, {}],
     ['service tags', { Service: service({ Service: 'web' }) }, { Service: service({ Service: 'web', Tags: [] }) }],
     ['service metadata', { Service: service({ Service: 'web' }) }, { Service: service({ Service: 'web', Meta: {} }) }],
-  ])('nil and empty differ in %s', (_, one, other) => {
+  ])('nil and empty count as different values in %s', (_, one, other) => {
     const store = new StateStore();
     const first = register(store, { Node: 'N', Service: service({ Service: 'web' }), ...one });
     const second = register(store, { Node: 'N', Service: service({ Service: 'web' }), ...other });
@@ -153,7 +153,7 @@ describe('change detection', () => {
     ['Definition', { Definition: { HTTP: 'http://x' } }, true],
     ['Type alone', { Type: 'http' }, false],
     ['nothing', {}, false],
-  ] as const)('of a check: %s', (_, given, changes) => {
+  ] as const)('a check is rewritten only if it differs: %s', (_, given, changes) => {
     const store = new StateStore();
     const first = register(store, { Node: 'N', Check: check({ Node: 'N', CheckID: 'c' }) });
     const second = register(store, { Node: 'N', Check: check({ Node: 'N', CheckID: 'c', ...given }) });
@@ -165,7 +165,7 @@ describe('change detection', () => {
 });
 
 describe('a check', () => {
-  test('takes the name and tags of its service and defaults to critical', () => {
+  test('a check takes the name and tags of its service and defaults to critical', () => {
     const store = new StateStore();
     register(store, {
       Node: 'N',
@@ -177,7 +177,7 @@ describe('a check', () => {
     ]);
   });
 
-  test('that is invalid rolls back the whole registration', () => {
+  test('a check that is invalid rolls back the whole registration', () => {
     const store = new StateStore();
     const before = register(store, { Node: 'N', Service: service({ Service: 'web' }) });
     const health = store.serviceHealth('web').result;
@@ -247,7 +247,7 @@ test('instances are found by their own address, or else by their node’s', () =
   expect([at('192.0.2.1'), at('192.0.2.2')]).toEqual([[], ['plain']]);
 });
 
-test('services lists the union of tags', () => {
+test('the service list contains the union of the tags of all instances', () => {
   const store = new StateStore();
   register(store, { Node: 'a', NodeMeta: { r: '1' }, Service: service({ Service: 'web', Tags: ['x', 'y'] }) });
   register(store, { Node: 'b', Service: service({ Service: 'web', Tags: ['y', 'z'] }) });

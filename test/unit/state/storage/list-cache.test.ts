@@ -34,7 +34,7 @@ function createCache(count: number) {
 const changes = fc.array(fc.tuple(fc.nat(3 * longListMin), fc.option(fc.nat(9))), { maxLength: 20 });
 
 describe.each([10, longListMin, 2 * longListMin])('a list of %i rows', (count) => {
-  test('matches its map', () => {
+  test('the cached list matches its map', () => {
     fc.assert(
       fc.property(fc.array(changes, { maxLength: 5 }), (rounds) => {
         const { map, listing, put } = createCache(count);

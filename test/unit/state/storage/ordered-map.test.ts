@@ -15,7 +15,7 @@ function expectEqual(map: OrderedMap<number>, model: Map<string, number>): void 
   for (const key of keys) expect([map.has(key), map.get(key)]).toEqual([model.has(key), model.get(key)]);
 }
 
-test('behaves as a sorted map with zero, one or more keys, and its clones are independent', () => {
+test('OrderedMap behaves as a sorted map with zero, one or more keys, and its clones are independent', () => {
   const step = fc.tuple(fc.constantFrom('set', 'delete', 'range'), fc.constantFrom(...keys));
   fc.assert(
     fc.property(fc.array(step), (steps) => {

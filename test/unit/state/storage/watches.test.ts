@@ -46,7 +46,7 @@ test('a callback can watch again, and then fires on the next command', () => {
   expect(calls).toBe(2);
 });
 
-describe('a KV write notifies only the watchers of its key and its prefixes', () => {
+describe('KV watchers', () => {
   test.each([
     [watchKeys.kv('a/b'), true],
     [watchKeys.kvPrefix('a/b'), true],
@@ -56,7 +56,7 @@ describe('a KV write notifies only the watchers of its key and its prefixes', ()
     [watchKeys.kv('a/B'), false],
     [watchKeys.kvPrefix('a/b/'), false],
     [watchKeys.kvPrefix('b'), false],
-  ])('%s: %s', (key, woken) => {
+  ])('the watch key %s is notified by a write to a/b: %s', (key, woken) => {
     const store = new StateStore();
     let called = false;
     store.watch([key], () => (called = true));

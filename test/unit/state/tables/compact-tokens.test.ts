@@ -9,7 +9,7 @@ import { SeededRandom } from '../../../helpers/sim/seeded-random.ts';
 
 const links = (...ids: readonly string[]): readonly ACLLink[] => ids.map((ID) => ({ ID, Name: '' }));
 
-test('every field is kept', () => {
+test('every field of a stored token is kept', () => {
   const full: Required<ACLToken> = {
     AccessorID: 'accessor',
     SecretID: 'secret',
@@ -38,7 +38,7 @@ test('every field is kept', () => {
   }
 });
 
-test('only equal links are shared', () => {
+test('tokens share links only if the links are equal', () => {
   const compact = new CompactTokens();
   const all = [links('a'), links('b', 'a'), links('c', 'a'), [{ ID: 'a', Name: 'named' }], links('a'), [], null];
   expect(all.map((Policies) => compact.of({ ...emptyToken, Policies }).Policies)).toEqual(all);

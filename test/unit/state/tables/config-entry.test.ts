@@ -30,7 +30,7 @@ const chain = (service: string, more: object = {}) =>
   });
 
 describe('writing', () => {
-  test('an unchanged entry still raises the index', () => {
+  test('writing an unchanged entry still raises the index', () => {
     put(defaults('web', 'http'), defaults('web', 'http'));
     expect(store.configEntries.get('service-defaults', 'WEB')).toMatchObject({
       index: 2,
@@ -43,7 +43,7 @@ describe('writing', () => {
     [5, 'absent', false],
     [0, 'present', false],
     [1, 'present', true],
-  ] as const)('compare-and-set with index %i on an entry that is %s: %s', (ModifyIndex, state, written) => {
+  ] as const)('compare-and-set with index %i on an entry that is %s returns %s', (ModifyIndex, state, written) => {
     put(defaults(state === 'present' ? 'web' : 'other', 'tcp'));
     expect(apply('upsert-cas', { ...defaults('web', 'http'), ModifyIndex })).toBe(written);
   });
@@ -74,7 +74,7 @@ describe('writing', () => {
   });
 });
 
-describe('writes that are rejected without changing anything', () => {
+describe('rejected writes', () => {
   test.each<[string, readonly Entry[], Entry, string]>([
     [
       'a splitter over tcp',
@@ -129,7 +129,7 @@ describe('writes that are rejected without changing anything', () => {
       'cannot create a "ingress-gateway" config entry with name "gw", ' +
         'a "terminating-gateway" config entry with that name already exists',
     ],
-  ])('%s', (_, before, entry, message) => {
+  ])('%s is rejected and changes nothing', (_, before, entry, message) => {
     put(...before);
     const index = store.configEntries.index();
     expect(() => put(entry)).toThrow(message);
@@ -137,7 +137,7 @@ describe('writes that are rejected without changing anything', () => {
     expect(store.configEntries.index()).toBe(index);
   });
 
-  test('a deletion that breaks the chain of another service', () => {
+  test('a deletion that breaks the chain of another service is rejected and changes nothing', () => {
     put(defaults('web', 'http'), defaults('api', 'http'), splitter('web', { Weight: 100, Service: 'api' }));
     expect(() => apply('delete', defaults('api', ''))).toThrow(
       'discovery chain "web" uses a protocol "tcp" that does not permit advanced routing or splitting behavior',
@@ -146,7 +146,7 @@ describe('writes that are rejected without changing anything', () => {
 });
 
 describe('a compiled chain', () => {
-  test('without entries is one default resolver', () => {
+  test('a compiled chain without entries is one default resolver', () => {
     expect(chain('web').chain).toEqual({
       ServiceName: 'web',
       Namespace: 'default',
@@ -175,7 +175,7 @@ describe('a compiled chain', () => {
     });
   });
 
-  test('flattens nested splitters and omits unused nodes', () => {
+  test('a compiled chain flattens nested splitters and omits unused nodes', () => {
     put(defaults('a', 'http'), defaults('b', 'http'), defaults('c', 'http'));
     put(splitter('b', { Weight: 50 }, { Weight: 50, Service: 'c' }));
     put(splitter('a', { Weight: 50 }, { Weight: 50, Service: 'b' }));
@@ -188,7 +188,7 @@ describe('a compiled chain', () => {
     expect(Nodes).not.toHaveProperty('splitter:b.default');
   });
 
-  test('follows redirects and default subsets', () => {
+  test('a compiled chain follows redirects and default subsets', () => {
     put(resolver('b', { DefaultSubset: 'v1', Subsets: { v1: { Filter: 'f' } } }));
     put(resolver('a', { Redirect: { Service: 'b', Datacenter: 'dc2' } }));
     const { StartNode, Targets } = chain('a').chain;
@@ -197,12 +197,12 @@ describe('a compiled chain', () => {
     expect(Targets['v1.b.default.dc2']).toMatchObject({ ServiceSubset: 'v1', Subset: { Filter: 'f' } });
   });
 
-  test('uses the protocol from proxy-defaults if the service has none', () => {
+  test('a compiled chain uses the protocol from proxy-defaults if the service has none', () => {
     put({ Kind: 'proxy-defaults', Name: 'global', Config: { protocol: 'HTTP' } });
     expect(chain('web').chain.Protocol).toBe('http');
   });
 
-  test('takes the mesh gateway mode from the request, the service or proxy-defaults, in that order', () => {
+  test('a compiled chain takes the mesh gateway mode from the request, the service or proxy-defaults, in that order', () => {
     put(resolver('web', { Redirect: { Datacenter: 'dc2' } }));
     const mode = (more: object = {}) => chain('web', more).chain.Targets['web.default.dc2']?.MeshGateway.Mode;
     expect(mode()).toBeUndefined();
@@ -213,7 +213,7 @@ describe('a compiled chain', () => {
     expect(mode({ overrideMeshGateway: { Mode: 'none' } })).toBe('none');
   });
 
-  test('reports which overrides changed the chain', () => {
+  test('a compiled chain reports which overrides changed the chain', () => {
     expect(chain('web', { overrideConnectTimeout: 5e9, overrideProtocol: 'http' }).customized).toEqual({
       protocol: true,
       meshGateway: false,

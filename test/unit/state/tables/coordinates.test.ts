@@ -26,7 +26,7 @@ describe('coordinateDistance', () => {
     // Adjustments are ignored if they would make the distance negative.
     [at(0, { Adjustment: -2 }), at(1, { Adjustment: -2 }), 1],
     [{ ...at(0), Vec: [0, 3, 0, 0, 0, 0, 0, 0] }, { ...at(0), Vec: [0, 0, 0, 0, 0, 0, 0, 4] }, 5],
-  ])('from %j to %j: %d', (a, b, expected) => {
+  ])('the distance from %j to %j is %d', (a, b, expected) => {
     expect(coordinateDistance(a, b)).toBeCloseTo(expected, 12);
   });
 
@@ -38,7 +38,7 @@ describe('coordinateDistance', () => {
     Height: fc.double({ min: 0, max: 1, noNaN: true }),
   });
 
-  test('is symmetric and never negative', () => {
+  test('coordinateDistance is symmetric and never negative', () => {
     fc.assert(
       fc.property(coordinate, coordinate, (a, b) => {
         // If the adjustments cancel the distance up to a rounding error, the order of the sum decides whether they
@@ -63,12 +63,12 @@ describe('a batch', () => {
     for (const Node of ['a', 'b']) register(store, { Node });
   });
 
-  test('skips unknown nodes and non-finite coordinates, but still raises the index', () => {
+  test('a batch of updates skips unknown nodes and non-finite coordinates, but still raises the index', () => {
     apply([entry('unknown', at(1)), entry('a', at(Number.NaN)), entry('b', { ...at(1), Height: Infinity })]);
     expect(store.coordinates.list()).toEqual({ index: store.lastIndex, result: [] });
   });
 
-  test('replaces coordinates case-insensitively and notifies only the watchers of its nodes', () => {
+  test('a batch of updates replaces coordinates case-insensitively and notifies only the watchers of its nodes', () => {
     apply([entry('b', at(1)), entry('a', unmeasuredCoordinate)]);
     const woken: string[] = [];
     for (const node of ['A', 'b']) {
@@ -82,7 +82,7 @@ describe('a batch', () => {
     expect(store.coordinates.get('a')).toEqual(at(2));
   });
 
-  test('loses a coordinate when its node is deregistered', () => {
+  test('a coordinate is deleted when its node is deregistered', () => {
     apply([entry('a', at(1)), entry('b', at(2))]);
     store.apply(store.lastIndex + 1, { type: 'Deregister', request: { Datacenter: 'dc1', Node: 'a' } });
     expect(store.coordinates.list()).toEqual({ index: store.lastIndex, result: [entry('b', at(2))] });

@@ -55,8 +55,8 @@ beforeEach(() => {
   register(store, { Node: 'n' });
 });
 
-describe('a lookup finds', () => {
-  test('an exact case-insensitive name before any template', () => {
+describe('lookup', () => {
+  test('a lookup finds an exact case-insensitive name before any template', () => {
     set(template({ ID: one, Name: 'geo-', Service: { Service: 'by-prefix' } }));
     set(query({ ID: two, Name: 'Geo-DB', Service: { Service: 'exact' } }));
     expect(resolved('geo-db')).toBe('exact');
@@ -64,7 +64,7 @@ describe('a lookup finds', () => {
     expect(resolved('other')).toBeUndefined();
   });
 
-  test('a query by its ID, but not a template', () => {
+  test('a lookup finds a query by its ID, but not a template', () => {
     set(query({ ID: one, Name: 'a' }));
     set(template({ ID: two, Name: 'b' }));
     expect(resolved(one)).toBe('web');
@@ -74,7 +74,7 @@ describe('a lookup finds', () => {
     expect(resolved(idOf(9))).toBeUndefined();
   });
 
-  test('the template with the longest prefix', () => {
+  test('a lookup finds the template with the longest prefix', () => {
     const name = fc.string({ unit: fc.constantFrom('a', 'b'), maxLength: 4 });
     fc.assert(
       fc.property(fc.uniqueArray(name, { minLength: 1 }), name, (prefixes, requested) => {
@@ -93,7 +93,7 @@ describe('a lookup finds', () => {
 });
 
 describe('a template', () => {
-  test('is rendered in all strings except metadata keys', () => {
+  test('a template is rendered in all strings except metadata keys', () => {
     set(
       template({
         Name: 'geo-',
@@ -134,7 +134,7 @@ describe('a template', () => {
       "Bad format '${' in Service.Tags[1]: parse error at 1:3: expected an expression",
     ],
     [{ Service: { Near: '${nope}' } }, "Bad evaluation for '${nope}' in Service.Near: unknown variable accessed: nope"],
-  ])('%j is rejected: %s', (given, problem) => {
+  ])('the template %j is rejected: %s', (given, problem) => {
     expect(() => set(template({ Name: 'x', ...given }))).toThrow(
       new CallError(`failed compiling template: ${problem}`),
     );
@@ -156,7 +156,7 @@ test.each<readonly [string, PreparedQuery, string]>([
     query({ ID: 'x' }),
     'failed prepared query lookup: index error: UUID must be 36 characters',
   ],
-])('%s cannot be stored', (_, wanted, problem) => {
+])('a query with %s cannot be stored', (_, wanted, problem) => {
   set(query({ ID: one, Name: 'taken' }));
   expect(() => set(wanted)).toThrow(new CallError(problem));
   expect(store.queries.list().result).toMatchObject([{ ID: one }]);
@@ -181,7 +181,7 @@ test('an update keeps the CreateIndex and frees the old name', () => {
   expect(resolved('new')).toBe('web');
 });
 
-describe('a query is removed', () => {
+describe('removal', () => {
   const watched = (): { readonly woken: () => boolean } => {
     const keys: string[] = [];
     store.queries.get(one, keys);
@@ -190,7 +190,7 @@ describe('a query is removed', () => {
     return { woken: () => woken };
   };
 
-  test('when it is deleted, and its watchers are notified', () => {
+  test('a query is removed when it is deleted, and its watchers are notified', () => {
     set(query({ Name: 'a' }));
     const { woken } = watched();
     set(query({ ID: two, Name: 'b' }));
@@ -200,7 +200,7 @@ describe('a query is removed', () => {
     expect(store.queries.get(one)).toEqual({ index: store.lastIndex, result: undefined });
   });
 
-  test('when its own session ends, but not when another one does', () => {
+  test('a query is removed when its own session ends, but not when another one does', () => {
     for (const ID of [one, two]) {
       apply({ type: 'Session', request: { ...dc, Op: 'create', Session: { ID, Node: 'n' } } });
     }

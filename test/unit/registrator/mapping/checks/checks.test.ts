@@ -72,9 +72,12 @@ describe('checks', () => {
     ],
     ['the first kind in order wins', ['TCP=1', 'HTTP=/path'], http],
   ];
-  test.each(rows.map(([title, ...row]) => [title, row] as const))('%s', (_, [env, expected, options]) => {
-    expect(checks(env, options)).toEqual([expected]);
-  });
+  test.each(rows.map(([title, ...row]) => [title, row] as const))(
+    'the expected check is created: %s',
+    (_, [env, expected, options]) => {
+      expect(checks(env, options)).toEqual([expected]);
+    },
+  );
 
   test('check options without a check kind create no check', () => {
     expect(checks(['INTERVAL=1s', 'TIMEOUT=1s', 'INITIAL_STATUS=passing'])).toEqual([]);
@@ -89,7 +92,7 @@ describe('checks', () => {
       'http://10.99.0.10:8081/',
     ]);
   });
-  test('IPv6 is bracketed', () => {
+  test('an IPv6 address in a check is enclosed in brackets', () => {
     expect(checks(['TCP=1'], { ip: '2001:db8::1' })[0]?.tcp).toBe('[2001:db8::1]:8080');
   });
   test('if script checks are disabled, a warning check and a note explain why the check does not run', () => {
@@ -115,7 +118,7 @@ describe('the HEALTHCHECK mirror', () => {
   const mirror = (spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): string | undefined =>
     map({ publish, ...spec }, options).services[0]?.managed.map(({ status, output }) => `${status} ${output}`)[0];
 
-  test('reflects the starting, healthy and unhealthy states with the last output', () => {
+  test('the HEALTHCHECK mirror reflects the starting, healthy and unhealthy states with the last output', () => {
     expect(mirror({ health: 'starting' })).toContain('critical');
     expect(mirror({ health: 'starting' }, { healthStarting: 'passing' })).toContain('passing');
     expect(mirror({ health: 'starting', env: ['SERVICE_CHECK_HEALTH_STARTING=warning'] })).toContain('warning');
@@ -125,7 +128,7 @@ describe('the HEALTHCHECK mirror', () => {
     expect(mirror({ health: 'healthy' }, { healthcheck: false })).toBeUndefined();
     expect(mirror({ health: 'healthy', env: ['SERVICE_CHECK_HEALTH=false'] })).toBeUndefined();
   });
-  test('reports a long wait for the first probe and how to keep the service discoverable meanwhile', () => {
+  test('the HEALTHCHECK mirror reports a long wait for the first probe and how to keep the service discoverable meanwhile', () => {
     const slow: ContainerSpec = { health: 'starting', healthIntervalMs: 300_000 };
     expect(mirror(slow)).toContain(
       'first run is 5m0s after the container starts. SERVICE_CHECK_HEALTH_STARTING=passing',
@@ -142,28 +145,28 @@ describe('the HEALTHCHECK mirror', () => {
     const wrong = map({ publish, ...slow, env: ['SERVICE_CHECK_HEALTH_STARTING=up'] });
     expect(wrong.notes).toEqual([expect.stringContaining('"up" is not passing, warning or critical')]);
   });
-  test('does not change the definition when the status changes', () => {
+  test('the HEALTHCHECK mirror does not change the definition when the status changes', () => {
     const definition = (health: 'healthy' | 'unhealthy'): unknown =>
       map({ publish, health }).services[0]!.definition.meta;
     expect(definition('healthy')).toEqual(definition('unhealthy'));
   });
-  test('ignores the "unhealthy" status of a paused container', () => {
+  test('the HEALTHCHECK mirror ignores the "unhealthy" status of a paused container', () => {
     expect(map({ publish, health: 'unhealthy', paused: true }).services[0]?.managed[0]?.status).toBeUndefined();
   });
-  test('can delay registration until the container is healthy', () => {
+  test('the HEALTHCHECK mirror can delay registration until the container is healthy', () => {
     expect(map({ publish, health: 'starting' }, { delayUntilHealthy: true }).services).toEqual([]);
     expect(
       map({ publish, health: 'unhealthy' }, { delayUntilHealthy: true }, { everHealthy: true }).services,
     ).toHaveLength(1);
     expect(map({ publish }, { delayUntilHealthy: true }).services).toHaveLength(1);
   });
-  test("truncates its output below the agent's output limit", () => {
+  test("the HEALTHCHECK mirror truncates its output below the agent's output limit", () => {
     const output = map({ publish, health: 'healthy', healthOutput: 'x'.repeat(4099) }).services[0]!.managed[0]!.output;
     expect(output.length).toBeLessThan(4096);
   });
 });
 
-describe('unrecognized labels cause a warning check on the service', () => {
+describe('unrecognized labels', () => {
   const managedChecks = (...env: string[]): readonly ManagedCheck[] => map({ publish, env }).services[0]!.managed;
   test.each([
     [['SERVICE_CHECK_HTPP=/health'], 'warning', 'unknown check type or option; did you mean SERVICE_CHECK_HTTP?'],
@@ -171,12 +174,12 @@ describe('unrecognized labels cause a warning check on the service', () => {
     [['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_RETRIES=3'], 'warning', 'SERVICE_CHECK_RETRIES: unknown check type'],
     [['SERVICE_TEMPLATE_TAG=x'], 'warning', 'use SERVICE_TEMPLATE_TAGS'],
     [['SERVICE_80_NAME_IGNORE=true'], 'warning', 'use SERVICE_80_NAME or SERVICE_80_IGNORE'],
-  ] as const)('%j', (env, status, output) => {
+  ] as const)('the unrecognized setting %j causes a warning check on the service', (env, status, output) => {
     expect(managedChecks(...env)).toEqual([
       { checkId: `${id}:labels`, status, output: expect.stringContaining(output) },
     ]);
   });
-  test('in the dotted namespace', () => {
+  test('an unrecognized label in the dotted namespace causes a warning check', () => {
     const { services, notes } = map({ publish, labels: { 'portolan.check.intervall': '5s' } });
     expect(services[0]?.managed[0]?.output).toContain('did you mean portolan.check.interval?');
     expect(notes).toEqual([services[0]?.managed[0]?.output]);
@@ -192,7 +195,7 @@ describe('unrecognized labels cause a warning check on the service', () => {
   });
 });
 
-describe('labels that resemble registrator keys get a note and keep their effect', () => {
+describe('labels that resemble registrator keys', () => {
   const notes = (...env: string[]): readonly string[] => map({ publish, env }).notes;
   test.each([
     ['SERVIEC_NAME=x', 'env SERVIEC_NAME is ignored; did you mean SERVICE_NAME?'],
@@ -206,7 +209,7 @@ describe('labels that resemble registrator keys get a note and keep their effect
     ],
     ['SERVICE_8080_NAME=x', 'env SERVICE_8080_NAME: 8080 is the host port; use the container port 80'],
     ['SERVICE_443_NAME=x', 'env SERVICE_443_NAME: the container has no port 443, only 80/tcp'],
-  ])('%s', (entry, note) => {
+  ])('%s gets a note and keeps its effect', (entry, note) => {
     expect(notes(entry)).toEqual([note]);
   });
   test.each([

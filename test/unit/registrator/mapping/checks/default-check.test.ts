@@ -6,7 +6,7 @@ const publish = { 80: ['8080'] };
 describe('default_check', () => {
   const checksOf = (spec: ContainerSpec) => map(spec, { defaultCheck: 'tcp' }).services[0]!.definition.checks!;
 
-  test('adds a TCP check that uses the check options', () => {
+  test('default_check adds a TCP check that uses the check options', () => {
     expect(checksOf({ publish, labels: { SERVICE_CHECK_INTERVAL: '2s' } })).toEqual([
       { id: 'service:reghost:w1:80', tcp: `${hostAddress}:8080`, tcpFailOnClose: true, intervalMs: 2_000 },
     ]);
@@ -20,7 +20,7 @@ describe('default_check', () => {
     ['a UDP port', { publish: { '53/udp': ['53'] } }, 0],
     ['no port', { labels: { SERVICE_REGISTER: 'true' } }, 0],
     ['an address that checks may not connect to', { publish, labels: { SERVICE_IP: '127.0.0.9:1' } }, 0],
-  ])('adds nothing to a service with %s', (_title, spec, checks) => {
+  ])('default_check adds nothing to a service with %s', (_title, spec, checks) => {
     expect(checksOf(spec).map(({ tcpFailOnClose }) => tcpFailOnClose)).toEqual(Array.from({ length: checks }));
   });
 });
@@ -32,18 +32,24 @@ describe('a host or port in the value of a check label', () => {
     ['localhost:80/health', '/health'],
     ['localhost/health', '/health'],
     [':80', '/'],
-  ])('is ignored with a note in SERVICE_CHECK_HTTP=%s', (value, path) => {
+  ])('a host or port in the value of a check label is ignored with a note in SERVICE_CHECK_HTTP=%s', (value, path) => {
     const { services, notes } = map({ publish, labels: { SERVICE_CHECK_HTTP: value } });
     expect(services[0]!.definition.checks![0]!.http).toBe(`http://${hostAddress}:8080${path}`);
     expect(notes).toEqual([expect.stringContaining('takes a path')]);
   });
 
-  test.each(['health', '/to?url=http://a.test:80/', 'v1/a:1'])('is not found in the path %s', (value) => {
-    expect(map({ publish, labels: { SERVICE_CHECK_HTTP: value } }).notes).toEqual([]);
-  });
+  test.each(['health', '/to?url=http://a.test:80/', 'v1/a:1'])(
+    'a host or port in the value of a check label is not found in the path %s',
+    (value) => {
+      expect(map({ publish, labels: { SERVICE_CHECK_HTTP: value } }).notes).toEqual([]);
+    },
+  );
 
-  test.each(['5432', 'localhost:5432'])('causes a note in SERVICE_CHECK_TCP=%s', (value) => {
-    const { notes } = map({ publish, labels: { SERVICE_CHECK_TCP: value } });
-    expect(notes).toEqual([expect.stringContaining('the address in the value is ignored')]);
-  });
+  test.each(['5432', 'localhost:5432'])(
+    'a host or port in the value of a check label causes a note in SERVICE_CHECK_TCP=%s',
+    (value) => {
+      const { notes } = map({ publish, labels: { SERVICE_CHECK_TCP: value } });
+      expect(notes).toEqual([expect.stringContaining('the address in the value is ignored')]);
+    },
+  );
 });

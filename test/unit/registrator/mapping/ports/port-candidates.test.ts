@@ -95,7 +95,7 @@ describe('which ports become services', () => {
       expected: [`one ${hostAddress}:8086`],
     },
   ];
-  test.each(rows)('$title', ({ spec, options, owner, expected, ids, tags }) => {
+  test.each(rows)('the expected ports become services: $title', ({ spec, options, owner, expected, ids, tags }) => {
     const mapping = map(spec, options, owner === undefined ? {} : { owner });
     expect(endpointsOf(mapping)).toEqual(expected);
     if (ids !== undefined) expect(mapping.services.map(({ id }) => id)).toEqual(ids);
@@ -103,7 +103,7 @@ describe('which ports become services', () => {
     if (expected.length === 0) expect(mapping.skipped.length).toBeGreaterThan(0);
   });
 
-  test('-internal: exposed-but-unpublished ports count', () => {
+  test('with -internal, ports that are exposed but not published become services', () => {
     expect(endpointsOf(map({ ...two, publish: { '80': ['8080'] } }, { internal: true }))).toEqual([
       'two-80 172.17.0.2:80',
       'two-443 172.17.0.2:443',
@@ -305,7 +305,7 @@ describe('address and port by network mode', () => {
     const definition = services[0]?.definition;
     return definition === undefined ? null : `${definition.address}:${definition.port}`;
   };
-  test.each(rows)('$title', ({ spec, owner, plain, ip, internal }) => {
+  test.each(rows)('the address and port match the network mode: $title', ({ spec, owner, plain, ip, internal }) => {
     expect(endpointOf(spec, {}, owner)).toBe(plain);
     expect(endpointOf(spec, { ip: '1.2.3.4' }, owner)).toBe(ip);
     expect(endpointOf(spec, { internal: true }, owner)).toBe(internal);
@@ -421,7 +421,7 @@ describe('port notations', () => {
     ['70000', []],
     ['7002-7000', []],
     ['x', []],
-  ])('%s', (text, ports) => {
+  ])('the port notation %s gives the expected services', (text, ports) => {
     expect(parsePorts(text).map(({ port }) => port)).toEqual(ports);
     expect(parsePorts(text).every(({ protocol }) => protocol === 'tcp')).toBe(true);
   });
@@ -533,7 +533,7 @@ describe('SERVICE_PORT', () => {
     expect(endpointsOf(map({ env, mode: 'none' }))).toEqual(['one 192.0.2.7:9100']);
   });
 
-  test('it overrides EXPOSE on the host network', () => {
+  test('SERVICE_PORT overrides EXPOSE on the host network', () => {
     const mapping = map({ mode: 'host', expose: ['8080'], env: ['SERVICE_PORT=21303'] });
     expect(endpointsOf(mapping)).toEqual([`one ${hostAddress}:21303`]);
     expect(mapping.skipped).toMatchObject([
@@ -566,7 +566,7 @@ describe('SERVICE_PORT', () => {
     }
   });
 
-  test('it does not affect published ports, and causes a note if it matches none of them', () => {
+  test('SERVICE_PORT does not affect published ports, and causes a note if it matches none of them', () => {
     const publish = { '80': ['8080'] };
     for (const port of ['80', '8080']) expect(map({ publish, env: [`SERVICE_PORT=${port}`] }).notes).toEqual([]);
     const mapping = map({ publish, env: ['SERVICE_PORT=9100'] });

@@ -48,14 +48,14 @@ describe('a login with a JWT', () => {
   test.each([
     ['ES256', es256],
     ['RS256', rs256],
-  ] as const)('succeeds when the token is signed with %s by a trusted key', async (_, make) => {
+  ] as const)('a login with a JWT succeeds when the token is signed with %s by a trusted key', async (_, make) => {
     expect(await validator.validate(make({ ...validClaims, deep: { er: 7 } }), nowMs)).toEqual({
       selectable: { value: { app: 'web', deep: '7' }, list: { groups: ['ops'] } },
       variables: { 'value.app': 'web', 'value.deep': '7' },
     });
   });
 
-  test('gives selectors only the claims that are present, and bind names every mapped claim', async () => {
+  test('a login with a JWT gives selectors only the claims that are present, and bind names every mapped claim', async () => {
     expect(validator.variables).toEqual(['value.app', 'value.deep']);
     const { app: _, groups: __, ...rest } = validClaims;
     for (const claims of [rest, { ...rest, app: null, groups: null }]) {
@@ -122,7 +122,7 @@ describe('a login with a JWT', () => {
       es256({ ...validClaims, groups: [[{ toString: 1 }]] }),
       'value [{"toString":1}] in "groups" list claim could not be parsed as string',
     ],
-  ])('is rejected for %s', async (_, bearer, text) => {
+  ])('a login with a JWT is rejected for %s', async (_, bearer, text) => {
     await expect(validator.validate(bearer, nowMs)).rejects.toThrow(text);
   });
 
@@ -218,20 +218,20 @@ describe('keys from a JWKS URL', () => {
   };
   const unverified = 'error verifying token: failed to verify id token signature';
 
-  test('are fetched on the first login and cached', async () => {
+  test('keys from a JWKS URL are fetched on the first login and cached', async () => {
     const { issuer, validator } = setUp();
     expect(await validator.validate(es256(validClaims), nowMs)).toMatchObject({ variables: { 'value.app': 'web' } });
     expect(await validator.validate(rs256(validClaims, { kid: 'r' }), nowMs)).toBeDefined();
     expect(issuer.requests).toEqual([url]);
   });
 
-  test('are selected by key ID if the token has one', async () => {
+  test('keys from a JWKS URL are selected by key ID if the token has one', async () => {
     const { validator } = setUp();
     expect(await validator.validate(es256(validClaims, { kid: 'e' }), nowMs)).toBeDefined();
     await expect(validator.validate(es256(validClaims, { kid: 'r' }), nowMs)).rejects.toThrow(unverified);
   });
 
-  test('cause a specific error if they are too weak', async () => {
+  test('keys from a JWKS URL cause a specific error if they are too weak', async () => {
     const weak = generateKeyPairSync('rsa', { modulusLength: 1024 });
     const { issuer, validator } = setUp();
     issuer.keysAt(url, ['w', weak.publicKey]);
@@ -241,7 +241,7 @@ describe('keys from a JWKS URL', () => {
     );
   });
 
-  test('are fetched again after a rotation, but not for every invalid token', async () => {
+  test('keys from a JWKS URL are fetched again after a rotation, but not for every invalid token', async () => {
     const { issuer, validator } = setUp();
     await validator.validate(es256(validClaims), nowMs);
     issuer.keysAt(url, ['s', untrusted.publicKey]);
@@ -256,7 +256,7 @@ describe('keys from a JWKS URL', () => {
     expect(issuer.requests).toHaveLength(2);
   });
 
-  test('are fetched once for concurrent logins, and again when the cache expires', async () => {
+  test('keys from a JWKS URL are fetched once for concurrent logins, and again when the cache expires', async () => {
     const { issuer, validator } = setUp();
     await Promise.all(
       [es256(validClaims), rs256(validClaims), es256(validClaims)].map((bearer) => validator.validate(bearer, nowMs)),
@@ -267,7 +267,7 @@ describe('keys from a JWKS URL', () => {
     expect(issuer.requests).toHaveLength(2);
   });
 
-  test('are fetched when the auth method is written, and errors are reported', async () => {
+  test('keys from a JWKS URL are fetched when the auth method is written, and errors are reported', async () => {
     const { issuer, validator } = setUp();
     await validator.check();
     expect(issuer.requests).toEqual([url]);
@@ -290,7 +290,7 @@ describe('keys from a JWKS URL', () => {
     );
   });
 
-  test('are not fetched through a redirect from HTTPS to HTTP', async () => {
+  test('keys from a JWKS URL are not fetched through a redirect from HTTPS to HTTP', async () => {
     const headers = { location: 'http://issuer.example/keys' };
     const http: HttpClient = () => Promise.resolve({ status: 302, statusText: 'Found', headers, body: '' });
     await expect(jwtValidator({ JWKSURL: url }, { clock: new VirtualClock(), http }).check()).rejects.toThrow(
@@ -298,7 +298,7 @@ describe('keys from a JWKS URL', () => {
     );
   });
 
-  test('are fetched with a timeout', async () => {
+  test('keys from a JWKS URL are fetched with a timeout', async () => {
     const issuer = new Issuer();
     const silent: HttpClient = ({ signal }) =>
       new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
@@ -326,7 +326,7 @@ describe('an OpenID provider', () => {
   const providerClaims = { ...validClaims, iss: provider };
   const errorPrefix = 'error validating signature: ';
 
-  test('supplies its key URL through discovery', async () => {
+  test('an OpenID provider supplies its key URL through discovery', async () => {
     const { issuer, validator } = setUp();
     expect(await validator.validate(rs256(providerClaims), nowMs)).toMatchObject({ variables: { 'value.app': 'web' } });
     expect(issuer.requests).toEqual([page, keys]);
@@ -369,20 +369,20 @@ describe('an OpenID provider', () => {
       `${errorPrefix}oidc: malformed jwt: square/go-jose: compact JWS format must have three parts`,
     ],
     ['another audience', rs256({ ...providerClaims, aud: 'x' }), 'aud claim does not match any bound audience'],
-  ])('has its token rejected if the token has %s', async (_, bearer, text) => {
+  ])('a token of an OpenID provider is rejected if it has %s', async (_, bearer, text) => {
     await expect(setUp().validator.validate(bearer, nowMs)).rejects.toThrow(text);
   });
 
-  test('may set an audience even if no audiences are bound', async () => {
+  test('an OpenID provider may set an audience even if no audiences are bound', async () => {
     expect(await setUp({ BoundAudiences: [] }).validator.validate(rs256(providerClaims), nowMs)).toBeDefined();
   });
 
-  test('may use the configured algorithms', async () => {
+  test('an OpenID provider may use the configured algorithms', async () => {
     const { validator } = setUp({ JWTSupportedAlgs: ['ES256'] });
     expect(await validator.validate(es256(providerClaims), nowMs)).toBeDefined();
   });
 
-  test('must report the configured issuer when the auth method is written', async () => {
+  test('an OpenID provider must report the configured issuer when the auth method is written', async () => {
     const { issuer, validator } = setUp();
     await validator.check();
     issuer.pages.set(page, JSON.stringify({ issuer: 'https://else', jwks_uri: keys }));

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { KeySetCache, type ResponseHeaders } from '../../../../../src/server/acl/login/key-set-cache.ts';
 import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 
-/** The keys are the number of the request that returned them. */
+/** Creates a key cache whose fake keys are the sequence number of the request that fetched them. */
 function setUp(headers: ResponseHeaders = {}) {
   const clock = new VirtualClock();
   const issuer = { requests: 0, isDown: false };

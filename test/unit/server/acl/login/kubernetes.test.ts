@@ -33,7 +33,7 @@ function cluster(responses: Record<string, ApiResponse> = {}) {
 }
 
 describe('a login with a service account token', () => {
-  test('succeeds if the token review passes, and returns the account', async () => {
+  test('a login with a service account token succeeds if the token review passes, and returns the account', async () => {
     const { asked: requests, deps } = cluster();
     const validator = kubernetesValidator(validConfig, deps);
     await validator.check();
@@ -58,7 +58,7 @@ describe('a login with a service account token', () => {
     });
   });
 
-  test('uses the service name from the account’s annotation', async () => {
+  test('a login with a service account token uses the service name from the account’s annotation', async () => {
     const annotations = { 'consul.hashicorp.com/service-name': 'shop-front' };
     const { deps } = cluster({ [account]: [200, { metadata: { annotations } }] });
     expect(await kubernetesValidator(validConfig, deps).validate(jwt, nowMs)).toMatchObject({
@@ -81,11 +81,11 @@ describe('a login with a service account token', () => {
       { [account]: [404, { message: 'serviceaccounts "web" not found' }] },
       'annotation lookup failed: serviceaccounts "web" not found',
     ],
-  ])('is rejected when the API reports %s', async (_, responses, text) => {
+  ])('a login with a service account token is rejected when the API reports %s', async (_, responses, text) => {
     await expect(kubernetesValidator(validConfig, cluster(responses).deps).validate(jwt, nowMs)).rejects.toThrow(text);
   });
 
-  test('is rejected without an API request if the token is malformed', async () => {
+  test('a login with a service account token is rejected without an API request if the token is malformed', async () => {
     const { asked: requests, deps } = cluster();
     await expect(kubernetesValidator(validConfig, deps).validate('x', nowMs)).rejects.toThrow(
       'failed to parse and validate JWT: square/go-jose: compact JWS format must have three parts',
@@ -93,7 +93,7 @@ describe('a login with a service account token', () => {
     expect(requests).toEqual([]);
   });
 
-  test('is rejected if the API is unreachable or times out', async () => {
+  test('a login with a service account token is rejected if the API is unreachable or times out', async () => {
     const { clock } = cluster().deps;
     const refused: HttpClient = () => Promise.reject(new Error('dial tcp 10.0.0.1:6443: connect: connection refused'));
     await expect(kubernetesValidator(validConfig, { clock, http: refused }).validate(jwt, nowMs)).rejects.toThrow(

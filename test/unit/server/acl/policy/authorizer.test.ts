@@ -48,7 +48,7 @@ describe('an authorizer', () => {
     ['intention:read', 'hidden', false],
     ['node:read', 'n', false],
   ];
-  test.each(cases)('%s on %s: %s', (right, name, expected) => {
+  test.each(cases)("the authorizer's decision for %s on %s is %s", (right, name, expected) => {
     expect(authorizerFor('deny', rules).may(right, name)).toBe(expected);
   });
 
@@ -121,7 +121,7 @@ describe('an authorizer', () => {
     expect(authorizerFor('deny', text).mayWriteKeysUnder(prefix)).toBe(expected);
   });
 
-  test('caches a filtered list, and returns the input array if every row is visible', () => {
+  test('the authorizer caches a filtered list, and returns the input array if every row is visible', () => {
     const authorizer = authorizerFor('deny', 'node "a" { policy = "read" }');
     const rows = ['a', 'b'];
     const visible = (name: string): boolean => authorizer.may('node:read', name);
@@ -148,7 +148,7 @@ describe('an authorizer', () => {
     return prefixes.filter((one) => one.name.length === longest);
   };
 
-  test('grants exactly what a naive implementation grants', () => {
+  test('the authorizer grants exactly what a naive implementation grants', () => {
     fc.assert(
       fc.property(fc.array(fc.array(rule, { maxLength: 6 }), { maxLength: 3 }), name, (policies, requestedName) => {
         const authorizer = new Authorizer(
@@ -165,7 +165,7 @@ describe('an authorizer', () => {
     );
   });
 
-  test('never allows a recursive delete if a key under the prefix is not writable', () => {
+  test('the authorizer never allows a recursive delete if a key under the prefix is not writable', () => {
     fc.assert(
       fc.property(fc.array(rule, { maxLength: 6 }), name, name, (names, prefix, rest) => {
         const authorizer = new Authorizer([{ names, singles: {} }], 'deny');
@@ -186,7 +186,7 @@ describe('an authorizer', () => {
     );
   });
 
-  test('treats names in legacy rules as prefixes', () => {
+  test('the authorizer treats names in legacy rules as prefixes', () => {
     const legacy = new Authorizer([parseRules('service "a" { policy = "write" }', aclSyntax.legacy)], 'deny');
     expect(legacy.may('service:write', 'abc')).toBe(true);
     expect(legacy.may('service:write', 'b')).toBe(false);

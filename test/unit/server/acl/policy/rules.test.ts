@@ -8,7 +8,7 @@ import {
 } from '../../../../../src/server/acl/policy/rules.ts';
 
 describe('the policy language', () => {
-  test('reads exact names, prefixes and single resources from HCL', () => {
+  test('the rule parser reads exact names, prefixes and single resources from HCL', () => {
     const text = `
       acl = "read"
       operator = "write"
@@ -28,7 +28,7 @@ describe('the policy language', () => {
   test.each([
     ['blocks', '{"node_prefix":{"":{"policy":"read"}},"keyring":"read"}'],
     ['lists of blocks', '{"node_prefix":[{"":[{"policy":"read"}]}],"keyring":"read"}'],
-  ])('reads JSON with %s', (_, text) => {
+  ])('the rule parser reads JSON with %s', (_, text) => {
     expect(parseRules(text)).toEqual({
       names: [{ resource: 'node', match: 'prefix', name: '', access: 'read' }],
       singles: { keyring: 'read' },
@@ -92,18 +92,18 @@ describe('the policy language', () => {
     ['acl = "list"', /^Invalid acl policy: /],
     ['operator = 3', /^Invalid operator policy: 3$/],
     [`# ${'x'.repeat(rulesBytesMax)}`, /bytes, \d+ are allowed$/],
-  ])('rejects %.40s', (text, expected) => {
+  ])('the rule parser rejects %.40s', (text, expected) => {
     expect(() => parseRules(text)).toThrow(expected);
   });
 
-  test('translates the legacy syntax', () => {
+  test('rules in the legacy syntax are translated', () => {
     const text = 'key "a" { policy = "read" }\nservice "" { policy = "write" }\noperator = "read"';
     expect(translateRules(text)).toBe(
       'key_prefix "a" {\n  policy = "read"\n}\n\nservice_prefix "" {\n  policy = "write"\n}\n\noperator = "read"',
     );
   });
 
-  test('does not translate invalid rules', () => {
+  test('invalid legacy rules are not translated', () => {
     expect(() => translateRules('key {')).toThrow(/^Failed to parse ACL rules: /);
     expect(() => translateRules('key "a" { policy = "x" }')).toThrow(/^Invalid key policy/);
   });
