@@ -65,8 +65,8 @@ function installPackages() {
   writeFileSync(stamp, lockHash);
 }
 
-// --bundle ensures only the bundle (for the image), and --build ensures the packages and the bundle. Without a flag,
-// the script only installs the packages.
+// With --bundle (used for the image), only the bundle must be up to date. With --build, the packages and the bundle
+// must be. Without a flag, the script only installs the packages.
 if (process.argv.includes('--bundle') && bundleIsFresh()) process.exit(0);
 installPackages();
 if (process.argv.includes('--build') || process.argv.includes('--bundle')) {

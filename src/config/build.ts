@@ -176,7 +176,7 @@ export function* buildConfigSliced({
     reconnectTimeoutWanMs: ms('reconnect_timeout_wan', c.reconnect_timeout_wan),
     server: {
       enabled: c.server,
-      // One expected server is the same as bootstrap.
+      // `bootstrap_expect = 1` is equivalent to `bootstrap = true`.
       bootstrap: c.bootstrap || c.bootstrap_expect === 1,
       bootstrapExpect: c.bootstrap_expect === 1 ? 0 : c.bootstrap_expect,
       protocol: c.protocol,
@@ -372,7 +372,8 @@ function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   if (Array.isArray(value)) frozenList(value);
   else Object.freeze(value);
-  // frozenList does not freeze long lists. They hold definitions that are already frozen, so they need no traversal.
+  // The recursion stops at long arrays, which `frozenList` leaves unfrozen. Their elements are service or check
+  // definitions, which are already frozen.
   if (Object.isFrozen(value)) for (const field of Object.values(value)) deepFreeze(field);
   return value;
 }

@@ -13,9 +13,9 @@ export interface GossipConfig {
 }
 
 export interface Config {
-  /** `-dev`: a single in-memory server. */
+  /** Whether `-dev` is set, which runs a single in-memory server. */
   readonly devMode: boolean;
-  /** null only with `-dev`. */
+  /** The data directory. It can be null only with `-dev`. */
   readonly dataDir: string | null;
   readonly nodeName: string;
   /** If null, the ID is read from the data directory or generated. It is not validated here. */
@@ -26,25 +26,28 @@ export interface Config {
   readonly nodeMeta: Readonly<Record<string, string>>;
 
   readonly addresses: {
-    /** May be `0.0.0.0` or `::`. */
+    /** The bind address, which may be `0.0.0.0` or `::`. */
     readonly bind: string;
-    /** If null, the bind address is used if it is a specific address. Otherwise the address is detected. */
+    /** The advertised LAN address. If it is null, a specific bind address is used, or else the address is detected. */
     readonly advertise: string | null;
     readonly advertiseIpv4: string | null;
     readonly advertiseIpv6: string | null;
-    /** null = the LAN address. */
+    /** The advertised WAN address, or null to use the LAN address. */
     readonly advertiseWan: string | null;
     readonly advertiseWanIpv4: string | null;
     readonly advertiseWanIpv6: string | null;
     readonly client: readonly string[];
-    /** IP addresses. http, https and grpc also accept `unix://path`. */
+    /**
+     * The listen addresses of each API. They are IP addresses, and `http`, `https` and `grpc` also accept
+     * `unix://path`.
+     */
     readonly dns: readonly string[];
     readonly http: readonly string[];
     readonly https: readonly string[];
     readonly grpc: readonly string[];
     readonly serfLan: string;
     readonly serfWan: string;
-    /** Empty = all. */
+    /** The networks from which LAN gossip is accepted. An empty list allows all. */
     readonly serfLanAllowedCidrs: readonly string[];
     readonly serfWanAllowedCidrs: readonly string[];
     /** The configured tagged addresses. The agent overwrites `lan`, `wan` and their IPv4 and IPv6 variants. */
@@ -52,7 +55,7 @@ export interface Config {
     readonly translateWan: boolean;
   };
   readonly unixSockets: { readonly user: string; readonly group: string; readonly mode: string };
-  /** -1 = off. */
+  /** The listen ports. A value of -1 disables the port. */
   readonly ports: {
     readonly dns: number;
     readonly http: number;
@@ -69,7 +72,7 @@ export interface Config {
     readonly proxyMax: number;
   };
 
-  /** Addresses and provider strings, templates expanded. */
+  /** The join settings. The lists hold addresses and cloud auto-join strings, with their templates expanded. */
   readonly join: {
     readonly start: readonly string[];
     readonly startWan: readonly string[];
@@ -77,7 +80,7 @@ export interface Config {
     readonly retryWan: readonly string[];
     readonly retryIntervalMs: number;
     readonly retryIntervalWanMs: number;
-    /** 0 = unlimited. */
+    /** The maximum number of join retries, or 0 for no limit. */
     readonly retryMax: number;
     readonly retryMaxWan: number;
     readonly rejoinAfterLeave: boolean;
@@ -102,7 +105,7 @@ export interface Config {
     readonly configEntries: readonly unknown[];
     readonly centralServiceConfig: boolean;
   };
-  /** The timeouts already include `raft_multiplier`. */
+  /** The Raft settings. The timeouts are already multiplied by `raft_multiplier`. */
   readonly raft: {
     readonly heartbeatTimeoutMs: number;
     readonly electionTimeoutMs: number;
@@ -129,9 +132,9 @@ export interface Config {
   readonly http: {
     readonly blockEndpoints: readonly string[];
     readonly responseHeaders: Readonly<Record<string, string>>;
-    /** CIDRs; empty = all. */
+    /** The CIDR networks from which HTTP writes are accepted. An empty list allows all. */
     readonly allowWriteFrom: readonly string[];
-    /** `https://host:port`, `host`, `null` or `*`. */
+    /** The allowed browser origins, each as `https://host:port`, `host`, `null` or `*`. */
     readonly allowedOrigins: readonly string[];
     readonly useCache: boolean;
     readonly disableUnprintableCharFilter: boolean;
@@ -140,7 +143,7 @@ export interface Config {
     readonly httpMaxConnsPerClient: number;
     readonly httpsHandshakeTimeoutMs: number;
     readonly rpcHandshakeTimeoutMs: number;
-    /** Requests per second; -1 = no limit. */
+    /** The RPC rate limit in requests per second, or -1 for no limit. */
     readonly rpcRate: number;
     readonly rpcMaxBurst: number;
     readonly rpcMaxConnsPerClient: number;
@@ -153,11 +156,11 @@ export interface Config {
   readonly discoveryMaxStaleMs: number;
   readonly cache: { readonly entryFetchRate: number; readonly entryFetchMaxBurst: number };
   readonly dns: {
-    /** Lower case, with final dot. */
+    /** The DNS domain, in lower case and with a trailing dot. */
     readonly domain: string;
-    /** "" = none. */
+    /** The agent's ACL tokens. A token that is not set is "". */
     readonly altDomain: string;
-    /** `IP` or `IP:port`. */
+    /** The upstream DNS servers, each as `IP` or `IP:port`. */
     readonly recursors: readonly string[];
     readonly allowStale: boolean;
     readonly maxStaleMs: number;
@@ -170,7 +173,7 @@ export interface Config {
     readonly aRecordLimit: number;
     readonly disableCompression: boolean;
     readonly nodeMetaTxt: boolean;
-    /** Seconds. */
+    /** The times of the SOA record, in seconds. */
     readonly soa: {
       readonly refresh: number;
       readonly retry: number;
@@ -184,7 +187,7 @@ export interface Config {
   readonly enableDebug: boolean;
 
   readonly gossip: {
-    /** Base64; "" = none. */
+    /** The gossip encryption key in base64, or "" for none. */
     readonly encrypt: string;
     readonly verifyIncoming: boolean;
     readonly verifyOutgoing: boolean;
@@ -249,12 +252,12 @@ export interface Config {
   readonly services: readonly ServiceDefinition[];
   readonly checks: readonly CheckDefinition[];
   readonly watches: readonly WatchDefinition[];
-  /** Script and docker checks from the HTTP API. */
+  /** Whether script and Docker checks may be registered through the HTTP API. */
   readonly enableRemoteScriptChecks: boolean;
-  /** Script and docker checks from files. */
+  /** Whether configuration files may define script and Docker checks. */
   readonly enableLocalScriptChecks: boolean;
   readonly checkUpdateIntervalMs: number;
-  /** Bytes. */
+  /** The maximum size of a check's output, in bytes. */
   readonly checkOutputMaxSize: number;
   readonly discardCheckOutput: boolean;
   readonly disableRemoteExec: boolean;
@@ -280,7 +283,7 @@ export interface Config {
     readonly filterDefault: boolean;
     readonly allowedPrefixes: readonly string[];
     readonly blockedPrefixes: readonly string[];
-    /** 0 = off. */
+    /** The retention time of Prometheus metrics, or 0 if they are disabled. */
     readonly prometheusRetentionMs: number;
     readonly statsdAddress: string;
     readonly statsiteAddress: string;

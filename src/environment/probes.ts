@@ -306,7 +306,7 @@ function containerDocument(
     networks,
     publishIgnored: first?.driver
       ? lanDrivers.includes(first.driver)
-      : // If the network driver is unknown, publishing counts as ignored when the container exposes ports but has no port bindings.
+      : // If the driver is unknown, exposed ports without any binding indicate that publishing is ignored.
         Object.keys(inspect.Config?.ExposedPorts ?? {}).length > 0 && Object.keys(effective).length === 0,
     isSwarmTask: inspect.Config?.Labels?.['com.docker.swarm.task.id'] !== undefined,
     publishedPorts: Object.entries(effective).flatMap(([port, bindings]) => portBindings(port, bindings ?? [])),

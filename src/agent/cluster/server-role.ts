@@ -54,7 +54,7 @@ import { WanMap } from './wan-map.ts';
 interface ServerRoleOptions {
   readonly config: Config;
   readonly nodeId: string;
-  /** Address that this server advertises. */
+  /** The address that this server advertises. */
   readonly address: string;
   /** The RPC port that this server advertises. Behind NAT, it may differ from the bound port. */
   readonly advertisePort: number;
@@ -62,10 +62,16 @@ interface ServerRoleOptions {
   readonly version: string;
   /** Returns the token for replication from the primary datacenter, or "" for none. */
   readonly replicationToken: () => string;
-  /** Returns undefined until the membership exists. It is created after the server, on which it depends. */
+  /**
+   * Returns the gossip membership, or undefined until it exists. The membership depends on the server and is created
+   * later.
+   */
   readonly membership: () => Membership | undefined;
   readonly clock: Clock;
-  /** An exception in one of its timers ends the process, because Raft cannot continue after a skipped step. */
+  /**
+   * The clock for Raft. An exception in a timer callback ends the process, because Raft cannot continue after a skipped
+   * step.
+   */
   readonly raftClock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -73,7 +79,7 @@ interface ServerRoleOptions {
   readonly problems: ProblemReporter;
   readonly streams: StreamNetwork;
   readonly http: HttpClient;
-  /** Small files in the data directory, if there is one. */
+  /** The store for small files in the data directory, if there is one. */
   readonly files: FileStore | undefined;
   readonly tls: { readonly client: TlsClient; readonly server: TlsServer | null };
   /** Returns the configured CA certificates as PEM. */
@@ -256,7 +262,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
         log.onFirstUserWrite(() => warnOfInMemoryState(config, logger));
     },
     prepareLeave: () => {
-      // A server that leaves loses contact with the leader on purpose.
+      // Raft problems are no longer reported, because a leaving server is expected to lose contact with the leader.
       backing.problems?.stop();
       return server.prepareLeave();
     },
@@ -274,7 +280,10 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
   };
 }
 
-/** A user who sets a data directory, or runs an image that has one as a volume, expects data to be persisted. */
+/**
+ * Warns that the state is kept only in memory although a data directory is set. A user who sets one, or runs an image
+ * that has one as a volume, expects data to be persisted.
+ */
 function warnOfInMemoryState({ dataDir }: Config, logger: Logger): void {
   logger.warn(
     'with -dev, keys, sessions and ACLs are stored in memory and lost on restart; to persist them in the data ' +

@@ -186,7 +186,7 @@ const tlsKeys = {
 } as const satisfies Schema;
 
 export const agentKeys = {
-  // identity, addresses, ports
+  // Node identity, addresses and ports.
   node_name: 'string',
   node_id: 'string',
   disable_host_node_id: 'bool',
@@ -229,7 +229,7 @@ export const agentKeys = {
   translate_wan_addrs: 'bool',
   unix_sockets: { block: { user: 'string', group: 'string', mode: 'string' } },
   server_name: 'string',
-  // joining and leaving
+  // Joining and leaving the cluster.
   start_join: 'strings',
   start_join_wan: 'strings',
   retry_join: 'strings',
@@ -245,7 +245,7 @@ export const agentKeys = {
   reconnect_timeout_wan: 'string',
   primary_gateways: 'strings',
   primary_gateways_interval: 'string',
-  // server
+  // Server settings.
   server: 'bool',
   bootstrap: 'bool',
   bootstrap_expect: 'int',
@@ -281,7 +281,7 @@ export const agentKeys = {
   non_voting_server: 'bool',
   segment: 'string',
   segments: 'any',
-  // interfaces and limits
+  // The HTTP and DNS interfaces, and limits.
   http_config: {
     block: {
       block_endpoints: 'strings',
@@ -339,7 +339,7 @@ export const agentKeys = {
   ui_dir: 'string',
   ui_content_path: 'string',
   enable_debug: 'bool',
-  // gossip and TLS
+  // Gossip and TLS settings.
   encrypt: 'string',
   encrypt_verify_incoming: 'bool',
   encrypt_verify_outgoing: 'bool',
@@ -371,7 +371,7 @@ export const agentKeys = {
     },
   },
   enable_agent_tls_for_checks: 'bool',
-  // ACL, connect
+  // ACL and service mesh settings.
   acl: {
     block: {
       enabled: 'bool',
@@ -409,7 +409,7 @@ export const agentKeys = {
     },
   },
   enable_central_service_config: 'bool',
-  // services, checks, watches
+  // Service, check and watch definitions.
   service: { blocks: serviceKeys, alone: true },
   services: { blocks: serviceKeys },
   check: { blocks: checkKeys, alone: true },
@@ -422,7 +422,7 @@ export const agentKeys = {
   disable_remote_exec: 'bool',
   disable_coordinates: 'bool',
   watches: { blocks: watchKeys },
-  // logging, misc
+  // Logging and miscellaneous settings.
   log_level: 'string',
   log_json: 'bool',
   log_file: 'string',
@@ -467,7 +467,7 @@ export const agentKeys = {
   },
   snapshot_agent: 'any',
   registrator: { block: registratorKeys },
-  // keys of newer Consul versions
+  // Keys of newer Consul versions.
   ui_config: {
     block: {
       enabled: 'bool',
@@ -509,7 +509,7 @@ export const agentKeys = {
   use_streaming_backend: 'bool',
   version_metadata: 'string',
   xds: 'any',
-  // deprecated but still supported
+  // Deprecated keys that are still supported.
   acl_datacenter: 'string',
   acl_agent_master_token: 'string',
   acl_agent_token: 'string',
@@ -522,7 +522,7 @@ export const agentKeys = {
   acl_token: 'string',
   enable_acl_replication: 'bool',
   acl_enforce_version_8: 'bool',
-  // accepted, but overwritten by the agent's internal values
+  // Keys that are accepted but overwritten by the agent's internal values.
   ae_interval: 'string',
   check_reap_interval: 'string',
   check_deregister_interval_min: 'string',
@@ -535,7 +535,7 @@ export const agentKeys = {
   version: 'string',
   version_prerelease: 'string',
   acl_disabled_ttl: 'string',
-  // Enterprise
+  // Keys that only Consul Enterprise supports.
   audit: 'any',
 } as const satisfies Schema;
 

@@ -1,7 +1,7 @@
 /**
  * Translates the zero, negative and very large values of numeric and duration settings to what they mean in Consul.
- * A setting that is not listed uses such values as they are. A value that Consul rejects or cannot run with is replaced
- * by the default with a warning if earlier versions of Portolan worked with it.
+ * Settings that are not listed here use such values unchanged. Some values that Consul rejects or cannot run with
+ * worked in earlier Portolan versions. They cause a warning and are replaced by the default.
  */
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
 import { defaults, type FilledConfig } from './defaults.ts';
@@ -20,19 +20,24 @@ type Meaning =
 interface Rule {
   readonly zero?: Meaning;
   readonly negative?: Meaning;
-  /** A larger value is replaced by this one, which is as good as unlimited. */
+  /** The upper limit, which replaces any larger value. It is high enough to be effectively unlimited. */
   readonly max?: Value;
 }
 
 /** The longest timeout that Node.js sockets and timers support is 2^31 ms, which is almost 25 days. */
 const timeoutMax = '576h';
-/** Larger integers cannot be stored exactly. */
+/** The upper limit of counts. JavaScript cannot represent larger integers exactly. */
 const countMax = Number.MAX_SAFE_INTEGER;
-/** Consul retries without a pause. This pause keeps an agent without servers from using a whole CPU core. */
+/**
+ * Replaces a retry interval of zero or less, with which Consul retries without a pause. The pause keeps an agent
+ * without servers from using a whole CPU core.
+ */
 const immediateRetry = { use: '100ms' };
 
 const nonPositive = (meaning: Meaning): Rule => ({ zero: meaning, negative: meaning });
-/** Consul converts these counts to unsigned integers, so a negative one is huge. */
+/**
+ * Returns the rule for a count that Consul converts to an unsigned integer, which makes a negative value very large.
+ */
 const unsigned = (warning: string): Rule => ({ negative: { use: countMax, warning }, max: countMax });
 const aclCacheTtl: Rule = {
   zero: {
@@ -41,7 +46,9 @@ const aclCacheTtl: Rule = {
   },
 };
 
-/** A path continues into each element of a list. */
+/**
+ * Maps the dotted path of a setting to its rule. If the path passes through a list, the rule applies to each element.
+ */
 const rules: Readonly<Record<string, Rule>> = {
   retry_interval: nonPositive(immediateRetry),
   retry_interval_wan: nonPositive(immediateRetry),
@@ -99,11 +106,11 @@ function replaceAt(
   if (Array.isArray(value)) return value.map((item, i) => replaceAt(item, segments, `${key}[${i}]`, replace));
   const block = value as Block;
   const replaced = replaceAt(block[name], rest, key === '' ? name : `${key}.${name}`, replace);
-  // An unchanged block keeps its identity, by which its source location is found.
+  // An unchanged block is not copied, because source locations are looked up by object identity.
   return replaced === block[name] ? block : { ...block, [name]: replaced };
 }
 
-/** @param preset the default, or undefined if the reader of the setting applies it. */
+/** @param preset the setting's default, or undefined if the code that reads the setting applies the default. */
 function translate(value: Value, key: string, rule: Rule, preset: unknown, warn: Warn): unknown {
   const amount = amountOf(value);
   if (rule.max !== undefined && amount > amountOf(rule.max)) return rule.max;
