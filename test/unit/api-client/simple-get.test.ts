@@ -1,5 +1,5 @@
-// Checks that a simple GET returns the same result as the Node.js HTTP client. Plain responses are read without that
-// client, and all others fall back to it.
+// Checks that a simple GET returns the same result as the Node.js HTTP client. It parses plain responses itself and
+// falls back to that client for all others.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -52,7 +52,7 @@ const addressOf = ({ server }: { server: Server }): string => {
   return typeof address === 'string' ? `unix://${address}` : `127.0.0.1:${address!.port}`;
 };
 
-test('sends one HTTP/1.0 request with the token and the query', async () => {
+test('a simple GET sends one HTTP/1.0 request with the token and the query', async () => {
   const agent = await server('HTTP/1.1 404 Not Found\r\nX-Consul-Index: 7\r\nContent-Length: 2\r\n\r\n[]');
   const response = await clientOf(addressOf(agent), 't-1').request('GET', '/v1/kv/a b', {
     query: { recurse: true },
@@ -64,7 +64,7 @@ test('sends one HTTP/1.0 request with the token and the query', async () => {
   ]);
 });
 
-test('connects to an agent over a Unix socket', async () => {
+test('a simple GET connects to an agent over a Unix socket', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'lone-get-'));
   closers.push(() => rmSync(folder, { recursive: true }));
   const agent = await server('HTTP/1.0 200 OK\r\nContent-Length: 1\r\n\r\n1', join(folder, 'socket'));
@@ -72,7 +72,7 @@ test('connects to an agent over a Unix socket', async () => {
   expect(agent.asked).toHaveLength(1);
 });
 
-test('accepts a response that is delimited by the end of the connection', async () => {
+test('a simple GET accepts a response that is delimited by the end of the connection', async () => {
   const agent = await server('HTTP/1.0 200 OK\r\n\r\n[1]');
   expect(await clientOf(addressOf(agent)).json('GET', '/', { isSimpleGet: true })).toEqual([1]);
   expect(agent.asked).toHaveLength(1);
@@ -81,7 +81,7 @@ test('accepts a response that is delimited by the end of the connection', async 
 test.each([
   { bytes: 300_000, asked: 1, how: 'across several chunks' },
   { bytes: 2_000_000, asked: 2, how: 'with the HTTP client because the response is too large' },
-])('reads $bytes bytes $how', async ({ bytes, asked: requests }) => {
+])('a simple GET reads $bytes bytes $how', async ({ bytes, asked: requests }) => {
   const body = Array.from({ length: bytes / 10 }, (_, at) => String(at).padStart(10)).join('');
   const agent = await server(`HTTP/1.0 200 OK\r\n\r\n${body}`);
   const response = await clientOf(addressOf(agent)).request('GET', '/', { isSimpleGet: true });
@@ -89,14 +89,14 @@ test.each([
   expect(agent.asked).toHaveLength(requests);
 });
 
-test('reports a refused connection with the usual message', async () => {
+test('a simple GET reports a refused connection with the usual message', async () => {
   const agent = await server(null);
   const address = addressOf(agent);
   await new Promise((resolve) => agent.server.close(resolve));
   await expect(clientOf(address).request('GET', '/', { isSimpleGet: true })).rejects.toThrow('connection refused');
 });
 
-test('falls back to the HTTP client for a chunked response', async () => {
+test('a simple GET falls back to the HTTP client for a chunked response', async () => {
   const agent = await server('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\n[1]\r\n0\r\n\r\n');
   expect(await clientOf(addressOf(agent)).json('GET', '/', { isSimpleGet: true })).toEqual([1]);
   expect(agent.asked.map((text) => text.split('\r\n', 1)[0])).toEqual(['GET / HTTP/1.0', 'GET / HTTP/1.1']);
@@ -105,19 +105,19 @@ test('falls back to the HTTP client for a chunked response', async () => {
 test.each([
   ['is truncated', 'HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[1]', /: EOF$/],
   ['is not HTTP', 'SSH-2.0-OpenSSH_9.2\r\n', /malformed HTTP response$/],
-])('reports the usual error when the response %s', async (_, response, text) => {
+])('a simple GET reports the same error as the HTTP client when the response %s', async (_, response, text) => {
   const agent = await server(response);
   await expect(clientOf(addressOf(agent)).request('GET', '/', { isSimpleGet: true })).rejects.toThrow(text);
 });
 
-test('times out when the agent does not respond', async () => {
+test('a simple GET times out when the agent does not respond', async () => {
   const agent = await server(null);
   await expect(clientOf(addressOf(agent)).request('GET', '/', { isSimpleGet: true, timeoutMs: 50 })).rejects.toThrow(
     'context deadline exceeded',
   );
 });
 
-test('does not allow header injection through the token', async () => {
+test('a simple GET does not allow header injection through the token', async () => {
   const agent = await server('HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n');
   expect(() => clientOf(addressOf(agent), 'a\r\nX-Other: b')).toThrow('contains a line break');
   expect(agent.asked).toEqual([]);

@@ -23,7 +23,10 @@ const samples = {
   ],
 } as const;
 
-/** `same` is the converted value without a warning. Errors and warnings must name the key. */
+/**
+ * The expected result of loading a value. `same` means that the value is used as given, without a warning. Errors and
+ * warnings must name the key.
+ */
 type Outcome = 'same' | 'error' | number | { readonly warns: number };
 type Row = readonly [field: string, zero: Outcome, negative: Outcome, large: Outcome];
 
@@ -118,7 +121,7 @@ const table: Readonly<Record<string, Row>> = {
 
 /** Service and check definitions follow the rules of the HTTP API, which apply when they are registered. */
 const definitions = new Set(['service', 'services', 'check', 'checks']);
-/** The old name of a setting in the table. */
+/** Old names of settings that the table lists under their current names. */
 const aliases = new Set(['acl_ttl']);
 
 function load(key: string, value: unknown): LoadedConfig {
@@ -162,7 +165,7 @@ test('the table lists every numeric and duration setting that has an effect', ()
   expect(Object.keys(table).sort()).toEqual(keys.map(([key]) => key).sort());
 });
 
-test.each(keys)('%s', (key, kind) => {
+test.each(keys)('the setting %s handles zero, negative and very large values as the table states', (key, kind) => {
   const [field, ...expected] = table[key]!;
   const namesKey = (text: string): boolean => text.replace('[0]', '').includes(key);
   const outcomes = samples[kind].map(([written, converted]): Outcome => {

@@ -158,8 +158,8 @@ test('nothing is written if nothing has changed', async () => {
   expect(branch.store.lastIndex).toBe(before);
 });
 
-describe('unique keys that move between records are replicated', () => {
-  test('for swapped policy names', async () => {
+describe('unique keys that move between records', () => {
+  test('swapped policy names are replicated', async () => {
     const a = await setPolicy('a', '');
     const b = await setPolicy('b', '');
     await all.clock.advance(5 * second);
@@ -173,7 +173,7 @@ describe('unique keys that move between records are replicated', () => {
     expect(shared(branch)).toEqual(shared(main));
   });
 
-  test('for an intention that is recreated with the same source and destination', async () => {
+  test('an intention that is recreated with the same source and destination is replicated', async () => {
     const a = await createIntention('a', 'x');
     await createIntention('b', 'x');
     await all.clock.advance(5 * second);
@@ -246,13 +246,13 @@ describe('tokens that are created again while the link is down', () => {
         { AccessorID: b.AccessorID, SecretID: a.SecretID },
       ],
     ],
-  ])('are replicated %s', async (_, wanted) => {
+  ])('recreated tokens are replicated %s', async (_, wanted) => {
     const [a, b] = [await setToken({}), await setToken({})];
     await recreate([a, b], wanted(a, b));
     expect(shared(branch)).toEqual(shared(main));
   });
 
-  test('do not block other tokens when they conflict with a local token', async () => {
+  test('recreated tokens do not block other tokens when they conflict with a local token', async () => {
     const local = await setToken({ Local: true }, branch);
     const SecretID = 'c0000000-0000-4000-8000-000000000001';
     await recreate([], [{ AccessorID: local.AccessorID }, { SecretID }]);
@@ -262,8 +262,8 @@ describe('tokens that are created again while the link is down', () => {
   });
 });
 
-describe('records are not deleted', () => {
-  test('when a rule of the replication token denies single services', async () => {
+describe('protection against deletion', () => {
+  test('replicated records are not deleted when a rule of the replication token denies single services', async () => {
     await setEntry({ Kind: 'service-defaults', Name: 'db', Protocol: 'tcp' });
     await createIntention('web', 'db');
     await all.clock.advance(5 * second);
@@ -284,7 +284,7 @@ describe('records are not deleted', () => {
     expect(problemText()).toBe('');
   });
 
-  test('when the primary restarts with an empty data directory', async () => {
+  test('replicated records are not deleted when the primary restarts with an empty data directory', async () => {
     const policy = await setPolicy('p', 'key_prefix "" { policy = "read" }');
     await setToken({ Policies: [{ ID: policy.ID, Name: '' }] });
     await setEntry({ Kind: 'service-defaults', Name: 'db', Protocol: 'tcp' });
@@ -309,7 +309,7 @@ describe('records are not deleted', () => {
     expect(problemText()).toBe('');
   });
 
-  test('when the replication token can no longer read them', async () => {
+  test('replicated records are not deleted when the replication token can no longer read them', async () => {
     const change = async (Name: string): Promise<void> => {
       const Entry = { Kind: 'service-defaults', Name, Protocol: 'http' } as const;
       await main.call('ConfigEntry.Apply', { ...asMaster, Op: 'upsert', Entry });
