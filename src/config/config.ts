@@ -158,7 +158,7 @@ export interface Config {
   readonly dns: {
     /** The DNS domain, in lower case and with a trailing dot. */
     readonly domain: string;
-    /** The agent's ACL tokens. A token that is not set is "". */
+    /** The alternative DNS domain, or "" for none. */
     readonly altDomain: string;
     /** The upstream DNS servers, each as `IP` or `IP:port`. */
     readonly recursors: readonly string[];
@@ -227,7 +227,7 @@ export interface Config {
     readonly enableKeyListPolicy: boolean;
     readonly enableTokenReplication: boolean;
     readonly enableTokenPersistence: boolean;
-    /** "" = none. */
+    /** The agent's ACL tokens. A token that is not set is "". */
     readonly tokens: {
       readonly default: string;
       readonly agent: string;
