@@ -31,10 +31,13 @@ if [ "${1:-}" = health ] && [ -r /proc/self/mountinfo ]; then
   done </proc/self/mountinfo
 fi
 
-# The standalone registrator rewrites this file every two seconds.
+# The standalone registrator rewrites this file every two seconds. On a host, every user can create files in /dev/shm,
+# so the file of another user is ignored.
 status_file=/dev/shm/portolan-registrator.status
-if [ "$*" = health ] && [ -r "$status_file" ]; then
+if [ "$*" = health ] && [ -O "$status_file" ] && [ ! -L "$status_file" ]; then
   read -r written_at state message <"$status_file"
+  # Some shells evaluate the content of a variable in an arithmetic expression.
+  case $written_at in '' | *[!0-9]*) written_at=0 ;; esac
   if [ $(($(date +%s) - written_at)) -gt 60 ]; then
     state=failing message='The registrator has not updated its status for a minute'
   fi

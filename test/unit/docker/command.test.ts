@@ -1,7 +1,16 @@
 // Tests the wrapper script for the image and for systemd hosts (docker/portolan.sh). Container health checks run it
 // every few seconds, so it must not start Node.js each time.
 import { execFile } from 'node:child_process';
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -22,7 +31,7 @@ beforeAll(async () => {
   const { port } = agent.address() as AddressInfo;
   writeFileSync(
     join(dir, 'portolan.sh'),
-    source.replaceAll('8500', String(port)).replaceAll('/usr/local/lib/portolan', dir),
+    source.replaceAll('8500', String(port)).replaceAll(/\/usr\/local\/lib\/portolan|\/dev\/shm/g, dir),
   );
   writeFileSync(join(dir, 'portolan.cjs'), '');
   program = `node ${dir}/portolan.cjs health`;
@@ -79,4 +88,18 @@ test('anything but a clear success is passed to the program, which reports the r
   expect(await run({}, ['health'])).toBe(program);
   expect(await run({ bash: '/bin/bash' }, ['health'], { CONSUL_HTTP_ADDR: '10.0.0.1:1' })).toBe(program);
   expect(await run({ bash: '/bin/bash' }, ['members', '-wan'])).toBe(program.replace('health', 'members -wan'));
+});
+
+test("the registrator's status file counts only if it is valid and belongs to the user", async ({ onTestFinished }) => {
+  const file = join(dir, 'portolan-registrator.status');
+  onTestFinished(() => rmSync(file));
+  const health = (): Promise<string> => run({ date: '/bin/date' }, ['health']);
+  writeFileSync(file, '1+9999999999 ok connected\n');
+  await expect(health()).rejects.toMatchObject({ code: 1 });
+  writeFileSync(file, '9999999999 ok connected\n');
+  expect(await health()).toBe('connected');
+  // Only root can give a file to another user.
+  if (process.getuid?.() !== 0) return;
+  chownSync(file, 65_534, 65_534);
+  expect(await health()).toBe(program);
 });
