@@ -96,6 +96,8 @@ export interface RegistratorOptions {
   readonly ownEnvironment: Readonly<Record<string, string | undefined>>;
   /** Whether the engine is not the agent's first one. Its default IDs then include the engine in case of a conflict. */
   readonly isAdditionalEngine: boolean;
+  /** Whether the registrator runs in the agent, and the agent watches no other engine. */
+  readonly isOnlyEngine: boolean;
   /** Whether the published ports of an engine on another host are registered at that host's address. */
   readonly usesRemoteAddress: boolean;
   /** Registers ports that are bound to loopback, for use on the same host only. */
@@ -176,6 +178,7 @@ export function registratorOptions(
     ownContainerIds: [],
     ownEnvironment: {},
     isAdditionalEngine: false,
+    isOnlyEngine: false,
     usesRemoteAddress: true,
     loopback: false,
     checkTarget: 'service',

@@ -156,7 +156,12 @@ function createRegistrators(
     return createRegistrator({
       engine,
       backend,
-      options: { ...options, ownEnvironment: context.env, isAdditionalEngine: index > 0 },
+      options: {
+        ...options,
+        ownEnvironment: context.env,
+        isAdditionalEngine: index > 0,
+        isOnlyEngine: engines.length === 1,
+      },
       clock,
       random,
       logger: logger.named('registrator'),

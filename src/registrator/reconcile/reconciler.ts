@@ -52,6 +52,7 @@ import { Claims } from './claims.ts';
 import { backendMessages, engineMessages, ConnectionTracker, type ConnectionStatus } from './connection-status.ts';
 import { ContainerState, type Verdict } from './container-state.ts';
 import { leftoverContainer, ownershipOf, parseDefaultId } from './ownership.ts';
+import { recoverPodmanServices } from './podman-upgrade.ts';
 
 /**
  * The number of containers that are processed concurrently. It hides latency without overloading the engine or the
@@ -456,6 +457,11 @@ class Reconciler implements Registrator {
     this.#backendConnection.up();
     const running = new Set(listed.value.map(({ Id }) => Id));
     this.#adoptEngineIds(running);
+    const settings = this.#settings!;
+    if (settings.engine.podman && this.#reconciledMs === undefined) {
+      const deps = { inspector: this.#inspector, writer: this.#writer, settings, logger: this.#logger };
+      await recoverPodmanServices(deps, this.#engineIds);
+    }
     this.#adoptClaims(running);
     const { deregister } = this.#options;
     // With `never`, the registrator does not remove the services of containers that no longer exist.

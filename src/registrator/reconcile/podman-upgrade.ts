@@ -1,0 +1,46 @@
+/**
+ * Recognizes the services that Portolan 0.1.0 registered on Podman. That version took the engine ID in the ownership
+ * metadata from Podman, which generates a random UUID for every request.
+ */
+import type { Logger } from '../../interfaces/index.ts';
+import type { EngineInspector } from '../engine/inspector.ts';
+import type { Settings } from '../settings.ts';
+import type { BackendWriter } from './backend-writer.ts';
+import { ownershipOf } from './ownership.ts';
+
+const uuid = /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/;
+
+interface PodmanUpgradeDeps {
+  readonly inspector: EngineInspector;
+  readonly writer: BackendWriter;
+  readonly settings: Settings;
+  readonly logger: Logger;
+}
+
+/**
+ * Adds the earlier IDs that stopped containers reveal to `engineIds`, and removes the services of removed containers.
+ * Docker's IDs are UUIDs too, so services are removed only if this is the agent's only engine, and only as long as no
+ * service has the engine's current ID.
+ */
+export async function recoverPodmanServices(deps: PodmanUpgradeDeps, engineIds: Set<string>): Promise<void> {
+  const { inspector, writer, settings, logger } = deps;
+  const owned = [...writer.cache.all()].flatMap((service) => {
+    const owner = ownershipOf(service);
+    return owner === undefined ? [] : [{ id: service.id, ...owner }];
+  });
+  const unknown = owned.filter(({ engine }) => uuid.test(engine) && !engineIds.has(engine));
+  if (unknown.length === 0) return;
+  const existing = new Set((await inspector.list({ all: true })).map(({ Id }) => Id));
+  for (const { engine, container } of unknown) if (existing.has(container)) engineIds.add(engine);
+
+  const isUpgraded = owned.some(({ engine }) => engine === settings.engine.id);
+  if (!settings.isOnlyEngine || isUpgraded || settings.deregister.kind === 'never') return;
+  for (const { id, engine, container } of unknown) {
+    if (engineIds.has(engine)) continue;
+    try {
+      if (await writer.deregister(id, container)) logger.info('removed a stale service', { service: id });
+    } catch (error) {
+      logger.warn('failed to remove a stale service', { service: id, error: (error as Error).message });
+    }
+  }
+}
