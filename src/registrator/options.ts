@@ -94,7 +94,10 @@ export interface RegistratorOptions {
   readonly ownContainerIds: readonly string[];
   /** The agent's environment, which identifies its container among those that share a network. It is never published. */
   readonly ownEnvironment: Readonly<Record<string, string | undefined>>;
-  /** Whether the engine is not the agent's first one. Its default IDs then include the engine in case of a conflict. */
+  /**
+   * Whether the agent has several engines and this is not the first one. If a default service ID conflicts with another
+   * engine's, this engine's endpoint is added to the ID.
+   */
   readonly isAdditionalEngine: boolean;
   /** Whether the registrator runs in the agent, and the agent watches no other engine. */
   readonly isOnlyEngine: boolean;
@@ -146,8 +149,8 @@ const excludedImages: readonly string[] = [
 /** The default interval of the full reconciliation, which runs independently of events, in ms. */
 const resyncMsDefault = 60_000;
 /**
- * The default is five starts in five minutes. The engine backs off to one restart per minute for a crashing container,
- * and the loop must still be detected at that rate.
+ * The default number of starts within five minutes that counts as a restart loop. The engine backs off to one restart
+ * per minute for a crashing container, and the loop must still be detected at that rate.
  */
 const flapsMaxDefault = 5;
 const flapWindowMsDefault = 300_000;

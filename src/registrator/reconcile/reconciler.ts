@@ -149,7 +149,7 @@ interface ContainerRecord {
   inspect: ContainerInspect | undefined;
   /** A `die` event that has not been processed yet, with its wall-clock time in ms. */
   ended: { readonly exitCode: number; readonly atMs: number } | undefined;
-  /** Whether a signal is the only reason for the next step. */
+  /** Whether the next step was scheduled only by `kill` events, so that it can reuse the last inspect response. */
   isSignalled: boolean;
   /** Whether the last step has failed. */
   hasFailed: boolean;
@@ -171,7 +171,10 @@ interface ContainerRecord {
   /** The service IDs that the container has claimed or is waiting for. */
   readonly claims: Set<string>;
   owner: string | undefined;
-  /** Whether the default service IDs include the engine, because a container of another engine has the plain ones. */
+  /**
+   * Whether the default service IDs include the engine's endpoint, because a container of another engine already uses
+   * the IDs without it.
+   */
   hasQualifiedIds: boolean;
   /** The last logged report, kept to avoid logging it twice. */
   reported: string;
@@ -212,7 +215,10 @@ class Reconciler implements Registrator {
   readonly #stopping = new AbortController();
   readonly #backendBackoff: Backoff;
   #settings: Settings | undefined;
-  /** The settings for containers with qualified IDs. Undefined for the agent's first engine. */
+  /**
+   * The settings that add the engine's endpoint to default service IDs, for containers whose IDs conflict with another
+   * engine's. They are undefined for the agent's first engine.
+   */
   #qualifiedSettings: Settings | undefined;
   #eventLoop: Promise<void> | undefined;
   #fullRun: Promise<void> | undefined;
@@ -398,7 +404,7 @@ class Reconciler implements Registrator {
     const { signals } = record.lifecycle;
     const nowMs = this.#clock.monotonicMs();
     signals.record(signal, Number(event.timeNano) / 1e6, nowMs);
-    // A signal such as SIGHUP needs no step.
+    // A signal that does not stop the container, such as SIGHUP, needs no reconciliation.
     if (record.inspect !== undefined && signals.stopping(record.inspect, nowMs) === undefined) return;
     this.#enqueue(record.id, true, event);
   }
@@ -527,7 +533,10 @@ class Reconciler implements Registrator {
     }
   }
 
-  /** Returns the name of the container whose own service has the same ID, apart from the host name, and endpoint. */
+  /**
+   * Returns the name of the container whose service this one duplicates. A duplicate has the same name, address and
+   * port, and its ID differs only in the host name.
+   */
   #duplicatedContainer({ id, name, address, port }: RegisteredService): string | undefined {
     const parsed = parseDefaultId(id);
     if (parsed === undefined) return undefined;
@@ -581,7 +590,7 @@ class Reconciler implements Registrator {
       return;
     }
     const record = this.#recordOf(id);
-    // Any other reason for a step requires a new inspection.
+    // The last inspect response is reused only if `kill` events are the sole reason for the next step.
     record.isSignalled = event?.Action === 'kill' && (record.isSignalled || !record.again);
     if (event !== undefined) record.eventMs ??= Number(event.timeNano) / 1e6;
     record.again = true;
@@ -733,7 +742,10 @@ class Reconciler implements Registrator {
     this.#forgetWhenDone(record, verdict.kind, nowMs);
   }
 
-  /** A container keeps its qualified IDs, also across restarts of the registrator. */
+  /**
+   * Returns the settings for mapping a container. Once its service IDs include the engine's endpoint, they keep it,
+   * even across restarts of the registrator.
+   */
   #settingsFor(record: ContainerRecord): Settings {
     const qualified = this.#qualifiedSettings;
     if (qualified === undefined) return this.#settings!;
@@ -832,7 +844,7 @@ class Reconciler implements Registrator {
       yieldsToOtherEngines: this.#options.isAdditionalEngine,
       obsoleteIds: this.#writer.cache.ownedBy(record.id, this.#engineIds).filter((id) => !wanted.has(id)),
     };
-    // The in-process agent may respond without yielding to the event loop.
+    // Yield between writes, because the in-process agent may respond without yielding to the event loop.
     const paced = pacer(this.#clock);
     let failure: Error | undefined;
     let hasConflict = false;
