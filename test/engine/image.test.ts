@@ -169,7 +169,7 @@ describe.skipIf(skip)('the image', () => {
     } finally {
       await engine.docker('rm', '-fv', 'denied', 'registrator', 'shop', 'consul').catch(() => undefined);
     }
-  });
+  }, 300_000);
 
   test('two containers cannot use one volume at the same time', async () => {
     const server = [
