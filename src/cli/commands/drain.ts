@@ -10,7 +10,7 @@ import { printable } from '../host-view/index.ts';
 import { type ContainerServices, findContainerServices, listAgentServices } from '../shared/container-services.ts';
 
 /**
- * The default time for clients to notice a drain, in ms. HAProxy and a watching Traefik need up to three seconds, and
+ * The default time for clients to notice a drain, in ms. HAProxy and a watching Traefik usually need under three seconds, and
  * the rest is for requests in progress.
  */
 const waitMsDefault = 10_000;
