@@ -1,7 +1,7 @@
 /** Parses the registry URI of the standalone registrator, in the syntax of gliderlabs/registrator. */
 import { CliError } from '../command.ts';
 
-export interface Registry {
+interface Registry {
   /** The agent's address. If it is undefined or "", the environment or the default applies. */
   readonly httpAddr: string | undefined;
   /** The key prefix for the key-value store. Undefined if services are registered with the agent. */

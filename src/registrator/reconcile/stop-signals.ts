@@ -40,7 +40,7 @@ export function signalNumber(text: string): number | undefined {
   return (base === 'RTMIN' ? realtimeSignalMin : signalMax) + Number(offset);
 }
 
-export interface Stopping {
+interface Stopping {
   /** The output of the critical check. {@link StopSignals.restore} parses it. */
   readonly note: string;
   /** The time until the container counts as having ignored the signal, in ms. Undefined if there is no limit. */

@@ -6,7 +6,7 @@ import type { Proxy } from './proxies.ts';
 /** A request without a response after this time has failed, in ms. */
 const requestTimeoutMs = 15_000;
 
-export interface Tally {
+interface Tally {
   requests: number;
   /** The number of failed requests by HTTP status or error code. */
   readonly failures: Map<string, number>;
