@@ -1,7 +1,7 @@
 // Prepares a release: node .ci/release.mjs 0.2.0
 //
 // The script sets the version and adds the changes since the last tag to CHANGELOG.md. It writes the npm package, the
-// image for amd64 and arm64 (if Docker is installed), the SBOM and checksums to release/. It does not commit, tag, push
+// images for amd64 and arm64 (if Docker is installed), the SBOM and checksums to release/. It does not commit, tag, push
 // or publish, but prints the commands for those steps. Arguments after the version are passed to `docker buildx build`,
 // for example `--builder=NAME` or `--build-arg NODE_IMAGE=…`.
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -24,6 +24,8 @@ import { fileURLToPath } from 'node:url';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const out = join(root, 'release');
 const platforms = 'linux/amd64,linux/arm64';
+/** Maps each target of the Dockerfile to the name of its image. */
+const images = { agent: 'portolan', registrator: 'portolan-registrator' };
 const notPacked = new Set(['node_modules', '.git', '.cache', 'release']);
 
 const run = (command, ...args) => execFileSync(command, args, { cwd: root, encoding: 'utf8' }).trim();
@@ -64,19 +66,21 @@ runWithOutput('npm', 'pack', '--silent', '--pack-destination', out, staging);
 rmSync(staging, { recursive: true });
 copyFileSync(join(root, 'dist', 'contents.cdx.json'), join(out, `portolan-${version}.cdx.json`));
 if (spawnSync('docker', ['buildx', 'version']).status === 0) {
-  const image = join(out, `portolan-${version}.oci.tar`);
-  const buildArgs = ['--platform', platforms, '--tag', `portolan:${version}`, `--output=type=oci,dest=${image}`];
-  const built = spawnSync('docker', ['buildx', 'build', ...buildArgs, ...imageOptions, '.'], {
-    cwd: root,
-    stdio: 'inherit',
-  });
-  if (built.status !== 0) {
-    fail(`No image for ${platforms}. An engine builds for both when it keeps images in containerd
-    ("features": { "containerd-snapshotter": true } in daemon.json), or with a builder of its own: docker buildx create --use.
-    What the other platform runs meanwhile takes QEMU: apt install qemu-user-static binfmt-support`);
+  for (const [target, name] of Object.entries(images)) {
+    const output = `--output=type=oci,dest=${join(out, `${name}-${version}.oci.tar`)}`;
+    const buildArgs = ['--platform', platforms, '--target', target, '--tag', `${name}:${version}`, output];
+    const built = spawnSync('docker', ['buildx', 'build', ...buildArgs, ...imageOptions, '.'], {
+      cwd: root,
+      stdio: 'inherit',
+    });
+    if (built.status !== 0) {
+      fail(`Building ${name} for ${platforms} failed. A multi-platform build needs the containerd image store
+    ("features": { "containerd-snapshotter": true } in daemon.json) or a separate builder (docker buildx create --use).
+    It also needs QEMU: apt install qemu-user-static binfmt-support`);
+    }
   }
 } else {
-  console.log('==> No image: docker buildx is not there');
+  console.log('==> Skipping the images, because docker buildx is not installed');
 }
 const sums = readdirSync(out)
   .sort()
