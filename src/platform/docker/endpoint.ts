@@ -102,7 +102,8 @@ function endpointAt(given: string, tlsOf: (scheme: string) => EngineTls | undefi
   const tls = tlsOf(scheme);
   return {
     kind: 'tcp',
-    url: match[0],
+    // Credentials in the URL are never sent, and the URL appears in logs.
+    url: match[0].replace(/\/\/[^/]*@/, '//'),
     host: parsed.hostname.replace(/^\[|\]$/g, ''),
     port: parsed.port === '' ? (tls === undefined ? portPlain : portTls) : Number(parsed.port),
     basePath: trimTrailing(parsed.pathname, '/'),
