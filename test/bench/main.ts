@@ -82,7 +82,7 @@ const machine = {
   node: execFileSync(values.node[0]!, ['--version'], { encoding: 'utf8' }).trim(),
 };
 const command = values.only === undefined ? 'npm run bench' : `npm run bench -- --only ${wanted.join(',')}`;
-// The results of another build appear only in the console.
+// A run that compares two builds (`--former`) prints its results but writes no report file.
 if (former === undefined) {
   writeReport(join(root, 'test', 'bench', 'results'), values.record, machine, sections, command);
 }

@@ -85,6 +85,7 @@ describe('filter expressions', () => {
     expect([response.status, response.json]).toEqual([200, {}]);
   });
 
+  // The tests above rely on this error: its absence shows that the filter was not evaluated.
   test('the expensive filter expression fails for a token that can read the hidden records', async () => {
     expect((await get('/v1/health/checks/db', expensive('Notes'), managementSecret)).text).toContain('too expensive');
   });

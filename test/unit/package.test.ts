@@ -17,7 +17,8 @@ const { bin, files, scripts, dependencies, bundleDependencies } = JSON.parse(
 ) as Package;
 
 test("an install from a git URL runs only the prepare script, which works around npm's behaviour with -g", () => {
-  // A `build` script makes npm run an install in the clone first, and any other of these scripts would run during it.
+  // Because the package has a `build` script, npm runs `npm install` in its temporary clone before it packs the clone.
+  // That step runs install hooks, so the package must define none of these scripts except `build` and `prepare`.
   const preparing = ['build', 'install', 'postinstall', 'preinstall', 'prepack', 'prepare'];
   expect(preparing.filter((name) => name in scripts)).toEqual(['build', 'prepare']);
   expect(scripts['prepare']).toBe('node deploy/build/prepare.mjs');

@@ -37,7 +37,7 @@ const skewRetryMs = 60_000;
 interface CachedLeaf {
   readonly leaf: LeafCertificate;
   readonly rootId: string;
-  /** The earliest time at which the certificate is replaced for not being valid yet, in monotonic ms. */
+  /** If clock skew makes the certificate not yet valid, a new one is requested after this time, in monotonic ms. */
   readonly skewRetryAtMs: number;
 }
 

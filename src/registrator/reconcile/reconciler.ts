@@ -545,7 +545,7 @@ class Reconciler implements Registrator {
     return own.name === name && own.address === address && own.port === port ? parsed.container : undefined;
   }
 
-  // One container
+  // Reconciliation of a single container
 
   #recordOf(id: string): ContainerRecord {
     let record = this.#records.get(id);

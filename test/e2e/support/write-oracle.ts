@@ -111,7 +111,8 @@ export async function takeSnapshot(agent: TestAgent, agentNode: string, token: s
 }
 
 /**
- * Adds the agent's local objects. In the catalog, each of them overwrites every object whose ID differs only in case.
+ * Adds the agent's local services and checks to `objects`. The catalog ignores the case of IDs, so syncing a local
+ * object also overwrites catalog objects whose ID differs only in case. Their owners therefore count as references.
  */
 function addLocalObjects(
   objects: Map<string, StoredObject>,
