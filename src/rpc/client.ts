@@ -19,9 +19,8 @@ import { RpcError } from './rpc-error.ts';
 
 /** The timeout of a non-blocking call. Newer Consul versions call it `limits.rpc_client_timeout`. */
 const callTimeoutMsDefault = 60_000;
-/** The default and the maximum wait time of a blocking query. */
+/** The default wait time of a blocking query. */
 const queryTimeMsDefault = 300_000;
-const queryTimeMsMax = 600_000;
 /** A server adds up to this fraction of the wait time as jitter. */
 const jitterFraction = 1 / 16;
 /**
@@ -97,7 +96,10 @@ export async function callOnce<R extends Shape<unknown, never>, S extends Shape<
   return (await decodeReply(clock, method.reply, method.name, body)) as ShapeOf<S>;
 }
 
-/** Returns the timeout of a call. For a blocking query, it is the server's maximum wait plus the default timeout. */
+/**
+ * Returns the timeout of a call. For a blocking query, it is the requested wait plus the default timeout. The wait is
+ * not limited here, because only the server knows its `max_query_time`.
+ */
 export function callTimeoutMs(request: unknown): number {
   const { MinQueryIndex = 0, MaxQueryTime = 0 } = (request ?? {}) as {
     readonly MinQueryIndex?: number;
@@ -105,7 +107,7 @@ export function callTimeoutMs(request: unknown): number {
   };
   if (!(MinQueryIndex > 0)) return callTimeoutMsDefault;
   const requestedWaitMs = MaxQueryTime > 0 ? MaxQueryTime / 1e6 : queryTimeMsDefault;
-  return Math.min(requestedWaitMs, queryTimeMsMax) * (1 + jitterFraction) + callTimeoutMsDefault;
+  return requestedWaitMs * (1 + jitterFraction) + callTimeoutMsDefault;
 }
 
 async function decodeReply(

@@ -169,7 +169,7 @@ describe('a call', () => {
     expect(callTimeoutMs({ MinQueryIndex: 0, MaxQueryTime: 10e9 })).toBe(60_000);
     expect(callTimeoutMs({ MinQueryIndex: 1, MaxQueryTime: 160e9 })).toBe(170_000 + 60_000);
     expect(callTimeoutMs({ MinQueryIndex: 1 })).toBe(318_750 + 60_000);
-    expect(callTimeoutMs({ MinQueryIndex: 1, MaxQueryTime: 86_400e9 })).toBe(637_500 + 60_000);
+    expect(callTimeoutMs({ MinQueryIndex: 1, MaxQueryTime: 3600e9 })).toBe(3_825_000 + 60_000);
     expect(callTimeoutMs(undefined)).toBe(60_000);
   });
 
