@@ -298,6 +298,14 @@ describe('keys from a JWKS URL', () => {
     );
   });
 
+  test('the error of a login does not contain the password of the JWKS URL', async () => {
+    const http: HttpClient = () => Promise.reject(new Error('connection refused'));
+    const JWKSURL = 'https://user:hunter2@issuer.example/keys';
+    const login = jwtValidator({ JWKSURL }, { clock: new VirtualClock(), http }).validate(es256(validClaims), nowMs);
+    await expect(login).rejects.toThrow('@issuer.example/keys": connection refused');
+    await expect(login).rejects.not.toThrow('hunter2');
+  });
+
   test('keys from a JWKS URL are fetched with a timeout', async () => {
     const issuer = new Issuer();
     const silent: HttpClient = ({ signal }) =>
