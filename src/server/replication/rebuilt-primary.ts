@@ -42,6 +42,12 @@ function hasOwnPolicies(store: StateStore): boolean {
 /** Returns whether the creation of the built-in policy is the primary's only write to its policies. */
 async function hasInitialPolicies(primary: Primary, baseRequest: DCRequest, signal: AbortSignal): Promise<boolean> {
   const request = { ...baseRequest, PolicyID: globalManagementPolicyId, RequireConsistent: true };
-  const { Index, Policy } = await primary.call('ACL.PolicyRead', request, signal);
-  return Policy === null || Index <= Policy.CreateIndex;
+  try {
+    const { Index, Policy } = await primary.call('ACL.PolicyRead', request, signal);
+    return Policy === null || Index <= Policy.CreateIndex;
+  } catch (error) {
+    // Policies remain stored after ACLs have been disabled, and must not block the replication of other records.
+    if (error instanceof CallError && error.message.includes('ACL support disabled')) return false;
+    throw error;
+  }
 }

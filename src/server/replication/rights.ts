@@ -2,7 +2,7 @@
  * Checks that the replication token can read all records of a kind. The primary omits unreadable records from its lists,
  * and they would otherwise be mistaken for deleted records.
  */
-import { aclSyntax, anonymousTokenSecret, CallError, type DCRequest } from '../../model/index.ts';
+import { type ACLPolicy, aclSyntax, anonymousTokenSecret, CallError, type DCRequest } from '../../model/index.ts';
 import { type NameRule, parseStoredRules, policyIdsOf } from '../acl/index.ts';
 import type { Primary } from '../primary/routing.ts';
 
@@ -57,10 +57,28 @@ async function rulesOfToken(primary: Primary, baseRequest: DCRequest, signal: Ab
     RoleIDs.length > 0 ? await primary.call('ACL.RoleResolve', { ...request, RoleIDs }, signal) : {};
   const ofRoles = Roles.flatMap(({ Policies }) => Policies ?? []).map(({ ID }) => ID);
   const PolicyIDs = [...new Set([...policyIdsOf(Token), ...ofRoles])];
-  const { Policies = [] } =
-    PolicyIDs.length > 0 ? await primary.call('ACL.PolicyResolve', { ...request, PolicyIDs }, signal) : {};
+  const Policies = PolicyIDs.length > 0 ? await resolvePolicies(primary, request, PolicyIDs, signal) : [];
   return [
     ...Policies.filter(({ Datacenters }) => !Datacenters?.length || Datacenters.includes(primary.datacenter)),
     { Rules: Token.Rules, Syntax: aclSyntax.legacy },
   ].flatMap(({ Rules, Syntax }) => parseStoredRules(Rules, Syntax).names);
+}
+
+/**
+ * Consul refuses the whole request if a policy of a role is limited to other datacenters. Such a policy does not apply
+ * in the primary, so the policies are then requested separately and the refused ones are omitted.
+ */
+async function resolvePolicies(
+  primary: Primary,
+  request: DCRequest,
+  PolicyIDs: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly ACLPolicy[]> {
+  try {
+    return (await primary.call('ACL.PolicyResolve', { ...request, PolicyIDs }, signal)).Policies;
+  } catch (error) {
+    if (!(error instanceof CallError && error.message.includes('Permission denied'))) throw error;
+    if (PolicyIDs.length === 1) return [];
+    return (await Promise.all(PolicyIDs.map((id) => resolvePolicies(primary, request, [id], signal)))).flat();
+  }
 }

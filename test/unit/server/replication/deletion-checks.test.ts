@@ -1,0 +1,42 @@
+import { expect, test } from 'vitest';
+import { CallError, emptyPolicy, emptyToken } from '../../../../src/model/index.ts';
+import type { Primary } from '../../../../src/server/primary/routing.ts';
+import { requireEstablishedPrimary } from '../../../../src/server/replication/rebuilt-primary.ts';
+import { findMissingRight, serviceRight } from '../../../../src/server/replication/rights.ts';
+import type { StateStore } from '../../../../src/state/index.ts';
+
+const baseRequest = { Datacenter: 'main', Token: 'secret' };
+const { signal } = new AbortController();
+
+function mockPrimary(respond: (method: string, request: { readonly PolicyIDs: readonly string[] }) => object): Primary {
+  const call = (method: string, request: never) => Promise.resolve().then(() => respond(method, request));
+  return { datacenter: 'main', call } as unknown as Primary;
+}
+
+test('deletions are replicated when ACLs have been disabled and the secondary still stores policies', async () => {
+  const primary = mockPrimary(() => {
+    throw new CallError('rpc error making call: ACL support disabled');
+  });
+  const store = { acl: { policies: () => ({ result: [{ ...emptyPolicy, ID: 'old' }] }) } } as unknown as StateStore;
+  const check = (index: number) =>
+    requireEstablishedPrimary({ primary, store }, { name: 'intentions', index }, baseRequest, signal);
+  await expect(check(20)).resolves.toBeUndefined();
+  await expect(check(1)).rejects.toThrow('main has never stored the intentions');
+});
+
+test.each([
+  ['service_prefix "" { policy = "read" }', undefined],
+  ['service "db" { policy = "deny" }', expect.stringContaining('remove the rule that denies service "db"')],
+])(
+  "the rule %s is read although Consul refuses to resolve another policy of the token's role",
+  async (Rules, error) => {
+    const primary = mockPrimary((method, { PolicyIDs }) => {
+      if (method === 'ACL.Authorize') return [{ Allow: true }];
+      if (method === 'ACL.TokenRead') return { Token: { ...emptyToken, Roles: [{ ID: 'role' }] } };
+      if (method === 'ACL.RoleResolve') return { Roles: [{ Policies: [{ ID: 'branch-only' }, { ID: 'everywhere' }] }] };
+      if (PolicyIDs.includes('branch-only')) throw new CallError('rpc error making call: Permission denied');
+      return { Policies: PolicyIDs.map((ID) => ({ ...emptyPolicy, ID, Rules })) };
+    });
+    expect((await findMissingRight(primary, baseRequest, serviceRight, signal))?.message).toEqual(error);
+  },
+);
