@@ -65,12 +65,16 @@ export function createReplicator<Here, There>(
     name: spec.name,
     failed: () => spec.failed?.(),
     replicate: async (after, signal) => {
+      const checkRights = async (): Promise<Error | undefined> =>
+        spec.right && (await findMissingRight(primary, baseRequest(), spec.right, signal));
+      // A right that is granted during the request may not apply to it. Later rounds follow a successful check.
+      const missingBefore = after === 0 ? await checkRights() : undefined;
       let response = await all(after, signal);
       // The primary was restored to an older state, or the responding server is stale.
       if (response.Index < after) response = await all(0, signal);
       signal.throwIfAborted();
       const found = await runSliced(clock, difference(spec.localRecords(), response.records, spec));
-      const missingRight = spec.right && (await findMissingRight(primary, baseRequest(), spec.right, signal));
+      const missingRight = missingBefore ?? (await checkRights());
       // A record that is missing from a filtered list may still exist.
       const removed = missingRight === undefined ? found.removed : [];
       if (removed.length > 0) {
