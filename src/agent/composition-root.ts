@@ -153,7 +153,7 @@ class RunningAgent {
     this.#printBanner(components.nodeId, addresses);
     for (const warning of this.#warnings) this.#logger.warn(warning);
     warnOfExposedApi(this.#settings.config, this.#logger);
-    for (const { text, fix } of sourceWarnings(addresses.facts, addresses.advertise.rungs)) {
+    for (const { text, fix } of sourceWarnings(addresses.facts, addresses.advertise.candidates)) {
       this.#logger.warn(text, { fix });
     }
     const removeSignalHandlers = installSignalHandlers(components.signals);

@@ -174,12 +174,20 @@ function descriptorWarnings(soft: number | null): EnvironmentWarning[] {
   ];
 }
 
+/** Returns a decision with the field name that scripts expect for its candidates. */
+function decisionJson({ candidates, ...rest }: AdvertiseDecision | HostAddressDecision): object {
+  return { ...rest, rungs: candidates };
+}
+
 /** Formats the report as text (`table`) or as JSON (`json`). */
 export function formatDoctor(
   report: DoctorReport,
   options: { readonly color: boolean; readonly format: 'table' | 'json' },
 ): string {
-  if (options.format === 'json') return `${JSON.stringify(report, null, 4)}\n`;
+  if (options.format === 'json') {
+    const decisions = { advertise: decisionJson(report.advertise), hostAddress: decisionJson(report.hostAddress) };
+    return `${JSON.stringify({ ...report, ...decisions }, null, 4)}\n`;
+  }
   const paint = (code: string, text: string): string => (options.color ? `\u001b[${code}m${text}\u001b[0m` : text);
   const title = (text: string): string => paint('1', text);
   const { facts, advertise } = report;
@@ -233,14 +241,17 @@ export function formatDoctor(
       candidates.map(({ source, verdict, address, detail }) => [source, address ?? '-', verdict, detail]),
       candidates.map(({ verdict }) => marks[verdict]),
     );
-  blocks.push([title(`Advertise address: ${advertise.address ?? 'none'}`), ...candidateTable(advertise.rungs)]);
+  blocks.push([title(`Advertise address: ${advertise.address ?? 'none'}`), ...candidateTable(advertise.candidates)]);
 
   const { hostAddress } = report;
   const published = hostAddress.ipv4 ?? hostAddress.ipv6 ?? 'none';
   // On a host, or with -advertise, both addresses are the same.
   if (published !== advertise.address) {
     const inside = hostAddress.reach === 'this-host' ? ' (reachable only from this host and its containers)' : '';
-    blocks.push([title(`Address of published ports: ${published}${inside}`), ...candidateTable(hostAddress.rungs)]);
+    blocks.push([
+      title(`Address of published ports: ${published}${inside}`),
+      ...candidateTable(hostAddress.candidates),
+    ]);
   }
 
   if (report.ports !== null) {

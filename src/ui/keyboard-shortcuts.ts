@@ -49,7 +49,7 @@ export function listenToKeys(actions: {
       if (page !== undefined) actions.go(page);
       return;
     }
-    const lines = [...document.querySelectorAll<HTMLElement>('.coast a.go, .plain a')];
+    const lines = [...document.querySelectorAll<HTMLElement>('.split-table a.go, .plain a')];
     const at = lines.indexOf(document.activeElement as HTMLElement);
     if (key === '/') {
       event.preventDefault();

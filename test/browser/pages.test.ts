@@ -216,7 +216,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     for (const Name of ['first', 'second', 'third']) await api('PUT', '/v1/agent/service/register', { Name });
     await logIn(master);
     await page.goto(`${base}/ui/`);
-    const lines = page.locator('.coast a.go');
+    const lines = page.locator('.split-table a.go');
     await expect.poll(() => lines.count()).toBe(3);
     const hasFocus = async (at: number): Promise<boolean> =>
       (await lines.nth(at).and(page.locator(':focus')).count()) === 1;

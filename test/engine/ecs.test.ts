@@ -94,7 +94,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await expect(instance.inside('ping', '-c', '1', '-W', '1', address)).rejects.toThrow();
     }
     await instance.inside('ping', '-c', '1', '-W', '5', serverAddress);
-    expect(await instance.inside('curl', '-sS', '-m', '5', 'http://127.0.0.1:51678/v1/metadata')).toContain('harbour');
+    expect(await instance.inside('curl', '-sS', '-m', '5', 'http://127.0.0.1:51678/v1/metadata')).toContain('staging');
   });
 
   describe('the user data script', () => {
@@ -102,7 +102,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       'with network %s, the agent starts, joins by tag and registers containers',
       async (network) => {
         const output = await instance.userData({
-          ECS_CLUSTER: 'harbour',
+          ECS_CLUSTER: 'staging',
           PORTOLAN_JOIN: joinString,
           PORTOLAN_NETWORK: network,
         });
@@ -140,13 +140,13 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
     });
 
     test('a second run changes nothing, and a changed setting makes the agent leave and restart', async () => {
-      const settings = { ECS_CLUSTER: 'harbour', PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' };
+      const settings = { ECS_CLUSTER: 'staging', PORTOLAN_JOIN: joinString, PORTOLAN_NETWORK: 'bridge' };
       const id = (): Promise<string> => build.engine.docker('inspect', '--format', '{{.Id}}', 'portolan');
       await instance.userData(settings);
       await waitForJoin(instanceName);
       const [config, first] = [await instance.file('/etc/ecs/ecs.config'), await id()];
       expect(config.split('\n').sort()).toEqual([
-        'ECS_CLUSTER=harbour',
+        'ECS_CLUSTER=staging',
         'ECS_ENABLE_CONTAINER_METADATA=true',
         'ECS_ENABLE_TASK_IAM_ROLE=true',
         'ECS_ENABLE_TASK_IAM_ROLE_NETWORK_HOST=true',
@@ -246,7 +246,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await writeFile(
         join(instance.folder, 'metadata/ecs-container-metadata.json'),
         JSON.stringify({
-          Cluster: 'harbour',
+          Cluster: 'staging',
           PortMappings: [
             { ContainerPort: 8301, HostPort: 8301, BindIp: '0.0.0.0', Protocol: 'tcp' },
             { ContainerPort: 8301, HostPort: 8301, BindIp: '0.0.0.0', Protocol: 'udp' },
@@ -278,7 +278,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         },
       });
       await build.engine.run(
-        ...['--name', 'portolan', '--hostname', 'harbour-1'],
+        ...['--name', 'portolan', '--hostname', 'staging-1'],
         ...['-v', `${instance.folder}/metadata:/opt/ecs/metadata/1:ro`],
         ...given,
         retrySoon,
@@ -294,7 +294,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await instance.setHopLimit(1);
       const before = instance.requests.length;
       await startTask('task-definition-bridge.json', { metadataFile: true });
-      await waitForJoin('harbour-1');
+      await waitForJoin('staging-1');
       expect(await log()).toMatch(/10\.0\.1\.10 \(from ECS metadata file/);
       const requests = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
       expect(requests).toContain('task /v2/credentials/7e6d');
@@ -306,7 +306,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
       await instance.setHopLimit(1);
       const before = instance.requests.length;
       await startTask('task-definition-host.json', { metadataFile: true });
-      await waitForJoin('harbour-1');
+      await waitForJoin('staging-1');
       expect(await log()).toMatch(/10\.0\.1\.10 \(from interface ens5/);
       const requests = instance.requests.slice(before).map(({ name, path }) => `${name} ${path}`);
       expect(requests).toContain('task /v2/credentials/7e6d');
@@ -315,7 +315,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
 
     test('a bridge task without the metadata file gets its address from the metadata service', async () => {
       await startTask('task-definition-bridge.json', { metadataFile: false });
-      await waitForJoin('harbour-1');
+      await waitForJoin('staging-1');
       expect(await log()).toMatch(/10\.0\.1\.10 \(from cloud metadata, EC2 instance metadata v2/);
     });
 

@@ -64,7 +64,7 @@ describe.skipIf(skipped !== undefined)('with a real engine', () => {
     expect((await real.engine.inspectImage(inspected.Image!)).RepoTags).toEqual(['acme/two:latest']);
     const networkId = inspected.NetworkSettings!.Networks!['bridge']!.NetworkID!;
     expect(await real.engine.inspectNetwork(networkId)).toMatchObject({ Driver: 'bridge', Internal: false });
-    await expect(real.engine.inspectContainer('nobody')).rejects.toMatchObject({ statusCode: 404 });
+    await expect(real.engine.inspectContainer('missing')).rejects.toMatchObject({ statusCode: 404 });
   });
 
   test('the client delivers filtered events in order and replays them from an exact time', async () => {

@@ -278,13 +278,13 @@ describe.skipIf(skip)('the image', () => {
   });
 
   test.each([
-    ['PORTOLAN_LOCAL_CONFIG', 'datacenter = "harbour"'],
-    ['PORTOLAN_LOCAL_CONFIG', '{"datacenter": "harbour"}'],
-    ['CONSUL_LOCAL_CONFIG', '{\n  "datacenter": "harbour"\n}'],
+    ['PORTOLAN_LOCAL_CONFIG', 'datacenter = "staging"'],
+    ['PORTOLAN_LOCAL_CONFIG', '{"datacenter": "staging"}'],
+    ['CONSUL_LOCAL_CONFIG', '{\n  "datacenter": "staging"\n}'],
   ])('the agent reads its configuration from %s: %s', async (name, text) => {
     const id = await engine.run(...hardened, ...quickHealth, '-e', `${name}=${text}`, 'portolan');
     await waitForHealthy(id);
-    expect((await api<Self>(id, '/v1/agent/self')).Config.Datacenter).toBe('harbour');
+    expect((await api<Self>(id, '/v1/agent/self')).Config.Datacenter).toBe('staging');
     await engine.docker('rm', '-fv', id);
   });
 

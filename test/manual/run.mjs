@@ -1,5 +1,5 @@
 // Tests the manual as a new user would. It installs Portolan by every method and runs the commands in the README and
-// docs/, in empty folders and without root. When started as root, it switches to the user `nobody` and runs the agents
+// docs/, in empty folders and without root. When started as root, it switches to an unprivileged user and runs the agents
 // in a separate network namespace, because they use the default ports. It requires git, npm, dig and the npm registry.
 // The blocks of one page share a shell and a running agent. The marker before each block specifies how it is run
 // (blocks.mjs).
@@ -12,14 +12,14 @@ import { fileURLToPath } from 'node:url';
 import { commandBlocks } from './blocks.mjs';
 
 const repository = fileURLToPath(new URL('../..', import.meta.url));
-/** The UID and GID of `nobody`. */
-const nobody = 65_534;
+/** The UID and GID of the standard unprivileged account. */
+const unprivilegedId = 65_534;
 const isRoot = process.getuid() === 0;
 /** The timeout of one step, in ms. Installing packages is slow on a shared machine. */
 const stepMsMax = 400_000;
 const startMsMax = 120_000;
 
-const asNobody = ['setpriv', `--reuid=${nobody}`, `--regid=${nobody}`, '--clear-groups', '--'];
+const asUnprivileged = ['setpriv', `--reuid=${unprivilegedId}`, `--regid=${unprivilegedId}`, '--clear-groups', '--'];
 const home = process.env.MANUAL_HOME ?? mkdtempSync(join(tmpdir(), 'portolan-manual-'));
 const prefix = join(home, 'npm');
 const clone = join(home, 'clone');
@@ -144,12 +144,12 @@ async function pages() {
 if (process.env.MANUAL_PART === undefined) {
   const cloned = spawnSync('git', ['clone', '-q', repository, clone], { stdio: 'inherit' });
   if (cloned.status !== 0) process.exit(1);
-  if (isRoot) spawnSync('chown', ['-R', `${nobody}:${nobody}`, home]);
+  if (isRoot) spawnSync('chown', ['-R', `${unprivilegedId}:${unprivilegedId}`, home]);
   const self = [process.execPath, join(clone, 'test/manual/run.mjs')];
   const parts = {
-    install: isRoot ? [...asNobody, ...self] : self,
+    install: isRoot ? [...asUnprivileged, ...self] : self,
     pages: isRoot
-      ? ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh', ...asNobody, ...self]
+      ? ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh', ...asUnprivileged, ...self]
       : self,
   };
   for (const [part, [command, ...args]] of Object.entries(parts)) {

@@ -36,7 +36,7 @@ export interface AdvertiseDecision {
   /** Usable addresses from lower-priority sources, best first. */
   readonly alternatives: readonly { readonly address: string; readonly source: string }[];
   readonly mode: NetworkMode;
-  readonly rungs: readonly AddressCandidate[];
+  readonly candidates: readonly AddressCandidate[];
   /** Host ports to advertise where they differ from the bound ones (`-p 18301:8301`). */
   readonly ports: { readonly serfLan?: number; readonly serfWan?: number; readonly server?: number };
 }
@@ -155,7 +155,7 @@ function buildDecision(state: {
   readonly ownError: string;
 }): AdvertiseDecision {
   const { facts, settings, mode, nat, checks } = state;
-  const { rungs: candidates, chosen } = state.selector;
+  const { candidates, chosen } = state.selector;
   const warnings: EnvironmentWarning[] = [...sourceWarnings(facts, candidates)];
 
   // A machine with only a loopback interface can still run a single-node agent, as with Consul.
@@ -196,7 +196,7 @@ function buildDecision(state: {
       .filter(({ verdict, address: other }) => verdict === 'possible' && other !== address)
       .map((candidate) => ({ address: candidate.address!, source: candidate.source })),
     mode,
-    rungs: candidates,
+    candidates,
     ports: address === null ? {} : remappedPorts(facts, address, settings.ports),
   };
 }

@@ -14,11 +14,11 @@ export interface AddressCandidate {
 }
 
 export class AddressSelector {
-  readonly rungs: AddressCandidate[] = [];
+  readonly candidates: AddressCandidate[] = [];
 
   /** The chosen candidate, or undefined if no source has provided a usable address yet. */
   get chosen(): AddressCandidate | undefined {
-    return this.rungs.find(({ verdict }) => verdict === 'chosen');
+    return this.candidates.find(({ verdict }) => verdict === 'chosen');
   }
 
   /**
@@ -35,14 +35,14 @@ export class AddressSelector {
     } = {},
   ): void {
     if (finding.state !== 'found') {
-      this.rungs.push({ source, verdict: finding.state, address: null, detail: finding.why });
+      this.candidates.push({ source, verdict: finding.state, address: null, detail: finding.why });
       return;
     }
     const address = finding.value;
     const isExplicit = options.explicit === true && isIP(address) !== 0 && !isUnspecifiedInAnyForm(address);
     const objection = (isExplicit ? undefined : whyNotAdvertisable(address)) ?? options.objection?.(address);
     const verdict = objection !== undefined ? 'refused' : this.chosen === undefined ? 'chosen' : 'possible';
-    this.rungs.push({ source, verdict, address, detail: objection ?? options.detail ?? '' });
+    this.candidates.push({ source, verdict, address, detail: objection ?? options.detail ?? '' });
   }
 }
 

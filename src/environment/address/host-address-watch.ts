@@ -130,7 +130,9 @@ const formatAddresses = ({ ipv4, ipv6 }: HostAddressDecision): string => [ipv4, 
 function shouldReplace(current: HostAddressDecision, next: HostAddressDecision): boolean {
   if (formatAddresses(next) === formatAddresses(current)) return false;
   // One failed metadata request does not invalidate the address that the service returned earlier.
-  const isSourceAbsent = next.rungs.some(({ source, verdict }) => source === current.source && verdict === 'absent');
+  const isSourceAbsent = next.candidates.some(
+    ({ source, verdict }) => source === current.source && verdict === 'absent',
+  );
   if (!isSourceAbsent) return true;
   return !metadataSources.includes(current.source) && !(current.reach === 'everyone' && next.reach === 'this-host');
 }

@@ -43,7 +43,7 @@ export interface HostAddressDecision {
    * still provide an address.
    */
   readonly missing?: { readonly reason: string; readonly hint: string; readonly waits: boolean };
-  readonly rungs: readonly AddressCandidate[];
+  readonly candidates: readonly AddressCandidate[];
 }
 
 /** The advice that all messages about a missing host address share. */
@@ -118,7 +118,7 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
     { detail: "the host's address on the container network" },
   );
 
-  const { chosen, rungs: candidates } = selector;
+  const { chosen, candidates } = selector;
   if (chosen?.address == null) {
     return {
       source: 'none',
@@ -129,7 +129,7 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
         hint: hostAddressFix,
         waits: !onHost && engine === undefined,
       },
-      rungs: candidates,
+      candidates,
     };
   }
   const isGateway = chosen.source === gateway;
@@ -143,7 +143,7 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
     source: chosen.source,
     detail: chosen.detail,
     reach: isGateway || isHostLocal ? 'this-host' : 'everyone',
-    rungs: candidates,
+    candidates,
   };
 }
 

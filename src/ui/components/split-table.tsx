@@ -41,7 +41,7 @@ export function SplitTable(props: {
   readonly children: ComponentChildren;
 }): JSX.Element {
   return (
-    <div class={`coast ${props.kind}`} role="table" aria-label={props.label} aria-rowcount={props.count}>
+    <div class={`split-table ${props.kind}`} role="table" aria-label={props.label} aria-rowcount={props.count}>
       <Row kind="head" cells={props.head} />
       {props.children}
       <div class="row open" aria-hidden="true">

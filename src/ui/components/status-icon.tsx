@@ -38,9 +38,9 @@ export function StatusIcon({ state }: { readonly state: State }): JSX.Element {
 /** A status icon in a semicircular notch of the split table's divider. */
 export function DividerIcon({ state }: { readonly state: State }): JSX.Element {
   return (
-    <svg class="harbour" viewBox="0 0 32 32" aria-hidden="true">
+    <svg class="status-icon" viewBox="0 0 32 32" aria-hidden="true">
       <path class="bay" d="M18 3.5H16.25A12.5 12.5 0 0 0 16.25 28.5H18Z" />
-      <path class="shore" d="M16.25 3A13 13 0 0 0 16.25 29" />
+      <path class="outline" d="M16.25 3A13 13 0 0 0 16.25 29" />
       <g class={`mark ${stateClasses[state]}`} transform="translate(8.25 8)">
         {shapes[state]}
       </g>

@@ -67,7 +67,7 @@ function Drawing({
       aria-label="Chart of instances per service, sorted by name. Unhealthy services are labelled."
     >
       <path class="ground" d={`${line}V${height}H0Z`} />
-      <path class="shoreline" d={line} />
+      <path class="profile-line" d={line} />
       {letters(services, width).map(({ letter, x }) => (
         <text key={letter} class="letter" x={x} y={height - 4}>
           {letter}

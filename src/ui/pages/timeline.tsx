@@ -145,7 +145,7 @@ function Lanes(props: {
   const ticks = [1, 2, 3].map((part) => from + part * quarter);
   return (
     <div
-      class="coast lanes"
+      class="split-table lanes"
       role="img"
       aria-label="Service health over the last hour. The table below lists the same events."
     >

@@ -18,7 +18,7 @@ import { startEcsTask } from './ecs-task.ts';
 import { networks, routedSubnet, rows, taskAddress, type ClientNetwork } from './rows.ts';
 import { startSwarmService } from './swarm.ts';
 
-const project = 'harbour';
+const project = 'staging';
 /** The timeout for seven agents that start concurrently on two busy CPUs, in ms. */
 const agentsLimitMs = 60_000;
 

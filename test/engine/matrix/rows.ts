@@ -238,7 +238,7 @@ export const rows: readonly Row[] = [
     compose: {
       image: 'acme/one',
       networks: ['default', 'back'],
-      labels: { ...internal, SERVICE_NETWORK: 'harbour_back' },
+      labels: { ...internal, SERVICE_NETWORK: 'staging_back' },
     },
     network: 'back',
     reachable: atContainer(80),
@@ -381,8 +381,8 @@ export const rows: readonly Row[] = [
 /** Returns the labels that ECS sets on a container. */
 function ecs(container: string): Readonly<Record<string, string>> {
   return {
-    'com.amazonaws.ecs.cluster': 'harbour',
+    'com.amazonaws.ecs.cluster': 'staging',
     'com.amazonaws.ecs.container-name': container,
-    'com.amazonaws.ecs.task-arn': 'arn:aws:ecs:eu-west-1:123456789012:task/harbour/c0ffee',
+    'com.amazonaws.ecs.task-arn': 'arn:aws:ecs:eu-west-1:123456789012:task/staging/c0ffee',
   };
 }

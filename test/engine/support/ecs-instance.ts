@@ -264,7 +264,7 @@ export async function taskArguments(
   const volumes = new Map(definition.volumes.map(({ name, host }) => [name, host.sourcePath]));
   const filesMax = await openFilesMax();
   const labels = {
-    'com.amazonaws.ecs.cluster': 'harbour',
+    'com.amazonaws.ecs.cluster': 'staging',
     'com.amazonaws.ecs.container-name': container.name,
     'com.amazonaws.ecs.task-definition-family': definition.family,
   };

@@ -12,7 +12,7 @@ const region = 'eu-west-1';
 const address = '10.0.1.10';
 const roleName = 'container-instance';
 const token = 'simulated-metadata-token';
-const cluster = 'harbour';
+const cluster = 'staging';
 const taskArn = `arn:aws:ecs:${region}:123456789012:task/${cluster}/0123456789abcdef0123456789abcdef`;
 /** The access keys that the EC2 API accepts, with their secrets and session tokens. */
 const keys = new Map([

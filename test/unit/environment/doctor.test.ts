@@ -121,10 +121,11 @@ No problems found.
     );
   });
 
-  test('the doctor report is serialized unchanged as JSON', async () => {
+  test('the doctor report is serialized as JSON, with the released name for the address candidates', async () => {
     const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: true, format: 'json' });
-    expect(JSON.parse(text)).toEqual(JSON.parse(JSON.stringify(report)));
+    expect(JSON.parse(text.replaceAll('"rungs":', '"candidates":'))).toEqual(JSON.parse(JSON.stringify(report)));
+    expect(JSON.parse(text)).toMatchObject({ advertise: { rungs: expect.any(Array) } });
     expect(text.endsWith('}\n')).toBe(true);
   });
 

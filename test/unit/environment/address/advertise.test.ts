@@ -319,7 +319,7 @@ describe('address source priority', () => {
       fc.property(fc.constantFrom(host, bridge, hostNetwork, publishedBridge), some, some, (base, file, cloud) => {
         const facts = { ...base, ecsFile: ecsFile(file, []), cloud: ec2(cloud) };
         const decision = decideAdvertise(facts, settings);
-        expect(decision.rungs.filter(({ verdict }) => verdict === 'chosen')).toHaveLength(1);
+        expect(decision.candidates.filter(({ verdict }) => verdict === 'chosen')).toHaveLength(1);
         expect(whyNotAdvertisable(decision.address!)).toBeUndefined();
         for (const { address } of decision.alternatives) expect(whyNotAdvertisable(address)).toBeUndefined();
       }),

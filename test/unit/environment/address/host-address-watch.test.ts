@@ -9,7 +9,7 @@ const found = (ipv4: string, rest: Partial<HostAddressDecision> = {}): HostAddre
   source: 'interface eth0',
   detail: '',
   reach: 'everyone',
-  rungs: [],
+  candidates: [],
   ...rest,
 });
 const missing: HostAddressDecision = {
@@ -17,7 +17,7 @@ const missing: HostAddressDecision = {
   detail: '',
   reach: 'everyone',
   missing: { reason: 'no engine', hint: 'set it', waits: true },
-  rungs: [],
+  candidates: [],
 };
 const unknown: HostAddressDecision = { ...missing, missing: { reason: 'rootless', hint: 'set it', waits: false } };
 
@@ -103,7 +103,11 @@ describe('HostAddressWatch', () => {
   test('HostAddressWatch does not fall back to the bridge gateway or the swarm address after one failed metadata request', async () => {
     const { clock, answers: results, watch } = await setUp(found('10.6.6.6', { source: 'cloud metadata' }));
     const silent = { source: 'cloud metadata', verdict: 'absent', address: null, detail: 'no answer' } as const;
-    results.next = found('172.17.0.1', { source: 'gateway of network bridge', reach: 'this-host', rungs: [silent] });
+    results.next = found('172.17.0.1', {
+      source: 'gateway of network bridge',
+      reach: 'this-host',
+      candidates: [silent],
+    });
     await clock.advance(30_000);
     expect(watch.current.ipv4).toBe('10.6.6.6');
     results.next = { ...results.next, ipv4: '10.99.0.10', source: 'swarm node address', reach: 'everyone' };
