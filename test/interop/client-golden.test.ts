@@ -40,6 +40,11 @@ const chunkedValueIsRefused = {
   '  step 8: GET /v1/kv/limits/?keys': { body: expect.stringContaining('2 elements') },
 };
 
+/** Consul responds with an empty 404 if its UI is disabled. Portolan names the flag that enables it. */
+const disabledUiIsExplained = {
+  '  step 31: GET /ui': expect.objectContaining({ status: '404', 'body text': expect.stringContaining('with -ui') }),
+};
+
 const scenarios = readdirSync(join(fixtures, 'http'))
   .map((file) => file.replace(/\.json$/, ''))
   .filter((name) => !notForClients.has(name));
@@ -68,7 +73,8 @@ describeWith('client agents of a Consul server', { consul: realConsul() }, ({ co
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   test.each(scenarios)('the responses of %s match those of a Consul client', (name) => {
-    expect(plain(ours.get(name))).toEqual(name === 'size-limits' ? chunkedValueIsRefused : plain(real.get(name)));
+    const expected = { ...plain(real.get(name)), ...(name === 'http-basics' && disabledUiIsExplained) };
+    expect(plain(ours.get(name))).toEqual(name === 'size-limits' ? chunkedValueIsRefused : expected);
   });
 });
 
