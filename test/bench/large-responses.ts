@@ -366,7 +366,7 @@ async function measureAcls(context: Context, folder: string, records: number, fi
 
 async function halfToken({ agent }: MonitoredAgent): Promise<string> {
   const token = `?token=${master}`;
-  // A new leader creates the configured tokens shortly after its election.
+  // Wait for the master token, which a new leader creates shortly after its election.
   while ((await agent.get(`/v1/acl/token/self${token}`).catch(() => undefined)) === undefined) await pause(50);
   const { ID } = await agent.put<{ ID: string }>(`/v1/acl/policy${token}`, { Name: 'half', Rules: halfRules });
   const { SecretID } = await agent.put<{ SecretID: string }>(`/v1/acl/token${token}`, { Policies: [{ ID }] });

@@ -58,7 +58,7 @@ describe.skipIf(browserSkipReason() !== undefined)('access from a third-party pa
   test('a third-party page cannot read or write from another origin', async () => {
     const target = `http://127.0.0.1:${ports.http}`;
     const got = await tryEverything(`http://127.0.0.1:${thirdPartyPort}/`, target);
-    // An opaque no-cors response has status 0 and no body.
+    // The CORS requests fail. The no-cors requests get opaque responses, which have status 0 and no body.
     expect(got).toEqual(['failed', [0, false], 'failed', [0, false]]);
     expect((await agent.request('GET', '/v1/kv/written')).status).toBe(404);
   });

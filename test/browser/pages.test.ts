@@ -59,13 +59,13 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     expect(pageErrors.splice(0)).toEqual([]);
   });
 
-  test('without a token, the page shows the required ACL rule', async () => {
+  test('a visitor without a token is told which ACL rule the page requires', async () => {
     await page.goto(`${base}/ui/`);
     await page.getByText('Log in to view').waitFor();
     await page.getByText('agent_prefix "" { policy = "read" }').waitFor();
   });
 
-  test('a read-only token shows the value and the rule required to change it', async () => {
+  test('with a read-only token, the key editor shows the value and names the ACL rule that a change requires', async () => {
     const rules = 'key_prefix "" { policy = "read" } agent_prefix "" { policy = "read" }';
     await api('PUT', '/v1/acl/policy', { Name: 'read-all', Rules: rules });
     const reader = (await api('PUT', '/v1/acl/token', {
@@ -136,7 +136,8 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     const row = page.getByRole('row').filter({ hasText: 'byhand' });
     await row.getByText('127.0.0.1:4711').waitFor();
     await page.getByText('"http": "http://127.0.0.1:4711/health"').waitFor();
-    // Below the last row, the divider extends as far as the left column.
+    // The two cells of the empty row below the table must have the same height, so that the divider spans the left
+    // column.
     const rightCell = page.locator('.host .row.open > .name');
     const leftCell = page.locator('.host .row.open > .land');
     expect((await rightCell.boundingBox())!.height).toBe((await leftCell.boundingBox())!.height);
@@ -184,7 +185,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
   test('text typed immediately after / goes into the search field', async () => {
     await page.goto(`${base}/ui/dc1/services`);
     await page.getByText('services are passing').waitFor();
-    // A fast typist's next key event arrives before the next paint.
+    // A fast typist presses the next key before the next paint, so the search field must have the focus by then.
     const typedInto = await page.evaluate(`(async () => {
       document.body.dispatchEvent(new KeyboardEvent('keydown', { key: '/', bubbles: true }));
       const { port1, port2 } = new MessageChannel();
@@ -220,7 +221,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await expect.poll(() => lines.count()).toBe(3);
     const hasFocus = async (at: number): Promise<boolean> =>
       (await lines.nth(at).and(page.locator(':focus')).count()) === 1;
-    // The rows can be reordered between the two keys while the page is still loading.
+    // The key presses are retried, because the rows can be reordered between them while the page is still loading.
     const selectsSecondRow = async (): Promise<boolean> => {
       await page.evaluate('document.activeElement.blur()');
       await page.keyboard.press('j');
@@ -228,7 +229,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       return await hasFocus(1);
     };
     await expect.poll(selectsSecondRow, { timeout: 30_000 }).toBe(true);
-    // The first Tab stops at the copy button of the address.
+    // Tab is pressed twice, because the first press stops at the copy button of the address.
     await page.keyboard.press('Tab');
     await page.keyboard.press('Tab');
     await expect.poll(() => hasFocus(2)).toBe(true);

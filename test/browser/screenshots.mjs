@@ -8,6 +8,7 @@ import { bundle, launch } from '../bench/support/launch.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], { cwd: root, stdio: 'inherit' });
-// The output folder is two levels deep, because the test support code locates dist/ by a relative path.
+// The test support code finds dist/ by a relative path, so the bundle must be written two levels below the repository
+// root.
 const out = join(root, '.cache', 'screenshots');
 launch(join(await bundle({ screenshots: 'test/browser/screenshots.ts' }, out), 'screenshots.mjs'));

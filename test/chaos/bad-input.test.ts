@@ -66,7 +66,7 @@ test('`validate` reports the location of an error that otherwise only start-up d
 });
 
 test.each(['portolan.js', 'portolan.mjs'])(
-  '%s reports the missing chunks if it is installed without them',
+  'the program %s reports its missing chunk files if it is installed without them',
   async (name) => {
     const alone = join(directory, name);
     copyFileSync(bundle, alone);

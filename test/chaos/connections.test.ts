@@ -13,7 +13,10 @@ const perAddress = 150;
 const idleBytesMax = 40 * 1024;
 /** The tolerated variation in heap size after garbage collection (bytes). */
 const heapNoiseBytes = 4 * 2 ** 20;
-/** The test timeout for slow headers (ms): the server's timeout, its check interval and a margin for a busy machine. */
+/**
+ * The timeout of the test of endless headers (ms). It covers the server's header timeout, the interval at which the
+ * server checks that timeout, and a margin for a busy machine.
+ */
 const slowHeadersTimeoutMs = 90_000;
 
 const gauge = new HeapGauge();
@@ -155,7 +158,7 @@ test('blocking queries are released when their clients disconnect or half-close'
 });
 
 test('pipelined requests are handled in order', async () => {
-  // Each iteration sends two requests, and at most 128 may be queued.
+  // The test sends twice this number of requests, which stays below the server's limit of 128 queued requests.
   const count = 50;
   const socket = await connected(ports.http);
   const response = received(socket);
@@ -178,7 +181,7 @@ test('a client that pipelines requests and never reads uses bounded memory', asy
   const sockets = await Promise.all(Array.from({ length: 10 }, () => connected(ports.http)));
   for (const socket of sockets) {
     socket.pause();
-    // The responses total 5 GB.
+    // The responses total 5 GB, so buffering them would exceed the memory limit below.
     socket.write('GET /v1/kv/large HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(1_000));
   }
   for (let round = 0; round < 20; round++) await expectStillServing();

@@ -25,7 +25,7 @@ const parallel = 8;
 const responseTimeoutMs = 20_000;
 /** How long the client waits for a request that may block before it disconnects (ms). */
 const blockingTimeoutMs = 100;
-/** How often the heap is measured in a run. */
+/** The number of heap measurements in a run. */
 const rounds = 10;
 
 const gauge = new HeapGauge();
@@ -97,7 +97,7 @@ async function clear(): Promise<void> {
   for (const { ID } of await list<{ ID: string }>('/v1/connect/intentions')) {
     await call('DELETE', `/v1/connect/intentions/${ID}`);
   }
-  // Entries that refer to others are deleted first.
+  // Config entries that refer to other entries are deleted first, because a referenced entry cannot be deleted.
   for (const kind of [
     'ingress-gateway',
     'terminating-gateway',

@@ -268,7 +268,7 @@ describe('the RPC server', () => {
           if (internalErrorPattern.test(output)) {
             throw new Error(`seed ${fuzzSeed}: ${sent.toString('hex')}\n${/[ -~]*$/.exec(output)?.[0]}`);
           }
-          // Some connections stay open for a while.
+          // Some connections are deliberately left open. They are destroyed later in batches.
           if (draw.chance(0.5)) near.destroy();
           else if (draw.chance(0.3)) near.end();
           streams.push(near);
@@ -776,8 +776,8 @@ describe('Raft', () => {
           transport,
           onFailure: (error) => failures.push(error),
         });
-        // A single node becomes the leader. With two unreachable peers, it follows any node that claims to be the
-        // leader.
+        // In even rounds, the node is the only server and becomes the leader. In odd rounds, it has two unreachable
+        // peers, so it follows any node that claims to be the leader.
         const alone = round % 2 === 0;
         await node
           .bootstrap({

@@ -161,7 +161,7 @@ test(
         if (status < 400) outcomes.answered++;
         else {
           outcomes.failed++;
-          // A missing key is reported with a status and no body.
+          // Every error must have a message, except the 404 for a missing key, which has no body.
           if (status !== 404) expect(text.trim(), `${method} ${path}`).not.toBe('');
         }
         expect(text.slice(0, 100_000), `${method} ${path}, seed ${fuzzSeed}`).not.toMatch(internalErrorPattern);
@@ -180,7 +180,7 @@ test(
           ['PUT', `/v1/agent/service/deregister/web-${(at + 1) % 5}`, undefined],
         ] as const) {
           const { status, text, ms } = await timed(method, path, body);
-          // Deregistering a service that does not exist yet fails.
+          // The status of a deregistration is not checked, because it fails if the service has not been registered yet.
           if (!path.includes('deregister')) expect(status, `${method} ${path}: ${text}`).toBe(200);
           localLongestMs = Math.max(localLongestMs, ms);
           local++;

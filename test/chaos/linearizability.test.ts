@@ -31,7 +31,7 @@ const recoveryLimitMs = 60_000;
  */
 const attemptsMax = 4;
 const diskMegabytes = 64;
-/** The size of the value that hits the full disk. It exceeds the space that the Raft log has preallocated. */
+/** The size of the value that is written to the full disk. It exceeds the space that the Raft log has preallocated. */
 const longValueBytes = 300_000;
 const diskFullMessage = 'no space left on device';
 /** A Consul server may exit when it cannot write, and is restarted after this delay (ms). Portolan must keep running. */
@@ -103,8 +103,8 @@ function fillDisk({ disks }: Scenario, victim: Member, leader: Member): () => Pr
     leader.put('/v1/kv/long', 'x'.repeat(longValueBytes)).catch(() => undefined);
   let written = writeLongValue();
   return async () => {
-    // On a busy machine, the write may not have reached the victim yet. A Consul server is not checked, because its
-    // database may have room for the value.
+    // Wait until the victim logs the disk error, because on a busy machine the write may not have reached it yet. A
+    // Consul server is not checked, because its database may have room for the value.
     const hasFailed = async (): Promise<boolean> => {
       if (victim.kind === 'consul' || victim.log.includes(diskFullMessage, logStart)) return true;
       if ((await written) === undefined) written = writeLongValue();

@@ -133,7 +133,8 @@ class Client {
       const bytes = this.stream.requests === null ? world.fillIndexes(chunk) : chunk;
       this.#both((socket) => socket.send(bytes));
     }
-    // A client that does not wait for its last response half-closes immediately after the request.
+    // After its last chunk and any pause, the client half-closes the connection, even if a response is still
+    // outstanding.
     if (this.#nextChunk < this.stream.chunks.length || this.#pause > 0) return;
     this.#hasFinished = true;
     this.#both((socket) => socket.finish());
@@ -204,7 +205,8 @@ const kinds = [anyStream, anyStream, anyStream, blockingStream, ...Array.from({ 
 async function runStreams(seed: number, count: number): Promise<number> {
   const draw = new FuzzRandom(seed);
   world.reset();
-  // If a write occurs between a request and its response, the two servers can differ and both be correct.
+  // In some runs, a write occurs between a request and its response. These runs do not compare the two servers
+  // directly, because their responses can differ and both be correct.
   const isWrittenMeanwhile = draw.chance(0.3);
   let clients = Array.from({ length: count }, () => {
     const kind = isWrittenMeanwhile ? wellFormedStream : draw.pick(kinds);
@@ -222,7 +224,7 @@ async function runStreams(seed: number, count: number): Promise<number> {
     const states = [world.name];
     const writeAt = isWrittenMeanwhile && draw.chance(0.5) ? draw.integer(clients.length) : clients.length;
     for (const [at, client] of clients.entries()) {
-      // Some requests arrive together, and others find a response that was cached in the meantime.
+      // Yield occasionally, so that some requests arrive together and later ones find a cached response.
       if (at > 0 && draw.chance(0.1)) await turn();
       if (at === writeAt) {
         world.write();
@@ -270,7 +272,7 @@ test(
       `response-cache: seed ${fuzzSeed}, ${streams} streams in ${((user + system) / 1e6).toFixed(0)} s of CPU time; ` +
         `of ${responseCount} responses ${(share * 100).toFixed(0)} % were cached or coalesced`,
     );
-    // With fewer cache hits, the test would prove little.
+    // The test would prove little unless more than 30% of the responses were cached or coalesced.
     if (streams >= concurrency) expect(share).toBeGreaterThan(0.3);
   },
   limitMs,

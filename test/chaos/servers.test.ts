@@ -73,7 +73,7 @@ async function raftInfo(member: Member): Promise<Readonly<Record<string, string>
 
 /** Waits until all servers have the same state. */
 async function untilEqual(servers: readonly Member[]): Promise<void> {
-  // Consul takes no snapshot while its last log entry is a configuration change.
+  // Write a key first, because Consul takes no snapshot while its last log entry is a configuration change.
   await waitUntil('a write', () => servers[0]!.put('/v1/kv/equal', 'now').then(Boolean, () => false), changeLimitMs);
   let states: (readonly string[])[] = [];
   const describeDiff = (): string => {
@@ -160,7 +160,7 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s 
     const [s1, s2, gone] = cluster.servers as [Member, Member, Member];
     await s1.put('/v1/kv/before', 'kept');
     await gone.kill();
-    // Autopilot can change the status from failed to left between two polls.
+    // Both statuses are accepted, because autopilot can change the status from failed to left between two polls.
     await waitUntil(
       'the failure to be detected',
       async () => ['failed', 'left'].includes((await memberStatus(s1, gone.name)) ?? ''),
@@ -236,7 +236,8 @@ describe.skipIf(needs === undefined).each(wantedKinds())('a cluster of three %s 
       expect(victim.log).toContain(relative(victim.dataDir, file));
       expect(victim.log).toMatch(/damaged/);
       expect(offset).toBeGreaterThan(0);
-      // If the victim was the leader, the others commit its last entries only after they elect a new leader.
+      // Wait for each remaining server to respond. If the victim was the leader, they commit its last entries only
+      // after they elect a new leader.
       for (const other of cluster.servers.filter((server) => server !== victim)) {
         await untilResponds(other);
         expect(await load.missingAt(other)).toEqual([]);
@@ -260,7 +261,7 @@ function flipBit(directory: string): { readonly file: string; readonly offset: n
     .filter((path) => statSync(path).isFile() && readFileSync(path).subarray(0, header.length).toString() === header)
     .toSorted((a, b) => statSync(b).size - statSync(a).size);
   const file = segments[0]!;
-  // The trailing zeros are preallocated space.
+  // The trailing zeros are preallocated space, so they are excluded when the middle of the file is computed.
   const offset = Math.floor(readFileSync(file).findLastIndex((byte) => byte !== 0) / 2);
   const descriptor = openSync(file, 'r+');
   const byte = Buffer.alloc(1);

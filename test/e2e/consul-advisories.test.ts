@@ -173,7 +173,7 @@ test('a certificate request with a second URI is refused', async () => {
 test('a transaction cannot register a proxy for a service that the token may not write', async () => {
   await manage(agent, 'PUT', '/v1/catalog/register', { Node: 'n3', Address: '192.0.2.3' });
   const token = await tokenWith('service_prefix "web" { policy = "write" }');
-  // The HTTP endpoint ignores the proxy fields, so only an RPC can carry them.
+  // The transaction is sent as an RPC, because the HTTP endpoint ignores the proxy fields.
   const register = (DestinationServiceName: string): Promise<string> => {
     const Service = {
       Kind: 'connect-proxy',
@@ -229,7 +229,7 @@ test('only the exact recovery token is accepted', async () => {
 
 test('an RPC header that declares a huge length closes its connection', async () => {
   const socket = connect(agent.ports.server, '127.0.0.1').resume();
-  // A reset also closes the connection.
+  // Ignore socket errors, because a reset also counts as closing the connection.
   socket.on('error', () => undefined);
   const closed = new Promise((resolve) => socket.once('close', resolve));
   const stringOf2GiB = Buffer.from('db7fffffff', 'hex');

@@ -51,7 +51,7 @@ test('a second agent changes nothing, even while the first is stopped by SIGSTOP
   expect((await first.get('/v1/kv/key?raw')).text).toBe('value');
 });
 
-test('after kill -9, one of several simultaneous starts wins, although a child process survives', async () => {
+test('after kill -9, exactly one of several simultaneously started agents gets the lock, even if a child process of the old agent survives', async () => {
   const crashed = await create({ mode: 'client' });
   const data_dir = join(crashed.directory, 'long-'.repeat(40));
   const script = `echo $$ > ${crashed.directory}/pid.new; mv ${crashed.directory}/pid.new ${crashed.directory}/pid; exec sleep 120`;

@@ -214,39 +214,48 @@ describe('HTTP routes', () => {
   const isDenied = ({ status, text }: Pick<TestResponse, 'status' | 'text'>): boolean =>
     (status === 403 && !text.includes('ACL not found')) || (status >= 400 && refusal.test(text));
 
-  test.each(ofKind('required'))('$method $pattern is denied without its rights', async (route) => {
-    const others = await tokenWithAllBut(route.permission.rights);
-    const before = route.method === 'GET' ? undefined : await state();
-    expect(await send(route)).toSatisfy(isDenied);
-    expect(await send(route, others)).toSatisfy(isDenied);
-    expect(route.method === 'GET' ? undefined : await state()).toEqual(before);
-  });
+  test.each(ofKind('required'))(
+    '$method $pattern is denied to a token that lacks its declared permissions',
+    async (route) => {
+      const others = await tokenWithAllBut(route.permission.rights);
+      const before = route.method === 'GET' ? undefined : await state();
+      expect(await send(route)).toSatisfy(isDenied);
+      expect(await send(route, others)).toSatisfy(isDenied);
+      expect(route.method === 'GET' ? undefined : await state()).toEqual(before);
+    },
+  );
 
   test.each(ofKind('required').filter(({ method }) => method === 'GET'))(
-    '$method $pattern is allowed with only its rights',
+    '$method $pattern is allowed for a token that has only its declared permissions',
     async (route) => {
       expect(await send(route, await tokenWithOnly(route.permission.rights))).not.toSatisfy(isDenied);
     },
   );
 
-  test.each(ofKind('filtered'))('$method $pattern shows objects only with its rights', async (route) => {
-    const { rights } = route.permission;
-    const permitted = await send(route, await tokenWithOnly(rights));
-    expect(permitted.status).toBe(200);
-    for (const token of [undefined, await tokenWithAllBut(rights)]) {
-      const { status, text } = await send(route, token);
-      expect([200, 404]).toContain(status);
-      expect(text).not.toMatch(protectedData);
-      expect(text).not.toBe(permitted.text);
-    }
-  });
+  test.each(ofKind('filtered'))(
+    '$method $pattern returns protected objects only to a token that has its declared permissions',
+    async (route) => {
+      const { rights } = route.permission;
+      const permitted = await send(route, await tokenWithOnly(rights));
+      expect(permitted.status).toBe(200);
+      for (const token of [undefined, await tokenWithAllBut(rights)]) {
+        const { status, text } = await send(route, token);
+        expect([200, 404]).toContain(status);
+        expect(text).not.toMatch(protectedData);
+        expect(text).not.toBe(permitted.text);
+      }
+    },
+  );
 
-  test.each(ofKind('credential'))('$method $pattern gives nothing without its credential', async (route) => {
-    const before = await state();
-    const { status, text } = await send(route);
-    expect(status >= 400 || text.trim() === '[]').toBe(true);
-    expect(await state()).toEqual(before);
-  });
+  test.each(ofKind('credential'))(
+    '$method $pattern returns no data and changes nothing without the credential that it requires',
+    async (route) => {
+      const before = await state();
+      const { status, text } = await send(route);
+      expect(status >= 400 || text.trim() === '[]').toBe(true);
+      expect(await state()).toEqual(before);
+    },
+  );
 
   test.each(ofKind('public').filter(({ pattern }) => pattern !== '/v1/acl/bootstrap'))(
     '$method $pattern needs no token and shows no protected object',
@@ -336,7 +345,10 @@ describe('RPC methods', () => {
   const ofKind = <K extends Permission['kind']>(kind: K) =>
     methods.filter((one): one is typeof one & { permission: { kind: K } } => one.permission.kind === kind);
 
-  /** The reply or the error as text. The reply of a prepared query repeats the name of its service. */
+  /**
+   * Returns the reply or the error as text. The service name is removed from the reply, because a prepared query echoes
+   * it and it would look like leaked data.
+   */
   const call = (method: string, Token = ''): Promise<string> =>
     rpc.call(method, { ...common, ...samples()[method], Token }).then(
       (reply) =>
@@ -347,17 +359,23 @@ describe('RPC methods', () => {
       String,
     );
 
-  test.each(ofKind('required'))('$method is denied without its rights', async ({ method, permission }) => {
-    const others = await tokenWithAllBut(permission.rights);
-    expect(await call(method)).toMatch(refusal);
-    expect(await call(method, others)).toMatch(refusal);
-  });
+  test.each(ofKind('required'))(
+    '$method is denied to a token that lacks its declared permissions',
+    async ({ method, permission }) => {
+      const others = await tokenWithAllBut(permission.rights);
+      expect(await call(method)).toMatch(refusal);
+      expect(await call(method, others)).toMatch(refusal);
+    },
+  );
 
-  test.each(ofKind('filtered'))('$method shows objects only with its rights', async ({ method, permission }) => {
-    expect(await call(method, await tokenWithOnly(permission.rights))).toMatch(protectedData);
-    expect(await call(method)).not.toMatch(protectedData);
-    expect(await call(method, await tokenWithAllBut(permission.rights))).not.toMatch(protectedData);
-  });
+  test.each(ofKind('filtered'))(
+    '$method returns protected objects only to a token that has its declared permissions',
+    async ({ method, permission }) => {
+      expect(await call(method, await tokenWithOnly(permission.rights))).toMatch(protectedData);
+      expect(await call(method)).not.toMatch(protectedData);
+      expect(await call(method, await tokenWithAllBut(permission.rights))).not.toMatch(protectedData);
+    },
+  );
 
   test.each([...ofKind('public'), ...ofKind('credential')])('$method shows no protected object', async ({ method }) => {
     expect(await call(method)).not.toMatch(new RegExp(`${name}|${managementToken}|global-management`));

@@ -33,7 +33,7 @@ test.skipIf(process.platform !== 'linux')('the agent survives without free file 
   const queries = Array.from({ length: descriptorsMax }, openQuery);
   await waitUntil('the failed collection', () => {
     expect(child.exitCode, log).toBeNull();
-    // Each new query uses up a descriptor that the agent may have released in the meantime.
+    // Open another query on each poll, to use up any descriptor that the agent has released in the meantime.
     queries.push(openQuery());
     return log.includes('Failed to collect runtime metrics');
   });

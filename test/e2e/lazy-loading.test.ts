@@ -39,7 +39,8 @@ test('the agent starts without loading TLS, compression or YAML', async () => {
   });
   try {
     await plain.start();
-    // The agent keeps unloaded chunks open, so that an upgrade cannot remove them.
+    // The agent must hold the file of the unloaded YAML chunk open, so that it can still load the chunk after an
+    // upgrade removes it.
     const descriptors = `/proc/${plain.pid}/fd`;
     const open = readdirSync(descriptors).map((name) => {
       try {

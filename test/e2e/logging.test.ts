@@ -54,7 +54,7 @@ describe('an agent with a readable log', () => {
   });
 
   test('a command runs although its cache directory cannot be inspected', () => {
-    // Unlike missing permissions, a symbolic link loop also fails for root.
+    // The cache directory is a symbolic link loop, because missing permissions would not cause an error for root.
     const loop = join(agent.directory, 'loop');
     symlinkSync(loop, loop);
     const env = { ...process.env, XDG_CACHE_HOME: loop };

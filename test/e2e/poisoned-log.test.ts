@@ -76,7 +76,7 @@ describe('data that an earlier release could not read', () => {
     );
     await log.close();
     await agent.start();
-    // A write returns only after all earlier entries have been applied.
+    // Wait for the log to be replayed. This write returns only after all earlier entries have been applied.
     expect((await agent.put('/v1/kv/started', 'yes')).json).toBe(true);
   }
 

@@ -164,7 +164,7 @@ describe('field size limits', () => {
   });
 });
 
-test('unfinished bodies are evicted beyond their budget and do not lock out a complete request', async () => {
+test('unfinished request bodies are evicted when they exceed their shared memory limit, so that a complete request still succeeds', async () => {
   const head = `PUT /v1/catalog/register HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${mib}\r\n\r\n`;
   const almostAll = Buffer.alloc(mib - 1, ' ');
   const stalled: (() => string)[] = [];
@@ -187,7 +187,7 @@ test('clients that do not read large responses are disconnected', async () => {
   expect((await agent.get('/v1/kv/big/?recurse')).json).toHaveLength(21);
 });
 
-test('an event that only exceeds its limit after encoding is not logged as a defect', async () => {
+test('an event that exceeds its size limit only after encoding is not logged as an internal error', async () => {
   const response = await agent.put('/v1/event/fire/deploy', 'x'.repeat(415));
   expect(response.text).toContain('limit of 512 bytes after encoding');
   await waitUntil('the log entry', () => agent.log.includes('after encoding'));

@@ -199,7 +199,7 @@ test('without an engine, the agent logs one warning and still serves requests', 
       () => `the engine warning\n${agent.log}`,
       () => agent.log.includes('/nonexistent/docker.sock'),
     );
-    // After five seconds, the list of problems reports the outage as well.
+    // The agent logs the outage again as "Problem detected" after five seconds, so that line is not counted.
     const lines = agent.log
       .split('\n')
       .filter((line) => !line.includes('Problem detected'))

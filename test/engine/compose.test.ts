@@ -96,7 +96,7 @@ describe.skipIf(skip)('the one-box stack', () => {
     expect(await resolve('portolan', agentAddress)).toBe(agentAddress);
   });
 
-  // The exec check of shop and the HEALTHCHECK of stock both request the page.
+  // Moving the page away fails both the exec check of shop and the HEALTHCHECK of stock, because both request it.
   test.each(['shop', 'stock'])(
     '%s is removed from DNS when its check fails, and is restored when it passes',
     async (service) => {

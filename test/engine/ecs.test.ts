@@ -167,7 +167,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         const { Node } = (await instance.server(`/v1/catalog/node/${instanceName}`)) as {
           readonly Node: { readonly Meta: Readonly<Record<string, string>> | null };
         };
-        // The node has no metadata between its leave and its first sync.
+        // `Meta` is null between the node's leave and its first sync after the restart.
         return Node.Meta?.['quay'] === '7';
       });
     });
@@ -270,7 +270,7 @@ describe.skipIf('reason' in consul)('on an ECS instance', { timeout: limitMs }, 
         ),
         variables: {
           ...taskVariables,
-          // The simulated API has no DNS name.
+          // The endpoint is set to an IP address, because the simulated API has no DNS name.
           AWS_ENDPOINT_URL_EC2: 'http://10.0.1.2',
           ...(options.metadataFile && {
             ECS_CONTAINER_METADATA_FILE: '/opt/ecs/metadata/1/ecs-container-metadata.json',

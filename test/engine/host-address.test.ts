@@ -72,7 +72,8 @@ describe.skipIf(skip)('an agent in a bridged container', () => {
     ]);
     expect(stdout).toBe('well\n');
     const log = await logOf('agent');
-    // The address is in the banner, or in a later line if the engine was too busy to respond at startup.
+    // The log must state the address and its source. They are in the startup banner, or in a later line if the engine
+    // was too busy to respond at startup.
     expect(log).toMatch(new RegExp(`${web.Address}.*gateway of network shop_default`));
     expect(log.match(/\[WARN\].*/g)).toEqual([expect.stringContaining('the HTTP API listens beyond loopback')]);
   });

@@ -159,7 +159,8 @@ describe.skipIf(skip)('the image', () => {
       await waitForHealthy('registrator');
       await waitUntil('the service', async () => 'shop' in (await api<object>('consul', '/v1/catalog/services')));
 
-      // The default image takes the same arguments. Its user may not open the socket, which the health check reports.
+      // The default image accepts the same arguments. Its user has no permission to open the Docker socket, and the
+      // health check must report that.
       const socket = `--volume=${build.socket}:/tmp/docker.sock`;
       await engine.run('--name', 'denied', '--net=host', socket, 'portolan', '-internal', 'consul://localhost:8500');
       const health = (): Promise<string> => inside('denied', 'sh', '-c', 'portolan health; echo "exit $?"');
@@ -291,7 +292,7 @@ describe.skipIf(skip)('the image', () => {
   test.each(['PORTOLAN', 'CONSUL'])('%s_BIND_INTERFACE and _CLIENT_INTERFACE select interfaces', async (prefix) => {
     const interfaces = ['-e', `${prefix}_BIND_INTERFACE=eth0`, '-e', `${prefix}_CLIENT_INTERFACE=eth0`];
     const id = await engine.run(...hardened, ...quickHealth, ...interfaces, 'portolan', 'agent', '-dev');
-    // The HEALTHCHECK uses loopback, where the agent also listens.
+    // The container becomes healthy only if the agent also listens on loopback, which the HEALTHCHECK uses.
     await waitForHealthy(id);
     const address = await inspect(id, '{{.NetworkSettings.Networks.bridge.IPAddress}}');
     const nodes = await api<{ Address: string }[]>(id, '/v1/catalog/nodes');

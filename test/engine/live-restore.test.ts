@@ -43,7 +43,8 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('a restar
           'SERVICE_CHECK_EXEC=/bin/echo ok',
           `SERVICE_CHECK_INTERVAL=${interval}s`,
         ];
-        // The daemon resets the status of a HEALTHCHECK to `starting` when it restarts.
+        // The first container also gets a HEALTHCHECK, because the daemon resets its status to `starting` when it
+        // restarts.
         const health = index === 0 ? ['--health-cmd', 'true', '--health-interval', '5s', '--health-timeout', '1m'] : [];
         await engine.run(
           '--name',
@@ -84,7 +85,7 @@ describe.skipIf(engineSkipReason({ kind: 'docker-28' }) !== undefined)('a restar
         waitUntil('the restart', async () => responses.add(await lookUpAll()) && isFinished, timeoutMs),
       ]);
 
-      // The log shows changes that are too brief for the lookups.
+      // The log is checked too, because it shows status changes that are too brief for the DNS lookups to see.
       expect(agent.log.slice(logStart)).not.toMatch(/Check is now (critical|warning)|deregistered/);
       expect([...responses]).toEqual([expected]);
     },

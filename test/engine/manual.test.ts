@@ -83,7 +83,7 @@ describe.skipIf(skip)('the manual', () => {
       });
       await writeFile(join(folder, 'compose.yaml'), withTestSocket(blockOf(tutorial, 'yaml')));
 
-      // Every command of the page is consumed in order.
+      // Each call of `next` returns the next command of the tutorial page.
       const commands = commandsOf(tutorial).slice(1).flatMap(linesOf);
       const next = (): string => commands.shift()!;
       const addresses = (count: number) => (output: string) => output.match(/^[\d.]+$/gm)?.length === count;

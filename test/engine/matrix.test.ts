@@ -70,7 +70,7 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
     });
 
     test.each(rows.filter(({ skipReason: leftOut }) => leftOut))(
-      '$title: skipped, with a suggested setting',
+      'the container is skipped with a suggested setting: $title',
       async (row) => {
         expect(
           await pollUntil(
@@ -84,7 +84,7 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
       },
     );
 
-    test.each(rows.filter(({ reachable: answers }) => answers))('$title: reachable', (row) =>
+    test.each(rows.filter(({ reachable: answers }) => answers))('the container is reachable: $title', (row) =>
       expectReachable(title, row),
     );
   });
@@ -93,7 +93,7 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
     environment.startRemoteClient(18_301);
     const otherHost = await environment.client('other host');
     const get = <T>(path: string): Promise<T> => otherHost.json<T>('127.0.0.1', 8500, path);
-    // A client agent gets the leader's address with an RPC request.
+    // This request tests the remapped RPC port, because a client agent gets the leader's address with an RPC.
     const leader = await waitUntil('the leader', () => get<string>('/v1/status/leader').catch(() => undefined), 50_000);
     const { hostAddress } = environment.build.engine;
     expect(leader).toBe(`${hostAddress}:18300`);
@@ -114,7 +114,7 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
 
     beforeAll(() => environment.startSwarmService(row.name, 8130), startLimitMs);
 
-    test.each(titles)('the agent is %s', (title) => expectReachable(title, row));
+    test.each(titles)('the service is reachable when the agent is %s', (title) => expectReachable(title, row));
 
     test("the service's label sets the name", async () => {
       const services = await environment.observers.get('a process on the host')!.services(environment.idOf(row.name));
@@ -132,11 +132,14 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
       environment.observers.set(title, await environment.moveToPublicAddress(publicAddress));
     }, startLimitMs);
 
-    test.each(rows.filter(({ name }) => ['everywhere', 'bridged'].includes(name)))('$title: reachable', async (row) => {
-      await expectReachable(title, row);
-      const [service] = await environment.observers.get(title)!.services(environment.idOf(row.name));
-      expect(service!.endpoints[0]!.address).toBe(publicAddress);
-    });
+    test.each(rows.filter(({ name }) => ['everywhere', 'bridged'].includes(name)))(
+      'the container is reachable: $title',
+      async (row) => {
+        await expectReachable(title, row);
+        const [service] = await environment.observers.get(title)!.services(environment.idOf(row.name));
+        expect(service!.endpoints[0]!.address).toBe(publicAddress);
+      },
+    );
   });
 
   async function expectReachable(title: AgentTitle, row: Row): Promise<void> {
@@ -147,7 +150,8 @@ describe.skipIf(skip)('addresses in the catalog are reachable', () => {
       ({ length }) => length === names.length,
     );
     const responses = await Promise.all(services.map((service) => collectResponses(title, service, row)));
-    // Each instance must lead to one container port, from every client and at each of its addresses.
+    // Each instance must return the response of exactly one container port, from every client and at each of its
+    // addresses.
     const bodies = responses.flatMap((answers) => [...new Set(answers.map(({ answer }) => answer))]).sort();
     expect(bodies, JSON.stringify(responses, undefined, 1)).toEqual(names);
   }

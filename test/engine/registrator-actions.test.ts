@@ -22,7 +22,7 @@ describe.skipIf(skip)('user actions', () => {
   afterEach(async () => {
     await waitUntil('all containers gone', async () => {
       const ids = (await fixture.engine.docker('ps', '-aq')).split('\n').filter((id) => id !== '');
-      // The engine rejects the removal of a container that is already being removed.
+      // Errors are ignored, because the engine rejects the removal of a container that is already being removed.
       if (ids.length > 0) await fixture.engine.docker('rm', '-f', ...ids).catch(() => '');
       return ids.length === 0;
     });
@@ -81,7 +81,7 @@ describe.skipIf(skip)('user actions', () => {
       (found) => found.length === 1 && found[0]!.id === '80',
     );
     expect(service).toMatchObject({ id: '80', name: 'one', port: 8101 });
-    // The log output may arrive slightly later than the HTTP response.
+    // Poll the log, because its output may arrive slightly later than the HTTP response.
     const log = await fixture.settled(
       () => Promise.resolve(loggedWrites(after)),
       ({ length }) => length === 2,
@@ -137,7 +137,7 @@ describe.skipIf(skip)('user actions', () => {
     expect(await fixture.services(first)).toEqual([]);
   });
 
-  test('a container with --rm that exits with code 3 is deregistered in mode always', async () => {
+  test('a container with --rm that exits with code 3 is deregistered in the deregistration mode "always"', async () => {
     const waits = 'while [ ! -e /tmp/go ]; do sleep 0.1; done; exit 3';
     const container = await fixture.run('crasher', '--rm', '-p', '8106:80', 'acme/one', 'sh', '-c', waits);
     await fixture.instances(container, 1);
@@ -256,7 +256,8 @@ describe.skipIf(skip)('user actions', () => {
     const [explained] = await fixture.explain('guest');
     expect(explained!.skipped[0]!.reason).toContain('is not running');
     await docker('start', owner.id);
-    // The guest remains in the owner's old network namespace until it is restarted.
+    // The guest container must stay unregistered, because it remains in the owner's old network namespace until it is
+    // restarted.
     await waitUntil('the lost network in the explanation', async () => {
       const [guestNow] = await fixture.explain('guest');
       return guestNow!.skipped[0]?.reason.includes('lost its network') === true;

@@ -155,7 +155,7 @@ const rows: readonly Row[] = [
     run: 'acme/plain',
     skipped: [['', 'no exposed or published ports']],
   },
-  // Variables and labels.
+  // These rows test how environment variables and labels are read.
   {
     title: 'SERVICE_Name works, service_name does not',
     run: '-p 8010:80 acme/one',
@@ -252,7 +252,7 @@ const rows: readonly Row[] = [
     services: [{ name: 'one', at: 'host:8023', meta: { foo_bar: '1', long: 'x'.repeat(512) } }],
     notes: ['env SERVICE_:', 'SERVICE_FOO.BAR', 'SERVICE_CONSUL-X', 'truncated to 512 bytes'],
   },
-  // Names and tags.
+  // These rows test service names and tags.
   {
     title: 'the default name omits the registry, path and tag',
     run: '-p 8024:80 reg.example.com:5000/team/app:v2',
@@ -283,7 +283,7 @@ const rows: readonly Row[] = [
     services: [{ name: 'one', at: 'host:8028', tags: ['\\,z'] }],
     notes: ['cannot be queried through DNS'],
   },
-  // Addresses by network mode.
+  // These rows test which address is registered in each network mode.
   { title: 'bridge, EXPOSE 80 only: ignored', run: 'acme/one', skipped: [['80/tcp', notPublished]] },
   {
     title: 'bridge, EXPOSE 80 only, internal: container address and port',
@@ -402,7 +402,7 @@ const rows: readonly Row[] = [
       { id: '443', name: 'two-443', at: '192.0.2.8:8038' },
     ],
   },
-  // Labels that gliderlabs/registrator does not have.
+  // These rows test the labels that gliderlabs/registrator does not have.
   {
     title: 'the dotted namespace has the same keys',
     run: '-p 8040:80 -p 8041:443 acme/two',
@@ -507,7 +507,7 @@ const rows: readonly Row[] = [
     labels: { SERVICE_INTERNAL: 'true' },
     services: [{ name: 'one', at: 'hidden:80' }],
   },
-  // Checks.
+  // These rows test health checks.
   {
     title: 'CHECK_HTTP=/path',
     run: '-p 8050:80 acme/one',

@@ -270,7 +270,7 @@ describe.skipIf(skip).each(foreign)('with %s', (_, program, port) => {
     expect(await stored()).toBe(before);
   });
 
-  test('the agent runs HTTP checks, and the registrator updates the HEALTHCHECK mirror', async () => {
+  test("the agent runs HTTP checks, and the registrator updates the check that mirrors Docker's HEALTHCHECK", async () => {
     await engine!.run(
       '--name=checked',
       '--publish=8412:80',

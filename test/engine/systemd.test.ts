@@ -94,7 +94,8 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     };
     for (const [path, text] of Object.entries(files)) await writeFile(join(root, path), text);
     await copyFile(join(repository, 'deploy/portolan.service'), join(root, 'etc/systemd/system/portolan.service'));
-    // There is no journal here, and the open file limit must not exceed the test's own limit.
+    // Override the unit to log to a file, because there is no journal here, and to keep its open file limit within the
+    // test's own limit.
     await mkdir(join(root, 'etc/systemd/system/portolan.service.d'));
     await writeFile(
       join(root, 'etc/systemd/system/portolan.service.d/test.conf'),

@@ -7,7 +7,7 @@ import { built, type Outcome, RecordedAgent, recordedOutcome, maskVariableParts 
 
 if (!built) console.log('golden/cli-acl: skipped, dist/portolan.js is not built (npm run build)');
 
-/** The slowest command is `debug`, which records for 10 s. */
+/** The timeout of one command, in ms. The slowest command is `debug`, which records for 10 s. */
 const timeoutMs = 30_000;
 
 let agent: RecordedAgent;

@@ -32,7 +32,7 @@ async function start(): Promise<void> {
       ...(i === 0 && { Service: { ID: 'edge-1', Service: 'edge', Address: '10.9.9.9', Port: 1 } }),
     });
   }
-  // The recordings lock and release this key. Here it only has to exist.
+  // The recorded commands lock and release this key. For the replay, the key only has to exist.
   await agent.put('/v1/kv/app/lock', 3);
 }
 
@@ -140,7 +140,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
 
   test('lock-timeout: the command times out while another session holds the lock', async () => {
     const { ID } = (await agent.put('/v1/session/create', {})) as { ID: string };
-    // These are the lock flags that Consul's client library sets.
+    // Hold the lock with the flags that Consul's client library sets on lock keys.
     await agent.put(`/v1/kv/locks/busy/.lock?acquire=${ID}&flags=3304740253564472344`, '');
     await replay('lock-timeout');
   });
@@ -158,8 +158,9 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
     });
   });
 
-  // The other two recorded members are missing here. So are the tags for features that a dev server does not use:
-  // bootstrap (it elects itself) and federation states. Five-digit ports widen a column.
+  // Only this agent's row is compared, because the other two recorded members are missing here. The comparison ignores
+  // column widths, which five-digit ports change, and the tags of features that a dev server does not use: bootstrap
+  // (it elects itself) and federation states.
   test.each(['members', 'members-detailed', 'operator-raft-list-peers', 'operator-raft-list-peers-stale'])(
     '%s: the row of this agent matches the recording',
     async (name) => {
@@ -183,7 +184,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
     expect(names(outcome.stdout)).toEqual(names(capture.stdout.text));
   });
 
-  // The snapshot's ID, index and size are specific to this agent.
+  // Numbers are not compared, because the snapshot's ID, index and size are specific to this agent.
   test.each(['snapshot-save', 'snapshot-inspect', 'snapshot-restore'])(
     '%s: the output matches the recording except for numbers',
     async (name) => {
@@ -195,7 +196,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
     },
   );
 
-  // The wording of the warning is specific to Portolan.
+  // The text of the warning is not compared, because it is specific to Portolan.
   test('tls-cert-create-server: the command prints the same file names as the recording', async () => {
     const capture = readCapture('tls-cert-create-server');
     const { stdout, ...rest } = await agent.run(capture);
@@ -205,7 +206,7 @@ describe.skipIf(!built)('recorded Consul commands with an agent', () => {
     expect(files.trimEnd()).toBe(capture.stdout.text.replace('<four-line warning omitted>\n', '').trimEnd());
   });
 
-  // The other two recorded members and their checks are missing here.
+  // Only this node's entries are compared, because the other two recorded members and their checks are missing here.
   test.each(['watch-checks', 'watch-service'])('%s: the entries for this node match the recording', async (name) => {
     const capture = readCapture(name);
     const { exit, stdout, stderr } = await agent.run(capture);

@@ -15,7 +15,7 @@ export class DnsReplay {
   constructor(output: string) {
     for (const [, file, why] of output.matchAll(/^BROKEN (.*)\.json: (.*)$/gm)) this.#broken.set(file!, why!);
     for (const [, id] of output.matchAll(/^ok {3}(\S+\/\S+)$/gm)) this.#cases.set(id!, '');
-    // A failed case is printed twice, and the second entry has the details.
+    // A failed case is printed twice. The second entry has the details and overwrites the first one in the map.
     for (const [block, id] of output.matchAll(/^FAIL (\S+\/\S+)\n(?: {2}.*\n)*/gm)) this.#cases.set(id!, block);
   }
 

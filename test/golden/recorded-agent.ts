@@ -153,7 +153,7 @@ export class RecordedAgent {
             raw: stdout,
           }),
       );
-      // A command that does not read stdin may already have exited.
+      // Ignore write errors, because a command that does not read stdin may already have exited.
       child.stdin!.on('error', () => undefined);
       child.stdin!.end(capture.stdin);
       if (capture.interruptMs !== undefined) {

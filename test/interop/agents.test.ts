@@ -307,7 +307,8 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         for (const member of all) expect(keysIn(member, local)).toEqual([newKey]);
         expect(keysIn(server, join('serf', 'remote.keyring'))).toEqual([newKey]);
 
-        // The agent's configuration still contains the old key.
+        // Restart the agent, whose configuration still contains the old key. It must use the new key from its keyring
+        // file.
         await ours.program.kill();
         pool.restart('ours', ours);
         await waitForLog(ours, "keyring doesn't include key provided with -encrypt, using keyring: keyring=LAN");
@@ -413,8 +414,9 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         expect(await pool.run('ours', ours, 'force-leave', kill.name)).toMatchObject({ code: 0 });
         await waitForStatus(all, kill.name, 'left');
         await waitUntil('the node to leave the catalog', async () => (await health(kill.name)) === 'none');
-        // Serf increments the Lamport time of left members at every push/pull, so other members may discard this prune
-        // as stale. That does not happen for failed members.
+        // Only the receiving agent is checked after the first prune. Serf increments the Lamport time of left members
+        // at every push/pull, so other members may discard the prune as stale. That does not happen for failed members,
+        // such as the one that is pruned second.
         expect(await pool.run('real', ours, 'force-leave', '-prune', kill.name)).toMatchObject({ code: 0 });
         await waitForStatus([ours], kill.name, undefined);
         await request(ours, `agent/force-leave/${realKill.name}?prune`, 'PUT');
@@ -468,7 +470,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
       await pool.ready(server);
     }, testLimitMs);
 
-    // Agents left over from a failed test would block their addresses for the next tests.
+    // Kill the agents after each test, because those of a failed test would block their addresses for the next tests.
     afterEach(() => pool.clear(server));
 
     afterAll(async () => {
@@ -708,7 +710,7 @@ describeWith('agents in mixed gossip pools', { consul: realConsul() }, ({ consul
         for (const outsider of Object.values(outsiders)) {
           expect(Object.keys(await statuses(outsider))).toContain(outsider.name);
         }
-        // Kill it, because its leave message would be attributed to the member with the same name.
+        // Kill the agent with the duplicate name, because its leave message would be attributed to the original member.
         await outsiders.sameName.program.kill();
         const others = [outsiders.otherPlace, outsiders.sameId, outsiders.encrypted];
         for (const { program } of others) program.signal('SIGINT');

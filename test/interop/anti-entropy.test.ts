@@ -195,7 +195,7 @@ function comparable(
 ): unknown {
   const text = JSON.stringify(record, (key, value: unknown) => {
     if (key === 'CreateIndex' || key === 'ModifyIndex') return 0;
-    // If several aliased checks fail, Consul names a random one.
+    // Mask the name of the failing check, because Consul names a random one if several aliased checks fail.
     return typeof value === 'string'
       ? value.replace(/^Aliased check ".*" failing: .*/, 'an aliased check fails')
       : value;
@@ -211,7 +211,7 @@ function indexesOf({ node, services, checks }: CatalogView): unknown {
   };
 }
 
-/** Config file definitions that cover every form. */
+/** Service and check definitions in config file syntax that cover every kind of definition. */
 const definitions = {
   services: [
     { name: 'bare' },
@@ -395,7 +395,7 @@ describeWith('with Consul servers', { consul: realConsul() }, ({ consul }) => {
       () => `a full sync: ${successor.program.log.slice(-3000)}`,
       () => successor.program.log.includes('Service in sync'),
     );
-    // Consul syncs again after it learns of the leader.
+    // Wait for the sync to end, because Consul syncs again after it learns of the leader.
     await waitUntil('the sync to end', () => /Node info in sync|Synced node info/.test(successor.program.log));
     const written = successor.program.log.match(/Synced service[^\n]*/g) ?? [];
     expect(written).toEqual([]);

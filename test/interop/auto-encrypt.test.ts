@@ -69,7 +69,7 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
       const leader = await servers.leader();
       const follower = servers.members.find((member) => member !== leader)!;
       const headers = { 'X-Consul-Token': managementToken };
-      // Consul accepts new tokens only after it has left its legacy ACL mode.
+      // Retry the request, because Consul accepts new tokens only after it has left its legacy ACL mode.
       const agent = await waitUntil('a node token', async () => {
         const body = JSON.stringify({ NodeIdentities: [{ NodeName: 'client', Datacenter: 'dc1' }] });
         const response = await fetch(`${leader.http}/v1/acl/token`, { method: 'PUT', headers, body });
@@ -90,7 +90,8 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
       const { http, program } = await clients.startClient('client', clientAddress, {
         acl: { ...acl, tokens: { agent } },
       });
-      // The server accepts only connections with a certificate from its CA.
+      // A successful write proves that the client has a certificate, because the server accepts only connections with a
+      // certificate from its CA.
       await waitUntil(
         () => `a write through the client: ${program.log.slice(-4_000)}`,
         async () => (await fetch(`${http}/v1/kv/key`, { method: 'PUT', headers, body: 'value' })).ok,
@@ -130,7 +131,8 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
         retry_join: [`${serverAddress}:${ports.serfLan}`],
       });
       const { http } = await clients.startClient('client', clientAddress);
-      // The server trusts the root, and the certificate includes the intermediates that lead to it.
+      // The server trusts only the root CA, so these writes prove that the client's certificate includes the
+      // intermediates.
       expect((await fetch(`${http}/v1/kv/key`, { method: 'PUT', body: 'value' })).status).toBe(200);
       expect((await fetch(`${http}/v1/kv/key?dc=dc1`, { method: 'PUT', body: 'value' })).status).toBe(200);
     },
@@ -150,7 +152,8 @@ describeWith('auto_encrypt', { consul: realConsul() }, ({ consul }) => {
       };
       await start(leader, settings).startServers([primaryAddress]);
       const followers = start(follower, settings);
-      // A server learns the leader's address only through Raft.
+      // The follower reports a leader only if its Raft connections work, because a server learns the leader's address
+      // only through Raft.
       await followers.ready(followers.start('follower', serverAddress, { server: true }, [primaryAddress]));
       const clients = start(leader, { auto_encrypt: { tls: true }, retry_join: [`${serverAddress}:${ports.serfLan}`] });
       const { http } = await clients.startClient('client', clientAddress);

@@ -123,7 +123,7 @@ async function send(baseUrl: string, { method = 'GET', path, body, token }: Requ
   try {
     content = JSON.parse(text);
   } catch {
-    // Bodies that are not JSON are compared as text.
+    // A body that is not JSON is kept and compared as text.
   }
   return { status: response.status, headers, content };
 }
@@ -492,7 +492,7 @@ describeWith('a client agent with ACLs', { consul: realConsul() }, ({ consul }) 
         (await send(real.http, { path: '/v1/agent/self', token: root }).catch(() => ({ status: 0 }))).status === 200,
       60_000,
     );
-    // Consul caches for 30 s that the anonymous token does not exist.
+    // This can take a while, because Consul caches for 30 s that the anonymous token does not exist.
     await waitUntil(
       'the Consul client to resolve the anonymous token',
       async () => {

@@ -9,7 +9,8 @@ import { type MemberConfig, PortolanMemberProcess } from './support/portolan-mem
 
 const soakMs = Number(process.env['PORTOLAN_SOAK_MS'] ?? 60_000);
 /**
- * After a partition, each side tries to reconnect every 30 s, with a probability that depends on the failed members.
+ * The timeout for the pool to recover from a partition (ms). Each side tries to reconnect every 30 s, with a
+ * probability that depends on the number of failed members.
  */
 const healLimitMs = 300_000;
 /** The LAN profile probes one member per second, and a probe fails after one second. */
@@ -228,7 +229,8 @@ describe.skipIf(skipReason !== undefined)('a mixed pool of nine machines', { tim
       expect(ms, name).toBeGreaterThan(minMs - pollMs);
       expect(ms, name).toBeLessThan(maxMs);
     }
-    // A new member at the same address must not acknowledge probes for the dead one.
+    // Start a member with another name at a dead member's address. The dead member must stay failed, so the new one
+    // must not acknowledge probes for it.
     const successor = await machines.own('heir', hostOf('p2'));
     await successor.send({ op: 'join', addresses: [hostOf('s1').address] });
     await untilAllSee(rest, ['heir'], 'alive');

@@ -98,7 +98,7 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
       Address: '10.0.0.1',
       Service: { Service: 'web', ID: 'web-1', Port: 80, Tags: ['a', 'b'] },
     } as never);
-    // A newly elected leader may not have registered itself yet.
+    // Poll, because a newly elected leader may not have registered its own `consul` service yet.
     const reply = await waitUntil('both services', async () => {
       const listed = await client.call(server, 'Catalog.ListServices', local);
       return listed.Services.size === 2 ? listed : undefined;
@@ -188,7 +188,8 @@ describeWith('a Consul server', { consul: realConsul() }, ({ consul }) => {
 
   test('a yamux session stays open when its streams are closed without a request', async () => {
     const session = new YamuxSession(await dial(server, selectors.multiplex), { clock, role: 'client' });
-    // Consul would close the connection if it saw these streams, which are opened and closed without data.
+    // These streams are opened and closed without data. The session must not announce them, because Consul would then
+    // close the connection.
     session.open().end();
     session.open().destroy();
     const quiet = createRpcClient({ pool, shapes, clock });
@@ -333,7 +334,7 @@ describeWith('a Consul server with TLS', { consul: realConsul() }, ({ consul }) 
         if (!works) await expect(call).rejects.toBeInstanceOf(RpcError);
         else {
           expect(await call).toBe(`127.0.0.82:${address.port}`);
-          // A snapshot needs a half-close of the TLS connection.
+          // Save a snapshot too, because that request needs a half-close of the TLS connection.
           const saved = await requestSnapshot(
             await dialer(address, selectors.snapshot),
             { ...local, Op: snapshotOps.save },
@@ -400,7 +401,8 @@ describeWith('three Consul servers with TLS', { consul: realConsul() }, ({ consu
     const leader = await cluster.leader();
     for (let round = 0; round < 200; round++) await save(leader.server);
     for (const { server } of cluster.members) {
-      // Consul servers sometimes lose a forwarded response, because one closes without reading the other's final bytes.
+      // Retry through followers, because Consul sometimes loses a forwarded response when one server closes the
+      // connection without reading the other's final bytes.
       const archive = await waitUntil('a snapshot', () =>
         save(server).catch((error: unknown) => {
           expect(String(error)).toMatch(

@@ -24,11 +24,13 @@ import { waitUntil } from '../helpers/wait.ts';
 import { ConsulPeer, hasProgram, type PeerMember, SerfPeer } from './support/gossip-peers.ts';
 
 /**
- * When two halves of a pool merge, gossip misses at least one member in two of three cases. That member catches up in
- * the next push/pull, which runs every 30 s, beginning 30 to 60 s after its start (ms).
+ * The timeout for a missed update to arrive by push/pull (ms). When two halves of a pool merge, gossip misses at least
+ * one member in two of three cases. A member runs push/pull every 30 s, beginning 30 to 60 s after its start.
  */
 const pushPullLimitMs = 120_000;
-/** A failure is detected after the probes and at most six times the minimum suspicion timeout (ms). */
+/**
+ * The timeout for detecting a failure (ms). It covers the probes and at most six times the minimum suspicion timeout.
+ */
 const failureMs = 60_000;
 /** The duration of the idle phase (ms). Use ten minutes before a release. */
 const soakMs = Number(process.env['PORTOLAN_SOAK_MS'] ?? 15_000);
@@ -285,7 +287,8 @@ describe.skipIf(!(await hasProgram('serf')) || !(await hasProgram('consul')))('a
     expect(await own.serf.keys.use(second)).toMatchObject({ error: null });
     expect(await own.serf.keys.remove(first)).toMatchObject({ error: null });
     expect([...(await own.serf.keys.list()).keys]).toEqual([[second, 2]]);
-    // The server's WAN pool still has the first key, and responds separately.
+    // Now install a key through Consul. The request also goes to the server's WAN pool, which still has the first key
+    // and responds separately.
     await consul.request('POST', 'operator/keyring', JSON.stringify({ Key: third }));
     await waitUntil('the key from consul to be in the keyring', () => keyring.keys.length === 2);
     const listed = await own.serf.keys.list();

@@ -75,7 +75,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         { name: 'agents', secret: agentToken, rules: agentRules },
         { name: 'web', secret: webToken, rules: webRules },
       ]);
-      // The agent does not check the token of a service from a file, so the servers reject it.
+      // This service's token may not register it. The agent does not check the token of a service from a file, so the
+      // denial comes from the servers.
       const config = { services: [{ name: 'forbidden', port: 1, token: webToken }] };
       cluster.add({ name: 'p1', kind: kinds.clients, server: false, config });
       cluster.add({ name: 'r1', kind: 'consul', server: false, config });
@@ -122,7 +123,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
             ...withToken(token),
             ...(method === 'PUT' ? { body: 'x' } : {}),
           });
-          // Each server that forwards the call adds this prefix.
+          // Each server that forwards the call repeats this prefix, so repetitions are collapsed.
           const plain = text.replaceAll(/(rpc error making call: ){1,2}/g, '$1');
           return { status, text: status === 200 ? '' : plain };
         }),

@@ -60,8 +60,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
           // Avoid elections when the leader is slow, because they would cause extra calls on whichever client is
           // calling.
           performance: { raft_multiplier: 5 },
-          // This is shorter than the interval of the checks whose output changes, so every output is sent after a
-          // delay.
+          // This interval is shorter than that of the checks whose output changes, so each changed output is deferred
+          // and then sent separately.
           check_update_interval: '1s',
           // With this TTL, a token expires between two rounds and never during one.
           acl: { ...aclSettings(false), token_ttl: '1750ms', policy_ttl: '1750ms', role_ttl: '1750ms' },
@@ -108,7 +108,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       await client.dns('busy-2.service.consul', 'SRV');
       await client.put(`/v1/agent/check/pass/alive?note=${Math.floor(round / 10)}`, undefined, asUser);
       if (round % 10 === 0) await register(client, { Name: 'turns', Tags: [String(round)] });
-      // Register only when no output is deferred. Consul would send that output again after the registration.
+      // Repeat the registration only in rounds in which no check output is waiting to be synced. Otherwise Consul would
+      // send that output again after the registration.
       if (round % 10 === 5) await register(client, same);
       if (round % 20 === 0) {
         await client.put('/v1/event/fire/busy', 'x', asUser);
@@ -155,7 +156,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }
         const [ours, real] = counters.map(({ counts }) => counts) as [Counts, Counts];
         for (const watch of watches) watch.close();
-        // Only Portolan's clients probe for a leader, once in five seconds.
+        // `Status.Leader` calls are compared separately, because only Portolan's clients probe for a leader, once in
+        // five seconds.
         const probe = 'Status.Leader';
         const probesMax = Math.ceil((performance.now() - startMs) / 5_000) + callsApartMax;
         expect((ours[probe] ?? 0) - (real[probe] ?? 0)).toBeLessThanOrEqual(probesMax);

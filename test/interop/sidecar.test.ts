@@ -22,11 +22,16 @@ import {
   Watch,
 } from './support/sidecar.ts';
 
-/** Local endpoints need no server, so a request that takes this long is hanging (ms). */
+/** The time limit for local endpoints (ms). They need no server, so a request that takes this long is hanging. */
 const localLimitMs = 5_000;
-/** A Consul agent responds to a registration only after the servers have stored it or all retries have failed. */
+/**
+ * The timeout is long, because a Consul agent responds to a registration only after the servers have stored it or all
+ * retries have failed.
+ */
 const longTimeout = { timeoutMs: 120_000 };
-/** Coordinates are first sent after up to 30 s, and written 5 s later (ms). */
+/**
+ * The timeout for coordinates to reach the catalog (ms). They are first sent after up to 30 s, and written 5 s later.
+ */
 const coordinateLimitMs = 90_000;
 /** The timeout for two consecutive commands (ms). */
 const commandLimitMs = 120_000;
@@ -70,13 +75,15 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         config,
         serverConfig: {
           bootstrap_expect: serverCount,
-          // A new leader could remove a restarting server, which left the member list of a Consul agent incomplete.
+          // The cleanup is disabled, because a new leader could remove a restarting server, which would leave the
+          // member list of a Consul agent incomplete.
           autopilot: { cleanup_dead_servers: false },
         },
       });
       for (const name of serverNames) cluster.add({ name, kind: kinds.servers, server: true });
       if (kinds.clients === 'portolan' && engineSkipReason() === undefined) engine = await startEngine();
-      // The address of published ports cannot be detected when the tests themselves run in a container.
+      // The IP is set, because the address of published ports cannot be detected when the tests themselves run in a
+      // container.
       const registrator = { enabled: true, docker_hosts: [engine?.host], ip: '192.0.2.80' };
       const docker = engine === undefined ? {} : { registrator };
       p1 = cluster.add({ name: 'p1', kind: kinds.clients, server: false, config: docker });
@@ -218,7 +225,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         syncLimitMs,
       );
       const after = await entries();
-      // Consul rewrites a service with EnableTagOverride, so Portolan may do the same.
+      // Portolan may rewrite a service only if Consul does too, which Consul does for a service with EnableTagOverride.
       const moved = [...before.keys()].filter((name) => {
         const [ours, real] = [0, 1].map((at) => !same(before.get(name)![at], after.get(name)![at]));
         return name !== 'shape-checks' && ours && !real;
@@ -227,7 +234,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
     });
 
     describe('CLI commands', () => {
-      /** The prefix is repeated when a follower forwards the call to the leader. */
+      /** Matches the prefix of an RPC error, which is repeated when a follower forwards the call to the leader. */
       const forwardingPrefix = /(rpc error making call: ){1,2}/g;
       const uuid = /[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g;
       const milliseconds = /\d+\.\d+ ms/g;
@@ -287,7 +294,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         line('watch -type=key -key=cli/watched'),
         line('watch -type=keyprefix -prefix=cli/'),
         line('watch -type=none'),
-        // On a busy machine, an acknowledgement can take more than a second.
+        // `-wait` is raised, because on a busy machine an acknowledgement can take more than a second.
         line('exec -wait=3s -node=^[pr] echo hello', { sorted: true }),
         line('exec -wait=3s -service=seen -node=p2 false', { sorted: true }),
         line('exec -wait=3s -node=^p2$ -', { input: 'echo from; echo input >&2' }),
@@ -317,7 +324,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
       const plain = ({ code, stdout, stderr }: CommandResult, sorted: boolean): unknown => {
         const text = stdout.replaceAll(uuid, 'UUID').replaceAll(milliseconds, 'N ms');
         const summarize = stderr.replaceAll(forwardingPrefix, '$1');
-        // In unordered output, any element may be the last one, which has no trailing comma.
+        // Trailing commas are removed before sorting, because in unordered output any element may be the last one,
+        // which has none.
         const inOrder = sorted ? text.replaceAll(/,$/gm, '').split('\n').toSorted() : text;
         return { code, stdout: inOrder, stderr: summarize };
       };
@@ -459,7 +467,7 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         const found = await target.get<{ Services: Record<string, LocalService> } | null>(
           `/v1/catalog/node/${node.name}?${consistency}`,
         );
-        // A newly elected Consul leader may not have applied its log yet.
+        // The node can be missing, because a newly elected Consul leader may not have applied its log yet.
         if (found === null) return undefined;
         const checks = await target.get<LocalCheck[]>(`/v1/health/node/${node.name}?${consistency}`);
         return { services: formatServices(found.Services), checks: formatChecks(checks) };
@@ -486,9 +494,11 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
         }>(`/v1/catalog/node/${node.name}`);
         const steady = Object.values(Services)
           .filter(({ ID }) => ID !== 'watched' && !ID.endsWith(changed))
-          // With EnableTagOverride, Consul rewrites the service at its first full sync to replace nil tags with [].
+          // Skip a Consul client's services with EnableTagOverride, because Consul rewrites them at its first full sync
+          // to replace nil tags with [].
           .filter(({ EnableTagOverride }) => node.kind === 'portolan' || !EnableTagOverride);
-        // A Consul leader can overwrite the metadata of a new node, which makes its agent write the node again.
+        // Skip the node's index if a Consul leader has overwritten the metadata of the new node, because the agent then
+        // writes the node again.
         const isRight = kinds.servers === 'portolan' || Object.keys(Node.Meta ?? {}).length > 0;
         return Object.fromEntries([
           ...(isRight ? [['', Node.ModifyIndex] as const] : []),
@@ -583,7 +593,8 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
               await client.put(`/v1/agent/check/warn/steady-ttl?note=${label}`, undefined, longTimeout);
             });
             const changed = Promise.allSettled(changes);
-            // Consul blocks these calls until the servers are back.
+            // Without a leader, wait only for the Portolan clients, because Consul blocks these calls until the servers
+            // are back.
             await Promise.all(leader ? changes : changes.filter((_, at) => changing[at]!.kind === 'portolan'));
             if (!leader) {
               await pause(2_000);
@@ -596,19 +607,20 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
                 ['GET', '/v1/health/service/steady?consistent'],
                 ['GET', '/v1/status/leader'],
               ];
-              // Consul waits for a frozen server for as long as the connection stays open.
+              // The Consul client is queried only if it fails fast. With a frozen server, it waits for as long as the
+              // connection stays open.
               const [ours, real] = await Promise.all(
                 (answers ? [p1, r1] : [p1]).map((client) =>
                   Promise.all(requests.map(([method, path]) => summarize(client, method, path))),
                 ),
               );
-              // DNS allows stale reads.
+              // DNS must still work while any server is running, because it uses stale reads.
               if (hasLiveServer) expect(await p1.dns('steady.service.consul', 'A')).toHaveLength(3);
               for (const [at, request] of requests.entries()) {
                 const [, path] = request;
                 const summary = [request, ours![at]];
-                // Any remaining server can serve these. Consul is not compared, because it may call a dead server without
-                // retrying.
+                // Any remaining server can serve stale reads and the leader query. Consul is not compared, because it
+                // may call a dead server without retrying.
                 if (hasLiveServer && /\?stale|leader/.test(path)) expect(summary).toMatchObject([{}, { status: 200 }]);
                 else {
                   expect(summary).toMatchObject([{}, { status: 500, text: 'out of order' }]);

@@ -139,7 +139,8 @@ describe('failure detection', () => {
         const pool = new Pool(seed);
         const members = await pool.grow(8);
         const [accuser, victim] = members as [PoolMember, PoolMember];
-        // After the partition heals, the accuser gossips its suspicions and the accused members refute them in time.
+        // Cut off the accuser for 3 s, so that it suspects other members. After the partition heals, it gossips these
+        // suspicions, and the accused members must refute them in time.
         for (const { address } of members.slice(2)) pool.network.block(accuser.address, address);
         pool.network.block(accuser.address, victim.address);
         await pool.clock.advance(3_000);
@@ -149,8 +150,8 @@ describe('failure detection', () => {
         const wasDeclaredDead = members.slice(1).some(({ events }) => events.includes(`dead ${victim.name}`));
         if (wasDeclaredDead) falseFailureRuns++;
       });
-      // Rarely, all transmissions of the suspicion fall within the partition, so the victim only receives the dead
-      // message.
+      // Up to 2% of the runs may declare the victim dead. That happens if all transmissions of the suspicion fall
+      // within the partition, so that the victim receives only the dead message.
       if (seeds.length >= soakSeeds) expect(falseFailureRuns / seeds.length).toBeLessThan(0.02);
     },
     limitMs,

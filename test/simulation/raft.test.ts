@@ -11,7 +11,7 @@ function optionsOf(seed: number): RaftClusterOptions {
 
 const seeds = seedsOf({ quick: 40, soak: 1_000 });
 
-/** Each seed takes about 0.1 s; a slow machine may take many times that. */
+/** The test timeout, in ms. Each seed takes about 0.1 s, and a slow machine may take many times that. */
 const timeoutMs = 60_000 + seeds.length * 2000;
 
 describe('a simulated cluster', () => {
@@ -58,7 +58,8 @@ describe('injected bugs', () => {
     isStale: (term: number, currentTerm: number) => term < currentTerm,
   };
 
-  // To save time, each search starts near a seed that is known to fail. It continues if that seed no longer does.
+  // To save time, the search for each bug starts near a seed that is known to expose it, and continues with later seeds
+  // if necessary.
   test.each([
     ['responding before the write is durable (skipped fsync)', 5, { skipSync: true }],
     ['identifying servers by address (skipped recipient check)', 39, { skipRecipientCheck: true }],

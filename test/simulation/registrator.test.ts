@@ -185,7 +185,7 @@ class HostSimulation {
       [
         'backend forgets',
         () =>
-          // Only a periodic resync can detect this.
+          // The backend loses a service only in runs with a periodic resync, because nothing else can detect the loss.
           this.resyncMs === resyncMsDefault &&
           this.backend.services.delete([...this.backend.services.keys()].find((id) => id !== 'human') ?? ''),
       ],
@@ -227,7 +227,8 @@ class HostSimulation {
         if (owner === undefined) return [];
         const check = held.checks.get(`service:${held.id}:container`);
         const container = this.containers.find(({ id }) => id === owner.container);
-        // A stop signal may be lost in an outage, but only a container that received one may count as stopping.
+        // Accept the "is stopping" check only for a container that received a stop signal. The check is not required,
+        // because the signal may be lost in an outage.
         if (container?.isSignalled === true && check?.output.includes('is stopping') === true) {
           return [`${owner.container} ${owner.port} ${container.state}`];
         }

@@ -125,7 +125,7 @@ describe.each(seeds)('seed %i', (seed) => {
     };
     const acked = new Set<string>();
     const responses = new Map<string, string>();
-    // Queries spread only by gossip, which occasionally misses a member.
+    // Repeat the query, because queries spread only by gossip, which occasionally misses a member.
     for (let attempt = 0; attempt < 12 && Math.min(acked.size, responses.size) < pool.length; attempt++) {
       const handle = pool[0]!.serf.query('uptime', bytes('now'), { wantsAcks: true, relayFactor: 2, timeoutMs: 5_000 });
       for (let i = 0; i < 45; i++) {

@@ -334,7 +334,8 @@ describe('disk failures', () => {
       const cluster = await ServerCluster.start({ seed: 70, expect: 3 });
       const failed = cluster.leader!;
       failed.disk.fault = fault;
-      // The value is larger than the preallocated space. The outcome of this write is unknown.
+      // The value is larger than the preallocated space, so the write reaches the faulty disk. Its result is ignored,
+      // because it may or may not be committed.
       for (let attempt = 0; attempt < 10 && cluster.leader === failed; attempt++) {
         await put(cluster, failed, 'large', 'x'.repeat(300_000)).catch(() => undefined);
         await cluster.clock.advance(500);

@@ -12,7 +12,7 @@ const quietMs = 30_000;
 const eventsEach = 3;
 /** The timeout for an event to reach all members, in ms. */
 const limitMs = 240_000;
-/** The maximum ratio between the per-member packet rates of the smallest and the largest pool. */
+/** The packet rate per member counts as constant if it differs by less than this factor between pool sizes. */
 const flatRatio = 1.15;
 
 interface Load {

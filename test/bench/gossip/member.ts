@@ -15,7 +15,10 @@ const windowMs = 120_000;
 const windowQuickMs = 10_000;
 /** The member piggybacks broadcasts about new peers on its acks. This ping rate drains its queue quickly. */
 const warmUpPingsPerSecond = 500;
-/** The queue is drained when the member sends little more than its own pings, in bytes per second. */
+/**
+ * The member's broadcast queue counts as drained when it sends less than this rate, which is little more than its own
+ * pings (bytes per second).
+ */
 const quietBytesPerSecond = 1_000;
 /** The additional wait before the measurement, so that V8 can finish its background work, in ms. */
 const settleMs = 15_000;

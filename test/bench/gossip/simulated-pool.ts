@@ -86,7 +86,7 @@ export class SimulatedPool {
       };
     });
     for (let i = 0; i < size; i++) await this.add(known);
-    // Let the members' initial alive broadcasts finish.
+    // Advance the clock until the members have finished broadcasting their initial alive messages.
     await this.clock.advance(10_000);
   }
 

@@ -31,7 +31,10 @@ const portsEach = 100;
  * By default, both programs allow 200 connections per client. Consul requires enough file descriptors for the limit.
  */
 const configuration = '-hcl=limits = { http_max_conns_per_client = 15000 }';
-/** The number of connections or DNS queries in flight, for `-dev` and for a server with its log on disk. */
+/**
+ * The number of concurrent HTTP connections or DNS queries. The first value is for a `-dev` agent, and the second is
+ * for a server with its log on disk.
+ */
 const clientsOfDev = 16;
 const clientsOfServer = 32;
 /** The resident memory of an idle gliderlabs/registrator, which is added to Consul's (MB). */

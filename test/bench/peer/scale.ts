@@ -26,7 +26,10 @@ export interface Scale {
   readonly services: number;
   /** The cost of one more registration is measured with each of these numbers of existing services. */
   readonly growth: readonly number[];
-  /** An additional size for Portolan only, because Consul would take many minutes to reach it. */
+  /**
+   * An additional number of existing services. Only Portolan is measured with it, because Consul would take many
+   * minutes to register them.
+   */
   readonly growthOfOurs: number;
   /** The duration of one durable write load (s). */
   readonly writesS: number;

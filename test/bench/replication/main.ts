@@ -42,7 +42,7 @@ const limitMs = 280_000;
 /** The longest allowed event loop pause of a leader (ms). */
 const pauseMsMax = 50;
 const recordsPerCommand = 1000;
-/** After a restore, the leader restarts its background tasks and writes a snapshot. */
+/** The wait after a restore (ms), during which the leader restarts its background tasks and writes a snapshot. */
 const restoreMs = 10_000;
 
 /** Builds a snapshot archive with the given numbers of policies and tokens. */
@@ -137,7 +137,7 @@ async function measure(kind: Kind, consul: string, snapshot: Buffer): Promise<Fi
     await cluster.startAll([main]);
     const restored = await main.request('PUT', '/v1/snapshot', { body: snapshot, timeoutMs: limitMs });
     if (restored.status !== 200) throw new Error(`cannot restore: ${restored.text}`);
-    // The cost of the restore is excluded from the measurement.
+    // Wait for the background work of the restore to end, so that it is not measured.
     await new Promise((resolve) => setTimeout(resolve, restoreMs));
     const branch = add('branch', {
       acl: { ...acl, tokens: { replication: master, default: master } },

@@ -17,7 +17,7 @@ const keptSamples = 20;
  * Returns the CPU time of the main thread. GC helper threads are excluded, because they do not block the event loop.
  */
 function threadCpuMs() {
-  // This call makes the kernel update the counter. Otherwise it is updated only on the 4 ms tick.
+  // This call makes the kernel update the CPU time in schedstat, which is otherwise updated only every 4 ms.
   process.cpuUsage();
   return Number(readFileSync('/proc/self/schedstat', 'utf8').split(' ')[0]) / nsPerMs;
 }
@@ -51,7 +51,7 @@ function collectedIn({ from, to }) {
 }
 
 process.on('SIGUSR2', () => {
-  // Garbage collection entries are delivered one iteration late.
+  // Report from a timer, because Node.js delivers garbage collection entries one event loop iteration late.
   setTimeout(() => {
     const turnMs = Math.max(0, ...samples.map((sample) => sample.workedMs - collectedIn(sample)));
     const collectionMs = Math.max(0, ...collections.map(({ duration }) => duration));

@@ -32,7 +32,7 @@ incidentTest('copies of a data directory do not displace the original', options,
   expect(await server.get('/v1/agent/members')).toHaveLength(2);
   expect((await incident.cli(original, 'join', server.address)).code).toBe(0);
 
-  // A copy of the whole machine has the original's node name as well as its ID.
+  // Simulate a copy of the whole machine, which has both the node name and the node ID of the original.
   await clone.kill();
   copyIdentity();
   clone.start({ node_name: 'original' });
@@ -47,7 +47,8 @@ incidentTest('copies of a data directory do not displace the original', options,
   await incident.expectRecovery([server, clone]);
   await incident.expectAddresses(server, 'web', [original.address, clone.address]);
 
-  // The ID of a failed member may be reused, so a renamed agent is not mistaken for a clone.
+  // Restart the original under a new name. It must not be mistaken for a clone, because the ID of a failed member may
+  // be reused.
   await original.kill();
   original.start({ node_name: 'renamed' });
   await incident.expectRecovery();

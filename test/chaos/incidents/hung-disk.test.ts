@@ -19,7 +19,8 @@ incidentTest(
     const trigger = join(hung.host.directory, 'hang');
     writeFileSync(trigger, '');
     incident.faultBegins();
-    // The followers alone can commit this write. The next one waits until the leader steps down.
+    // The leader's disk hangs, but the followers alone can still commit this write. The next write waits until the
+    // leader steps down.
     await write(hung, 'first');
     await untilWritten(hung, '/v1/kv/during', '"value"');
     await incident.expectProblem(hung, 'disk_failure', /has not completed within 10 s/);
@@ -37,7 +38,8 @@ incidentTest(
 
     rmSync(trigger);
     await incident.expectRecovery();
-    // Stale reads are local again as soon as the disk works, which is before the server has caught up.
+    // Wait for the new value, because the server serves stale reads from its own state as soon as its disk works again,
+    // which is before it has caught up.
     await incident.until(
       'the server to catch up',
       async () => (await hung.get('/v1/kv/during?stale&raw').catch(() => undefined)) === 'value',

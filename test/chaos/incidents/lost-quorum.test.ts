@@ -21,7 +21,7 @@ incidentTest(
     await incident.start();
     await incident.expectAddresses(client, 'web', [client.address]);
 
-    // The survivor is the former leader, which still exports the autopilot metrics of its term.
+    // The leader is chosen as the survivor, because a former leader keeps exporting the autopilot metrics of its term.
     const survivor = await cluster.leader();
     const failed = servers.filter((server) => server !== survivor);
     await Promise.all(failed.map((server) => server.kill()));

@@ -37,7 +37,7 @@ incidentTest(
 
     const [s1, s2, s3] = servers as [Member, Member, Member];
     await restart(servers, newAddresses);
-    // Containers often receive each other's addresses.
+    // Restart the servers with each other's addresses, which often happens to containers.
     await restart([s2, s3, s1], newAddresses);
     for (const { log } of servers) expect(log).not.toMatch(/removing a server whose address/);
     await incident.expectRecovery();

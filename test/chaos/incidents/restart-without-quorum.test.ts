@@ -11,7 +11,8 @@ incidentTest(
     const [first, ...others] = servers as [Member, ...Member[]];
     await incident.start();
     await storeData(servers);
-    // A killed server may not have recorded the commit of the last few milliseconds.
+    // The first server is stopped gracefully, because a killed server may not have recorded the commits of its last few
+    // milliseconds.
     for (const other of others) await other.kill();
     await first.stop();
 

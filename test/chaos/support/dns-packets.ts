@@ -21,7 +21,7 @@ interface Runner {
 const { buildQuery } = (await import(join(fixtures, 'replay-dns.mjs'))) as Runner;
 const read = (file: string): Recording => JSON.parse(readFileSync(join(fixtures, 'dns', file), 'utf8')) as Recording;
 
-/** Every query that the recordings hold. */
+/** All DNS queries of the recordings. */
 export const recordedQueries: readonly Buffer[] = readdirSync(join(fixtures, 'dns')).flatMap((file) =>
   read(file).cases.map(({ query }) => buildQuery(query, 0)),
 );

@@ -76,7 +76,7 @@ export class HeapGauge {
   readonly #hook = join(this.#directory, 'collect.cjs');
 
   constructor() {
-    // SIGUSR2 is a signal that the agent ignores.
+    // The hook uses SIGUSR2, because the agent itself ignores that signal.
     writeFileSync(
       this.#hook,
       `require('node:v8').setFlagsFromString('--expose-gc');

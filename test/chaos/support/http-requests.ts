@@ -21,7 +21,7 @@ interface JsonObject {
 type Json = null | boolean | number | string | readonly Json[] | JsonObject;
 
 const endpoints = join(root, 'src/http/endpoints');
-/** Every path that an endpoint is registered for. */
+/** The paths of all HTTP endpoints, extracted from the source files. */
 export const routes: readonly string[] = [
   ...new Set(
     readdirSync(endpoints).flatMap((file) =>
@@ -148,7 +148,10 @@ const unexpectedValues = [
   `${'['.repeat(2_000)}${']'.repeat(2_000)}`,
   `${'{"a":'.repeat(500)}1${'}'.repeat(500)}`,
 ];
-/** A placeholder for an unexpected value, because `JSON.stringify` cannot produce some of them. */
+/**
+ * Marks the place in a JSON body where an unexpected value is inserted as text, because `JSON.stringify` cannot produce
+ * some of these values.
+ */
 const placeholder = '\u0001hole\u0001';
 
 function withPlaceholder(draw: FuzzRandom, value: Json): Json {
@@ -171,7 +174,8 @@ function bodyOf(draw: FuzzRandom, given: Json | undefined): Buffer {
     draw.chance(0.7) ? withPlaceholder(draw, given ?? draw.pick(bodies)) : (given ?? draw.pick(bodies)),
   );
   const filled = Buffer.from(text.replaceAll(JSON.stringify(placeholder), () => draw.pick(unexpectedValues)));
-  // A flipped bit could produce an excluded field name or a different address.
+  // A body that may refer to an outbound connection is not mutated, because a flipped bit could produce an excluded
+  // field name or a different address.
   if (draw.chance(0.7) || /http|tcp|grpc|url|script|args|docker|host/i.test(text)) return filled;
   return draw.mutated(filled);
 }
@@ -248,7 +252,7 @@ export function fuzzRequest(draw: FuzzRandom, token: string): FuzzRequest {
   if (draw.chance(0.02)) {
     bytes = draw.mutated(bytes.subarray(0, Math.min(bytes.length, 400)));
     mayWait = true;
-    // The mutation may have produced an excluded path.
+    // Discard the request if the mutation has produced the excluded join or leave path.
     if (/leave|join/i.test(bytes.toString('latin1'))) bytes = Buffer.from('\r\n');
   }
   return { bytes, isHead: method === 'HEAD', mayWait };

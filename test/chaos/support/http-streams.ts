@@ -89,7 +89,7 @@ const messages: readonly ((draw: FuzzRandom) => string)[] = [
   (draw) => plainGet(draw.pick(paths)),
   (draw) => draw.pick(wellFormed)(draw.pick(paths)),
   (draw) => draw.pick(unusual)(draw.pick(paths)),
-  // Bodies that contain requests.
+  // This generator creates bodies that contain HTTP requests.
   (draw) =>
     withBody(
       draw,
@@ -98,7 +98,7 @@ const messages: readonly ((draw: FuzzRandom) => string)[] = [
       Array.from({ length: draw.integer(3) }, () => plainGet(draw.pick(paths))).join(''),
     ),
   (draw) => withBody(draw, 'GET', draw.pick(paths), plainGet(draw.pick(paths))),
-  // A header that contains a request, and a request whose body never arrives.
+  // These generators create a header that contains a request, and a request whose body never arrives.
   (draw) => `GET ${draw.pick(paths)} HTTP/1.1\r\nHost: h\r\nX: ${plainGet(draw.pick(paths))}`,
   (draw) => `PUT /v1/kv/a?cas=77 HTTP/1.1\r\nHost: h\r\nContent-Length: ${draw.integer(200)}\r\n\r\n`,
 ];

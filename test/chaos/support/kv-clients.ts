@@ -103,7 +103,8 @@ async function send(server: Member, key: string, input: KvInput): Promise<KvOutp
   const timeout = { timeoutMs: requestTimeoutMs };
   try {
     if (input.kind === 'get') {
-      // A deposed Consul leader can serve stale default reads. Portolan's leader prevents that with a time-based lease.
+      // Reads from Consul use `?consistent`, because a deposed Consul leader can return stale data in the default mode.
+      // Portolan's leader prevents that with a time-based lease.
       const consistency = server.kind === 'consul' ? '?consistent' : '';
       const { status, text } = await server.request('GET', `${path}${consistency}`, timeout);
       if (status === 404) return { pair: null };

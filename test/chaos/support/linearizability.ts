@@ -67,12 +67,13 @@ export function checkHistory<State, Input, Output>(
     if (here.answered === total) return { kind: 'linearizable' };
     longest = Math.max(longest, here.answered);
     const next: Configuration<State>[] = [];
-    // An operation that starts after another one's response must be ordered after it.
+    // The earliest response time of the operations that are not linearized yet. An operation that starts later cannot
+    // come next.
     let firstEndMs = Number.POSITIVE_INFINITY;
     operations.forEach(({ startMs, endMs, input, output }, at) => {
       const bit = 1n << BigInt(at);
       if ((here.done & bit) !== 0n) return;
-      // The list is sorted by end time, so the first pending operation ends first.
+      // The list is sorted by end time, so the first operation that is not linearized yet already gives the minimum.
       firstEndMs = Math.min(firstEndMs, endMs);
       if (startMs > firstEndMs) return;
       const state = model.step(here.state, input, output);

@@ -66,9 +66,9 @@ describe('a token for one service', () => {
     ['the maintenance check of the node', ...check({ ID: '_node_maintenance', ...ttl })],
     ['the maintenance check of another service', ...check({ ID: '_service_maintenance:db', ...ttl })],
     ['an alias of a service that it may not read', ...check({ AliasService: 'db' })],
-    ['the removal of a foreign sidecar', '/v1/agent/service/deregister/web2', undefined],
+    ['the removal of a sidecar that belongs to another service', '/v1/agent/service/deregister/web2', undefined],
     [
-      'a check that would remove a foreign sidecar',
+      'a check that would remove the sidecar of another service',
       ...check({ ServiceID: 'web2', DeregisterCriticalServiceAfter: '1m', ...ttl }),
     ],
     ['a catalog proxy for another service', ...catalog({ Service: { Service: 'web-p', ...proxyOf('db') } })],
@@ -115,7 +115,7 @@ test('a token may register its own sidecar, and a service with its check in one 
   expect(response.status, response.text).toBe(200);
 });
 
-test('a check update is authorized when its body has arrived', async () => {
+test('a check update is authorized against the state at the time when its body has fully arrived', async () => {
   await manage(...check({ ID: 'moved', ...ttl }));
   const headers = { 'X-Consul-Token': web };
   const path = '/v1/agent/check/update/moved';

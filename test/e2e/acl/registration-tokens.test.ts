@@ -86,7 +86,7 @@ test('default tokens that an earlier version stored follow a rotation, but expli
   await agent.restart();
   await expectFailureInCatalog('rotated-before');
 
-  // The old default token still exists, but it has lost its permissions.
+  // Rotate the default token again. This time the previous token is not deleted, but loses its permissions.
   await setDefault(next);
   await current.setRules('operator = "read"');
   await expectFailureInCatalog('rotated-after');

@@ -47,7 +47,10 @@ async function blockOnServer<T>(start: () => Promise<T>): Promise<{ result: Prom
   return { result };
 }
 
-/** Starts a query that waits in the agent. A second request with the same token completes after the first was authorized. */
+/**
+ * Starts a query that blocks in the agent, and returns once it has been authorized. To detect that, it waits for a
+ * second request with the same token.
+ */
 async function blockOnAgent(
   agent: TestAgent,
   path: string,
@@ -68,7 +71,7 @@ describe.each([
   describe.each(['server', 'client'])('on a %s', (role) => {
     const agent = (): TestAgent => (role === 'server' ? server : client);
 
-    test('the token does not get the value that ends its blocking query', async () => {
+    test('a blocking query with the token does not return the new value that wakes it', async () => {
       const token = await createToken(server, rules);
       await manage(server, 'PUT', '/v1/kv/a', 'old');
       const index = indexOf(await agent().get('/v1/kv/a', token.secret));
@@ -134,7 +137,7 @@ describe.each([
       expect((await events.result).text).not.toContain(Name);
     });
 
-    test('the log stream of the token ends before the next line', async () => {
+    test('a log stream that was opened with the token ends without sending another line', async () => {
       const token = await createToken(server, rules);
       const path = `/v1/agent/monitor?loglevel=debug&token=${token.secret}`;
       const outgoing = request({ host: '127.0.0.1', port: agent().ports.http, path, agent: false }).end();
@@ -184,7 +187,7 @@ describe.each([
   });
 });
 
-test('a hash query does not return another service that takes over the ID', async () => {
+test('a blocking query by content hash does not return another service that takes over the ID', async () => {
   const token = await createToken(server, 'service "mine" { policy = "read" }');
   await manage(server, 'PUT', '/v1/agent/service/register', { ID: 'shared', Name: 'mine' });
   const { headers } = await server.get('/v1/agent/service/shared', token.secret);

@@ -9,7 +9,7 @@ import { portolan, shell } from './command-process.ts';
 let agent: TestAgent;
 
 beforeAll(async () => {
-  // A server with its log on disk stores the output of `exec` more slowly than a command prints it.
+  // The server keeps its log on disk, so that it stores the output of `exec` more slowly than a command prints it.
   agent = await TestAgent.start({ config: { disable_remote_exec: false } });
   await waitUntil('the node', async () => (await agent.put('/v1/session/create')).status === 200);
 });

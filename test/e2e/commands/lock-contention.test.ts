@@ -148,7 +148,7 @@ test(`no two children run at once in ${handovers} hand-overs (seed ${seed})`, { 
   for (let count = 1; count <= handovers; count++) {
     const holder = { ...(await nextHolder()) };
     formerHolders.add(holder.command);
-    // The first steps cover every fast fault.
+    // The first hand-overs run each fast step once, and later ones pick a step at random.
     const step = fast[count - 1] ?? pick(fast);
     await (count % slowFaultPeriod === 0 ? slow[(count / slowFaultPeriod - 1) % slow.length]! : step)(holder);
   }

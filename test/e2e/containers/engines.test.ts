@@ -46,7 +46,7 @@ const waitForCheck = (id: string, matches: (check: HealthCheck) => boolean): Pro
     },
   );
 
-test('containers with the same name get separate IDs, and the first engine has the plain one', async () => {
+test('containers with the same name get separate service IDs, and the one on the first engine gets the default ID', async () => {
   const early = second.run({ name: 'web', ports: { 80: 8002 } });
   await registered(early);
   expect(await idsOf(early)).toEqual(['host:web:80']);
@@ -79,7 +79,7 @@ test('a Docker check runs on the engine of its container, even while another eng
   await first.listen();
 });
 
-test('an outage changes no check status, is listed as a problem and ends without a restart', async () => {
+test('an engine outage changes no check status, is listed as a problem and ends without a restart of the agent', async () => {
   second.run({ name: 'app', image: 'app', ports: { 80: 8006 }, labels: { ...execCheck, SERVICE_NAME: 'checked' } });
   const id = 'service:host:app:80';
   await waitForCheck(id, ({ Status }) => Status === 'passing');

@@ -1,4 +1,4 @@
-// Labels never replace or remove what a file, the API or another container has registered.
+// Tests that container labels never replace or remove what a file, the API or another container has registered.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -78,7 +78,7 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     expect(await host.checks()).not.toHaveProperty(['service:late']);
   });
 
-  // The stand-alone registrator does not read the agent's files.
+  // This test is omitted for the standalone registrator, which does not read the agent's files.
   if (!isStandalone) {
     test('a service that a file defines at a restart does not inherit the checks of a container', async () => {
       await host.register('moved', { name: 'moved', ports: { 80: 8010 }, labels: { SERVICE_ID: 'moved', ...ttl } });
@@ -91,7 +91,7 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     });
   }
 
-  test('the name and the ID of the servers are reserved', async () => {
+  test('a container cannot use "consul" as its service name or service ID', async () => {
     host.engine.run({ name: 'by-id', ports: { 80: 8002 }, labels: { SERVICE_ID: 'consul' } });
     await host.register('alias', {
       name: 'by-alias',
@@ -138,7 +138,7 @@ describe.each(['the agent', 'portolan registrator'])('%s', (mode) => {
     expect(await host.checks()).toHaveProperty('added');
   });
 
-  test('the leftovers of gliderlabs/registrator are taken over, with default and with custom IDs', async () => {
+  test('the registrator takes over services that gliderlabs/registrator left behind, with default and with custom IDs', async () => {
     await registerByApi({ ID: 'host:old:80', Name: 'app', Address: '127.0.1.1', Port: 1 });
     await registerByApi({ ID: 'custom', Name: 'app', Address: hostAddress, Port: 8009 });
     expect(await host.register('host:old:80', { name: 'old', ports: { 80: 8008 } })).toMatchObject({ Port: 8008 });

@@ -18,7 +18,7 @@ afterAll(async () => {
   await engine?.close();
 });
 
-test('a service follows the start and the removal of its container', async () => {
+test('a service is registered when its container starts and deregistered when the container is removed', async () => {
   engine.run({ name: 'shop', ports: { 80: 8080 }, labels: { SERVICE_ID: 'shop-1', SERVICE_NAME: 'shop' } });
   const service = await waitUntil('the service', async () => (await agent.get('/v1/agent/service/shop-1')).json);
   expect(service).toMatchObject({ Service: 'shop', Address: '192.0.2.10', Port: 8080 });

@@ -58,7 +58,7 @@ describe('secrets', () => {
     expect(host.agent.log).not.toContain(secret);
   });
 
-  test('a label publishes a variable that looks like a secret', async () => {
+  test('a variable that looks like a secret is published if the label SERVICE_PUBLISH_ENV names it', async () => {
     const service = await host.register('public', {
       name: 'public',
       ports: { 80: 8002 },
@@ -106,7 +106,7 @@ describe('checks against loopback', () => {
     expect(JSON.stringify((await host.explain('on-host')).services[0]!.decisions.at(-1))).not.toContain('key=abc');
   });
 
-  test('a published port is checked on loopback, without redirects if a label says so', async () => {
+  test('a published port is checked on loopback, and a label can stop the check from following redirects', async () => {
     const labels = { ...labelsOf('published', '/moved'), SERVICE_CHECK_DISABLE_REDIRECTS: 'true' };
     await host.register('published', { name: 'published', ports: { 80: port }, labels });
     await waitUntil('the result', async () => (await host.checks())['service:published']?.Output.includes('302'));

@@ -55,7 +55,7 @@ async function waitForKeys(expected: Readonly<Record<string, string>>): Promise<
   await expect.poll(read, { timeout: 30_000, interval: 100 }).toEqual(expected);
 }
 
-test('consulkv:// writes, repairs and deletes its own keys, also after a crash', async () => {
+test('the consulkv:// backend writes, repairs and deletes its own keys, also after a crash', async () => {
   const foreign = { 'services/app/other:web:80': '192.0.2.99:80' };
   const web = { 'services/app/host:web:80': `${hostAddress}:8001` };
   await agent.put('/v1/kv/services/app/other:web:80', '192.0.2.99:80');
@@ -78,7 +78,7 @@ test('consulkv:// writes, repairs and deletes its own keys, also after a crash',
   expect((await agent.get('/v1/kv/?keys')).json).toEqual(Object.keys(foreign));
 });
 
-test('consul: registers script checks, reports its health in the status file, and supports drain', async () => {
+test('the registrator with the URI "consul:" registers script checks, reports its health in the status file, and supports drain', async () => {
   const statusFile = join(agent.directory, 'status');
   const waitForStatus = (pattern: RegExp): Promise<unknown> =>
     waitUntil(

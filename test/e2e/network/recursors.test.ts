@@ -64,7 +64,7 @@ test('a dead recursor is tried last until it responds again', async () => {
   await useRecursors([first, second], { recursor_timeout: '200ms' });
   for (const name of ['a', 'b', 'c']) await waitUntil('an address', () => addressOf(`${name}.example.com`));
 
-  // With this timeout, a query that waits for the first recursor gets no response.
+  // With a timeout of one hour, the lookups below succeed only if the agent no longer tries the dead recursor first.
   await useRecursors([first, second], { recursor_timeout: '1h' });
   for (let i = 0; i < 20; i++) expect(await addressOf(`n${i}.example.com`)).toBe('192.0.2.2');
   expect(agent.log).toContain('recursor is not responding');
@@ -92,7 +92,7 @@ test('a recursor that drops only some names keeps its position', async () => {
   expect(await addressOf('db.internal')).toBe('192.0.2.1');
 });
 
-test('the queries that wait for one recursor do not count against the next', async () => {
+test('queries that wait for one recursor do not count toward the limit of pending queries of the next recursor', async () => {
   const first = await mockRecursor('192.0.2.1', () => false);
   const second = await mockRecursor('192.0.2.2', () => true);
   await useRecursors([first, second], { recursor_timeout: '1h' });
@@ -105,7 +105,8 @@ test('an unresponsive zone does not fail queries for other names', async () => {
   const only = await mockRecursor('192.0.2.1', (name) => !name.endsWith('.slow'));
   await useRecursors([only], { recursor_timeout: '1h' });
   await sendMany(1100, 'slow', only.names);
-  // The oldest query must reach a minimum age before it is replaced.
+  // Retry the lookup, because a new query can evict the oldest pending query only after that query has reached a
+  // minimum age.
   await waitUntil('an address', () => addressOf('www.example.com'), 10_000);
   for (let i = 0; i < 20; i++) expect(await addressOf(`n${i}.example.com`)).toBe('192.0.2.1');
 });

@@ -120,7 +120,7 @@ async function expectWorking(server: TestAgent): Promise<void> {
   expect(await rpc.call('Status.Leader', {})).toContain('127.0.0.1');
 }
 
-test('a required port that is disabled is rejected by name', async () => {
+test('disabling a required port causes an error that names the port', async () => {
   const agent = await create('server', () => ({ ports: { serf_lan: -1 } }));
   agent.launch();
   await waitUntil(
@@ -132,7 +132,8 @@ test('a required port that is disabled is rejected by name', async () => {
 
 test('a burst of 1 allows every request that is below the rate', async () => {
   const server = await start('server', () => ({}));
-  // The interval between requests at this rate is just below a power of two, so adding it to any time rounds up.
+  // This rate provokes rounding errors in the limiter: its interval is just below a power of two, so adding the
+  // interval to any time rounds up.
   const client = await start('client', () => ({
     ...joining(server),
     limits: { rpc_rate: 8_192_000.001, rpc_max_burst: 1 },

@@ -85,7 +85,8 @@ export async function takeSnapshot(agent: TestAgent, agentNode: string, token: s
     objects.set(catalogKey('node', node.Node), object(node, { owners: [grant('node', node.Node)] }));
   }
   for (const { Node: node, Services: services, Checks: checks } of dump) {
-    // The sync and the leader change the agent's node in the background, so its local state is compared instead.
+    // Skip the agent's own node, because anti-entropy and the leader change it in the background. Its local state is
+    // compared instead.
     if (node === agentNode) continue;
     const dependsOn = [catalogKey('node', node)];
     for (const service of services) {
@@ -153,7 +154,8 @@ export function violations(before: Snapshot, after: Snapshot, grants: Grants, is
     const isCascade = old?.dependsOn.some((other) => changed.includes(other)) === true;
     if (isCascade && (now === undefined || key.startsWith('key/'))) return [];
     if (isDeregistration && now === undefined && grants.has(`node ${key.split('/')[1]}`)) return [];
-    // A new result of a check creates no new reference.
+    // Only new references need a grant, so an update of a check's result needs none for what the check already refers
+    // to.
     const references = now?.references.filter((needed) => !old?.references.includes(needed)) ?? [];
     const missing = [...(old?.owners ?? []), ...(now?.owners ?? []), ...references].filter((each) => !grants.has(each));
     return missing.length === 0 ? [] : [`${key} changed without [${missing.join()}]: ${old?.value} -> ${now?.value}`];

@@ -57,10 +57,10 @@ function objectRoutes(kind: string, idField: string, make: (c: Context, id: stri
     accepted: (response) => {
       const created = response[idField] ?? '';
       c.remember(kind, created);
-      // The client chooses the name of an auth method, so another worker may delete it, together with its binding
-      // rules.
+      // Auth methods and their binding rules may be gone when they are read back. The client chooses the name of an
+      // auth method, so another worker may use the same name and delete it.
       const mustExist = kind !== 'auth-method' && kind !== 'binding-rule';
-      // A request with a new token makes the server compile the policies of that token.
+      // Read a key with each new token, which makes the server compile the policies of that token.
       const use = kind === 'token' ? [{ path: `/v1/kv/name?token=${encodePart(response['SecretID'] ?? '')}` }] : [];
       return { http: [{ path: `/v1/acl/${kind}/${encodePart(created)}`, mustExist }, ...use] };
     },

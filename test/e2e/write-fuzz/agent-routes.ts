@@ -82,7 +82,7 @@ export function serviceReads(name: unknown): { http: { path: string }[]; dns: st
 }
 
 function registerService(c: Context): Input {
-  // A sidecar without checks would get a TCP check of a port that is not a mock.
+  // The sidecar always gets a TTL check, because its default TCP check would connect to a port that is not a mock.
   const sidecar = { Checks: pin([{ TTL: '1h' }]), ...c.some({ Port: 7000, Tags: ['a'], Proxy: proxy(c) }) };
   const body: Record<string, unknown> = {
     ID: c.name('id'),
@@ -93,7 +93,7 @@ function registerService(c: Context): Input {
       { Check: check(c), Checks: c.list(2, () => ({ ...check(c), ...c.some({ CheckID: c.name('check') }) })) },
       0.3,
     ),
-    // Script checks are off, and the program does not exist.
+    // This script check cannot run anything, because script checks are off and the program does not exist.
     ...c.some({ Check: pin({ Args: ['/nonexistent/portolan-fuzz'], Interval: '1h' }) }, 0.01),
   };
   return {
@@ -156,7 +156,7 @@ export const agentRoutes: readonly Route[] = [
     neverAccepted: 'there is no other member',
   },
   route('PUT /v1/agent/token/', 1, (c) =>
-    // Anti-entropy needs a valid agent token and a valid default token.
+    // The agent token and the default token are only ever set to a valid token, because anti-entropy needs both.
     c.chance(0.2)
       ? { suffix: c.pick(['default', 'agent']), body: { Token: pin(managementToken) } }
       : { suffix: c.pick(['replication', 'agent_master', `x${c.string()}`]), body: { Token: 'token' } },

@@ -6,9 +6,12 @@ import { decode, type DecodedPacket, encode, type RecordType } from 'dns-packet'
 import { managementToken } from './credentials.ts';
 import { loopback } from './targets.ts';
 
-/** A response that takes longer on a busy machine counts as missing, in ms. */
+/** The response timeout, in ms, with a margin for a busy machine. */
 const responseTimeoutMs = 60_000;
-/** A redirect repeats the URL of the request, which can exceed the default limit of the Node.js client. */
+/**
+ * The size limit for response headers is raised, because a redirect repeats the URL of the request, which can exceed
+ * the default limit of the Node.js client.
+ */
 const headerBytesMax = 4 * 2 ** 20;
 const dnsTimeoutMs = 10_000;
 

@@ -7,13 +7,16 @@ import { subscribe } from 'node:diagnostics_channel';
 import { openSync, readSync, writeSync } from 'node:fs';
 import net from 'node:net';
 
-/** The sampling interval, in ms. The start of a request is sampled too, so that concurrent requests do not add up. */
+/**
+ * The sampling interval, in ms. A sample is also taken at the start of each request, so that several concurrent
+ * requests are not reported as one long stall.
+ */
 const sampleIntervalMs = 20;
-/** Shorter stalls are not reported, in ms. */
+/** The shortest stall that is reported, in ms. */
 const reportedStallMs = 50;
-/** `host:port` pairs and socket paths. */
+/** The `host:port` pairs and socket paths that the agent may connect to. */
 const allowed = new Set(JSON.parse(process.env.FUZZ_ALLOWED_TARGETS ?? '[]'));
-/** The lock of the data directory is a Unix socket in it. */
+/** The agent may also connect to sockets in its data directory, because the lock of that directory is a Unix socket. */
 const dataDir = process.env.FUZZ_DATA_DIR;
 
 function mainThreadCpuClock() {
@@ -22,7 +25,8 @@ function mainThreadCpuClock() {
     const buffer = Buffer.alloc(64);
     return () => Number.parseInt(buffer.toString('latin1', 0, readSync(file, buffer, 0, buffer.length, 0)), 10) / 1e6;
   }
-  // Before Node.js 22.19, other systems only offer the time of all threads, which is an upper bound.
+  // Other systems use the CPU time that Node.js reports. Before Node.js 22.19, that is the time of all threads, which
+  // is an upper bound.
   return () => {
     const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage();
     return (user + system) / 1000;

@@ -1,8 +1,8 @@
 /** Collects the failures and statistics of a run. */
 
-/** No request may keep the main thread busy for longer, in ms of CPU time. */
+/** The longest time for which a request may keep the main thread busy, in ms of CPU time. */
 const stallMsMax = 250;
-/** The number of examples that are kept. */
+/** The maximum number of failures that the report keeps. */
 const failuresMax = 30;
 const excerptLength = 700;
 

@@ -35,7 +35,7 @@ export const placements = {
     on: 'engine',
     knowsHost: true,
     compose: {
-      // Without an interface, -dev binds the cluster ports to loopback.
+      // The bind interface is set, because -dev otherwise binds the gossip and RPC ports to loopback.
       environment: { PORTOLAN_ADVERTISE_ADDR: '$HOST', PORTOLAN_BIND_INTERFACE: 'eth0' },
       ports: ['18300:8300', '18301:8301', '18301:8301/udp'],
     },

@@ -125,7 +125,7 @@ export class MatrixEnvironment {
         command: ['agent', '-dev', '-client', '0.0.0.0', ...portsOf(placement).args],
         group_add: [await this.build.socketGroup()],
         volumes: [`${this.build.socket}:/var/run/docker.sock`],
-        // Each health probe would start a Node.js process.
+        // The health check is disabled to save CPU time, because each probe would start a Node.js process.
         healthcheck: { disable: true },
         ...placement.compose,
       };

@@ -64,7 +64,7 @@ const atContainer = (...ports: (number | string)[]): ExpectedEndpoints => ({ por
 const internal = { SERVICE_INTERNAL: 'true' };
 
 export const rows: readonly Row[] = [
-  // Published ports.
+  // These containers publish ports.
   {
     title: 'published on all addresses',
     name: 'everywhere',
@@ -121,7 +121,7 @@ export const rows: readonly Row[] = [
     compose: { ports: ['127.0.0.1:8107:80'] },
     skipReason: /bound to 127\.0\.0\.1, which only this host can reach.*; .*publish it on another address/,
   },
-  // Host network.
+  // These containers use the host network.
   {
     title: 'host network, the image has EXPOSE',
     name: 'host-exposed',
@@ -200,7 +200,7 @@ export const rows: readonly Row[] = [
     compose: { expose: ['5433'] },
     skipReason: /not published on the host.*; .*SERVICE_INTERNAL=true/,
   },
-  // Networks.
+  // These containers are on an internal network or on several networks.
   {
     title: 'on an internal network',
     name: 'hidden',
@@ -284,7 +284,7 @@ export const rows: readonly Row[] = [
     oneOff: true,
     skipReason: /SERVICE_REGISTER=true/,
   },
-  // Labels that select a port or an address.
+  // These containers have labels that select a port or an address.
   {
     title: 'SERVICE_PORT of a published port',
     name: 'port-published',

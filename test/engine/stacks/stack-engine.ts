@@ -8,7 +8,7 @@ import type { Explained } from '../support/registrator-fixture.ts';
 import { AgentObserver } from '../support/agent-observer.ts';
 import { importSubstitutes } from './images.ts';
 
-/** This is above the ports that the Compose files publish. */
+/** The agent's first port. It is higher than all ports that the Compose files publish, to avoid conflicts. */
 const agentPort = 21_500;
 const agentLimitMs = 60_000;
 /** The time for the agent to reach the expected state, in ms. */

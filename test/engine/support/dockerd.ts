@@ -209,7 +209,7 @@ class DedicatedEngine extends ExternalEngine {
   static async create(options: EngineOptions): Promise<DedicatedEngine> {
     const slot = await takeSlot();
     const dir = await mkdtemp(join(tmpdir(), 'portolan-engine-'));
-    // The socket has its own directory, which agents in containers mount.
+    // The socket gets its own directory, so that agents in containers can mount that directory.
     await mkdir(join(dir, 'socket'));
     await chmod(dir, 0o711);
     const engine = new DedicatedEngine(options.kind ?? defaultEngineKind, dir, slot, [
@@ -304,8 +304,8 @@ class DedicatedEngine extends ExternalEngine {
   override async killDaemon(): Promise<void> {
     process.kill(this.#pid, 'SIGKILL');
     await this.#exited;
-    // The daemon's containerd exits with it. If PID 1 does not reap processes, the next daemon mistakes the zombie for
-    // a live containerd.
+    // Clean up the daemon's containerd, which exits with the daemon. If PID 1 does not reap it, the next daemon would
+    // mistake the zombie for a live containerd.
     await this.#endContainerd();
   }
 
@@ -381,7 +381,8 @@ async function takeSlot(): Promise<number> {
     if (taken) continue;
     const [outside, inside] = [`ptl${slot}a`, `ptl${slot}b`];
     const inner = (...args: string[]): Promise<unknown> => run('ip', ['-n', name, ...args]);
-    // A recently deleted namespace and its veth pair exist until its last process exits.
+    // Delete any leftover veth pair, because that of a deleted namespace exists until the last process in the namespace
+    // exits.
     await run('ip', ['link', 'delete', outside]).catch(() => undefined);
     await run('ip', ['link', 'add', outside, 'type', 'veth', 'peer', 'name', inside, 'netns', name]);
     await run('ip', ['address', 'add', `10.213.${slot}.1/24`, 'dev', outside]);
@@ -389,7 +390,7 @@ async function takeSlot(): Promise<number> {
     await inner('link', 'set', 'lo', 'up');
     await inner('address', 'add', `10.213.${slot}.2/24`, 'dev', inside);
     await inner('link', 'set', inside, 'up');
-    // A kernel without IPv6 fails only the tests that need it.
+    // Errors are ignored, so that a kernel without IPv6 fails only the tests that need IPv6.
     const v6 = `${prefixV6(slot)}::`;
     await run('ip', ['address', 'add', `${v6}1/64`, 'dev', outside, 'nodad']).catch(() => undefined);
     await inner('address', 'add', `${v6}2/64`, 'dev', inside, 'nodad').catch(() => undefined);

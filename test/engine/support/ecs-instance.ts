@@ -94,7 +94,8 @@ export class EcsInstance {
     await ip('-n', instance, 'address', 'add', `${instanceAddress}/24`, 'dev', 'ens5');
     await ip('-n', instance, 'link', 'set', 'ens5', 'up');
     await ip('-n', instance, 'route', 'add', 'default', 'via', '10.0.1.1');
-    // This is the address of the task endpoint. The real ECS agent redirects it to itself.
+    // Give the instance the address of the ECS task endpoint. On a real instance, the ECS agent redirects that address
+    // to itself.
     await ip('-n', instance, 'address', 'add', '169.254.170.2/32', 'dev', 'lo');
     await ip('-n', this.#region, 'rule', 'add', 'from', '169.254.169.254', 'lookup', '169');
     await this.setHopLimit(2);

@@ -23,7 +23,9 @@ const images: Readonly<Record<string, readonly string[]>> = {
   'acme/bare': ['CMD ["/sleep","1000000"]'],
 };
 
-/** busybox selects the applet by the name that it is invoked with. */
+/**
+ * The busybox commands to create symbolic links for. busybox selects the command by the name that it is invoked with.
+ */
 const applets = [
   'sh',
   'sleep',

@@ -39,7 +39,7 @@ createInterface({ input: process.stdin }).on('line', (line) => {
   try {
     end = exchange[request.protocol]({ ...request, data: Buffer.from(request.data, 'base64') }, finish);
   } catch (error) {
-    // For example, port 0 throws synchronously.
+    // Starting a request can throw synchronously, for example for port 0.
     finish(error);
   }
 });

@@ -11,7 +11,10 @@ import type { TestEngine } from './dockerd.ts';
 
 /** The request timeout, in ms. It is long enough for a busy machine. */
 const requestTimeoutMs = 15_000;
-/** This is large enough for several instances and their addresses to fit in one datagram. */
+/**
+ * The UDP payload size for DNS queries, in bytes. Several instances and their addresses fit in one datagram of this
+ * size.
+ */
 const dnsPayloadMax = 4096;
 
 export interface Endpoint {

@@ -31,7 +31,7 @@ export async function configurePodman(dir: string, subnet: string): Promise<Reco
       runroot = "${dir}/run"
     `,
     'registries.conf': '',
-    // The tests import unsigned images from local archives.
+    // The policy accepts any image, because the tests import unsigned images from local archives.
     'policy.json': JSON.stringify({ default: [{ type: 'insecureAcceptAnything' }] }),
   };
   for (const [name, text] of Object.entries(files)) await writeFile(join(configDir, name), text);

@@ -33,11 +33,12 @@ export async function importPrograms(
     for (const program of ['busybox', ...options.programs]) {
       const from = (await run('sh', ['-c', `command -v ${program}`])).stdout.trim();
       await put(from, join(root, 'bin', basename(program)));
-      // ldd fails for statically linked programs.
+      // ldd fails for statically linked programs, which need no libraries, so its error is ignored.
       const { stdout } = await run('ldd', [from]).catch(() => ({ stdout: '' }));
       for (const [library] of stdout.matchAll(/\/[^ )]+/g)) await put(library, join(root, library));
     }
-    // A Go program such as Traefik can need the dynamic loader although ldd reports it as statically linked.
+    // Always copy the dynamic loader, because a Go program such as Traefik can need it although ldd reports the program
+    // as statically linked.
     const loader = /^\s*(\/\S+)/m.exec((await run('ldd', ['/bin/sh'])).stdout)![1]!;
     await put(loader, join(root, loader));
     for (const applet of (await run('busybox', ['--list'])).stdout.trim().split('\n')) {

@@ -105,7 +105,7 @@ class Target {
           done({ exit: code, stdout: shown(stdout), stderr: shown(stderr) });
         },
       );
-      // A command that does not read stdin may already have exited.
+      // Ignore write errors, because a command that does not read stdin may already have exited.
       child.stdin!.on('error', () => undefined);
       child.stdin!.end(stdin);
     });
@@ -247,7 +247,7 @@ const scenarios: Readonly<Record<string, readonly Step[]>> = {
       watch -type=checks -service=web
       watch -type=event -name=none
       watch -type=nonsense`),
-    // The order of tags is random, even between two runs of one program.
+    // The tags are masked, because their order is random, even between two runs of one program.
     step('watch -type=services', { varies: /"v[12]",?/g }),
     step('watch -type=key -key=w/a -shell=false none-such-program'),
   ],
@@ -594,7 +594,8 @@ describeWith('the Consul CLI', { 'consul 1.8.7': realConsul() }, ({ 'consul 1.8.
     beforeAll(() => target.start());
     afterAll(() => target.close());
 
-    // This Consul build's agent labels plain text as gzip on this endpoint, and its own CLI rejects that.
+    // This command is not compared with Consul, because the agent of this Consul build labels the plain-text log stream
+    // as gzip, which its own CLI rejects.
     test('monitor prints what the agent logs', async () => {
       const env = { ...process.env, CONSUL_HTTP_ADDR: `127.0.0.1:${target.port}` };
       const monitor = new Program({ path: cli, env }, ['monitor', '-log-level=debug'], target.cwd);

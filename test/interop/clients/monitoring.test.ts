@@ -93,7 +93,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
     expect(rules.filter(({ health }) => health !== 'ok')).toEqual([]);
     await agent.request('PUT', '/v1/agent/check/register', { Name: 'failing', TTL: '1h' });
     await waitUntil('the alert', async () => (await query('ALERTS{alertname="PortolanCheckCritical"}')).length > 0);
-    // The event loop delay depends on the load of the test machine.
+    // The alert on event loop delay is ignored, because the delay depends on the load of the test machine.
     expect(await query('ALERTS{alertname!~"PortolanCheckCritical|PortolanEventLoopDelayHigh"}')).toEqual([]);
   });
 
@@ -106,7 +106,7 @@ describeWith('Prometheus', { prometheus: debianClient('prometheus') }, ({ promet
   test('Prometheus evaluates every query of the dashboard', async () => {
     const { panels } = JSON.parse(read('deploy/grafana.json')) as Dashboard;
     expect(panels.length).toBeGreaterThan(5);
-    // These metrics cover errors, containers, TLS and the on-disk log, none of which exist in this test.
+    // Queries for these metrics may return nothing, because this test has no errors, containers, TLS or on-disk log.
     const isQuiet = (expr: string): boolean =>
       /registrator_(?:error|containers)|rpc_failed|commitTime|cert_expiry/.test(expr);
     for (const { expr } of panels.flatMap(({ targets }) => targets)) {

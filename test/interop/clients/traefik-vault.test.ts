@@ -58,7 +58,7 @@ describeWith('Traefik', { traefik: otherClient('traefik') }, ({ traefik }) => {
     await waitUntil(
       () => `${host} to be routed to ${wanted.join()}, not ${responses.join()}\n${program.log}`,
       async () => {
-        // Traefik balances round-robin.
+        // Three requests reach all backends, because Traefik balances round-robin.
         responses = [...new Set([await fetchHost(host), await fetchHost(host), await fetchHost(host)])].sort();
         return responses.join() === wanted.join();
       },

@@ -9,7 +9,8 @@ import { recordsOfServer } from '../../helpers/snapshot-records.ts';
 import { waitUntil } from '../../helpers/wait.ts';
 
 /**
- * The timeout after a short partition. A connection that was blocked for seconds resumes at its next retransmission.
+ * The timeout for the datacenters to converge after a short partition (ms). A connection that was blocked for seconds
+ * resumes only at its next retransmission.
  */
 const convergeLimitMs = 40_000;
 /**

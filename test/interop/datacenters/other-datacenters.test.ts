@@ -105,7 +105,7 @@ async function handshake(server: readonly [Leaf, Roots], client: readonly [Leaf,
   try {
     const accepted = once(listener, 'secureConnection') as Promise<[TLSSocket]>;
     const refused = once(listener, 'tlsClientError').then(([error]) => Promise.reject(error as Error));
-    // Services are identified by the URI in their certificate, not by a host name.
+    // Skip the host name check, because services are identified by the URI in their certificate.
     const socket = connect({ ...identity(client), port, host: '127.0.0.1', checkServerIdentity: () => undefined });
     await once(socket, 'secureConnect');
     const [peer] = await Promise.race([accepted, refused]);

@@ -108,7 +108,7 @@ async function ready(branch: Member): Promise<void> {
         ReplicatedIndex: number;
         ReplicatedTokenIndex: number;
       }>('/v1/acl/replication');
-      // A Consul server can report a replicated index before it has any policy.
+      // Also check for a policy, because a Consul server can report a replicated index before it has any policy.
       if ((await branch.request('GET', '/v1/acl/policy/name/global-management')).status !== 200) return false;
       return status.ReplicatedIndex > 0 && (status.ReplicationType === 'policies' || status.ReplicatedTokenIndex > 0);
     },
@@ -126,7 +126,7 @@ async function runStep(branch: Member, { call, body, token }: Step): Promise<str
     .replaceAll(branch.name, 'NAME')
     .replaceAll(/(?!0{8})[\da-f]{8}-[\da-f]{4}-[\da-f]{4}-[\da-f]{4}-[\da-f]{12}/g, 'UUID')
     .replaceAll(/2\d{3}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
-    // The first replication attempt may fail because the datacenters have not joined yet.
+    // Mask the last error, because the first replication attempt may fail if the datacenters have not joined yet.
     .replace(/"LastError":"[^"]*"/, '"LastError":…')
     .replaceAll(/"(\w*Index|Hash)":("[^"]*"|\d+)/g, '"$1":…');
   return `${status} ${plain.trim()}`;

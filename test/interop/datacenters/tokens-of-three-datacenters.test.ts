@@ -53,7 +53,8 @@ describe.runIf(needs)('tokens in three datacenters', () => {
         () => `${member.name} to replicate ACLs\n${member.logTail}`,
         async () => {
           const { ReplicatedIndex } = await member.get<{ ReplicatedIndex: number }>('/v1/acl/replication');
-          // Consul servers do not support policies until they have joined the other datacenters.
+          // Also wait for the policy endpoint, because Consul servers do not support policies until they have joined
+          // the other datacenters.
           return ReplicatedIndex > 0 && (await member.request('GET', '/v1/acl/policies')).status === 200;
         },
       );

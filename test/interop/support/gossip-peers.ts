@@ -182,7 +182,7 @@ export class ConsulPeer extends Peer {
     const response = await fetch(`http://${this.address}:8500/v1/${path}`, { method, ...(body ? { body } : {}) });
     const text = await response.text();
     if (response.ok) return text;
-    // A server in the pool may still be in its election.
+    // Retry, because the Consul server in the pool may not have finished its election yet.
     if (text === 'No cluster leader' && attemptsLeft > 0) {
       await new Promise((resolve) => setTimeout(resolve, leaderPauseMs));
       return this.request(method, path, body, attemptsLeft - 1);

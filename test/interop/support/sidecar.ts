@@ -100,7 +100,7 @@ export async function startClientsWithTokens(cluster: Cluster): Promise<void> {
           '/v1/catalog/nodes',
           asMaster,
         );
-        // The leader creates the node, and the agent's first sync adds the metadata.
+        // Wait for the metadata, because the leader creates the node and only the agent's first sync adds the metadata.
         return nodes.some(({ Node, Meta }) => Node === client.name && Object.keys(Meta ?? {}).length > 0);
       },
       recoveryLimitMs,

@@ -122,7 +122,7 @@ class FakeConsensus implements Consensus {
     try {
       this.#applyUpTo(this.lastIndex);
     } catch {
-      // The error is reported only to the proposer.
+      // Ignore the error of a replicated command, because only the server that proposed the command reports it.
     }
   }
 

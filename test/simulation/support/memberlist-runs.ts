@@ -57,7 +57,8 @@ export class InvariantChecker {
       const last = seen.get(member.name);
       if (last === member) continue;
       seen.set(member.name, member);
-      // The incarnation may restart after a dead member was removed or a member that left was replaced.
+      // Skip members that were dead or had left, because their incarnation number may start again after they are
+      // removed or replaced.
       if (last === undefined || last.state === 'dead' || last.state === 'left') continue;
       if (member.address === last.address && member.incarnation < last.incarnation) {
         throw new Error(

@@ -26,7 +26,7 @@ const reportLimitMs = 30_000;
 const stepTimeoutMs = 120_000;
 /** The pause between two polls, in ms. The steps take seconds, so faster polling would only use CPU time. */
 const pollMs = 250;
-/** The event loop delay depends on the load of the test machine. */
+/** The alert on event loop delay is ignored, because the delay depends on the load of the test machine. */
 const ignoredAlerts = /^PortolanEventLoopDelayHigh /;
 
 export interface IncidentOptions extends Pick<ClusterOptions, 'config' | 'serverConfig'> {
@@ -117,7 +117,8 @@ class Incident {
         return problems?.find((each) => each.code === code && cause.test(each.cause));
       },
     );
-    // The log has the time of the report, which is earlier than now if the test has checked other things first.
+    // Take the time of the report from the log, because the test may call this method long after the problem was
+    // reported.
     const line = await this.until(`${code} in the log of ${member.name}`, () =>
       logLines(member, 'detected', problem).at(-1),
     );
@@ -153,7 +154,8 @@ class Incident {
       const problems = await this.problemsOf(member);
       if (problems === undefined) return [`${name} does not respond`];
       if (problems.length > 0) return problems.map(({ code, cause }) => `${name}: ${code}: ${cause}`);
-      // The last sample in Prometheus can be older than a restart, and a missing leader is reported only after a delay.
+      // Check for a leader directly. The absence of problems and alerts does not prove that there is one, because a
+      // missing leader is reported only after a delay, and the last sample in Prometheus can predate a restart.
       if ((await member.get<string>('/v1/status/leader').catch(() => '')) === '') return [`${name} has no leader`];
       const withLeader = await prometheus.query(`consul_cluster_has_leader{instance="${name}"} == 1`);
       if (withLeader.length === 0) return [`Prometheus has no leader for ${name}`];
@@ -166,7 +168,8 @@ class Incident {
     );
     for (const { member, problem } of this.#reported.splice(0)) {
       if (!members.includes(member)) continue;
-      // A member that has restarted since the fault does not log that the problem has ended.
+      // Only the log since the last start is checked, because a restarted member does not log the end of an earlier
+      // problem.
       await this.until(
         () => `${member.name} to log the end of each ${problem.code} once\n${member.logTail}`,
         () => {
