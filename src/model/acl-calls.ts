@@ -14,7 +14,7 @@ import type {
 import type { DCRequest, QueryMeta, WriteRequest } from './query.ts';
 
 export interface ACLTokenSetRequest extends WriteRequest {
-  /** This is not named `Token`, because that field holds the caller's secret. */
+  /** The token to store. The field is not named `Token`, because that name is used for the caller's secret. */
   readonly ACLToken: ACLToken;
   /**
    * Whether the request creates a token. If so, `AccessorID` is the ID to assign to it, not the ID of a token to

@@ -2,10 +2,13 @@
 import type { ByteString } from '../lib/index.ts';
 import type { RaftIndex } from './catalog.ts';
 
-/** The 32-byte content hash of a record. It takes 48 bytes as a string, but 250 bytes in three objects as an array. */
+/**
+ * The 32-byte content hash of a record. It is stored as a string, which uses 48 bytes of memory, because a byte array
+ * would use 250 bytes in three objects.
+ */
 export type ACLHash = ByteString | null;
 
-/** A reference to a policy or role; the log keeps the ID only, because names may change. */
+/** A reference to a policy or role. The Raft log stores only the ID, because names may change. */
 export interface ACLLink {
   readonly ID: string;
   readonly Name: string;
@@ -27,7 +30,7 @@ export interface ACLNodeIdentity {
 /** Grants the rules of a template. Consul servers support this from version 1.17. */
 export interface ACLTemplatedPolicy {
   readonly TemplateID: string;
-  /** `builtin/…` */
+  /** The name of the template, which starts with `builtin/`. */
   readonly TemplateName: string;
   readonly TemplateVariables: { readonly Name: string } | null;
   /** The datacenters in which it applies. null or empty means all. */
@@ -51,7 +54,7 @@ export interface ACLToken extends ACLGrants, RaftIndex {
   readonly Roles: readonly ACLLink[] | null;
   /** The type is `client` or `management` for legacy tokens and the first management tokens, and "" for all others. */
   readonly Type: string;
-  /** Legacy tokens carry their rules themselves. */
+  /** The ACL rules of a legacy token, which has no policies. */
   readonly Rules: string;
   /** Whether the token is valid only in its own datacenter. */
   readonly Local: boolean;
@@ -165,7 +168,7 @@ export interface ACLReplicationStatus {
 /** Go's zero time. */
 export const zeroTime = '0001-01-01T00:00:00Z';
 
-/** The built-in objects. */
+/** The fixed IDs of the built-in management policy and the anonymous token. */
 export const globalManagementPolicyId = '00000000-0000-0000-0000-000000000001';
 export const anonymousTokenAccessor = '00000000-0000-0000-0000-000000000002';
 /** The token that is used for a request without one. */

@@ -58,7 +58,7 @@ export interface KeyRequest extends DCRequest {
 
 export interface KeyListRequest extends DCRequest {
   readonly Prefix: ByteString;
-  /** The misspelling is part of the wire format. */
+  /** The character at which keys are truncated to list one level. The misspelled name is part of the wire format. */
   readonly Seperator: ByteString;
 }
 
@@ -130,7 +130,7 @@ export interface Calls
     request: ServiceSpecificRequest;
     reply: QueryMeta & { readonly Nodes: readonly CheckServiceNode[] };
   };
-  /** Returns whether a conditional write was applied. An unconditional write returns false. */
+  /** Returns whether a conditional write was applied. For an unconditional write, the reply is always false. */
   'KVS.Apply': { request: KVSRequest; reply: boolean };
   'KVS.Get': { request: KeyRequest; reply: QueryMeta & { readonly Entries: readonly DirEntry[] | null } };
   'KVS.List': { request: KeyRequest; reply: QueryMeta & { readonly Entries: readonly DirEntry[] | null } };

@@ -1,7 +1,6 @@
 /**
- * The catalog's records, with the field names of Consul's wire. Records are immutable once stored. nil and empty are
- * different values to the state store, so lists and maps may be null. Durations in records are nanoseconds, as on the
- * wire.
+ * The catalog's records, with the field names of Consul's wire format. Records are immutable once stored. The state
+ * store distinguishes nil from empty, so lists and maps may be null. Durations in records are in nanoseconds.
  */
 export interface RaftIndex {
   /** Log index of the write that created the record. */
@@ -11,7 +10,7 @@ export interface RaftIndex {
 }
 
 export interface Node extends RaftIndex {
-  /** UUID or "". */
+  /** The node's UUID, or "" if it has none. */
   readonly ID: string;
   readonly Node: string;
   readonly Address: string;
@@ -185,7 +184,7 @@ export interface HealthCheck extends RaftIndex {
   readonly Node: string;
   readonly CheckID: string;
   readonly Name: string;
-  /** One of {@link CheckStatus}; servers store any string. */
+  /** The status, normally a {@link CheckStatus}. The type is wider, because servers store any string. */
   readonly Status: string;
   readonly Notes: string;
   readonly Output: string;
@@ -193,7 +192,9 @@ export interface HealthCheck extends RaftIndex {
   readonly ServiceID: string;
   readonly ServiceName: string;
   readonly ServiceTags: readonly string[] | null;
-  /** `ttl http tcp grpc script docker alias maintenance`, "" when untyped. */
+  /**
+   * One of `ttl`, `http`, `tcp`, `grpc`, `script`, `docker`, `alias` and `maintenance`, or "" if the check has no type.
+   */
   readonly Type: string;
   readonly Definition: HealthCheckDefinition;
 }

@@ -7,14 +7,14 @@ export interface CARoot extends RaftIndex {
   readonly ID: string;
   readonly Name: string;
   readonly SerialNumber: number;
-  /** The ID of the signing key, in the same format. */
+  /** The ID of the signing key, as hex pairs with colons. */
   readonly SigningKeyID: string;
   /** The cluster ID of the trust domain that this root signs certificates for. */
   readonly ExternalTrustDomain: string;
-  /** RFC 3339. */
+  /** The start of the certificate's validity, in RFC 3339 format. */
   readonly NotBefore: string;
   readonly NotAfter: string;
-  /** PEM. */
+  /** The root certificate in PEM format. */
   readonly RootCert: string;
   readonly IntermediateCerts: readonly string[] | null;
   readonly Active: boolean;
@@ -42,7 +42,7 @@ export interface CAConfiguration extends RaftIndex {
 /** The built-in provider's stored state for one CA. */
 export interface CAProviderState extends Partial<RaftIndex> {
   readonly ID: string;
-  /** PEM. */
+  /** The CA's private key in PEM format. */
   readonly PrivateKey: string;
   readonly RootCert: string;
   /** Set only in a secondary datacenter. */
@@ -54,7 +54,7 @@ type GivenConfig = Omit<CAConfiguration, keyof RaftIndex> & Partial<RaftIndex>;
 
 /** A Raft command that changes the CA's state. */
 export type CARequest = WriteRequest & {
-  /** If set, roots are written only if their table has this index. */
+  /** If set, the roots are written only if the index of the roots table equals this value (check-and-set). */
   readonly Index?: number;
 } & (
     | { readonly Op: 'set-config'; readonly Config: GivenConfig }
@@ -68,15 +68,15 @@ export type CARequest = WriteRequest & {
     | { readonly Op: 'increment-provider-serial' }
   );
 
-/** Allocates an index for a leaf certificate, which is the Raft index of this command. It stores nothing. */
+/** A Raft command that stores nothing. Its log index becomes the index of a new leaf certificate. */
 export interface CALeafRequest extends WriteRequest {
   readonly Op: 'increment-index';
 }
 
 export interface IssuedCert extends RaftIndex {
-  /** Hex pairs with colons. */
+  /** The serial number, as hex pairs with colons. */
   readonly SerialNumber: string;
-  /** PEM. */
+  /** The certificate in PEM format. */
   readonly CertPEM: string;
   /** Set only if the agent generated the key. */
   readonly PrivateKeyPEM?: string;
@@ -85,13 +85,13 @@ export interface IssuedCert extends RaftIndex {
   /** An agent certificate has the node name and `AgentURI` instead of the service fields. */
   readonly Agent?: string;
   readonly AgentURI?: string;
-  /** RFC 3339. */
+  /** The start of the certificate's validity, in RFC 3339 format. */
   readonly ValidAfter: string;
   readonly ValidBefore: string;
 }
 
 export interface CASignRequest extends WriteRequest {
-  /** PEM. */
+  /** The certificate signing request in PEM format. */
   readonly CSR: string;
 }
 

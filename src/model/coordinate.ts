@@ -4,15 +4,15 @@
  */
 import type { DCSpecificRequest, NodeSpecificRequest, QueryMeta, QueryOptions, WriteRequest } from './query.ts';
 
-/** All values are in seconds. */
+/** A position in the network coordinate space. Distances are in seconds. */
 export interface Coordinate {
-  /** {@link coordinateDimensions} numbers. */
+  /** The Euclidean position, with {@link coordinateDimensions} components. */
   readonly Vec: readonly number[];
   /** The node's error estimate, where 0 is perfect. */
   readonly Error: number;
   /** An offset that is added to the distance. It may be negative. */
   readonly Adjustment: number;
-  /** The latency between the node and the Euclidean part of the space. */
+  /** The latency of the node's own network link, which is added to its distance to every other node. */
   readonly Height: number;
 }
 

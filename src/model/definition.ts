@@ -39,7 +39,7 @@ export interface CheckDefinition {
   readonly h2pingUseTls?: boolean;
   /** The name of the operating system service to check. */
   readonly osService?: string;
-  /** `host:port[/service]`. */
+  /** The target of a gRPC check, as `host:port[/service]`. */
   readonly grpc?: string;
   readonly grpcUseTls?: boolean;
   readonly aliasNode?: string;

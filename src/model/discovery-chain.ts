@@ -59,7 +59,7 @@ export interface CompiledDiscoveryChain {
 export interface DiscoveryChainRequest extends DCRequest {
   readonly Name: string;
   readonly EvaluateInDatacenter?: string;
-  /** Either the default namespace or empty. */
+  /** The namespace in which the chain is compiled. It is either the default namespace or empty. */
   readonly EvaluateInNamespace?: string;
   readonly OverrideMeshGateway?: MeshGatewayConfig;
   readonly OverrideProtocol?: string;

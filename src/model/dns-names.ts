@@ -1,9 +1,9 @@
 /**
- * Checks whether a name can be looked up in DNS, as in `TAG.NAME.service.consul`. Other names are still registered and
- * available over HTTP, so a warning is the user's only hint.
+ * Checks whether a name can be looked up in DNS, as in `TAG.NAME.service.consul`. A name that fails the check is still
+ * registered and available over HTTP, so the user notices the problem only if a warning is logged.
  */
 
-/** RFC 1035 §2.3.4, bytes. */
+/** The maximum length of a DNS label, in bytes (RFC 1035 §2.3.4). */
 const labelBytesMax = 63;
 /** DNS escapes these characters with a backslash, so no query can match them. */
 const escapedCharacters = /[();@"\\]/;

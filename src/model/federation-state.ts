@@ -8,7 +8,7 @@ import type { DCRequest, DCSpecificRequest, QueryMeta, WriteRequest } from './qu
 export interface FederationState extends RaftIndex {
   readonly Datacenter: string;
   readonly MeshGateways: readonly CheckServiceNode[] | null;
-  /** RFC 3339. */
+  /** The time of the last update, in RFC 3339 format. */
   readonly UpdatedAt: string;
   /** ModifyIndex in the primary datacenter. */
   readonly PrimaryModifyIndex: number;
@@ -25,7 +25,7 @@ export interface FederationStateQuery extends DCRequest {
 }
 
 export interface FederationStateCalls {
-  /** Whether it was written; false for `delete`. */
+  /** Returns whether the state was written. The reply is always false for `delete`. */
   'FederationState.Apply': { request: FederationStateRequest; reply: boolean };
   'FederationState.Get': {
     request: FederationStateQuery;

@@ -1,9 +1,9 @@
 /**
- * The size limits of the fields of stored records and definitions. They are applied by field name at any depth, so a
- * new field has the limit of a name until it is listed here.
+ * The size limits of the fields of stored records and definitions. A field's name selects its limit at any nesting
+ * depth. A string field that is not listed in this file is limited to `nameBytesMax`.
  */
 
-/** The prefix of every message from this file. */
+/** The prefix of every error message about an exceeded field limit. */
 export const fieldLimitExceeded = 'Field limit exceeded';
 
 /** The limits that differ between stored records and definitions. */
@@ -66,7 +66,7 @@ interface Position {
 
 function problemIn(value: unknown, at: Position): string | null {
   if (exemptFields.has(at.field)) return null;
-  // The content of a `Config` has no schema, and some of its strings are whole proxy configurations.
+  // A `Config` has no schema and its strings may be whole proxy configurations, so only its element count is limited.
   if (at.field === 'config') return excess(at.path, nestedElements(value), elementsMax, 'elements');
   if (typeof value === 'string') {
     return excess(

@@ -21,13 +21,13 @@ export interface Intention extends RaftIndex {
   /** Always `consul`. */
   readonly SourceType: string;
   readonly Action: string;
-  /** This field is no longer used, but it is still part of the wire format. */
+  /** `DefaultAddr` and `DefaultPort` are no longer used, but they are still part of the wire format. */
   readonly DefaultAddr: string;
   readonly DefaultPort: number;
   readonly Meta: Readonly<Record<string, string>> | null;
   /** See {@link intentionPrecedence}. */
   readonly Precedence: number;
-  /** RFC 3339. */
+  /** The creation time, in RFC 3339 format. */
   readonly CreatedAt: string;
   readonly UpdatedAt: string;
   /** The BLAKE2b-256 hash of the intention's contents. */
@@ -77,7 +77,7 @@ export interface IntentionCalls {
 
 export type IntentionEnds = Pick<Intention, 'SourceNS' | 'SourceName' | 'DestinationNS' | 'DestinationName'>;
 
-/** Counts how many of namespace and name are exact (0 to 2). A wildcard namespace requires a wildcard name. */
+/** Returns how many of the two values are not wildcards (0 to 2). A wildcard namespace implies a wildcard name. */
 function exactness(namespace: string, name: string): number {
   if (namespace === wildcard) return 0;
   return name === wildcard ? 1 : 2;
@@ -90,8 +90,8 @@ export function intentionPrecedence(ends: IntentionEnds): number {
 }
 
 /**
- * A bound above every precedence. Sort keys subtract the precedence from it, which always gives the same number of
- * digits.
+ * A number above every precedence. A sort key starts with this number minus the precedence, which always has six
+ * digits, so that string order puts the highest precedence first.
  */
 const precedenceBound = 500_000;
 

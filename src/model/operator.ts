@@ -38,7 +38,7 @@ export interface AutopilotSetConfigRequest extends WriteRequest {
 export interface RaftServer {
   readonly ID: string;
   readonly Node: string;
-  /** `host:port` */
+  /** The server's Raft address, as `host:port`. */
   readonly Address: string;
   readonly Leader: boolean;
   readonly ProtocolVersion: string;

@@ -8,7 +8,7 @@ export interface QueryOptions {
   readonly AllowStale?: boolean;
   readonly RequireConsistent?: boolean;
   readonly Filter?: string;
-  /** This field and the following ones are for the calling agent. Servers ignore them. */
+  /** This field and the following ones control caching and retries in the calling agent. Servers ignore them. */
   readonly UseCache?: boolean;
   /** The maximum staleness of a result, in ns. A staler result is requested again from the leader. 0 means no limit. */
   readonly MaxStaleDuration?: number;
@@ -20,7 +20,7 @@ export interface QueryOptions {
 }
 
 export interface QueryMeta {
-  /** This is never 0 in a response to a client. */
+  /** The Raft index of the result. It is never 0 in a response to a client. */
   readonly Index: number;
   /** The time since the responding server's last contact with the leader, in ns. */
   readonly LastContact: number;

@@ -12,7 +12,7 @@ export interface ReplicationState {
 }
 
 export interface DatacenterCalls {
-  /** This RPC is specific to Portolan. Consul servers do not support it. */
+  /** Returns the replication status. This RPC is specific to Portolan, so Consul servers do not support it. */
   'Internal.Copies': {
     request: DCRequest;
     reply: {

@@ -104,15 +104,21 @@ export interface ServerCalls {
     reply: QueryMeta & { readonly Tokens: readonly ACLToken[]; readonly Redacted: boolean; readonly Removed: boolean };
   };
   'ACL.PolicyBatchRead': { request: DCRequest & { readonly PolicyIDs: readonly string[] }; reply: Policies };
-  /** Returns the requested policies, but only those that the caller's token has. */
+  /** Returns those of the requested policies that are linked to the caller's token. */
   'ACL.PolicyResolve': { request: DCRequest & { readonly PolicyIDs: readonly string[] }; reply: Policies };
   'ACL.RoleBatchRead': { request: DCRequest & { readonly RoleIDs: readonly string[] }; reply: Roles };
-  /** Returns the requested roles, but only those that the caller's token has. */
+  /** Returns those of the requested roles that are linked to the caller's token. */
   'ACL.RoleResolve': { request: DCRequest & { readonly RoleIDs: readonly string[] }; reply: Roles };
   'ACL.GetPolicy': { request: LegacyPolicyRequest; reply: LegacyPolicyResponse };
-  /** This is available only over the TLS connection type that needs no client certificate. */
+  /**
+   * Signs a client agent's certificate. It is available only over the TLS connection type that needs no client
+   * certificate.
+   */
   'AutoEncrypt.Sign': { request: CASignRequest; reply: AutoEncryptReply };
-  /** This also uses TLS without a client certificate. The request and the reply are protobuf. */
+  /**
+   * Returns a client agent's configuration, over TLS without a client certificate. The request and the reply are
+   * protobuf.
+   */
   'AutoConfig.InitialConfiguration': { request: Uint8Array | null; reply: Uint8Array | null };
 }
 

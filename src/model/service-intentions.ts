@@ -32,7 +32,7 @@ export interface ServiceIntentions {
   readonly Kind: typeof serviceIntentionsKind;
   /** The destination, or `*`. */
   readonly Name: string;
-  /** Metadata that all its intentions have. */
+  /** The metadata that all intentions of this entry share. */
   readonly Meta?: Meta;
   readonly Sources?: readonly IntentionSource[];
 }
@@ -132,8 +132,9 @@ type Change = Pick<IntentionRequest, 'Op' | 'Intention'>;
 
 /**
  * Returns the writes that turn a destination's current intentions into the desired ones. They are applied one at a
- * time, in an order that changes each source from its old to its new permission in one step. Exact sources are written
- * first, then the wildcard, and exact sources are deleted last.
+ * time, so their order must never give a source a permission that is neither its old nor its new one. Intentions for
+ * named sources are therefore written first, the wildcard intention is changed next, and intentions for named sources
+ * are deleted last.
  */
 export function intentionChanges(
   current: readonly Intention[],

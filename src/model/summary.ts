@@ -1,6 +1,6 @@
 /**
- * Summarizes each service and node for datacenter-wide lists. With ten thousand services the full records are a hundred
- * times as large, and the UI fetches the list again after each change.
+ * Summarizes each service and node for datacenter-wide lists. The UI fetches such a list again after each change, and
+ * with ten thousand services the full records would be a hundred times as large as the summaries.
  */
 import { ShardedSet } from '../lib/index.ts';
 import type { CheckServiceNode, HealthCheck, NodeInfo } from './catalog.ts';
@@ -31,7 +31,9 @@ export interface NodeSummary extends UnhealthyCounts {
 }
 
 export interface SummaryCalls {
-  /** This RPC is specific to Portolan. It requires read access to every service and node. */
+  /**
+   * Returns a summary of every service and node, and requires read access to all of them. It is specific to Portolan.
+   */
   'Internal.Summary': {
     request: DCSpecificRequest;
     reply: QueryMeta & { readonly Services: readonly ServiceSummary[]; readonly Nodes: readonly NodeSummary[] };

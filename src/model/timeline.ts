@@ -14,7 +14,7 @@ type TimelineKind =
 export interface TimelineEvent {
   /** Increases with every event, and resets when the agent restarts. */
   readonly index: number;
-  /** Wall time, ms. */
+  /** The wall-clock time of the event, in ms since 1970. */
   readonly at: number;
   readonly kind: TimelineKind;
   /** The container's name, or "" if the service was not registered from a container. */

@@ -2,7 +2,7 @@
 import type { DCRequest, QueryMeta } from './query.ts';
 
 export interface UserEvent {
-  /** UUID. */
+  /** The event's UUID. */
   readonly ID: string;
   readonly Name: string;
   readonly Payload: Uint8Array | null;

@@ -82,7 +82,8 @@ export function configEntryProblem(entry: ConfigEntryBody): string | null {
       return nameProblem(entry) ?? splitterProblem(entry);
     case 'service-resolver':
       return nameProblem(entry) ?? resolverProblem(entry);
-    // For these kinds Consul detects a missing name later, with a different message in each case.
+    // For the following kinds Consul detects a missing name only at a later stage, so each kind uses the message of
+    // that stage.
     case 'service-defaults':
       return nameProblem(entry, noService);
     case 'ingress-gateway':

@@ -187,7 +187,7 @@ export function ipFamily(address: string): 0 | 4 | 6 {
 }
 
 /**
- * Validates the rules for proxies and gateways. Both the catalog and the agent apply them.
+ * Validates the fields that are specific to proxies and gateways. Both the catalog and the agent call it.
  * @returns the problems for `multiErrorText`, or an empty list if the service is valid.
  */
 export function kindProblems(

@@ -1,4 +1,4 @@
-/** ACL records and calls on the wire. */
+/** The msgpack wire shapes of ACL records and RPCs. */
 import { optOmitEmpty, opt, record, type Shape, shapes, text } from '../../codec/index.ts';
 import { byteStringOf } from '../../lib/index.ts';
 import type {

@@ -67,7 +67,10 @@ const copies = record<CallReply<'Internal.Copies'>>({
   Copies: rows(record<ReplicationState>({ What: str, LastSuccess: str, Error: str })),
 });
 
-/** The wire request is a complete CA Raft command, but only its configuration is used. */
+/**
+ * Consul sends a complete CA Raft command as this request. Only the configuration is used, and the other fields are
+ * ignored.
+ */
 const configurationSet = record<CallRequest<'ConnectCA.ConfigurationSet'>>(
   { Datacenter: str, Config: connect.unnamedCaConfiguration, Token: parts.writeFields.Token },
   { Op: str, Index: index, Roots: list(connect.caRoot), ProviderState: nullable(connect.caProviderState) },

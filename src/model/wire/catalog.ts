@@ -1,4 +1,4 @@
-/** Nodes, services and checks on the wire. */
+/** The msgpack wire shapes of nodes, services and checks. */
 import { optOmitEmpty, nil, opt, record, shapes } from '../../codec/index.ts';
 import type { DeregisterRequest, RegisterRequest, Unindexed } from '../calls.ts';
 import type {
@@ -70,7 +70,7 @@ const proxyConfig = record<ConnectProxyConfig>({
   MeshGateway: meshGateway,
   Expose: expose,
 });
-/** A sidecar definition is never sent to a server, because the agent registers it as a separate service. */
+/** `SidecarService` is always nil on the wire, because the agent registers a sidecar as a separate service. */
 const serviceConnect = record<ServiceConnect>({ Native: opt(bool) }, { SidecarService: nil });
 
 const serviceFields = {
@@ -88,7 +88,10 @@ const serviceFields = {
   Connect: serviceConnect,
   LocallyRegisteredAsSidecar: opt(bool),
 };
-/** These fields come last, because the array encoding identifies fields by position. */
+/**
+ * The fields that newer Consul versions added. They come last, because the array encoding identifies fields by
+ * position.
+ */
 const newerServiceFields = { SocketPath: optOmitEmpty(str), Locality: optOmitEmpty(nullable(locality)) };
 export const nodeService = record<NodeService>({ ...serviceFields, ...raftIndexFields, ...newerServiceFields });
 export const givenService = record<Given<NodeService>>({

@@ -22,7 +22,10 @@ export function rows<T>(item: Shape<T>): Shape<readonly T[]> {
   return converted(list(item), { to: (items) => (items.length === 0 ? null : items), from: (items) => items ?? [] });
 }
 
-/** A list that is an entire reply. Consul allocates it before the call, so it never sends nil and cannot read nil. */
+/**
+ * The shape of a reply that is only a list. An empty list is never encoded as nil, because Consul neither sends nor
+ * accepts nil as a whole reply.
+ */
 export const replyList = shapes.fullList;
 
 export const raftIndexFields = { CreateIndex: index, ModifyIndex: index };
@@ -44,7 +47,7 @@ export const queryOptionsFields = {
 };
 export const queryOptions = record<QueryOptions>(queryOptionsFields);
 
-/** Servers of this version leave the consistency level empty, because the agent sets it. */
+/** `ConsistencyLevel` exists only on the wire. Servers send it empty, because the calling agent sets it. */
 export const metaOnWire = { ConsistencyLevel: str };
 export const queryMetaFields = { Index: index, LastContact: durationNs, KnownLeader: bool };
 export const queryMeta = record<QueryMeta>(queryMetaFields, metaOnWire);

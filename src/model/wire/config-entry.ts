@@ -1,6 +1,6 @@
 /**
- * Config entries on the wire. These types have custom marshaling: a raw string that contains the kind followed by the
- * entry. A `proxy-defaults` entry is nested in a second raw string.
+ * The msgpack wire shapes of config entries. Consul encodes these types as a raw string that contains the kind followed
+ * by the entry. A `proxy-defaults` entry is nested in a second raw string.
  */
 import {
   converted,
@@ -189,7 +189,8 @@ function entryShape(kind: string): Shape<ConfigEntry> {
 
 function readEntry(reader: MsgpackReader, kind: string): ConfigEntry {
   const entry = entryShape(kind).read(reader);
-  // The kind prefix is authoritative, because agents leave the entry's Kind empty in a delete request.
+  // The kind that precedes the entry overrides the entry's Kind field, because agents leave that field empty in a
+  // delete request.
   return entry.Kind === kind ? entry : ({ ...entry, Kind: kind } as ConfigEntry);
 }
 
@@ -278,7 +279,10 @@ export const configEntryResponse = sequence<EntryReply>(
 );
 
 type EntriesReply = QueryMeta & { readonly Kind: string; readonly Entries: readonly ConfigEntry[] };
-/** A list of entries of one kind. In a list of all kinds each entry uses its own shape, which Consul cannot decode. */
+/**
+ * Creates the shape of a reply that lists the entries of one kind. If the reply lists all kinds, each entry is encoded
+ * with the shape of its own kind, and Consul cannot decode the result.
+ */
 function entriesShape(kind: string): Shape<EntriesReply> {
   const entry: Shape<ConfigEntry> = {
     write: (writer, value) => entryShape(value.Kind).write(writer, value),

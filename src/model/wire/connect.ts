@@ -1,4 +1,4 @@
-/** The certificate authority, intentions and discovery chains on the wire. */
+/** The msgpack wire shapes of the certificate authority, intentions and discovery chains. */
 import { converted, opt, record, type Shape, shapes, text } from '../../codec/index.ts';
 import type { RaftIndex } from '../catalog.ts';
 import type {

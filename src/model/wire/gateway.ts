@@ -1,4 +1,4 @@
-/** Gateways, federation states and proxy settings on the wire. */
+/** The msgpack wire shapes of gateways, federation states and proxy settings. */
 import { opt, record, shapes, text } from '../../codec/index.ts';
 import type { FederationState, FederationStateQuery, FederationStateRequest } from '../federation-state.ts';
 import type { GatewayService, ServiceDumpRequest, ServiceInfo } from '../gateway.ts';
@@ -60,7 +60,7 @@ export const summary = record<SummaryCalls['Internal.Summary']['reply']>(
   metaOnWire,
 );
 const { NodeMetaFilters: _, Datacenter, ...restFields } = dcSpecificFields;
-/** This request has no node metadata filter. */
+/** `NodeMetaFilters` is omitted, because Consul's wire format of this request does not have that field. */
 export const serviceDumpRequest = record<Omit<ServiceDumpRequest, 'NodeMetaFilters'>>({
   Datacenter,
   ServiceKind: opt(str),

@@ -1,4 +1,4 @@
-/** Keys, sessions and coordinates on the wire. */
+/** The msgpack wire shapes of KV entries, sessions and coordinates. */
 import { opt, record, shapes, text } from '../../codec/index.ts';
 import type { KeyListRequest, KeyRequest } from '../calls.ts';
 import type { Coordinate, CoordinateUpdateRequest, DatacenterMap, NodeCoordinate } from '../coordinate.ts';

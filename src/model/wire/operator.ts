@@ -1,4 +1,4 @@
-/** The operator and server status RPCs on the wire. */
+/** The msgpack wire shapes of the operator and server status RPCs. */
 import { converted, goZeroTime, opt, record, shapes, text } from '../../codec/index.ts';
 import { memberStatus } from '../member.ts';
 import type {

@@ -1,4 +1,4 @@
-/** Prepared queries on the wire. */
+/** The msgpack wire shapes of prepared queries. */
 import { opt, record, shapes, text } from '../../codec/index.ts';
 import type {
   PreparedQuery,

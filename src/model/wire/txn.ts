@@ -1,4 +1,4 @@
-/** Transactions on the wire. */
+/** The msgpack wire shapes of transactions. */
 import { converted, opt, record, shapes, type Shape } from '../../codec/index.ts';
 import type { HealthCheck, Node, NodeService } from '../catalog.ts';
 import type { DirEntry } from '../kv.ts';
