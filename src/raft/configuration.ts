@@ -14,7 +14,7 @@ export interface Server {
   readonly Suffrage: Suffrage;
   /** The node ID, or the address in Raft protocol 2. */
   readonly ID: string;
-  /** `ip:port`. */
+  /** The server's Raft address, as `ip:port`. */
   readonly Address: string;
 }
 

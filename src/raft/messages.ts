@@ -22,7 +22,7 @@ interface Addressed {
 }
 
 export interface AppendEntriesRequest extends Addressed {
-  /** null in a heartbeat. */
+  /** The entries to append, or null in a heartbeat. */
   readonly Entries: readonly LogEntry[] | null;
   /** The leader's address. */
   readonly Leader: string;
@@ -58,7 +58,10 @@ interface RequestVoteResponse {
   readonly Term: number;
 }
 
-/** Asks whether a server would grant its vote, without changing any term. Later hashicorp/raft releases added it. */
+/**
+ * Asks whether a server would grant its vote, without changing any term. Only later hashicorp/raft releases support
+ * this request.
+ */
 export interface RequestPreVoteRequest extends Addressed {
   readonly Addr: string;
   readonly ID: string;

@@ -24,7 +24,7 @@ import { FileStableStore } from './storage/stable-store.ts';
 import type { RaftStores } from './storage/stores.ts';
 
 const peersFile = 'peers.json';
-/** Instructions for the operator. */
+/** The file in which the server writes recovery instructions for the operator. */
 const peersInfoFile = 'peers.info';
 
 const peersBytesMax = 1024 * 1024;
@@ -57,8 +57,9 @@ export interface PeersFileOptions {
 }
 
 /**
- * Installs the configuration in `peers.json` and deletes the file, if there is one. Call it before the stores are opened.
- * @throws Error if the file cannot lead to a leader or the recovery fails. The file is kept.
+ * Installs the configuration in `peers.json` and deletes the file, if there is one. Call it before the stores are
+ * opened.
+ * @throws Error if the listed servers could not elect a leader or the recovery fails. The file is then kept.
  */
 export async function recoverFromPeersFile(options: PeersFileOptions): Promise<void> {
   const { disk, directory, clock, logger } = options;
@@ -71,7 +72,8 @@ export async function recoverFromPeersFile(options: PeersFileOptions): Promise<v
   try {
     const configuration = parsePeers(await readFile(disk, path));
     checkPeers(configuration, options);
-    // These stores have no monitor, because the recovery must fail on a full disk instead of waiting.
+    // The stores are opened without a disk monitor, which would retry failed writes. The recovery must fail on a full
+    // disk instead of waiting.
     const snapshots = await DirectorySnapshotStore.open({ disk, directory: `${directory}/snapshots`, clock });
     const log = await SegmentedLog.open({ disk, directory: `${directory}/log`, logger });
     const stable = await FileStableStore.open(disk, directory, 'term');
@@ -110,7 +112,10 @@ async function readFile(disk: Disk, path: string): Promise<Uint8Array> {
   }
 }
 
-/** @param content The file content, in any self-identifying text encoding. @throws ConfigurationError */
+/**
+ * Parses the content of `peers.json`. The text encoding of bytes is detected automatically.
+ * @throws ConfigurationError if the content is not a valid list of servers.
+ */
 export function parsePeers(content: Uint8Array | string): Configuration {
   let peers: unknown;
   try {
@@ -126,7 +131,7 @@ export function parsePeers(content: Uint8Array | string): Configuration {
 }
 
 function serverOf(peer: unknown): Server {
-  // Consul ignores the case of the keys.
+  // The keys are converted to lower case, because Consul ignores their case.
   const entries = typeof peer === 'object' && peer !== null ? Object.entries(peer) : [];
   const fields: Record<string, unknown> = Object.fromEntries(entries.map(([key, value]) => [key.toLowerCase(), value]));
   const { id, address, non_voter: nonVoter = false } = fields;

@@ -89,7 +89,7 @@ export class RaftNode {
   #hasSeenLeader = false;
   /** The commit index that was recovered from the disk. */
   readonly #recoveredIndex: number;
-  /** The index in the commit record. */
+  /** The commit index that was last saved in the commit record on disk. */
   #recordedIndex: number;
   #conflict: RaftHealth['conflict'];
   #stopped: Error | undefined;
@@ -149,8 +149,8 @@ export class RaftNode {
     return this.#core.role === 'leader' && this.#stopped === undefined;
   }
   /**
-   * Whether the lease rules out that another server has been elected. It is false on a leader whose process was paused
-   * long enough for the followers to time out, until that leader has contacted them again.
+   * Whether this server is the leader and no other server can have been elected yet. After a process pause that was
+   * long enough for the followers to time out, it is false until the leader has contacted them again.
    */
   get isLeaseHeld(): boolean {
     return this.isLeader && this.#options.clock.monotonicMs() < this.#core.safeUntilMs;
@@ -192,7 +192,8 @@ export class RaftNode {
   }
   get health(): RaftHealth {
     const { Servers } = this.#core.configuration.configuration;
-    // A follower sends no requests, so it cannot tell whether earlier failures persist.
+    // A follower reports no peer failures, because it sends no requests and cannot tell whether earlier failures
+    // persist.
     const failures = this.#core.role === 'follower' ? [] : [...this.#sender.failures];
     return {
       diskFailure: this.diskFailure,
@@ -342,7 +343,7 @@ export class RaftNode {
       const sink = await this.#options.snapshots.create({ index, term, configuration, configurationIndex });
       try {
         for await (const chunk of archive.chunks()) await sink.write(chunk);
-        // A full disk must be detected before the state is replaced.
+        // The snapshot is flushed first, so that a full disk fails the restore before the state is replaced.
         await sink.finish();
         await this.#applier.exclusively(async () => {
           this.#assertLeader(term);
@@ -357,7 +358,8 @@ export class RaftNode {
         throw error;
       }
     } catch (error) {
-      // The in-memory state no longer matches the log. The disk is authoritative, so the node must stop and recover.
+      // If the state was already replaced, it no longer matches the log, so the node must stop and recover from its
+      // disk.
       if (replaced) this.#fail(error as Error);
       else this.#step({ kind: 'restoreEnd', position: undefined });
       throw error;
@@ -436,7 +438,7 @@ export class RaftNode {
     if (this.#core.role !== 'leader' || this.#core.term !== term) throw rejectionError('leadership lost');
   }
 
-  // --- steps --------------------------------------------------------------------------------------------------------
+  // --- core events and actions --------------------------------------------------------------------------------------
 
   /** Feeds an event to the core. Events raised while its actions are being performed are queued. */
   #step(event: RaftEvent): void {
@@ -574,7 +576,8 @@ export class RaftNode {
     const { commitIndex } = this.#core;
     if (leadership.role !== 'leader') {
       this.#futures.abort(rejectionError('leadership lost'), (at) => at > commitIndex);
-      // The core rejects the queued proposals, which would otherwise wait for a write that may never complete.
+      // Queued proposals are passed to the core now, which rejects them. They would otherwise wait for a disk write
+      // that may never complete.
       this.#flush();
     }
     if (leadership.role === 'follower' && leadership.leader !== '') this.#sender.failures.clear();

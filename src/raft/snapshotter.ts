@@ -23,7 +23,9 @@ export const snapshotVersionMax = 1;
 /** The approximate time slice for writing a snapshot, in ms. */
 const snapshotSliceMs = 2;
 
-/** The number of snapshot intervals for which a failed snapshot is reported. It lasts until the next attempt. */
+/**
+ * A failed snapshot is reported for this many snapshot intervals, which is long enough to last until the next attempt.
+ */
 const failureIntervals = 3;
 
 export interface SnapshotterOptions {
@@ -55,7 +57,10 @@ export class Snapshotter {
     this.#options = options;
   }
 
-  /** The disk error of a recent attempt to write a snapshot. The disk may still have room for the log. */
+  /**
+   * The disk error of a recent attempt to write a snapshot. It is separate from log failures, because a disk that is
+   * too full for a snapshot may still have room for the log.
+   */
   get diskFailure(): DiskFailure | undefined {
     const { clock, timing } = this.#options;
     const last = this.#lastFailure;
@@ -83,7 +88,10 @@ export class Snapshotter {
     this.#timer?.cancel();
   }
 
-  /** @throws RaftError `nothing-new` when nothing was applied since the last one. */
+  /**
+   * Takes a snapshot.
+   * @throws RaftError `nothing-new` if nothing was applied since the last snapshot.
+   */
   async take(): Promise<SnapshotMeta> {
     if (this.#isTaking) throw new RaftError('snapshot-in-progress', 'another snapshot is in progress');
     this.#isTaking = true;
@@ -115,7 +123,7 @@ export class Snapshotter {
     this.#incoming.set(replyId, { request, body });
   }
 
-  /** Releases a request after its response, which invalidates the body. */
+  /** Forgets an incoming snapshot request once it has been answered, because its body can no longer be read. */
   releaseIncoming(replyId: number): void {
     this.#incoming.delete(replyId);
   }

@@ -42,7 +42,8 @@ export async function recover(
     const reset = log.reset(position.index + 1);
     await (monitor?.unlessFailed(reset) ?? reset);
   }
-  // The term before the first entry is not stored, so the first entry serves as the log base.
+  // The core needs the term of the position before its first entry, and that term is not stored. The first stored entry
+  // is therefore used as that position.
   const first = log.firstIndex > 1 ? (await log.read(log.firstIndex, log.firstIndex, 0))[0] : undefined;
   const logBase = first !== undefined && first.Index <= position.index ? positionOf(first) : position;
   return {

@@ -25,7 +25,10 @@ interface Proposal {
   readonly extensions: Uint8Array | null;
 }
 
-/** The caller chooses the IDs, and the resulting actions refer to them. */
+/**
+ * An input of the Raft core. The caller chooses an event's `id` or `replyId`, and the resulting actions carry the same
+ * value.
+ */
 export type RaftEvent =
   | { readonly kind: 'tick' }
   /** The disk has failed or recovered. `failure` is why it cannot be written, or undefined after a recovery. */

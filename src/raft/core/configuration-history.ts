@@ -34,7 +34,8 @@ export class ConfigurationHistory {
 
   stored(index: number, configuration: Configuration): void {
     invariant(index > this.latest.index, `configuration ${index} does not follow ${this.latest.index}`);
-    // A leader stores a new configuration only after the previous one is committed.
+    // A leader stores a new configuration only after the previous one is committed, so the previous one becomes the
+    // committed one here.
     this.#history = [this.latest, { index, configuration }];
   }
 

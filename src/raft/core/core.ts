@@ -144,7 +144,7 @@ export class RaftCore {
   #electionDueMs: number;
   /** Why the disk cannot be written. While it is set, this server takes no part in elections and replication. */
   #diskFailure: string | undefined;
-  /** The time of the leader's last request that was rejected because of the disk, in monotonic ms. */
+  /** When the leader last sent a request while the local disk was failing, in monotonic ms. */
   #leaderSeenMs = Number.NEGATIVE_INFINITY;
   #tally: Tally | undefined;
   #preVoting = false;
@@ -173,7 +173,8 @@ export class RaftCore {
       this.#commitIndex = committed.index;
       this.#configurations.committedThrough(committed.index);
     }
-    // A follower may have persisted entries of a term without having persisted that term as its current term.
+    // After a crash, the log may contain entries of a term that was not yet saved as the current term. The higher of
+    // the two terms is used.
     this.#hard =
       this.#terms.last.term > options.hard.currentTerm
         ? { ...options.hard, currentTerm: this.#terms.last.term }
@@ -221,9 +222,9 @@ export class RaftCore {
   }
 
   /**
-   * The time before which no other server can be elected, in monotonic ms. It lies after the end of the lease, because
-   * the followers' heartbeat timeout is longer than the lease. Half of that difference is reserved for clock drift. A
-   * tick is always due before this time.
+   * The time before which no other server can be elected, in monotonic ms. Followers start an election only after their
+   * heartbeat timeout, which is longer than the lease. This time is therefore the end of the lease plus half of the
+   * difference, and the other half allows for clock drift. The next `tick` is always due before this time.
    */
   get safeUntilMs(): number {
     const { heartbeatTimeoutMs, leaderLeaseMs } = this.#timing;
@@ -305,7 +306,7 @@ export class RaftCore {
     return this.#actions;
   }
 
-  // --- time ---------------------------------------------------------------------------------------------------------
+  // --- timeouts -----------------------------------------------------------------------------------------------------
 
   #tick(): void {
     const leadership = this.#leadership;
@@ -567,7 +568,8 @@ export class RaftCore {
       this.#actions.push({ kind: 'conflict', leader: request.Leader, error });
       this.#replyError(replyId, 'appendEntries', error);
     };
-    // A correct peer never sends such a request. The fault is not local, so this server rejects it and keeps running.
+    // A correct peer never claims leadership in this leader's term. The fault is the peer's, so this server rejects the
+    // request and keeps running.
     if (this.#role === 'leader' && request.Term === this.term) {
       reject(`two leaders in term ${request.Term}: this server and ${request.Leader}`);
       return;
@@ -705,7 +707,7 @@ export class RaftCore {
     this.#actions.push({ kind: 'compactLog', through });
   }
 
-  // --- the disk -----------------------------------------------------------------------------------------------------
+  // --- persistence --------------------------------------------------------------------------------------------------
 
   #save(state: HardState): number {
     this.#hard = state;
@@ -715,7 +717,10 @@ export class RaftCore {
     return sequence;
   }
 
-  /** Pending writes stay pending during a failure, so the responses that depend on them are still withheld. */
+  /**
+   * Handles a disk failure or recovery. After a failure, a leader or candidate steps down. Pending writes stay pending,
+   * so the responses that depend on them are still withheld.
+   */
   #diskChanged(failure: string | undefined): void {
     this.#diskFailure = failure;
     if (failure === undefined) {
@@ -727,7 +732,8 @@ export class RaftCore {
     const followers = this.#otherVoters().flatMap(({ ID }) => this.#leadership?.followers.get(ID) ?? []);
     const [successor] = followers.toSorted((a, b) => b.matchIndex - a.matchIndex || b.lastContactMs - a.lastContactMs);
     this.#becomeFollower('');
-    // The successor starts an election at once instead of waiting for its heartbeat timeout.
+    // TimeoutNow makes the most up-to-date follower start an election at once instead of waiting for its heartbeat
+    // timeout.
     if (successor !== undefined) {
       this.#send(successor.id, successor.address, { rpc: 'timeoutNow' }, { kind: 'timeoutNow', term: this.term });
     }
@@ -796,8 +802,8 @@ export class RaftCore {
     } else if (message.rpc === 'appendEntries' && pending.kind === 'append') {
       follower.inFlight--;
       const { Success, LastLog, NoRetryBackoff } = message.response;
-      // If the sender omitted entries to limit the request size, the follower rejects the next pipelined request, and
-      // that rejection corrects the next index.
+      // The sender may have sent fewer entries than planned to limit the request size, so `sentIndex` takes precedence.
+      // The follower then rejects the next pipelined request, which corrects `nextIndex`.
       if (Success) follower.accepted(sentIndex ?? pending.through);
       else follower.rejected(pending.prevIndex, LastLog, NoRetryBackoff, this.#nowMs);
       this.#updateCommit(leadership);
@@ -853,7 +859,7 @@ export class RaftCore {
     if (this.#tally!.won) this.#campaign(false);
   }
 
-  // --- leading ------------------------------------------------------------------------------------------------------
+  // --- leader operations --------------------------------------------------------------------------------------------
 
   #appendAsLeader(
     drafts: readonly {
@@ -1064,7 +1070,8 @@ export class RaftCore {
       if (!(error instanceof ConfigurationError)) throw error;
       return { rejection: { invalid: error.message } };
     }
-    // A configuration takes effect before it is committed, so one without a reachable quorum could not be undone.
+    // The change is accepted only if a quorum of the new voters is reachable. A configuration takes effect before it is
+    // committed, so without that quorum it could not be undone.
     const voters = votersOf(changed);
     const reachable = voters.filter(({ ID }) => this.#isReachable(leadership, ID)).length;
     if (reachable >= quorumOf(voters.length)) return changed;
@@ -1073,7 +1080,10 @@ export class RaftCore {
     return { rejection: { invalid: `the change would leave the cluster without a quorum: only ${counts}` } };
   }
 
-  /** A server that is not in the configuration yet has never been contacted, and counts as reachable. */
+  /**
+   * Returns whether the server has responded within the lease. A server that is not in the configuration yet has never
+   * been contacted, and counts as reachable.
+   */
   #isReachable(leadership: Leadership, id: string): boolean {
     const follower = leadership.followers.get(id);
     if (follower === undefined) return true;
@@ -1138,7 +1148,8 @@ export class RaftCore {
   }
 
   #bootstrap(id: number, configuration: Configuration): void {
-    // Elections start at term 2, so an empty log in term 1 is left from a bootstrap whose entry was never stored.
+    // Term 1 with an empty log may be bootstrapped again. Elections start at term 2, so that state can only result from
+    // a bootstrap whose entry was never stored.
     if (this.#terms.last.index !== 0 || this.#snapshot.index !== 0 || this.term > 1) {
       this.#reject(id, 'already bootstrapped');
       return;
@@ -1172,7 +1183,8 @@ export class RaftCore {
   }
 
   /**
-   * The snapshot replaces the whole log. The followers' logs are then too short, so the leader sends them the snapshot.
+   * Ends a restore by replacing the whole log with the snapshot at `position`. The followers' logs then end before the
+   * leader's log starts, so the leader sends them the snapshot.
    */
   #endRestore(position: LogPosition | undefined): void {
     const leadership = this.#leadership;

@@ -24,8 +24,8 @@ export interface VoteDecision {
 }
 
 /**
- * Applies the rules in the same order as hashicorp/raft. The first rejecting rule also decides whether the term is
- * adopted.
+ * Decides whether to grant a vote, with the checks in the same order as in hashicorp/raft. The order matters, because a
+ * request that fails one of the first two checks does not change the local term.
  */
 export function decideVote(voter: VoterState, request: RequestVoteRequest): VoteDecision {
   if (voter.leader !== '' && voter.leader !== request.Candidate && !request.LeadershipTransfer) {
@@ -33,8 +33,9 @@ export function decideVote(voter: VoterState, request: RequestVoteRequest): Vote
   }
   if (request.Term < voter.hard.currentTerm) return { granted: false, adoptTerm: false };
   const adoptTerm = request.Term > voter.hard.currentTerm;
-  // A request names its candidate only by address, and another server may have that address by now. Unlike
-  // hashicorp/raft, this server therefore never repeats a vote. Candidates send one request per term.
+  // Unlike hashicorp/raft, this server never grants a second vote in a term, even to the same candidate. A request
+  // names its candidate only by address, and another server may have that address by now. Candidates send one request
+  // per term, so they need no second vote.
   if (voter.hard.votedTerm === request.Term) return { granted: false, adoptTerm };
   return { granted: isUpToDate(request, voter.last), adoptTerm };
 }

@@ -36,7 +36,9 @@ export class Follower {
   inFlight = 0;
   snapshotInFlight = false;
   heartbeatInFlight = false;
-  /** When the commit index must be sent again, in ms. */
+  /**
+   * When the next AppendEntries request is due even without new entries, to update the follower's commit index, in ms.
+   */
   keepaliveDueMs: number;
   heartbeatDueMs: number;
   #failures = 0;
@@ -84,7 +86,8 @@ export class Follower {
   /** Records a request without a response. The requests pipelined after it may have been lost too. */
   failed(nowMs: number): void {
     this.nextIndex = this.matchIndex + 1;
-    // When a whole pipeline fails, only its first and last request count as failures.
+    // A failed pipeline fails all its requests at once. Only the first and the last count, so that the backoff does not
+    // grow with the pipeline's length.
     if (this.streaming || this.inFlight === 0) this.#failures++;
     this.streaming = false;
     this.#retryAtMs = nowMs + backoffMs(this.#failures);
@@ -96,7 +99,7 @@ export class Follower {
    */
   heartbeatCompleted(ok: boolean, nowMs: number, heartbeatTimeoutMs: number): void {
     this.heartbeatInFlight = false;
-    // The follower is available again, so its entries need not wait for their backoff.
+    // The follower responds again after failed heartbeats, so the backoff for sending entries is cancelled.
     if (ok && this.#heartbeatFailures > 0) this.#retryAtMs = 0;
     this.#heartbeatFailures = ok ? 0 : this.#heartbeatFailures + 1;
     this.#heartbeatRetryAtMs = nowMs + Math.min(backoffMs(this.#heartbeatFailures), heartbeatTimeoutMs / 2);

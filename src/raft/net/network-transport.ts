@@ -205,7 +205,8 @@ class ClientConnection {
       this.#disconnect(error as Error);
     } finally {
       this.#dialling = undefined;
-      // A new request arrived while the previous dial was being abandoned.
+      // A request that arrived while the previous connection attempt was being abandoned is still unsent, so dial
+      // again.
       if (this.#stream === undefined && this.#unsent.length > 0) this.#dialling = this.#dial();
     }
   }

@@ -16,10 +16,13 @@ export const requestTimeoutMs = 10_000;
 /** A snapshot transfer may take one request timeout for each block of this many bytes. */
 export const snapshotBytesPerTimeout = 256 * 1024;
 
-/** The limit on partially received requests across all connections of one address. It equals the largest request. */
+/**
+ * The maximum total size of partially received requests across all connections from one address, in bytes. It equals
+ * the maximum request size.
+ */
 export const unfinishedBytesMax = 64 * 1024 * 1024;
 
-/** The maximum request size, in bytes. It is twice the size of 64 entries of the largest usual size. */
+/** The maximum request size, in bytes. It is twice the size of a full batch of 64 entries of 512 KiB each. */
 const requestBytesMax = 64 * 1024 * 1024;
 
 /** The maximum number and total size of requests that await a response. Above either limit, reading pauses. */

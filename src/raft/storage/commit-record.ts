@@ -11,7 +11,7 @@ import { type LogPosition, logStart } from '../log-entry.ts';
 
 const positionBytes = 16;
 const recordBytes = positionBytes + 4;
-/** The minimum interval between two writes, in ms. A crash loses at most this much of the record. */
+/** The minimum interval between two writes, in ms. After a crash, the record is outdated by at most this time. */
 const writeIntervalMs = 50;
 
 export class CommitRecord {
@@ -72,7 +72,7 @@ export class CommitRecord {
       this.#file ??= await this.#disk.open(this.#path, { create: true });
       await this.#file.write(bytes, 0);
     } catch {
-      // The writes to the log detect and report a disk failure.
+      // The error is ignored, because the record is optional and the writes to the log detect a disk failure.
       await this.#closeFile();
     }
   }

@@ -10,8 +10,8 @@ const timeoutMsDefault = 10_000;
 /** The pause before a failed operation is repeated, in ms. */
 const retryMsDefault = 1_000;
 /**
- * The number of steps in which the timeout is counted. A pause of the whole process counts as only one step, so it does
- * not make an operation overdue.
+ * The timeout is counted in this many timer ticks instead of in elapsed time. A pause of the whole process then counts
+ * as only one tick and does not make an operation overdue.
  */
 const timeoutSteps = 10;
 

@@ -12,18 +12,19 @@ export interface RaftDirectoryOptions extends Pick<SegmentedLogOptions, 'segment
   readonly directory: string;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Replaces the monitor with the default timeouts. */
+  /** A disk monitor to use instead of the default one, for example with other timeouts. */
   readonly monitor?: DiskMonitor;
 }
 
 /**
- * An existing directory also opens on a full disk. The monitor then reports the failure.
+ * Opens the stores. This succeeds even on a full disk if the directory exists, and the monitor then reports the
+ * failure.
  * @throws Error if the stored data is corrupt or cannot be read.
  */
 export async function openRaftDirectory(options: RaftDirectoryOptions): Promise<RaftStores> {
   const { disk, directory, clock, monitor = new DiskMonitor({ clock }) } = options;
   await disk.makeDirectory(directory);
-  // Unfinished snapshots are removed first, because they may be what fills the disk.
+  // The snapshot store is opened first, because that removes unfinished snapshots, which may be what fills the disk.
   const snapshots = await DirectorySnapshotStore.open({ disk, directory: `${directory}/snapshots`, clock });
   const log = await SegmentedLog.open({ ...options, directory: `${directory}/log`, monitor });
   const stable = await FileStableStore.open(disk, directory, 'term', monitor);

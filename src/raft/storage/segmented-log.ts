@@ -85,7 +85,7 @@ export class SegmentedLog implements LogStore {
   /** The segments on disk, including the effect of the operation in progress. The list is never empty. */
   readonly #segments: Segment[] = [];
   readonly #monitor: DiskMonitor | undefined;
-  /** The last segment. It is opened on demand and closed after an error. */
+  /** The open file of the last segment. It is opened on demand and closed after an error. */
   #file: DiskFile | undefined;
   /** The entries from `#cacheFirst` to `#lastIndex`. It includes queued entries, which makes them visible to `read`. */
   #cache: LogEntry[] = [];
@@ -143,7 +143,8 @@ export class SegmentedLog implements LogStore {
     }
     if (segments.length === 0) segments.push(emptySegment(directory, 1));
     const log = new SegmentedLog(options, segments);
-    // If the previous process ended after a failed sync, its last write may exist only in the kernel's cache.
+    // The last write of the previous process is repeated, because after a failed sync it may exist only in the kernel's
+    // cache.
     const written = log.#change(() => log.#step(() => writeEnd(disk, directory, segments.at(-1)!, unconfirmed)));
     await (options.monitor?.unlessFailed(written) ?? written);
     return log;
@@ -327,7 +328,7 @@ export class SegmentedLog implements LogStore {
     });
     for (const offset of offsets) segment.offsets.push(offset);
     segment.end += size;
-    // Opening the file again discards the space that was preallocated before.
+    // If the write was retried, reopening the file has reset `preallocated` to 0, so the difference may be negative.
     segment.preallocated = fits ? Math.max(0, segment.preallocated - size) : preallocated;
     this.#durableIndex = lastIndex;
     this.#trimCache();
@@ -335,7 +336,8 @@ export class SegmentedLog implements LogStore {
 
   /** Returns how many bytes to preallocate after a write that extends the file. */
   #preallocationAfter(position: number, bytes: number): number {
-    // Large writes would use up the space immediately, so every byte would be written twice.
+    // Nothing is preallocated after a large write. The next one would use up the space at once, so every byte would be
+    // written twice.
     if (bytes > preallocateBytes / 4) return 0;
     return Math.max(0, Math.min(preallocateBytes, this.#segmentBytes - position - bytes));
   }
@@ -557,8 +559,8 @@ async function loadSegment(
     const record = readRecord(bytes, at);
     const isMark = record?.entry.Type === markType && record.entry.Index === index - 1;
     if (record === undefined || (!isMark && record.entry.Index !== index)) {
-      // Trailing zeros are unused preallocated space. If they replaced entries of an earlier segment, the gap to the
-      // next segment reveals it.
+      // Trailing zeros are treated as unused preallocated space. If zeros have overwritten entries in a segment other
+      // than the last, `open` detects the gap to the next segment.
       const torn = bytes.subarray(at).findLastIndex((byte) => byte !== 0) + 1;
       if (torn > 0) {
         if (!isLast || isKnownDurable(bytes, at, index)) throw damaged(path, at, index);

@@ -28,7 +28,7 @@ export interface DirectorySnapshotStoreOptions {
   readonly disk: Disk;
   readonly directory: string;
   readonly clock: Clock;
-  /** Snapshots to keep. */
+  /** The number of snapshots to keep. */
   readonly kept?: number;
 }
 
@@ -59,7 +59,8 @@ export class DirectorySnapshotStore implements SnapshotStore {
     const id = `${point.term}-${point.index}-${this.#clock.wallMs()}`;
     const temporary = `${this.#directory}/${id}${temporarySuffix}`;
     await this.#disk.remove(temporary);
-    // If the volume is unmounted, a snapshot in a new directory would allow the log on the volume to be compacted.
+    // Parent directories are not created. If the volume is unmounted, the snapshot would be written to another disk,
+    // and the log on the volume would be compacted although its snapshot is missing there.
     await this.#disk.makeDirectory(temporary, { parents: false });
     const file = await this.#disk.open(`${temporary}/${stateFile}`, { create: true });
     const crc = new Crc64();
