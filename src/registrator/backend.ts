@@ -32,15 +32,15 @@ export interface IdOwners {
   readonly checks: ReadonlyMap<string, string>;
 }
 
-/** The checks that a service has now and that its new definition lacks. */
+/** The registered checks of a service that are not in its new definition, and how to treat them. */
 interface OtherChecks {
   /** The IDs of the checks to keep, which a configuration file or the API has added. */
   readonly keep: readonly string[];
   /** The IDs of the checks to remove, which come from an earlier definition. */
   readonly remove: readonly string[];
   /**
-   * The service's previous ID, after its container was renamed. Its maintenance mode moves to the new service, and so
-   * do the checks from the API if the backend can read their definitions.
+   * The service's previous ID, if its container was renamed. The backend moves the maintenance mode from that ID to the
+   * new one. It also moves checks that were added through the API, if it can read their definitions.
    */
   readonly previousId?: string | undefined;
 }
@@ -60,13 +60,16 @@ export interface RegistrationBackend {
   /** Reads one service and the owners of some checks. It is called before every write, so it must be cheap. */
   holders(serviceId: string, checkIds: readonly string[], signal?: AbortSignal): Promise<IdOwners>;
   /**
-   * Creates or replaces a service with exactly these checks and those in `others.keep`; checks with the same ID keep
-   * their status.
+   * Creates or replaces a service. Afterwards it has exactly the checks in the definition and in `others.keep`. A check
+   * that already exists keeps its status.
    */
   register(definition: ServiceDefinition, signal?: AbortSignal, others?: OtherChecks): Promise<void>;
   deregister(serviceId: string, signal?: AbortSignal): Promise<void>;
   /** Disables a service's maintenance mode. A backend without that mode omits the method. */
   endMaintenance?(definition: ServiceDefinition & { readonly id: string }, signal?: AbortSignal): Promise<void>;
-  /** Sets the status of a TTL check that the registrator updates, such as the HEALTHCHECK mirror or an exit note. */
+  /**
+   * Sets the status of a TTL check that the registrator updates, such as the check that reports a container's
+   * HEALTHCHECK result or its exit code.
+   */
   setCheckStatus(checkId: string, status: CheckStatus, output: string, signal?: AbortSignal): Promise<void>;
 }

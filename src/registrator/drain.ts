@@ -1,6 +1,6 @@
 /**
  * Defines the maintenance reason that `portolan drain` sets. The reason includes the time of the drain, so that the
- * registrator can end it when the container restarts or another container takes over the service ID.
+ * registrator can end the maintenance mode when the container restarts or another container takes over the service ID.
  */
 
 const prefix = 'Drained with "portolan drain" at ';

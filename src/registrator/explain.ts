@@ -75,7 +75,7 @@ export async function explain(
       // The container may have been removed since it was listed.
       if (explained !== undefined) containers.push(explained);
     }
-    // The services of a removed container can stay registered for a while.
+    // Removed containers are included as long as their services are still registered.
     const ids = new Set(listed.map(({ Id }) => Id));
     const removed = reconciled.all().filter(([id, { services }]) => !ids.has(id) && services.length > 0);
     containers.push(...removed.map(([, explained]) => explained));
@@ -193,7 +193,7 @@ function formatContainer(container: ContainerExplanation): string {
     const rows = [
       ['', 'VALUE', 'SOURCE'],
       ...service.decisions.map(({ what, value, because }) => [
-        // Check IDs start with the service ID, which is already shown above.
+        // The service ID is removed from check IDs, because the table already shows it.
         what.replace(/^check service:.*$/, (id) =>
           `check ${id.slice(`check service:${service.id}:`.length)}`.trimEnd(),
         ),

@@ -48,7 +48,10 @@ export interface HostAddress {
 export interface RegistratorOptions {
   /** The first part of every default service ID. It is the host name that gliderlabs/registrator would use. */
   readonly hostname: string;
-  /** Called for every mapping, so the next reconciliation applies a changed address to the services. */
+  /**
+   * Returns the host's current address. It is called for every mapping, so the next reconciliation applies a changed
+   * address to the services.
+   */
   readonly hostAddress: () => HostAddress;
   /** `-ip`: The address of every service, or "" if it is not set. */
   readonly ip: string;
@@ -106,7 +109,7 @@ export interface RegistratorOptions {
   /** Registers ports that are bound to loopback, for use on the same host only. */
   readonly loopback: boolean;
   readonly checkTarget: CheckTarget;
-  /** The check of TCP services that have no other check. Only the in-process agent can run it. */
+  /** The check that is added to TCP services without any other check. Only the in-process agent can run it. */
   readonly defaultCheck: 'none' | 'tcp';
   /** Mirrors the container's HEALTHCHECK as a check. */
   readonly healthcheck: boolean;

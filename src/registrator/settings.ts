@@ -68,7 +68,10 @@ export function withQualifiedIds(settings: Settings, endpoint: string): Settings
   return { ...settings, idPrefix: [settings.hostname, ...parts.filter((part) => part !== '')].join('-') };
 }
 
-/** The agent's host address and loopback interface do not apply to an engine on another host. */
+/**
+ * Returns the option overrides for an engine on another host, where the agent's own address and loopback interface do
+ * not apply.
+ */
 function remoteHostOptions(
   options: RegistratorOptions,
   { remoteAddress }: EngineIdentity,

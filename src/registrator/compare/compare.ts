@@ -34,7 +34,7 @@ export interface Difference extends Finding {
 export interface Comparison {
   /** The number of services that would be registered. */
   readonly wanted: number;
-  /** The number of those services that look the same to clients. */
+  /** The number of those services that are already registered without any difference that clients could see. */
   readonly same: number;
   readonly differences: readonly Difference[];
   /** Services that no registrator on this host created. They are not affected. */
@@ -91,7 +91,8 @@ export function compare(
     const set = labelsWith(decisionOf(service, 'id'), equivalent.id);
     addFindings(equivalent.id, container, [{ what: 'id', registered: equivalent.id, portolan: id, because, set }]);
   }
-  // The advice for a new service depends on all pairs, so it is derived after the matching.
+  // New services are described only after all services are matched, because a suggested setting must not affect a
+  // matched one.
   for (const entry of added) {
     const finding = describeNewService(entry, { pairs, unmatched: [...unmatched.values()], settings });
     addFindings(toRegisteredId(entry.service.id), containerName(entry.mapped.inspect), [finding]);
@@ -144,8 +145,8 @@ export function groupByCause(differences: readonly Difference[]): readonly Cause
 }
 
 /**
- * Returns every service that would be registered. If several containers request the same ID, both registrators pick an
- * arbitrary one, so the container that currently owns the ID is used.
+ * Returns every service that would be registered, once per ID. If several containers request the same ID, either
+ * registrator picks an arbitrary one, so the comparison uses the container that is currently registered under it.
  */
 function uniqueDesiredServices(
   containers: readonly MappedContainer[],
@@ -163,8 +164,8 @@ function uniqueDesiredServices(
 }
 
 /**
- * Returns the host name under which most of these containers are registered. Returns the configured host name if any
- * container uses it or none is registered.
+ * Returns the host name that most of the registered IDs of these containers start with. The configured host name is
+ * returned instead if at least one ID starts with it, or if none of the containers is registered.
  */
 function hostNameOf(
   wanted: readonly DesiredEntry[],

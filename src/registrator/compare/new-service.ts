@@ -62,7 +62,7 @@ function isNamed(service: DesiredService): boolean {
 function canIgnore({ mapped, service }: DesiredEntry, { pairs, unmatched, settings }: Registrations): boolean {
   const port = containerPortOf(service);
   const { name } = service.definition;
-  // With this policy, the number of registered ports determines the names.
+  // With `when-needed`, ignoring a port can remove the port suffix from the names of the container's other services.
   const renamesOthers = settings.naming === 'when-needed';
   const affectsPair = (pair: ServicePair): boolean =>
     pair.mapped === mapped

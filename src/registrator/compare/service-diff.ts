@@ -42,7 +42,10 @@ export interface ServicePair extends DesiredEntry {
 
 export const publishedTwice = 'the port is published more than once, and registrator registers only one binding';
 
-/** @param pairs All matched services. A value that they all share is attributed to a flag. */
+/**
+ * Lists the differences between a registered service and its desired counterpart.
+ * @param pairs All matched services. If all of them have the same extra tag, a flag is suggested instead of a label.
+ */
 export function differencesOf(
   pair: ServicePair,
   pairs: readonly ServicePair[],
@@ -114,7 +117,7 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
     return [{ what: 'address', registered, portolan, because, set }];
   }
   const findings: Finding[] = [];
-  // A container label takes precedence over the flag.
+  // If a label chose the address, the `-ip` flag is not suggested, because the label takes precedence over it.
   const isLabel = /^(?:label|env) /.test(decision.because);
   const settingsFor = (value: string): Setting[] => [
     ...(isLabel ? [] : [flagSetting('ip', value)]),
@@ -150,7 +153,7 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
     findings.push({ what: 'port', registered: String(existing.port), portolan: String(port), because, set: [] });
   }
   const ipv6 = taggedAddresses?.['lan_ipv6']?.Address ?? '';
-  // A difference in a primary IPv6 address was already reported above.
+  // The IPv6 address is skipped if it is the service's main address, because that was compared above.
   if ((existing.besides ?? '') !== ipv6 && ipv6 !== address) {
     const because =
       ipv6 === ''
@@ -170,7 +173,7 @@ function diffEndpoint({ mapped, service, existing }: ServicePair): Finding[] {
 function diffTags({ service, existing }: ServicePair, pairs: readonly ServicePair[], settings: Settings): Finding[] {
   const { enableTagOverride } = service.definition;
   const tags = service.definition.tags ?? [];
-  // With tag override enabled, other API clients may change the tags.
+  // Tags are not compared if tag override is enabled, because other API clients may then have changed them.
   if (enableTagOverride === true) return [];
   const decision = decisionOf(service, 'tags');
   const list = (all: readonly string[]): string => all.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',');
@@ -236,11 +239,12 @@ function diffChecks({ mapped, service, existing }: ServicePair, { scriptChecks }
     const type = checkTypeOf(check);
     const registeredCheck = unmatched.get(id);
     unmatched.delete(id);
-    // Consul agents before 1.7 do not report the check type.
+    // An empty type counts as a match, because Consul agents before 1.7 do not report the check type.
     if (registeredCheck !== undefined && (registeredCheck.type === '' || registeredCheck.type === type)) continue;
     const isHealth = check.id === managedCheckId.health(service.id);
     const { because, set } = decisionOf(service, `check ${check.id}`);
-    // An invalid check is replaced by a managed check whose output gives the reason.
+    // If the check's labels are invalid, there is no decision for it. The reason is then in the output of the check
+    // that replaces it.
     const output = service.managed.find(({ checkId }) => checkId === check.id)?.output ?? '';
     findings.push({
       what: 'check',
@@ -255,7 +259,7 @@ function diffChecks({ mapped, service, existing }: ServicePair, { scriptChecks }
     unmatched.delete(runtimeCheckId);
   const hasInvalidCheck = service.managed.some(({ checkId }) => checkId === managedCheckId.note(service.id, ''));
   for (const [id, { type }] of unmatched) {
-    // Checks that an API client or a file has added are kept.
+    // Checks from an API client or a file are not differences, because the registrator keeps them.
     if (!isContainerCheckId(id, existing.id)) continue;
     const finding = { what: 'check', registered: type === '' ? 'yes' : type, portolan: '' };
     if (type === 'script' && !scriptChecks) {

@@ -33,7 +33,8 @@ export interface ContainerFacts {
    */
   readonly everHealthy?: boolean;
   /**
-   * The reason why the service is critical regardless of its checks: paused, restart loop, stopping or an exit code.
+   * Why the container's services are critical regardless of their checks: it is paused, in a restart loop, stopping or
+   * has exited.
    */
   readonly note?: string;
 }
@@ -87,7 +88,7 @@ export function networkOwnerOf(inspect: ContainerInspect): string | undefined {
   return mode.startsWith('container:') ? mode.slice('container:'.length) : undefined;
 }
 
-/** Returns whether the container is running. Its runtime ports are valid only then. */
+/** Returns whether the container is running. The ports in `NetworkSettings` are valid only then. */
 export function isRunning(inspect: ContainerInspect): boolean {
   const state = inspect.State;
   return state?.Running === true && state.Restarting !== true && state.Dead !== true;

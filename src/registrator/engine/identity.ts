@@ -5,7 +5,7 @@ import type { RegistratorOptions } from '../options.ts';
 import { containerName } from './container-facts.ts';
 
 export interface EngineIdentity {
-  /** The ID in the ownership metadata. */
+  /** The engine's ID, which is stored in the metadata of its services to mark them as its own. */
   readonly id: string;
   /** The engine's host name. */
   readonly name: string;
@@ -25,8 +25,8 @@ interface ContainerReader {
 const derivedIdLength = 32;
 
 /**
- * Returns an ID that survives restarts. Podman generates a new ID for every request, so its host name and storage
- * directory identify it. Returns undefined if `/info` is blocked or has no ID.
+ * Returns an engine ID that survives restarts, or undefined if `/info` is blocked or has no ID. Podman reports a
+ * different ID on every request, so its ID is derived from its host name and storage directory.
  */
 export function stableEngineId(info: EngineInfo | undefined, isPodman: boolean): string | undefined {
   if (info === undefined) return undefined;
@@ -36,8 +36,9 @@ export function stableEngineId(info: EngineInfo | undefined, isPodman: boolean):
 }
 
 /**
- * Finds the agent's own container. With `--network container:app`, the mounts and the host name give the ID of `app`.
- * The agent is then the container in that network namespace whose environment best matches the process's.
+ * Finds the agent's own container. `ownContainerIds` come from the process's mounts and host name, which give the ID of
+ * `app` if the agent runs with `--network container:app`. Of the containers that share that network, the one whose
+ * environment best matches this process is therefore chosen.
  */
 export async function findOwnContainer(
   reader: ContainerReader,

@@ -45,7 +45,9 @@ export class EngineInspector {
   readonly #options: RegistratorOptions;
   readonly #taskAddress: TaskAddressLookup | undefined;
   readonly #stopping: AbortSignal;
-  /** The last state of each healthy container. */
+  /**
+   * The last inspected state of each healthy container. It is used to restore the health status after a daemon restart.
+   */
   readonly #healthy = new Map<string, ContainerInspect['State']>();
   #ownContainerId: string | undefined;
   readonly #networks = new Map<string, NetworkInspect>();
@@ -96,8 +98,8 @@ export class EngineInspector {
   }
 
   /**
-   * Returns the address of the engine's host if it is another host. A TCP endpoint alone does not prove that, because
-   * it can be a socket proxy on the agent's own host.
+   * Returns the address of the engine's host, or undefined if the engine runs on the agent's host. A TCP endpoint does
+   * not prove that the engine is remote, because it can be a local socket proxy.
    */
   async #remoteAddress(): Promise<string | undefined> {
     if (!this.#options.usesRemoteAddress || this.#ownContainerId !== undefined) return undefined;
@@ -217,7 +219,10 @@ async function unlessDenied<T>(response: Promise<T>): Promise<T | undefined> {
   }
 }
 
-/** Rootless Docker before 29.5 gives `--network host` the daemon's own network namespace. Podman uses the host's. */
+/**
+ * Returns whether `--network host` gives a container the daemon's own network namespace instead of the host's. This is
+ * the case in rootless Docker before 29.5, but not in Podman.
+ */
 function isolatesHostNetwork(info: EngineInfo | undefined, version: EngineVersion | undefined): boolean {
   if (info?.SecurityOptions?.includes('name=rootless') !== true) return false;
   if (version?.Components?.some(({ Name = '' }) => /podman/i.test(Name)) === true) return false;

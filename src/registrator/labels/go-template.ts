@@ -24,10 +24,10 @@ export type TemplateValue =
   | ReadonlyMap<string, TemplateValue>
   | { readonly [field: string]: TemplateValue };
 
-/** A parsed template; `render` throws TemplateError when the data does not fit. */
+/** A parsed template. `render` throws TemplateError if a value is missing or has the wrong type. */
 export interface Template {
   readonly text: string;
-  /** @param budget Shared by the templates that have a common limit. */
+  /** @param budget The limit on the work of rendering. Templates that are given the same budget share that limit. */
   render(document: TemplateValue, budget?: TemplateBudget): string;
 }
 
@@ -37,9 +37,9 @@ const outputLengthMax = 64 * 1024;
 const depthMax = 64;
 /** The maximum number of words in one action. Each command of a pipeline adds a level of recursion. */
 const wordsMax = 1_000;
-/** The number of characters of a search string that can be compared in one step. */
+/** The number of character comparisons in a string search that cost one step of the budget. */
 const comparedPerStep = 32;
-/** The cost, in steps, of an exception that a function catches. */
+/** The number of budget steps that a template function is charged for an exception that it catches. */
 const stepsPerException = 1_000;
 
 type Expression =
@@ -427,9 +427,12 @@ class Parser {
   }
 }
 
-// --- check at start-up -----------------------------------------------------------------------------------------
+// --- validation of field names ---------------------------------------------------------------------------------
 
-/** Validates every field chain that starts at the root document. Inside `with` and `range`, the dot is not the root. */
+/**
+ * Checks that every field chain that starts at the root document exists in `root`. Chains that start at the dot inside
+ * `with` and `range` are skipped, because the dot is another value there.
+ */
 function checkFields(nodes: readonly Node[], root: TemplateValue): void {
   const expression = (value: Expression, dotIsRoot: boolean): void => {
     if (value.kind === 'call') for (const arg of value.args) expression(arg, dotIsRoot);
@@ -503,7 +506,7 @@ function run(nodes: readonly Node[], outer: Scope, write: (text: string) => void
       case 'range': {
         const over = evaluate(node.over, scope);
         if (isList(over)) budget.spend(over.length);
-        // Map keys are sorted first.
+        // Each map key is charged to the budget, because the keys are sorted before the iteration.
         if (isMap(over)) for (const key of over.keys()) budget.spend(stepsPerItem + key.length);
         const entries = entriesOf(over);
         if (entries.length === 0) run(node.otherwise, scope, write);
@@ -619,11 +622,14 @@ interface FunctionDefinition {
   /** The minimum and maximum number of arguments. */
   readonly args: readonly [number, number];
   /**
-   * The caller has charged the budget for the arguments. The function must charge for any work that can exceed their
-   * size.
+   * Runs the function. The caller has already charged the budget for the size of the arguments, so the function charges
+   * only for work that can exceed that size.
    */
   readonly call: (args: readonly TemplateValue[], budget: TemplateBudget) => TemplateValue;
-  /** The function reads at most one element of a collection. */
+  /**
+   * Set if the function reads at most one element of a collection, so that the budget is not charged for the
+   * collection's size.
+   */
   readonly isLookup?: true;
   /** Used by `and` and `or`, which short-circuit. */
   readonly lazy?: (args: readonly Expression[], evaluateArg: (arg: Expression) => TemplateValue) => TemplateValue;

@@ -26,8 +26,8 @@ export interface Variable {
   /** The name and its origin, for messages: `label SERVICE_80_NAME`. */
   readonly source: string;
   /**
-   * Whether the variable is a dotted label such as `portolan.name`. Dotted labels parse booleans and have no legacy
-   * behaviour.
+   * Whether the variable is a dotted label such as `portolan.name`. Unlike `SERVICE_IGNORE`, where any non-empty value
+   * is true, `portolan.ignore` is parsed as a boolean.
    */
   readonly dotted: boolean;
   readonly scope: Scope;
@@ -67,7 +67,10 @@ export const controlKeys: readonly string[] = [
   'weights_warning',
 ];
 
-/** Keys whose values are repeated in the IDs, checks and explanations of every port. */
+/**
+ * The keys with a lower length limit, because their values are repeated in the IDs, checks and explanations of every
+ * port.
+ */
 const shortKeys: readonly string[] = ['id', 'ip', 'port', 'network', 'ignore', 'publish_env'];
 
 export function isMetadataKey(key: string): boolean {
@@ -145,8 +148,8 @@ function isTooLong({ key, name, value, source }: Variable, notes: Notes): boolea
 }
 
 /**
- * Hides URL passwords in a variable's value. Check settings other than the name and the notes keep them, because a
- * check may need the password and its command, body and headers are not published.
+ * Hides URL passwords in a variable's value. Most check variables are left unchanged, because a check may need the
+ * password and its settings are not published. A check's name and notes are published, so passwords are hidden there.
  */
 function withoutPassword(variable: Variable): Variable {
   const isPrivate = variable.key.startsWith('check_') && !/_(?:name|notes)$/.test(variable.key);
@@ -154,8 +157,8 @@ function withoutPassword(variable: Variable): Variable {
 }
 
 /**
- * Applies the limits. Control keys are kept first, then checks and templates, then metadata. Within each group,
- * variables with higher precedence are kept first.
+ * Drops the variables that exceed the limits on number and total size. Control keys are kept first, then checks and
+ * templates, then metadata. Within each group, variables with higher precedence are kept first.
  */
 function withinLimits(variables: readonly Variable[], notes: Notes): readonly Variable[] {
   const groups: Variable[][] = [[], [], []];
@@ -186,7 +189,10 @@ export class Variables {
   readonly #scoped: readonly Variable[];
   /** Contains `80/` or `80/tcp` for each port that a variable is scoped to. */
   readonly #namedPorts = new Set<string>();
-  /** The cached result of the last {@link for} call, which the ports of a range share. */
+  /**
+   * The result of the last {@link for} call. It is reused, because the ports of a range usually have the same
+   * variables.
+   */
   #last: { readonly scoped: readonly Variable[]; readonly applied: EffectiveVariables } | undefined;
 
   constructor(variables: readonly Variable[]) {

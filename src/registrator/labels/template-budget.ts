@@ -12,15 +12,18 @@ export class TemplateError extends Error {
 }
 
 /**
- * The number of steps in one budget. A loop over a large environment uses a tenth of it. With the most expensive steps,
- * a full budget takes 0.1 s.
+ * The number of steps in one budget. A template that loops over a large environment needs a tenth of them. Spending all
+ * of them on the slowest operations takes 0.1 s.
  */
 const templateStepsMax = 1_000_000;
 /** The cost of one action, expression or list element, in steps. */
 export const stepsPerItem = 10;
 /** The maximum length of a regular expression, in characters. */
 const patternLengthMax = 512;
-/** The cost of compiling one character of a regular expression. A counted repetition may copy it 1,000 times. */
+/**
+ * The cost of compiling one character of a regular expression, in steps. It is high because a repetition such as
+ * `a{1000}` copies the character up to 1,000 times.
+ */
 const stepsPerPatternCharacter = 200;
 /** The maximum number of instructions in a compiled regular expression. */
 const instructionsMax = 5_000;
@@ -49,8 +52,8 @@ export class TemplateBudget {
     }
     const instructions = estimateInstructions(pattern);
     this.spend(pattern.length * stepsPerPatternCharacter + instructions);
-    // A bracket expression is one instruction, but its members are tested one by one. Unicode classes and
-    // case folding make each test slower.
+    // `weight` raises the cost of each matching step for slow patterns. A bracket expression is one instruction, but
+    // its members are tested one by one. Unicode classes and case folding make each test slower.
     const members = Math.max(0, pattern.lastIndexOf(']') - pattern.indexOf('['));
     const weight = (1 + members / 2) * (/\\[pP]|\(\?[msU]*i/.test(pattern) ? 4 : 1);
     const allowance = { steps: 0 };

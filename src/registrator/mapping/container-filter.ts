@@ -65,7 +65,10 @@ export function oneOffSkipReason(inspect: ContainerInspect, applied: EffectiveVa
   };
 }
 
-/** Skips the infra container of a Podman pod, which has the pod's ports but no image, unless a label names it. */
+/**
+ * Skips the infra container of a Podman pod, which has the pod's ports but no image. It is not skipped if a label gives
+ * it a service name.
+ */
 export function podInfraSkipReason(inspect: ContainerInspect, settings: Settings): Skipped | undefined {
   const isInfra = settings.engine.podman && !inspect.Config?.Image && containerName(inspect).endsWith('-infra');
   const isName = (label: string): boolean =>

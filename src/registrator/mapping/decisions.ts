@@ -26,7 +26,7 @@ export interface Setting {
 
 /** A decision and why it was taken. */
 export interface Decision {
-  /** `name`, `id`, `address`, `port`, `tags`, `check …`. */
+  /** What was decided: `name`, `id`, `address`, `port`, `tags` or `check …`. */
   readonly what: string;
   /** "" if there is no value, as for a service without tags. */
   readonly value: string;

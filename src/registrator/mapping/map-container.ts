@@ -118,7 +118,8 @@ function* mapPortsSliced(facts: ContainerFacts, settings: Settings): Generator<v
     const applied = variables.for(candidate);
     const bindings = candidate.reach.kind === 'published' ? candidate.reach.bindings : [undefined];
     const internal = internalOf(applied, settings).value;
-    // A port has one endpoint on the container network, regardless of how often it is published.
+    // With container addresses, only the first binding is used, because all bindings of a port lead to the same
+    // container port.
     for (const binding of internal ? bindings.slice(0, 1) : bindings) {
       yield* builder.addPortSliced(candidate, binding, applied, hasSuffix);
       yield;
@@ -162,7 +163,7 @@ function ignoredBy(candidate: Candidate, applied: EffectiveVariables, notes: Not
   return { port: candidate.text, reason, hint: `remove ${ignore.source}`, set: [], meant: true };
 }
 
-/** Applies IGNORE and `-explicit`. */
+/** Returns why the port is skipped because of `SERVICE_IGNORE` or `-explicit`, or undefined if it is not. */
 function portSkipReason(
   candidate: Candidate,
   applied: EffectiveVariables,
@@ -171,7 +172,7 @@ function portSkipReason(
 ): Skipped | undefined {
   const ignored = ignoredBy(candidate, applied, notes);
   if (ignored !== undefined) return ignored;
-  // A port declared with `SERVICE_PORT` counts as explicit.
+  // With `-explicit`, a port needs a service name unless `SERVICE_PORT` declares it.
   if (settings.explicit && applied.nonEmpty('name') === undefined && candidate.declaredBy === undefined) {
     return {
       port: candidate.text,

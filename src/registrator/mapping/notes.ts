@@ -1,4 +1,7 @@
-/** The notes of one container. They quote its labels and reach the log and the API, so they are limited and redacted. */
+/**
+ * Collects the notes about one container. Notes quote its labels and appear in the log and the API, so their number and
+ * length are limited and secrets are redacted.
+ */
 import { noteLengthMax, notesMax } from '../limits.ts';
 import { withoutUrlSecrets } from './secrets.ts';
 
@@ -25,7 +28,10 @@ export class Notes {
   }
 }
 
-/** Redacts the text and shortens it in the middle, because a note ends with its advice. */
+/**
+ * Redacts secrets in the text and limits its length. The middle is removed instead of the end, because a note ends with
+ * its advice.
+ */
 export function printable(text: string): string {
   const safe = withoutUrlSecrets(text);
   if (safe.length <= noteLengthMax) return safe;

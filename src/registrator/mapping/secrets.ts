@@ -10,7 +10,7 @@ const secretPart = /passw|passphrase|passcode|secret|token|credential|base64|con
 /** Words of a name that indicate a secret. */
 const secretWord =
   /^(?:auth|authorization|bearer|cookie|creds?|dsn|hex|hmac|jwt|pepper|pin|psk|pw|salt|sig|signature)$/;
-/** Endings of such words, as in `masterkey` and `dbpass`. */
+/** Word endings that indicate a secret, as in `masterkey` and `dbpass`. */
 const secretEnding = /(?:keys?|pass|pwd)$/;
 const harmlessWords: ReadonlySet<string> = new Set(['bypass', 'compass', 'hotkey', 'monkey', 'valkey']);
 
@@ -55,7 +55,11 @@ export function withoutUrlSecrets(text: string): string {
   return withoutUrlPasswords(text).replaceAll(/\?[^\s"]+/g, `?${hidden}`);
 }
 
-/** @param rest The text after `://`. Users often do not escape passwords, so a password extends to the last `@`. */
+/**
+ * Hides the password in the user info at the start of `rest`. Users often do not escape passwords, so a password
+ * extends to the last `@`.
+ * @param rest The text after `://`.
+ */
 function withoutLeadingPassword(rest: string): string {
   const url = /^\S*/.exec(rest)![0];
   const at = url.lastIndexOf('@');

@@ -189,8 +189,8 @@ export class ServiceBuilder {
   ): Generator<void, void> {
     const { candidate } = origin;
     this.#notes.addAll(located.notes);
-    // If the container has several ports, the suggested label is scoped to this port, because an unscoped label would
-    // not produce exactly this value.
+    // Builds the label that the explanation suggests. With several ports it is scoped to this port (`SERVICE_80_NAME`),
+    // because an unscoped label would apply to all of them and an unscoped name would get a port suffix.
     const own = (key: string, value: string): Setting =>
       labelSetting(hasSuffix && candidate !== undefined ? `SERVICE_${candidate.port}_${key}` : `SERVICE_${key}`, value);
     const push = (
@@ -246,7 +246,8 @@ export class ServiceBuilder {
   /** Builds one service and adds it, unless it is invalid or exceeds a limit. */
   #push(draft: ServiceDraft): void {
     const { name, id, applied, candidate, decisions } = draft;
-    // Rejected services count too, because the limit also bounds the work.
+    // The size is added before the service is validated, so that the size limit also bounds the work spent on rejected
+    // services.
     this.#size += applied.size + name.length;
     if (!this.#isWithinLimits()) return;
     const refusal = this.#refusalOf(name, id);
@@ -264,7 +265,7 @@ export class ServiceBuilder {
     const service = this.#buildService(draft);
     const tags = service.definition.tags ?? [];
     const checks = service.definition.checks ?? [];
-    // Each check record in the catalog repeats the name and the tags of its service.
+    // The size includes the name and the tags once per check, because each check record in the catalog repeats them.
     const size = JSON.stringify(service).length + checks.length * (name.length + tags.join().length);
     this.#size += size;
     if (size > serviceSizeMax) {
@@ -442,7 +443,7 @@ export class ServiceBuilder {
   }
 
   #refusalOf(name: string, id: string): Pick<Skipped, 'reason' | 'hint'> | undefined {
-    // DNS and the catalog ignore the case of names and IDs.
+    // The reserved name and ID are compared in lower case, because DNS and the catalog ignore case.
     if (name.toLowerCase() === consulServiceName) {
       return {
         reason: `the name "${consulServiceName}" is reserved for the servers`,

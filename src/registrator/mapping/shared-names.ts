@@ -48,7 +48,9 @@ export class SharedNames {
     this.update(id, undefined, []);
   }
 
-  /** Returns whether the set of Compose services with this name has changed. */
+  /**
+   * Records whether a container uses the name. Returns whether that changed the set of Compose services with this name.
+   */
   #setUse(name: string, composeService: string, id: string, isUsed: boolean): boolean {
     const users = this.#users.get(name) ?? new Map<string, Set<string>>();
     const countBefore = users.size;

@@ -1,7 +1,7 @@
 /**
- * Caches the backend's services. The cache contains the last list, updated with the registrator's writes. A list that
- * was requested before a write finished may be stale, so the cached entries of the written services take precedence
- * over it.
+ * Caches the backend's services. The cache holds the last list response and is updated by each of the registrator's
+ * writes. A list response may miss a write that overlaps with its request, so the cached entry of such a service is
+ * kept instead of the listed one.
  */
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService } from '../backend.ts';
@@ -62,12 +62,18 @@ export class BackendCache {
     }
   }
 
-  /** Protects the entry from a list request in progress. It must be called before and after every write. */
+  /**
+   * Prevents a list request in progress from overwriting this entry with older data. It must be called before and after
+   * every write.
+   */
   touch(id: string): void {
     this.#written?.add(id);
   }
 
-  /** Records a service that a read has shown to be registered or replaced by another owner. */
+  /**
+   * Records a service that a lookup has found to belong to another owner, such as a file, an API client or another
+   * container.
+   */
   recordForeign(service: RegisteredService): void {
     this.#put(service.id, { service, owner: ownershipOf(service), uncertain: false });
     this.touch(service.id);
@@ -116,7 +122,7 @@ export class BackendCache {
       service.address === definition.address &&
       service.port === definition.port &&
       sameMeta(service.meta, definition.meta ?? {}) &&
-      // With tag override enabled, other API clients may change the tags.
+      // Tags are not compared if tag override is enabled, because other API clients may then change them.
       (definition.enableTagOverride === true || sameList(service.tags, definition.tags ?? [])) &&
       (definition.checks ?? []).every((check) => service.checks.has(check.id!))
     );

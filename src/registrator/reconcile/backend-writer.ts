@@ -64,7 +64,10 @@ export class BackendWriter {
   readonly #cache = new BackendCache();
   /** The last update of each managed check, by container and check ID. */
   readonly #checkUpdates = new Map<string, Map<string, CheckUpdate>>();
-  /** Maps check IDs to service IDs for writes in progress, which a read may not show yet. */
+  /**
+   * Maps check IDs to service IDs for writes in progress. It detects conflicts that a lookup in the backend would not
+   * show yet.
+   */
   readonly #checksInProgress = new Map<string, string>();
 
   constructor(deps: BackendWriterDeps) {
@@ -97,7 +100,8 @@ export class BackendWriter {
     if (taken !== undefined) return checkConflict(taken, this.#checksInProgress.get(taken)!);
     for (const id of checkIds) this.#checksInProgress.set(id, service.id);
     try {
-      // The cache may be a minute old, and configuration files and API clients can change services at any time.
+      // The current owners of the IDs are read from the backend, because the cache may be a minute old and files or API
+      // clients can change services at any time.
       const holders = await this.#holders(service.id, checkIds, context.container);
       const conflict = conflictOf(service, holders, context);
       if (conflict === undefined) await this.#write(context, service, holders.service, problems);
@@ -129,7 +133,8 @@ export class BackendWriter {
         const degraded =
           error instanceof BackendUnavailableError ? undefined : withoutChecks(service, (error as Error).message);
         if (degraded === undefined) throw error;
-        // A rejected check must not prevent the service from being registered.
+        // The agent rejected the registration, so it is repeated without the checks from labels. An invalid check must
+        // not prevent the service from being registered.
         problems.push(
           `${service.id}: registered without its checks, which the agent rejected: ${(error as Error).message}`,
         );
@@ -188,7 +193,7 @@ export class BackendWriter {
           await this.#request('check update', (signal) => backend.setCheckStatus(checkId, status, output, signal));
           updates.set(checkId, { status, output, atMs: clock.monotonicMs() });
         } catch (error) {
-          // The next full reconciliation registers a missing check again.
+          // Other errors are ignored. If the check is missing, the next full reconciliation registers it again.
           if (error instanceof BackendUnavailableError) return;
         }
       }
@@ -260,7 +265,8 @@ export class BackendWriter {
     const samePort = context.obsoleteIds
       .flatMap((id) => this.#cache.get(id) ?? [])
       .filter((each) => ownershipOf(each)?.port === service.port);
-    // The name only breaks ties between services on one port, because renaming a container can also change the name.
+    // Services are matched by port. The service name is compared only if several use that port, because renaming a
+    // container can also change its service name.
     const found = samePort.length === 1 ? samePort[0] : samePort.find(({ name }) => name === service.definition.name);
     if (found === undefined) return undefined;
     const { service: current } = await this.#holders(found.id, [], context.container);
@@ -370,7 +376,8 @@ function withStatusesOf(previous: RegisteredService, { id, definition, managed }
 }
 
 /**
- * Returns the service with only its managed checks and a critical note check, or undefined if it has no other checks.
+ * Returns a fallback for a service whose checks the agent rejected. The checks from labels are replaced by one critical
+ * check with `reason` as its output. Returns undefined if the service has no checks from labels.
  */
 function withoutChecks(service: DesiredService, reason: string): DesiredService | undefined {
   const managedIds = new Set(service.managed.map((each) => each.checkId));

@@ -1,8 +1,8 @@
 /**
  * Assigns each service ID to one container. Two containers that request the same ID (through `SERVICE_ID`, or a name
  * that a replacement container reuses) would otherwise overwrite each other forever. The first container keeps the ID,
- * and the other is notified when it is released. A stopped container whose services are only retained yields to a
- * running one. Only the claim holder writes to an ID, and its steps run serially, so writes to one ID never overlap.
+ * and the other is notified when it is released. A stopped container has only a weak claim, which a running container
+ * can take over. Only the holder of a claim writes to the ID, one request at a time, so writes to one ID never overlap.
  */
 export class Claims {
   readonly #holders = new Map<string, { readonly container: string; weak: boolean }>();

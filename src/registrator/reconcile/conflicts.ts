@@ -39,7 +39,8 @@ export function checkConflict(checkId: string, serviceId: string): string {
 function mayReplace(service: DesiredService, existing: RegisteredService, writer: WriterIdentity): boolean {
   if (existing.isFromFile === true) return false;
   const owner = ownershipOf(existing);
-  // `Claims` resolves conflicts between containers of the same engine.
+  // A service of the same engine may always be replaced, because `Claims` has already decided which of its containers
+  // gets the ID.
   if (owner !== undefined && (writer.engines.has(owner.engine) || owner.container === writer.container)) return true;
   if (owner !== undefined && writer.yieldsToOtherEngines) return false;
   return isLeftover(service, existing, writer.importsLeftovers);

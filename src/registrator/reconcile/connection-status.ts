@@ -16,7 +16,7 @@ interface ConnectionMessages {
   /** The name of the log field and the prefix of the gauge. */
   readonly key: string;
   readonly up: string;
-  /** The message for a connection that has never been up. */
+  /** The message that is logged if the connection fails before it has ever succeeded. */
   readonly missing: string;
   readonly down: string;
   /** Whether a different error is logged while the connection stays down. */

@@ -29,14 +29,20 @@ export type Verdict = {
 
 type Policy = Pick<RegistratorOptions, 'deregister' | 'onStop' | 'namespace' | 'flapsMax' | 'flapWindowMs'>;
 
-/** A container that is being removed or restarted is inspected again after this delay, in ms, without an event. */
+/**
+ * The delay after which a container that is being removed or restarted is inspected again even if no event arrives, in
+ * ms.
+ */
 const transitionRecheckMs = 1_000;
 /**
  * The engine's initial restart delay, in ms. It doubles with each restart and resets after the container has run for
  * ten seconds.
  */
 const restartDelayMs = 100;
-/** The time that a start can take on a busy host, in ms. It is not counted as restart delay. */
+/**
+ * The time that starting a container can take on a busy host, in ms. It is subtracted from the gap between an exit and
+ * the next start to estimate the restart delay.
+ */
 const startSlackMs = 2_000;
 /** The offset that shells and the engine add to a signal number in an exit code. */
 const signalExitBase = 128;
@@ -112,7 +118,8 @@ export class ContainerState {
     if (status === 'created') return { kind: 'absent' };
     if (loop !== undefined && inspect !== undefined) return { kind: 'kept', ...loop };
     const restarting = inspect?.State?.Restarting === true;
-    // The length of the restart delay reveals a loop that began before the registrator started.
+    // The container is inspected again while it waits for a restart, because a long wait reveals a restart loop that
+    // began before the registrator started.
     const mayBeLooping = restarting && policy.flapsMax > 0 && (inspect.RestartCount ?? 0) >= policy.flapsMax;
     const recheck = status === 'removing' || mayBeLooping ? { recheckMs: transitionRecheckMs } : {};
     switch (policy.deregister.kind) {
@@ -136,8 +143,8 @@ export class ContainerState {
   }
 
   /**
-   * Returns the time since the container exited. The engine's timestamp survives a registrator restart, and the
-   * recorded time survives the container's removal.
+   * Returns the time since the container exited, in ms. It prefers the engine's timestamp, which survives a registrator
+   * restart. For a removed container it uses the time that `observe` recorded.
    */
   #endedSinceMs(inspect: ContainerInspect | undefined, nowMs: number, wallMs: number): number {
     const finished = Date.parse(inspect?.State?.FinishedAt ?? '');
@@ -147,8 +154,9 @@ export class ContainerState {
   }
 
   /**
-   * Detects a restart loop. The engine's restart delay grows to a minute, so the oldest start can leave the window
-   * before the next start. A container that is waiting to be restarted therefore still counts as looping.
+   * Returns a note if the container has started `flapsMax` times within the window. While it waits for a restart, the
+   * loop is counted from its last start instead of its first. Otherwise the engine's restart delay, which grows to a
+   * minute, could make the loop appear to end between two starts.
    */
   #restartLoop(policy: Policy, nowMs: number, isRestarting: boolean): { note: string; recheckMs: number } | undefined {
     if (policy.flapsMax === 0 || this.#starts.length < policy.flapsMax) return undefined;
@@ -163,14 +171,15 @@ export class ContainerState {
 }
 
 /**
- * Estimates the times of recent starts that the registrator did not observe. The length of the last restart delay
- * implies how many restarts preceded it, and no earlier delay was longer. The engine resets its restart count when a
+ * Estimates the times of recent starts that the registrator did not observe. The engine doubles its restart delay each
+ * time, so the length of the last delay implies how many restarts preceded it. No earlier delay was longer, so the
+ * starts are assumed to be that far apart. The estimate is capped at `RestartCount`, which the engine resets when a
  * user starts the container.
  */
 function estimateRecentStarts({ RestartCount = 0, State }: ContainerInspect, nowMs: number, wallMs: number): number[] {
   const startedMs = Date.parse(State?.StartedAt ?? '');
   const isPausing = State?.Restarting === true;
-  // If the delay is still in progress, the elapsed time is a lower bound.
+  // If the container is still waiting for its restart, the time since its exit is used as a lower bound of the delay.
   const pauseMs = (isPausing ? wallMs : startedMs) - Date.parse(State?.FinishedAt ?? '');
   const pauses = Math.min(RestartCount, 1 + Math.floor(Math.log2((pauseMs - startSlackMs) / restartDelayMs)));
   if (!(pauses > 0)) return [];

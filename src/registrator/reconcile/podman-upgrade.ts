@@ -18,9 +18,10 @@ interface PodmanUpgradeDeps {
 }
 
 /**
- * Adds the earlier IDs that stopped containers reveal to `engineIds`, and removes the services of removed containers.
- * Docker's IDs are UUIDs too, so services are removed only if this is the agent's only engine, and only as long as no
- * service has the engine's current ID.
+ * Recovers the services that have one of these random engine IDs. If a service's container still exists, its engine ID
+ * is added to `engineIds`. The other services are removed, but only if this is the agent's only engine, because the ID
+ * of a Docker engine is a UUID too. Nothing is removed once any service has the engine's current ID, which shows that
+ * the upgrade is done.
  */
 export async function recoverPodmanServices(deps: PodmanUpgradeDeps, engineIds: Set<string>): Promise<void> {
   const { inspector, writer, settings, logger } = deps;

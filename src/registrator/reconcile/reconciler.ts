@@ -166,7 +166,7 @@ interface ContainerRecord {
         readonly mapping: Mapping;
       }
     | undefined;
-  /** The `StartedAt` of the run in which the container was healthy. */
+  /** The `StartedAt` of the last run in which the container was healthy. */
   healthyRun: string | undefined;
   /** The service IDs that the container has claimed or is waiting for. */
   readonly claims: Set<string>;
@@ -176,7 +176,7 @@ interface ContainerRecord {
    * the IDs without it.
    */
   hasQualifiedIds: boolean;
-  /** The last logged report, kept to avoid logging it twice. */
+  /** The skipped ports and problems that were last logged, as JSON. They are logged again only if they change. */
   reported: string;
   /** The last logged reason for which the backend rejected a service as invalid. */
   rejection: string | undefined;
@@ -232,7 +232,8 @@ class Reconciler implements Registrator {
     this.#clock = deps.clock;
     this.#logger = deps.logger;
     this.#options = deps.options;
-    // Each request in progress adds a listener. The limiter bounds their number.
+    // The listener limit is disabled, because each request in progress adds an abort listener. The limiter bounds their
+    // number.
     setMaxListeners(0, this.#stopping.signal);
     this.#eventStream = new EngineEventStream(deps.engine, deps.clock, deps.random);
     this.#backendBackoff = new Backoff(deps.random, retryFirstMs, backendRetryMaxMs);
@@ -306,7 +307,7 @@ class Reconciler implements Registrator {
 
   async explain(containerRef?: string): Promise<Explanation> {
     const settings = this.#settings ?? (await this.#identifyEngine());
-    // The stored explanations may be stale while either connection is down.
+    // The stored explanations are not used while either connection is down, because they may be stale.
     const records =
       this.#engineConnection.isUp && this.#backendConnection.isUp ? this.#records : new Map<string, never>();
     return explain(
@@ -335,7 +336,7 @@ class Reconciler implements Registrator {
     return this.#changes.after(index, signal);
   }
 
-  // Connections
+  // Handling of the connections to the engine and the backend
 
   #engineLost(error: Error): void {
     this.#engineConnection.down(error);
@@ -369,7 +370,7 @@ class Reconciler implements Registrator {
     return this.#settings;
   }
 
-  // Events
+  // Handling of engine events
 
   #onEvent(event: EngineEvent): void {
     const { ID, Attributes: attributes } = event.Actor;
@@ -409,7 +410,7 @@ class Reconciler implements Registrator {
     this.#enqueue(record.id, true, event);
   }
 
-  // Full reconciliation
+  // Full reconciliation of all containers
 
   #scheduleResync(): void {
     const delayMs = this.#options.resyncMs * (0.9 + this.#deps.random.next() * 0.2);
@@ -426,7 +427,8 @@ class Reconciler implements Registrator {
       return;
     }
     this.#fullAgain = false;
-    // Any remaining error comes from a malformed engine response, which must not crash the agent.
+    // An error that `#reconcileAll` does not handle comes from a malformed engine response. It is treated as a lost
+    // connection, so that it does not crash the agent.
     const onUnexpectedError = (error: Error): void => {
       this.#engineLost(error);
       this.#eventStream.restart(error);
@@ -448,7 +450,8 @@ class Reconciler implements Registrator {
     if (this.#stopping.signal.aborted) return;
     if (listed.status === 'rejected') {
       const error = listed.reason as Error;
-      // The stream may appear open on a dead connection. Reopening it triggers another list.
+      // The event stream is reopened, because it may appear open on a dead connection. Reopening it also triggers
+      // another container list.
       this.#engineLost(error);
       this.#eventStream.restart(error);
       return;
@@ -470,7 +473,8 @@ class Reconciler implements Registrator {
     }
     this.#adoptClaims(running);
     const { deregister } = this.#options;
-    // With `never`, the registrator does not remove the services of containers that no longer exist.
+    // With `-deregister=never`, untracked containers are not reconciled just because they own services, since those
+    // services must stay registered.
     const owners = this.#writer.cache
       .owners(this.#engineIds)
       .filter((id) => deregister.kind !== 'never' || this.#records.has(id));
@@ -491,8 +495,9 @@ class Reconciler implements Registrator {
   }
 
   /**
-   * Container IDs are globally unique, so the services of a running container reveal an earlier ID of this engine. The
-   * services of removed containers that have the same engine ID can then be deregistered.
+   * Adds earlier IDs of this engine to `#engineIds`. Container IDs are globally unique, so the engine ID in the
+   * services of a running container must belong to this engine. Services of removed containers with that engine ID can
+   * then be deregistered too.
    */
   #adoptEngineIds(running: ReadonlySet<string>): void {
     for (const service of this.#writer.cache.all()) {
@@ -617,12 +622,14 @@ class Reconciler implements Registrator {
 
   #failed(record: ContainerRecord, error: Error): void {
     if (this.#stopping.signal.aborted) return;
-    // When the connection is restored, a full reconciliation inspects every known container.
+    // No retry is scheduled after a lost connection, because a full reconciliation inspects every known container when
+    // it is restored.
     if (error instanceof BackendUnavailableError || !this.#engineConnection.isUp) return;
     this.#deps.metrics.count(['registrator', 'error']);
     const fields = { container: record.name, error: error.message };
     if (isInvalidRegistration(error)) {
-      // A retry would send the same definition. The next event or full reconciliation tries again.
+      // No retry is scheduled, because it would send the same invalid definition. The next event or full reconciliation
+      // tries again.
       if (record.rejection !== error.message) this.#logger.warn('the agent rejected a service of a container', fields);
       record.rejection = error.message;
     } else {
@@ -644,13 +651,11 @@ class Reconciler implements Registrator {
   }
 
   /**
-   * Synthesizes an inspect response from a `die` event. For about 100 ms after the event, the engine locks the
-   * container to tear down its network and blocks inspect requests, while clients still connect to the dead service. A
-   * real inspection always follows.
-   *
-   * Returns undefined if the event is not sufficient: it belongs to an earlier run (events are replayed after a
-   * reconnect), or the mode is `on-success`, which keeps the services of a container that a restart policy will
-   * restart.
+   * Builds an inspect response from a `die` event, so that the services can be removed without waiting for the engine.
+   * The engine blocks inspect requests for about 100 ms after the event while it tears down the container's network,
+   * and clients would still be sent to the dead service. A real inspection always follows.
+   * Returns undefined if the event belongs to an earlier run, because events are replayed after a reconnect. It also
+   * returns undefined in `on-success` mode, which needs to know whether the engine will restart the container.
    */
   #takeEnded(record: ContainerRecord): ContainerInspect | undefined {
     const { ended, inspect } = record;
@@ -713,12 +718,13 @@ class Reconciler implements Registrator {
       mapping = await this.#map(record, record.facts, settings);
     } else if (verdict.kind === 'kept') {
       const { facts } = record;
-      // The services stay unchanged, unless a note must be added and the facts to rebuild them are available.
+      // The services of a stopped container stay unchanged. If the verdict has a note, they are mapped again from the
+      // last facts, which adds the critical check with that note.
       if (verdict.note === undefined) mapping = undefined;
       else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note: verdict.note }, settings);
       else if (this.#haveStateCheck(record)) mapping = undefined;
       else {
-        // The registrator has never seen this container running.
+        // The registrator has never seen this container running, so its services are mapped from its configured ports.
         const restarted = inspect && asRestarted(inspect);
         if (restarted !== undefined) {
           mapping = await this.#map(
@@ -773,7 +779,7 @@ class Reconciler implements Registrator {
     const last = record.mapped;
     const comparing = deepEqualSliced([last?.facts, last?.hostAddress], [facts, hostAddress]);
     if (last?.settings === settings && (await runSliced(this.#clock, comparing))) {
-      // Keep the newer of the two equal documents, because the record references it too.
+      // The newer facts replace the equal older ones, so that only one copy stays in memory.
       record.mapped = { ...last, facts };
       return last.mapping;
     }

@@ -78,7 +78,7 @@ export class StopSignals {
     const limitMs = timeoutS < 0 ? Infinity : stoppingMsMax + timeoutS * 1000;
     for (const [number, { engineMs, localMs }] of this.#received) {
       if (number !== stopSignal && !terminatingSignals.has(number)) continue;
-      // Events of an earlier run are replayed after a reconnect.
+      // A signal from before the container's last start is ignored. Such events are replayed after a reconnect.
       if (engineMs <= Date.parse(state?.StartedAt ?? '')) continue;
       const remainingMs = localMs + limitMs - nowMs;
       if (!(remainingMs > 0) || !Number.isFinite(engineMs)) continue;

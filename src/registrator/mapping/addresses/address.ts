@@ -22,7 +22,7 @@ export interface ServiceLocation {
   readonly tagged: Readonly<Record<string, ServiceAddress>> | undefined;
   readonly decisions: readonly Decision[];
   readonly notes: readonly string[];
-  /** Set when a label chose the address. */
+  /** Set if the address comes from a label instead of the engine or the host. */
   readonly isAddressFromLabel?: true;
 }
 

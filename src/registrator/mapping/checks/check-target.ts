@@ -70,7 +70,8 @@ function chooseTarget(
 /** Returns whether the engine confirms that the container listens on the target. A label is not sufficient evidence. */
 function isContainerPort(endpoint: Endpoint, host: string, protocol: string, isLoopback: boolean): boolean {
   const { facts, candidate, binding, location } = endpoint;
-  // A container on the host's network can reach the loopback interface by itself.
+  // A container on the host's network can reach the loopback interface by itself, so a check of that interface exposes
+  // nothing new to it.
   if (isLoopback && networkModeOf(facts.owner ?? facts.inspect) === 'host') return true;
   if (candidate?.protocol !== protocol) return false;
   const bound = isIP(host) === 6 ? binding?.ipv6 : binding?.ipv4;

@@ -58,11 +58,14 @@ export interface CheckSubject {
 /** The default interval of gliderlabs/registrator for all checks except TTL checks. */
 const intervalTextDefault = '10s';
 /**
- * The TTL of managed checks, in ms. A status is considered stale after an hour without confirmation from the engine.
- * The reconciler refreshes the checks after a quarter of the TTL.
+ * The TTL of managed checks, in ms. The reconciler refreshes them after a quarter of this time, so a check expires only
+ * if its status has not been confirmed by the engine for an hour.
  */
 export const managedCheckTtlMs = 3_600_000;
-/** This is below Consul's output limit of 4096 bytes, so the agent stores the output without truncating it. */
+/**
+ * The maximum output of a managed check, in bytes. It is below Consul's limit of 4096, so the agent stores the output
+ * without truncating it.
+ */
 const outputBytesMax = 3_900;
 
 /** The check kinds in the lookup order of gliderlabs/registrator, followed by Portolan's additions. */
@@ -109,7 +112,10 @@ export const managedCheckId = {
   labels: (serviceId: string): string => `service:${serviceId}:labels`,
 };
 
-/** Whether the ID has one of the forms that the checks of a container's service have. */
+/**
+ * Returns whether the check ID has a form that the registrator generates for this service, such as `service:ID:1` or
+ * `service:ID:health`.
+ */
 export function isContainerCheckId(checkId: string, serviceId: string): boolean {
   const prefix = `service:${serviceId}`;
   return (
@@ -152,8 +158,8 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
     try {
       const check = buildCheck(kind, variable, number, subject, applied, settings);
       if ('withheld' in check) {
-        // The check is disabled, which is not the container's fault. The warning status shows this and keeps the
-        // service discoverable.
+        // The settings disable this kind of check. A check with the warning status replaces it, which shows the
+        // reason and keeps the service discoverable.
         const { withheld } = check;
         const checkId = managedCheckId.note(subject.serviceId, number);
         notes.push(withheld);
@@ -183,8 +189,8 @@ export function buildChecks(subject: CheckSubject, applied: EffectiveVariables, 
   }
   if (subject.lintMessages.length > 0) {
     const checkId = managedCheckId.labels(subject.serviceId);
-    // This is a warning and never critical, because a label that had no effect so far must not remove a working service
-    // from DNS.
+    // Unrecognized labels cause only a warning. A critical status would remove a working service from DNS because of a
+    // label that has no effect.
     const status = 'warning';
     const output = subject.lintMessages.join('\n');
     addManaged({ checkId, status, output }, 'Unrecognized labels');
@@ -463,7 +469,7 @@ function durationOf(variable: Variable | undefined): number | undefined {
   );
 }
 
-/** Like Consul, treats a duration of zero as unset. */
+/** Parses an optional time limit. A duration of zero counts as unset, as in Consul. */
 function limitOf(variable: Variable | undefined): number | undefined {
   return /^0+(?:\.0+)?(?:[nuµm]?s|m|h)?$/.test(variable?.value ?? '') ? undefined : durationOf(variable);
 }
@@ -488,7 +494,8 @@ function statusOf(variable: Variable | undefined): string | undefined {
 function describe(kind: Kind, check: CheckDefinition): string {
   const [program, ...args] = check.scriptArgs ?? [];
   if (program !== undefined) {
-    // `PASSWORD=x program` has an assignment as its first word.
+    // The first word is shown only if it looks like a program name, because it may be an assignment such as
+    // `PASSWORD=x`.
     const shown = /^[\w./-]+$/.test(program) ? program : hidden;
     return `${kind} ${JSON.stringify(args.length === 0 ? [shown] : [shown, hidden])}`;
   }

@@ -10,7 +10,10 @@ import { healthStartingStatuses } from '../../options.ts';
 import type { Settings } from '../../settings.ts';
 import { flagSetting, labelSetting, type Decision } from '../decisions.ts';
 
-/** The engine's default interval, in ms. A wait of up to this length needs no explanation. */
+/**
+ * The engine's default HEALTHCHECK interval, in ms. If the first result takes longer, the check's output explains the
+ * wait.
+ */
 const intervalMsDefault = 30_000;
 
 export interface MirroredHealth {

@@ -41,8 +41,8 @@ export function pairBindings(bindings: readonly PortBinding[]): HostBinding[] {
 }
 
 /**
- * Returns the IP family in which a port is published without a host port, as Docker reports it in routed mode. Returns
- * undefined if the port also has a host port that takes precedence.
+ * Detects Docker's routed mode, in which a binding has no host port. Returns the IP family of such bindings, or
+ * undefined if the port has a host port. IPv6 bindings are considered only if there are no IPv4 bindings.
  */
 export function routedFamilyOf(bindings: readonly PortBinding[]): 4 | 6 | undefined {
   const ipv4 = bindings.filter(({ HostIp = '' }) => isIP(HostIp) !== 6);

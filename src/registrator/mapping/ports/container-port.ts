@@ -49,7 +49,10 @@ export function formatPorts(ports: readonly ContainerPort[]): string {
   return listed.join(', ') + (ports.length > listedMax ? ` and ${ports.length - listedMax} more` : '');
 }
 
-/** Returns a constant-time membership test, because media servers can have ten thousand ports. */
+/**
+ * Returns a function that tests in constant time whether a port is in the list. Media servers can have ten thousand
+ * ports.
+ */
 export function portMatcher(ports: readonly ContainerPort[]): (port: ContainerPort) => boolean {
   const texts = new Set(ports.map(({ text }) => text));
   return ({ text }) => texts.has(text);

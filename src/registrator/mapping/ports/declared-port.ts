@@ -1,8 +1,8 @@
 /**
- * Handles `SERVICE_PORT`, which declares a port that the engine has no information about. Published ports are
- * authoritative, while the ports that an image exposes are only a hint that `SERVICE_PORT` can override. A label with
- * this name is always intended for the registrator. An environment variable may belong to the application (often as the
- * port of another service), so it does not override a usable exposed port.
+ * Handles `SERVICE_PORT`, which declares a port that the engine has no information about. It never overrides published
+ * ports, but it can override the ports that an image exposes.
+ * A label with this name is always intended for the registrator. An environment variable may belong to the application
+ * (often as the port of another service), so it does not override a usable exposed port.
  */
 import type { Variable } from '../../labels/parse.ts';
 import { servicesMax } from '../../limits.ts';
@@ -17,7 +17,7 @@ const declaredMax = servicesMax + 1;
 
 /** The user's settings that affect port selection. */
 export interface PortSettings {
-  /** `SERVICE_PORT`. */
+  /** The `SERVICE_PORT` variable, if the container sets it. */
   readonly declared: Variable | undefined;
   /** Whether container addresses are registered. */
   readonly internal: boolean;
@@ -32,7 +32,7 @@ export interface PortSettings {
 export interface PortSelection {
   /** Sorted by port and protocol. */
   readonly candidates: readonly Candidate[];
-  /** The exposed ports that a more specific setting excludes. */
+  /** The exposed ports that are not registered because `SERVICE_PORT` or `-p` selects other ports. */
   readonly excluded: readonly Skipped[];
   /** The number of excluded ports that still count when deciding whether names get a port suffix. */
   readonly counted: number;
@@ -65,7 +65,8 @@ export function chooseDeclared(
     return { ...port, reach: given ? { ...reach, kind: 'elsewhere' } : reach, declaredBy: declared };
   });
   const isFound = portMatcher(found);
-  // Users often give the host port instead of the container port, so both are accepted.
+  // Users often give the host port instead of the container port, so a declared port counts as already detected if it
+  // equals either one.
   const hostPorts = new Set(found.flatMap(({ reach }) => hostPortsOf(reach)));
   const isAdditional = (port: ContainerPort): boolean => !isFound(port) && !hostPorts.has(port.port);
   const additional = formatPorts(declaredCandidates.filter(isAdditional));

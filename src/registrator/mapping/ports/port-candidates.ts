@@ -24,8 +24,9 @@ import {
 export type Candidates = PortSelection | { readonly refused: Skipped };
 
 /**
- * The generator yields often, because a container may have tens of thousands of ports.
- * @param podman Podman omits unpublished ports from the runtime port map, which must not be mistaken for macvlan.
+ * Finds a container's candidate ports. The generator yields often, because a container may have tens of thousands.
+ * @param podman Whether the engine is Podman. It omits unpublished ports from its port map, so an empty map does not
+ * indicate a macvlan network there.
  */
 export function* findCandidatesSliced(
   facts: ContainerFacts,
@@ -80,7 +81,8 @@ export function* findCandidatesSliced(
     }
     yield;
   }
-  // If the container is also on a bridge, published ports and labels take precedence over its LAN address.
+  // A container may be on both a LAN network and a bridge. Its LAN address is used only if it has no published port and
+  // its labels do not specify how to register it.
   const hasLabelEndpoint =
     portSettings.allowsPortless || (portSettings.hasAddress && portSettings.declared !== undefined);
   const isSelected = published.length > 0 || (listed.length > 0 && hasLabelEndpoint);
@@ -110,7 +112,7 @@ export function* findCandidatesSliced(
   yield;
   const isPublished = ({ text }: ContainerPort): boolean => runtime.has(text);
   const pausePorts = isPauseOf(network, inspect) && !exposed.some(isPublished) ? published : [];
-  // At the limit, published ports take precedence over those that are only exposed.
+  // Published ports are listed first, so that ports that are only exposed are dropped first if `portsMax` is exceeded.
   const known = [
     ...new Map(
       [...pausePorts, ...(facts.mesh ?? []), ...runtimeListed, ...exposed].map((port) => [port.text, port]),

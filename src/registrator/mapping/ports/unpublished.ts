@@ -15,7 +15,7 @@ import type { ContainerPort } from './container-port.ts';
 import { labelSetting, publishSetting, type Skipped } from '../decisions.ts';
 import { ingressNetwork, onlyInternalNetworks } from '../addresses/networks.ts';
 
-/** The prefix of the most common skip reason, which is logged at debug level. */
+/** The prefix of the most common skip reason. The reconciler logs reasons with this prefix only at debug level. */
 export const notPublished = 'not published on the host';
 
 /** Returns the reason why a port is not published and the fixes that apply to this container. */
@@ -81,8 +81,9 @@ export const onRootlessHostNetwork: Omit<Skipped, 'port'> = {
 };
 
 /**
- * Returns whether the owner of a shared network has started after the container that uses it. The owner then has a new
- * network namespace, and the container remains in the old one, which has only a loopback interface.
+ * Returns whether the container has lost a network that it shares with `owner`, because `owner` was restarted after it.
+ * The restart gives `owner` a new network namespace, and the container remains in the old one, which has only a
+ * loopback interface.
  */
 export function hasLostNetwork(inspect: ContainerInspect, owner: ContainerInspect): boolean {
   if (networkModeOf(owner) === 'host') return false;
