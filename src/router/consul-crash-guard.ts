@@ -12,7 +12,7 @@ const validators: { readonly [M in CallName]?: (request: CallRequest<M>) => stri
   'Intention.Match': ({ Match }) => isNull(Match) && 'Match is required',
   'Txn.Apply': ({ Ops }) => hasNull(Ops) && 'Ops must not contain null',
   'ConnectCA.ConfigurationSet': ({ Config }) => isNull(Config) && 'Config is required',
-  // Keyring operations are accepted only on server agents.
+  // This router runs only on client agents, and keyring operations are accepted only on server agents.
   'Internal.KeyringOperation': () => 'keyring operations must run against a server node',
 };
 
@@ -24,7 +24,7 @@ function hasNull(values: readonly unknown[] | null | undefined): boolean {
   return values?.some(isNull) === true;
 }
 
-/** @throws CallError */
+/** @throws CallError if the request would crash a Consul server. */
 export function rejectCrashingRequest(method: ServersCallName, request: unknown): void {
   const problem = (validators as Readonly<Record<string, (request: unknown) => string | false>>)[method]?.(request);
   if (typeof problem === 'string') throw new CallError(problem);

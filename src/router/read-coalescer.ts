@@ -1,7 +1,7 @@
 /**
- * Coalesces identical concurrent reads. A limited number of identical requests may be in flight. Further callers wait
- * and share the next request, which starts after their call, so the response is at least as fresh as that of a request
- * of their own.
+ * Coalesces identical concurrent reads. Only a few identical requests may be in flight. Further callers wait and then
+ * share one new request. That request starts after their calls, so its response is as fresh as if each had sent its
+ * own.
  */
 import {
   type AnyCallReply,

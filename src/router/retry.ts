@@ -51,10 +51,12 @@ export function retryStrategy(error: unknown, read: boolean): 'elsewhere' | 'lat
   if (isTooBusy(error)) return error.message.includes(serverTooBusy) ? 'elsewhere' : 'later';
   if (error.behind === 'connect' || error.behind === 'stream') return 'later';
   if (error.behind === 'lost' && read) return 'later';
-  // The server has already retried the unreachable datacenter, and most other local servers cannot reach it either.
+  // No retry is made, because the server has already retried the unreachable remote datacenter, and most other local
+  // servers cannot reach it either.
   if (error.behind === 'away') return 'never';
   if (isServerError && notExecutedErrors.some((text) => error.message.includes(text))) return 'later';
-  // A match at index 0 is the prefix that this client adds to every error, not the server's report of a forwarded call.
+  // The text must occur after index 0. This client itself starts every error with `rpc error making call: `, so only a
+  // later occurrence shows that the server's forwarded call failed.
   if (isServerError && read && unknownOutcomeErrors.some((text) => error.message.indexOf(text) > 0)) return 'later';
   if (!mayRetry(error, read)) return 'never';
   return isServerError ? 'later' : 'elsewhere';
@@ -79,7 +81,7 @@ export function isServerFault(error: unknown): boolean {
     return error instanceof CallError && serverFaultErrors.some((text) => error.message.includes(text));
   }
   if (cause.kind === 'aborted') return false;
-  // Other servers may be able to reach that datacenter.
+  // This server cannot reach the remote datacenter, but another server may be able to.
   if (cause.behind === 'away') return true;
   return cause.kind !== 'server' || retryStrategy(cause, true) !== 'never';
 }

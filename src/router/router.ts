@@ -33,7 +33,10 @@ import { ReadCoalescer } from './read-coalescer.ts';
 import { isRead, isServerFault, isTooBusy, retryStrategy } from './retry.ts';
 import { rebalanceDelayMs, ServerList } from './server-list.ts';
 
-/** The maximum random pause between retries, as a fraction of the hold timeout. It doubles with each overload error. */
+/**
+ * The maximum random pause between retries, as a fraction of `rpcHoldTimeoutMs`. The maximum doubles with each overload
+ * error.
+ */
 const retryPauseFraction = 1 / 16;
 /** The prefix of an error returned by a server. */
 const callErrorPrefix = 'rpc error making call: ';
@@ -243,7 +246,8 @@ class ClientRouter implements Router {
   /** Counts and logs a failure, and rotates the server list if the server caused it. */
   #recordFailure(server: ConsulServer, method: string, error: unknown): CallError {
     if (!(error instanceof RpcError)) throw error;
-    // A Portolan server has already described the failure of its forwarded call, so the outer prefix is redundant.
+    // If a Portolan server reports the failure of a forwarded call, its text already has a prefix, so this client's
+    // prefix is removed.
     const message = error.behind === undefined ? error.message : error.message.replace(callErrorPrefix, '');
     const failure = new CallError(message, { cause: error });
     const fault = isServerFault(error);

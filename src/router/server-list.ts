@@ -1,7 +1,7 @@
 /**
  * Keeps a client's servers in order of preference. All calls go to the first server, and a failed server moves to the
- * end. The list is shuffled periodically so that clients spread over servers that have come back. The interval depends
- * on the connection load that this causes.
+ * end. The list is shuffled periodically so that clients also use servers that have recovered. Each shuffle opens a
+ * connection, so the interval is longer in a large cluster.
  */
 import type { ConsulServer } from '../gossip/index.ts';
 import { type Random, shuffled } from '../interfaces/index.ts';
