@@ -20,7 +20,7 @@ const connectionsPerClientMaxDefault = 100;
  * cannot use up the streams that a client needs for other calls.
  */
 const streamsPerClientMaxDefault = 131_072;
-/** The total connection limit, which is twice the need of a cluster with 10,000 clients. */
+/** The maximum total number of connections. It is twice what a cluster with 10,000 clients needs. */
 const connectionsMax = 20_000;
 
 /**
@@ -149,7 +149,8 @@ export class RpcAcceptor {
   async #acceptWrappedTls(handover: HandoverStream): Promise<void> {
     const { tls, verifyIncoming, authorizeRaft } = this.#options;
     if (tls === null) throw new Error('TLS connection attempted, server not configured for TLS');
-    // Whether the connection carries Raft is only known after the handshake.
+    // A client certificate is requested if Raft connections must be authorized, because the protocol is only known
+    // after the handshake.
     const unlessRequired = authorizeRaft === undefined ? 'ignored' : 'optional';
     const stream = await tls.accept(handover, {
       clientCertificate: verifyIncoming ? 'required' : unlessRequired,
@@ -192,7 +193,8 @@ export class RpcAcceptor {
 
   #multiplex(connection: Stream): void {
     const from = connection.remote.address;
-    // The connection's event handlers keep the session alive.
+    // The session needs no stored reference, because the connection's event handlers keep it from being garbage
+    // collected.
     void new YamuxSession(connection, {
       clock: this.#options.clock,
       role: 'server',

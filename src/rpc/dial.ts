@@ -56,8 +56,8 @@ export function createRpcDialer({ network, from, tls }: RpcDialerOptions): RpcDi
       serverName: tls.serverName(to.datacenter),
       verify: tls.verify,
       timeoutMs: dialTimeoutMs,
-      // No TLS close alert follows a snapshot. A Consul server would close the socket without reading the alert, and
-      // its kernel would then drop unsent data.
+      // The TLS close alert is omitted on snapshot connections. A Consul server closes the socket without reading the
+      // alert, and unread input makes its kernel reset the connection and drop unsent data.
       sendCloseNotify: selector !== selectors.snapshot,
     });
     // After the insecure selector, calls follow directly. After the TLS selector, a second selector follows inside TLS.

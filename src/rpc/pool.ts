@@ -1,7 +1,7 @@
 /**
  * Keeps one multiplexed connection per server, which is opened on the first call and closed when idle. Each concurrent
  * call uses its own stream, and finished streams are reused. A new stream must be written to immediately, because a
- * silent stream blocks a Consul server's whole session.
+ * Consul server blocks the whole connection while it waits for the first byte of a stream.
  */
 import type { Clock, Stream, StreamEvents, Timer } from '../interfaces/index.ts';
 import type { RpcDial, RpcServerAddress } from './dial.ts';

@@ -33,5 +33,8 @@ export const alpnProtocols: Readonly<Record<string, Protocol>> = {
   'consul/rpc-snapshot': 'snapshot',
 };
 
-/** A first byte above this value may start a TLS handshake. 9 is Raft forwarding in Consul Enterprise. */
+/**
+ * The highest selector byte. A first byte above it may start a TLS handshake. The value 9 is reserved for Raft
+ * forwarding in Consul Enterprise.
+ */
 export const selectorMax = 9;

@@ -39,7 +39,10 @@ export class RpcError extends Error {
   }
 }
 
-/** Returns the error kind of the call behind `error` or its cause, or undefined if no call was made. */
+/**
+ * Returns the kind of the RpcError that is `error` or its cause, or undefined if there is none. For a `server` error,
+ * it returns the kind of the forwarded call's failure.
+ */
 export function rpcErrorKindOf(error: unknown): RpcErrorKind | undefined {
   const cause = error instanceof RpcError ? error : error instanceof Error ? error.cause : undefined;
   if (!(cause instanceof RpcError)) return undefined;
@@ -56,7 +59,10 @@ const prefixes: Readonly<Record<RpcErrorKind, string>> = {
   away: 'rpc error getting client: failed to get conn: ',
 };
 
-/** Each hop adds this prefix to an error. There are several if the called server is no longer the leader. */
+/**
+ * Matches the prefix that each forwarding server adds to an error. It occurs several times if a call was forwarded to a
+ * former leader, which forwarded it again.
+ */
 const forwardingPrefixes = /^(?:rpc error making call: )+/;
 
 /** Returns the original error text without the forwarding prefixes. */

@@ -143,7 +143,7 @@ class StreamHandler {
       if (this.#head === undefined) return;
       body = this.#input.next();
     } catch (error) {
-      // A client that violates the protocol gets no error response.
+      // The stream is closed. The client gets an error response only if the request header could be read.
       this.#options.logger.debug('closing an RPC stream', { from: this.#stream.remote.address, err: errorText(error) });
       if (this.#head === undefined) this.#finish();
       else
@@ -200,7 +200,7 @@ class StreamHandler {
 
   /** Sends a large response in chunks, respecting backpressure and yielding to the event loop between chunks. */
   async #send(chunks: Iterator<Uint8Array, void>): Promise<void> {
-    // Yield first, because the handler has already used this time slice.
+    // Yield to the event loop before encoding, because the handler may already have run for a full time slice.
     await yieldToEventLoop(this.#options.clock);
     // An encoding error in the first chunk becomes an error response. A later one destroys the stream, because a
     // partial response is unusable.
@@ -280,7 +280,7 @@ class StreamHandler {
   }
 }
 
-/** Returns Consul's error text, on which the fallbacks of its clients depend. */
+/** Returns Consul's error text for an unknown method. Consul clients match on it to fall back to older methods. */
 function unknownMethodText(method: string, services: ReadonlySet<string>): string {
   const dot = method.lastIndexOf('.');
   if (dot < 0) return `rpc: service/method request ill-formed: ${method}`;

@@ -110,7 +110,7 @@ export async function serveSnapshot(
     try {
       await bytes.write(encodeShape(snapshotReply, response.reply));
     } catch (error) {
-      // Starting and abandoning the iterator releases its resources.
+      // The archive will not be sent, so its iterator is started and closed at once to release its resources.
       for await (const _ of archive) break;
       throw error;
     }

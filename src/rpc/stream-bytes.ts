@@ -93,8 +93,8 @@ export class StreamBytes {
   }
 
   /**
-   * Ends the local side and waits for the close, discarding input. It stops waiting when its own output makes no
-   * progress.
+   * Half-closes the stream and discards input until the peer closes it. The stream is destroyed if the queued output
+   * does not shrink within `lingerMs`.
    */
   async finish(): Promise<void> {
     this.end();

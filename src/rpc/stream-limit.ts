@@ -34,7 +34,10 @@ export class StreamLimit {
     if (client?.sessions.size === 0) this.#clients.delete(address);
   }
 
-  /** Returns whether the session may accept another stream, and logs a refusal. The session counts until `remove`. */
+  /**
+   * Returns whether the session may accept another stream, and logs a refusal. The session's streams count towards the
+   * limit of the address until `remove` is called.
+   */
   admits(address: string, connection: Stream, session: Session): boolean {
     const client = this.#clients.get(address) ?? { sessions: new Map<Stream, Session>(), warnedAtMs: -Infinity };
     this.#clients.set(address, client);

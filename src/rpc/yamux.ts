@@ -63,8 +63,8 @@ const yamuxStreamsMax = 2048;
 /** The limit on received but unread bytes across all streams of a session. A well-behaved client has almost none. */
 const unreadBytesMax = 4 * 1024 * 1024;
 /**
- * The session is closed if this many bytes are queued for a peer that does not read. Backpressure stops data frames far
- * below it.
+ * The session is closed if this many bytes are queued for a peer that does not read. Only control frames can reach this
+ * limit, because backpressure stops data frames much earlier.
  */
 const queuedBytesMax = 8 * 1024 * 1024;
 
@@ -100,8 +100,8 @@ export class YamuxSession {
   readonly #ready = new Set<YamuxStream>();
   readonly #parser: FrameParser;
   /**
-   * The stream that receives the payload of the current data frame. It is stored instead of being looked up by ID,
-   * because a stream that is opened with that ID during the frame has reserved no window for the payload.
+   * The stream that receives the payload of the current data frame. It is looked up once, at the frame header. A later
+   * lookup by ID could find a stream that was opened during the frame and has reserved no window for the payload.
    */
   #receiving: YamuxStream | undefined;
   #nextId: number;
@@ -157,7 +157,10 @@ export class YamuxSession {
     return !this.#closed && !this.#remoteGoAway && this.#nextId <= lastStreamId;
   }
 
-  /** Whether the peer has to acknowledge streams before another can be opened. */
+  /**
+   * Whether the limit of unacknowledged streams is reached, so that no stream can be opened until the peer acknowledges
+   * one.
+   */
   get crowded(): boolean {
     return this.#unacknowledged >= unacknowledgedMax;
   }
@@ -168,7 +171,7 @@ export class YamuxSession {
   }
 
   /**
-   * Opens a stream. It is announced with its first byte, so an unused stream costs nothing.
+   * Opens a stream. Its SYN is sent only with its first byte, so an unused stream costs nothing.
    * @throws YamuxError `session shutdown` or `streams exhausted`, or if the peer accepts no more streams.
    */
   open(): Stream {
