@@ -115,8 +115,8 @@ export class Forwarding {
   }
 
   /**
-   * Whether this server serves stale reads itself. A server with a failed disk no longer receives updates, so it does
-   * so only while there is no leader to forward to.
+   * Whether this server serves stale reads from its own state. A server with a failed disk no longer receives updates,
+   * so it serves them only while there is no leader to forward to.
    */
   get #servesStaleReads(): boolean {
     const log = this.#log;
@@ -264,7 +264,8 @@ export class Forwarding {
     };
     const onLeaderChange = (): void => {
       const { leaderAddress } = this.#log;
-      // A stale read does not wait for the next leader, because this server can respond to it.
+      // During an election, the call keeps waiting for the old leader. Only a stale read is aborted then, because this
+      // server can respond to it.
       if (leaderAddress === address || (leaderAddress === '' && !(isRead && (request as Routed).AllowStale))) return;
       if (isRead) abortCall();
       else grace ??= this.#clock.after(deposedGraceMs, abortCall);
@@ -311,8 +312,8 @@ export class Forwarding {
   }
 
   /**
-   * Makes one attempt to call a remote server and aborts it if a ping fails. A partition that drops packets causes no
-   * socket error.
+   * Makes one attempt to call a remote server. While the call is slow, the server is pinged, and a failed ping aborts
+   * the call. This detects a partition that drops packets, which causes no socket error.
    */
   async #callRemote<M extends RoutedName>(
     server: RpcServerAddress,

@@ -169,7 +169,10 @@ export function serverCallHandlers(endpoint: AclEndpoint, connectCa: ConnectCa):
   };
 }
 
-/** Yields after each token, because Consul's secondaries request all tokens at once. */
+/**
+ * Returns the unexpired tokens with these accessor IDs. It yields after each token, because a Consul server in a
+ * secondary datacenter requests all tokens at once.
+ */
 function* tokensOf({ store, resolver }: AclEndpoint, accessors: Iterable<string>): Generator<void, ACLToken[]> {
   const found: ACLToken[] = [];
   for (const accessor of accessors) {

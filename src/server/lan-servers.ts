@@ -31,8 +31,9 @@ export class LanServers {
   }
 
   /**
-   * Returns the server of an entry in the Raft configuration. If several servers have the ID, the one at the configured
-   * address is preferred, so that a clone cannot displace the original.
+   * Returns the gossip member for an entry in the Raft configuration. If several servers have the entry's ID, the one
+   * at the configured address is preferred, so that a server started from a copied data directory cannot displace the
+   * original.
    */
   ofEntry(id: string, address: string): ConsulServer | undefined {
     const occupant = this.at(address);
@@ -42,8 +43,8 @@ export class LanServers {
   }
 
   /**
-   * Returns the address at which to contact an entry in the Raft configuration. It is undefined if the only known
-   * address may belong to another server, because a Consul server would respond in place of the intended one.
+   * Returns the address at which to contact a server in the Raft configuration. It returns undefined if another server
+   * may now use that address, because a Consul server there would respond as if it were the intended one.
    */
   currentAddress({ id, address }: { readonly id: string; readonly address: string }): string | undefined {
     const server = this.ofEntry(id, address);

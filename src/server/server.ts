@@ -103,7 +103,7 @@ export function createServer(options: ServerOptions): Server {
     cluster === undefined
       ? Promise.reject(new CallError(noClusterLeader))
       : cluster.callServer(to, method, request, callOptions);
-  // The index is filled in `start`, because the gossip pool may be created after this server.
+  // `start` fills this table of servers, because the gossip pool may be created after this server.
   const lan = options.lan ?? new LanServers(datacenter);
 
   let stopped: CallError | undefined;

@@ -103,7 +103,7 @@ export class ServerSnapshots implements Snapshots {
           throw new CallError(`the snapshots that are being restored exceed ${archiveBytesMax} bytes in total`);
         }
       });
-      // The token's rights can change during a long upload.
+      // The permission is checked again, because the token's permissions can change during a long upload.
       await this.#requireAclWrite(target.token);
       this.#logger.info('restoring a snapshot', { index: meta.Index, bytes: meta.Size });
       await this.#log.restore({ meta, chunks: () => sliceSnapshotStream(state, this.#clock) });

@@ -75,8 +75,8 @@ export function requireIdentities(
   { ServiceIdentities, NodeIdentities, TemplatedPolicies = [] }: GivenIdentities,
   local: boolean,
 ): ACLIdentities {
-  // Consul 1.8 servers in the same cluster ignore templated policies, so a token's permissions would differ between
-  // servers.
+  // Templated policies are rejected. Consul 1.8 servers in the same cluster ignore them, so a token's permissions would
+  // differ between servers.
   if (TemplatedPolicies.length > 0) {
     throw new CallError(
       `These servers do not support templated policies; give the ${kind} service or node identities, or a policy with the rules that ` +

@@ -99,7 +99,7 @@ export class AclResolver {
     this.#authorizers = new AuthorizerCache(options.datacenter, options.settings.defaultPolicy);
     this.#store = options.store;
     this.clock = options.clock;
-    // A restore replaces `store.acl`, so each lookup reads it again.
+    // Each lookup reads `store.acl` again, because a snapshot restore replaces that object.
     const { store } = options;
     this.#grants = { policy: (id) => store.acl.policyRecord(id), role: (id) => store.acl.roleRecord(id) };
   }
@@ -144,7 +144,7 @@ export class AclResolver {
   async #prefetch(secret: string, remoteTokens: RemoteTokenSource): Promise<void> {
     let learned: Authorizer | CallError;
     try {
-      // This server has ACLs enabled, so a missing authorizer must not allow anything.
+      // Null means that the other datacenter has ACLs disabled. This server has them enabled, so it denies the request.
       learned = (await remoteTokens.resolveToken(secret)) ?? permissionDenied();
     } catch (error) {
       if (!(error instanceof CallError)) throw error;

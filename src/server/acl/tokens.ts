@@ -127,7 +127,8 @@ export function tokenHandlers(endpoint: AclEndpoint): Handlers<TokenCall> {
       if (token !== null && token.SecretID === request.Token) {
         throw new CallError("Deletion of the request's authorization token is not permitted");
       }
-      // An unknown token may be a global token that has not been replicated yet.
+      // A secondary datacenter forwards the deletion of a global token to the primary. It also forwards an unknown
+      // token, which may be a global token that has not been replicated yet.
       if (token?.Local !== true && !primary.isLocal) return await primary.call('ACL.TokenDelete', request);
       if (token === null) return '';
       await log.propose({ type: 'ACLTokenDelete', request: { TokenIDs: [TokenID] } });
@@ -240,7 +241,10 @@ function unusedId(endpoint: AclEndpoint, field: 'AccessorID' | 'SecretID', given
   return given;
 }
 
-/** @throws CallError with Consul's prefix before the state store's message. */
+/**
+ * Returns the unexpired token with this accessor ID, or null.
+ * @throws CallError if the state store rejects the ID. The message has the same prefix as Consul's.
+ */
 function findByAccessor({ store, resolver }: AclEndpoint, accessor: string): ACLToken | null {
   try {
     const token = store.acl.tokenByAccessor(accessor).result;

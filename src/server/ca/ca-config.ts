@@ -17,7 +17,7 @@ type StoredCaSettings = CAConfiguration['Config'];
 export type CaSettings = Readonly<Record<string, unknown>>;
 
 const defaultSettings = { LeafCertTTL: '72h', RotationPeriod: '2160h', IntermediateCertTTL: '8760h' };
-/** The settings that supply a root. They are never returned to clients. */
+/** The settings that contain a root certificate and its private key. They are never returned to clients. */
 const rootKeys = ['PrivateKey', 'RootCert'] as const;
 
 const hourMs = 3_600_000;

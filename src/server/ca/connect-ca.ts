@@ -143,7 +143,7 @@ export class ConnectCa {
     const { config } = this.#state;
     if (config === undefined) await this.#writeInitialConfiguration();
     else this.#warnAboutIgnoredSettings(config);
-    // A secondary datacenter replicates the primary's roots.
+    // Only the primary datacenter creates and prunes roots. A secondary replicates them.
     if (!this.#isPrimary) return;
     this.#schedulePrune();
     if (!this.#options.lazyRoot) await this.#ensureRoot();
@@ -177,8 +177,6 @@ export class ConnectCa {
     });
     return pem;
   }
-
-  // --- state ---
 
   /** A restore replaces the store's tables, so they are looked up on every use. */
   get #state(): Endpoint['store']['connectCa'] {
@@ -226,7 +224,10 @@ export class ConnectCa {
     };
   }
 
-  /** Resolves to false if a check-and-set operation found another index. */
+  /**
+   * Writes a CA command to the log. Resolves to false if a check-and-set operation failed because its index was
+   * outdated.
+   */
   #propose(operation: CaOperation): Promise<CommandResult<'ConnectCA'>> {
     const { log, datacenter } = this.#endpoint;
     return log.propose({ type: 'ConnectCA', request: { Datacenter: datacenter, ...operation } });
@@ -237,8 +238,6 @@ export class ConnectCa {
     const { log, datacenter } = this.#endpoint;
     return log.propose({ type: 'ConnectCALeaf', request: { Datacenter: datacenter, Op: 'increment-index' } });
   }
-
-  // --- configuration ---
 
   async #writeInitialConfiguration(): Promise<void> {
     const { settings, random } = this.#options;
@@ -267,7 +266,8 @@ export class ConnectCa {
       throw new CallError(`could not initialize provider: unknown CA provider ${JSON.stringify(Provider)}`);
     }
     requireValidCaSettings(Config);
-    // The current root is needed only if the request supplies a new one.
+    // Only a request with a private key can rotate the root, so the current root is loaded, or created, only in that
+    // case.
     if (Config?.['PrivateKey']) {
       this.#requireRootOwner();
       await this.#ensureRoot();
@@ -285,10 +285,9 @@ export class ConnectCa {
     );
   }
 
-  // --- roots ---
-
   async #ensureRoot(): Promise<void> {
-    // A former secondary has only an intermediate certificate and lacks the root's key, so it needs a new root.
+    // An existing root is kept, unless this datacenter used to be a secondary. It then has only an intermediate
+    // certificate and lacks the root's key, so it needs a new root.
     if (this.#state.roots().result.length > 0 && !this.#state.provider?.IntermediateCert) return;
     this.#pendingRoot ??= this.#createRoot(this.#requireEnabled()).finally(() => (this.#pendingRoot = undefined));
     await this.#pendingRoot;
@@ -375,12 +374,11 @@ export class ConnectCa {
     this.#options.logger.info('pruned unused CA roots', { count: roots.length - remaining.length });
   }
 
-  // --- signing ---
-
   /** Checks that the CSR belongs to this trust domain and datacenter, and returns it in the form to sign. */
   #validateLeafCsr(csr: LeafCsr): LeafCsr {
     const trustDomain = this.trustDomain() ?? '';
-    // An agent does not have the trust domain until it receives its first certificate.
+    // The trust domain in an agent's CSR is overwritten, because an agent does not learn it until it receives its first
+    // certificate.
     const id = csr.id.kind === 'agent' ? { ...csr.id, trustDomain } : csr.id;
     requireTrustDomain(id, trustDomain);
     requireSameDatacenter(id, this.#endpoint.datacenter);

@@ -81,14 +81,15 @@ export class SecondaryCa implements Replicator {
     const { store, log, datacenter: Datacenter } = this.#endpoint;
     const { rootsIndex, config } = store.connectCa;
     const authority = signed ?? store.connectCa.provider;
-    // The provider state and the configuration exist in practice, because the leader writes the CA configuration before
-    // it starts replication.
+    // This check only narrows the types. Both values exist in practice, because the leader writes the CA configuration
+    // before it starts replication.
     if (authority === undefined || config === undefined) return;
     const ClusterID = primaryRoots.TrustDomain.slice(0, primaryRoots.TrustDomain.indexOf('.'));
     const Roots = this.#merged(primaryRoots.Roots, await withLocalIntermediate(active, authority));
     if (signed === undefined && ClusterID === config.ClusterID && isSame(Roots, store.connectCa.roots().result)) return;
     if (signed !== undefined) {
-      // The new provider state is not used until the roots refer to it.
+      // The provider state can safely be written first, because it is not used until the next command makes the roots
+      // refer to it.
       await log.propose({
         type: 'ConnectCA',
         request: { Datacenter, Op: 'set-provider-state', ProviderState: signed },

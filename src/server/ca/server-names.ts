@@ -6,7 +6,10 @@ import { CallError } from '../../model/index.ts';
  * datacenters. Ingress gateways, for example, need certificates for `*.ingress.<domain>`.
  */
 const lookupLabels: ReadonlySet<string> = new Set(['addr', 'connect', 'ingress', 'node', 'query', 'service']);
-/** TLS libraries disagree about names with other characters, such as NUL or a comma. */
+/**
+ * The characters allowed in a DNS name. TLS libraries parse names with other characters, such as NUL or a comma,
+ * differently.
+ */
 const hostNameCharacters = /^[\w*.-]+$/;
 
 export interface ServerNameScope {
@@ -42,7 +45,10 @@ function matchesServerName(name: string, { domain, datacenters }: ServerNameScop
   return prefix.length === 0 ? labelMatches(role, 'server') : role === 'server';
 }
 
-/** A label with a wildcard counts as a match for every label, because libraries differ on partial wildcards. */
+/**
+ * Compares two DNS labels. A pattern that contains `*` matches every label, because TLS libraries differ on partial
+ * wildcards.
+ */
 function labelMatches(pattern: string, label: string): boolean {
   return pattern === label || pattern.includes('*');
 }

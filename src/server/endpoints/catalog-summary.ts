@@ -61,7 +61,8 @@ function* listInstances(sources: SummarySources): Generator<void, Instances> {
 }
 
 /**
- * Returns the instances of each service in name order. A name with several spellings is sorted by the first spelling.
+ * Returns the instances of each service, ordered by service name. Names that differ only in case are one service, which
+ * takes the position of the first such name.
  */
 function* instancesByName({ names, services: byKey }: SummarySources): Generator<void, readonly Instances[]> {
   const lookup = new ShardedMap<string, { instances: Instances | null }>();

@@ -113,7 +113,7 @@ function resolveServiceConfig(
   const entry = <K extends ConfigEntryKind>(kind: K, name: string): ConfigEntryOf<K> | undefined => {
     const found = store.configEntries.get(kind, name, watch);
     index = Math.max(index, found.index);
-    // The cast is safe because the table is keyed by kind.
+    // The cast is safe because the store looks entries up by kind, so the result has the requested kind.
     return found.result as ConfigEntryOf<K> | undefined;
   };
   const proxy = entry('proxy-defaults', proxyDefaultsName);

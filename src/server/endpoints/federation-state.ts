@@ -135,7 +135,8 @@ export class FederationStatePublisher {
         return;
       }
       if (!this.#primary.isLocal) {
-        // The written state arrives later through replication.
+        // A secondary checks again later instead of looping, because its local store receives the written state only
+        // through replication.
         this.#scheduleSync();
         return;
       }
@@ -161,7 +162,10 @@ export class FederationStatePublisher {
   }
 }
 
-/** Compares only indexes, which is sufficient because records are immutable. */
+/**
+ * Returns whether two lists contain the same instances. Comparing IDs and modify indexes is sufficient, because every
+ * change to a record gives it a new index.
+ */
 function sameInstances(a: readonly CheckServiceNode[], b: readonly CheckServiceNode[]): boolean {
   const fingerprint = (all: readonly CheckServiceNode[]): string =>
     JSON.stringify(

@@ -132,7 +132,7 @@ function* selectChecksOnNodes(
   return yield* filterSliced(checks, (check) => names.has(check.Node));
 }
 
-/** Returns the predicate for an agent that requests server-side health filtering, or undefined for no filtering. */
+/** Returns the predicate that selects instances by health status, or undefined if the request has no health filter. */
 function healthFilterOf(type: number | undefined): ((row: CheckServiceNode) => boolean) | undefined {
   if (type === healthFilterTypes.notCritical) return ({ Checks }) => Checks.every((c) => c.Status !== 'critical');
   if (type === healthFilterTypes.passing) return ({ Checks }) => Checks.every((c) => c.Status === 'passing');

@@ -19,7 +19,7 @@ type Calls =
 
 /** The node name of a server that is in the Raft configuration but not in the gossip pool. */
 const unknownNode = '(unknown)';
-/** The version reported for a server that is not in the gossip pool. Nearly all servers use it. */
+/** The Raft protocol version reported for a server that is not in the gossip pool. Nearly all servers use version 3. */
 const raftProtocolVersion = '3';
 
 export function operatorHandlers(

@@ -26,7 +26,7 @@ const executeSample: readonly string[] = ['prepared-query', 'execute'];
 const explainSample: readonly string[] = ['prepared-query', 'explain'];
 const executeRemoteSample: readonly string[] = ['prepared-query', 'execute_remote'];
 /**
- * The number of leading results in which the source node is searched for, so that it can be moved to the front. Sorting
+ * How many results at the start of the list are searched for the source node, in order to move it to the front. Sorting
  * by distance puts it within this range.
  */
 const sourceNodeSearchMax = 10;
@@ -70,8 +70,8 @@ export function preparedQueryHandlers(
   };
 
   /**
-   * Returns the node to sort by distance from. The request overrides the query's `Near`, and `_agent` and `_ip` are
-   * resolved.
+   * Returns the node from which distances are measured. The request's source overrides the query's `Near`. `_agent`
+   * stands for the requesting agent's node, and `_ip` for the node with the client's IP address.
    */
   const sourceOf = (query: PreparedQuery, { Source, Agent }: PreparedQueryExecuteRequest): QuerySource => {
     const Datacenter = Source?.Datacenter || Agent.Datacenter;

@@ -89,7 +89,7 @@ function completedCheck(check: Unindexed<HealthCheck> | null, node: string): Uni
   };
 }
 
-/** Derives the check type from the first of these fields that is set. */
+/** Derives the check type from the first type-specific field that is set in the definition. */
 function typeOf(definition: HealthCheck['Definition']): string {
   if (definition.GRPC) return 'grpc';
   if (definition.HTTP) return 'http';

@@ -12,10 +12,14 @@ const selectionsMax = 32;
 /** The maximum number of compiled expressions per record type. The cache is cleared when it is full. */
 const filtersMax = 256;
 /**
- * The maximum length of a cached key or expression, in characters. It makes the two limits above bound memory as well.
+ * The maximum length of a cached key or expression, in characters. Together with the limits on the number of entries,
+ * it bounds the memory of both caches.
  */
 const cachedKeyLengthMax = 1024;
-/** A counted repetition, which can be written with an escape, compiles to a program far larger than its text. */
+/**
+ * Matches expressions that may contain a counted repetition such as `a{1000}`, possibly escaped. They are not cached,
+ * because they compile to a program far larger than their text.
+ */
 const mayExpand = /[{\\]/;
 
 type Selected<T> = readonly T[] | Promise<readonly T[]>;

@@ -3,7 +3,7 @@ import { type Endpoint, type Handlers, requireDatacenter } from '../endpoint-con
 
 /* oxlint-disable require-await -- async turns a thrown error into a rejection */
 export function statusHandlers(endpoint: Endpoint): Handlers<'Status.Ping' | 'Status.Leader' | 'Status.Peers'> {
-  /** An empty datacenter means the local one, because old clients do not send it. */
+  /** Validates the request's datacenter. An empty value means the local one, because old clients do not send it. */
   const check = (request: { readonly Datacenter?: string }): void => {
     if (request.Datacenter) requireDatacenter(endpoint, { Datacenter: request.Datacenter });
   };

@@ -19,10 +19,11 @@ import { type LanServers, raftAddress } from '../lan-servers.ts';
 import type { Consensus } from '../log/command-log.ts';
 
 /**
- * The interval between health polls, in ms. A shorter configured interval applies only while the results are changing.
+ * The default interval between health polls, in ms. If a shorter interval is configured, it backs off to this value
+ * while no server's health changes.
  */
 export const healthIntervalMsDefault = 2_000;
-/** A server that takes longer than this to respond is unhealthy, in ms. */
+/** The timeout of a health poll, in ms. A server that exceeds it is unhealthy. */
 export const statsTimeoutMs = 1_000;
 /** The interval between scans for servers to promote or remove, in ms. */
 const promotionIntervalMs = 10_000;
@@ -99,8 +100,6 @@ export class Autopilot {
     return this.#deps.store.autopilot.config ?? autopilotDefaults;
   }
 
-  // --- health -------------------------------------------------------------------------------------------------------
-
   #pollPeriodically(): void {
     const { clock, healthIntervalMs } = this.#deps;
     this.#healthTimer = clock.after(this.#healthPauseMs, () => this.#pollPeriodically());
@@ -174,8 +173,6 @@ export class Autopilot {
     return log.lastIndex <= MaxTrailingLogs || LastIndex >= log.lastIndex - MaxTrailingLogs;
   }
 
-  // --- membership ---
-
   #schedulePromotion(): void {
     this.#promotionTimer = this.#deps.clock.after(promotionIntervalMs, () => {
       void this.#promote().then(() => this.removeDeadServers());
@@ -200,7 +197,8 @@ export class Autopilot {
   }
 
   /**
-   * Removes servers that have failed or are not in the gossip pool, unless so many are dead that the quorum is at risk.
+   * Removes servers that have failed or are not in the gossip pool. It removes no voter if too few would remain for a
+   * quorum.
    */
   async removeDeadServers(): Promise<void> {
     if (!this.#isRunning || this.#isRemoving || !this.#settings.CleanupDeadServers) return;

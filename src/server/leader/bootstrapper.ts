@@ -12,7 +12,7 @@ import type { Consensus } from '../log/command-log.ts';
 const peerRequestAttemptsMax = 6;
 /** The delay after the first failed attempt, in ms. It doubles with each further failure. */
 const retryDelayMs = 1_000;
-/** Servers with a lower Raft protocol version use their address as their ID. */
+/** The first Raft protocol version with server IDs. Servers with a lower version use their address as their ID. */
 const raftVersionWithIds = 3;
 
 export class Bootstrapper {
@@ -89,7 +89,8 @@ export class Bootstrapper {
       return;
     }
     this.#isDone = true;
-    // Another server bootstrapped first, and its identical configuration entry has already arrived.
+    // The log is not empty if another server bootstrapped first and has already replicated the same configuration to
+    // this server.
     if (this.#log.lastIndex > 0) return;
     const Servers = servers.map((server) => ({
       Suffrage: server.nonVoter ? suffrage.nonvoter : suffrage.voter,
@@ -122,7 +123,7 @@ export class Bootstrapper {
     return servers.filter(({ nonVoter }) => !nonVoter).length < this.#expect ? undefined : servers;
   }
 
-  /** A server that never responds is treated as having no peers. */
+  /** Fetches a server's Raft peers, with retries. A server that never responds is treated as having no peers. */
   async #fetchPeers(server: ConsulServer): Promise<readonly string[]> {
     for (let attempt = 1; attempt <= peerRequestAttemptsMax; attempt++) {
       try {

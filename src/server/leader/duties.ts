@@ -77,7 +77,8 @@ export class LeaderDuties implements Duties<MemberChange> {
   async establish(): Promise<void> {
     const { acl, autopilot, configEntries = [], store } = this.#options;
     const { endpoint, connectCa, replication } = this.#deps;
-    // A secondary replicates the built-in policy, the tokens and the config entries from the primary.
+    // Only the primary creates the built-in policy, the initial tokens and the config entries. A secondary replicates
+    // them.
     const isPrimary = endpoint.primary.isLocal;
     if (acl?.enabled === true) {
       if (isPrimary) await initialiseAcl(endpoint, acl.masterToken, endpoint.logger);

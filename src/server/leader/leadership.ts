@@ -73,7 +73,8 @@ export class Leadership<Item> {
     try {
       await this.#loop?.firstPass;
     } catch (error) {
-      // A server that loses its leadership at once, as on a full disk, can still serve stale reads.
+      // Startup continues if this server has already lost its leadership, for example because of a full disk. It can
+      // still serve stale reads.
       if (this.#log.isLeader) throw error;
     }
   }

@@ -105,7 +105,7 @@ export class MemberReconciler {
     // When a member fails, another member with the same server ID may take its place at a different address.
     if (server !== undefined) await this.#updateAddress(server.id);
     if (isReaped || Status === memberStatus.left) {
-      // The next leader deregisters this server.
+      // The leader does not deregister itself when it leaves. The next leader does that.
       if (member.Name === this.#nodeName) return;
       if (server !== undefined) await this.#removeFromRaft(server.id);
       await this.#write({ name: member.Name, address: member.Addr, id: '', status: 'left' });
@@ -161,7 +161,8 @@ export class MemberReconciler {
     if (server === undefined || !isAlive(server) || raftAddress(server) === from) return;
     const to = raftAddress(server);
     const holder = this.#entryAt(to);
-    // Gossip can still list a server at the address that it had before a restart.
+    // The move is skipped if the new address is the leader's own. Gossip can still list another server at that address,
+    // which it had before a restart.
     if (holder?.ID === this.#nodeId && this.#log.leaderAddress === to) return;
     this.#logger.info('updating the address of a server', { server: server.name, id, from, to });
     await this.#log.moveServer(id, to);
@@ -179,7 +180,8 @@ export class MemberReconciler {
     const address = raftAddress(server);
     const previous = this.#entryAt(address);
     if (previous !== undefined) await this.#updateAddress(previous.ID);
-    // An entry that still has this address belongs to a server that has lost its data or has not come back yet.
+    // An entry that still has the new server's address is outdated and is removed. Its server has lost its data or has
+    // not restarted yet.
     const replaced = this.#entryAt(address);
     if (replaced?.ID === this.#nodeId) return;
     if (replaced !== undefined) {

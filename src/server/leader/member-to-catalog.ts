@@ -71,9 +71,9 @@ export function reconcileMember(store: StateStore, datacenter: string, member: R
   const status = alive ? 'passing' : 'critical';
   if (row === undefined && !alive) return undefined;
   const { server } = member;
-  // The agent may register itself between this read and the write. Consul's leader then erases the node's metadata
-  // until the agent's next full sync. `SkipNodeUpdate` avoids that: it creates a missing node but does not change an
-  // existing one.
+  // `SkipNodeUpdate` is set unless the stored node is outdated, so the command creates a missing node but does not
+  // overwrite an existing one. The agent may register itself between this read and the write, and overwriting would
+  // erase its node metadata until its next full sync, as happens in Consul.
   const isLocal = row?.Datacenter === datacenter;
   const isNodeCurrent = row === undefined || (isLocal && row.Address === member.address && row.ID === member.id);
   const unchanged =

@@ -10,7 +10,10 @@ import type { CommandLog } from '../log/command-log.ts';
 
 /** The interval between checks of the servers that are in the gossip pool but not in the configuration, in ms. */
 const checkIntervalMs = 5_000;
-/** The timeout of a request to such a server, in ms. The leader reconciles no other member in the meantime. */
+/**
+ * The timeout of a request that determines a server's cluster, in ms. The leader reconciles no other member while it
+ * waits.
+ */
 export const clusterCheckTimeoutMs = 3_000;
 
 export const separateClustersRemedy =
@@ -76,11 +79,13 @@ export class OtherClusters {
             `The server ${server.name} (${raftAddress(server)}) is in the gossip pool but belongs to another cluster, ` +
             `whose leader is ${leader}. The clusters have separate data, and clients may use either of them.`,
           remedy: separateClustersRemedy,
-          // A server that was just removed may still report a former leader.
+          // The problem is reported only after a grace period, because a server that was just removed may still report
+          // a former leader.
           graceMs: checkIntervalMs,
         });
       } else if (this.#foreign.has(server.name)) {
-        // A server without a foreign leader may still be in the other cluster during an election, so check its peers.
+        // A server of the other cluster reports no leader during an election there. It therefore stays marked as
+        // foreign until its peer list is empty or contains this cluster's leader.
         const peers = await peersOf(server);
         if (peers.length === 0 || peers.includes(log.leaderAddress)) this.#forget(server.name);
       }
@@ -93,7 +98,8 @@ export class OtherClusters {
 
   #isForeignLeader(address: string): boolean {
     const { log, lan } = this.#deps;
-    // Without a leader, the local configuration may be outdated.
+    // No leader counts as foreign while this server has no leader, because the local Raft configuration may then be
+    // outdated.
     if (address === '' || log.leaderAddress === '' || address === log.leaderAddress) return false;
     const leader = lan.at(address);
     return leader === undefined ? !log.peers.includes(address) : !this.#isConfigured(leader);

@@ -80,7 +80,7 @@ export class TombstoneGc {
       const request = { Datacenter: this.#datacenter, Op: 'reap', ReapIndex: slot.index } as const;
       await this.#log.propose({ type: 'Tombstone', request });
     } catch (error) {
-      // The timer of the next deletion also reaps these tombstones.
+      // No retry is needed, because the timer of the next deletion also reaps these tombstones.
       this.#logger.warn('failed to reap tombstones', { index: slot.index, error });
     }
   }

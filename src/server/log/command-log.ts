@@ -54,11 +54,15 @@ export interface SavedState {
 /** Extends the log with the consensus operations that leader duties and snapshots need. */
 export interface Consensus extends CommandLog {
   /**
-   * Whether the leader lease is still valid by this server's clock, so that no other server can be the leader. A frozen
-   * leader keeps its role after it resumes until it checks the time.
+   * Whether the leader lease is still valid by this server's clock, so that no other server can be the leader.
+   * `isLeader` is not sufficient, because a leader whose process was paused keeps that role after it resumes, until it
+   * next checks the time.
    */
   readonly isLeaseHeld: boolean;
-  /** Whether the local state is committed state, from the disk or from a leader, so that it can serve stale reads. */
+  /**
+   * Whether this server has loaded committed state from its disk or received it from a leader. Only then can it serve
+   * stale reads.
+   */
   readonly hasCommittedState: boolean;
   /** Why this server cannot write to its disk, or undefined if it can. */
   readonly diskFailure: string | undefined;

@@ -62,7 +62,8 @@ export class MeasuredState implements StateMachine {
     if (result instanceof CommandFaultError) {
       this.#logger?.error('Skipped a log entry that cannot be applied', { index: entry.Index, error: result });
     }
-    // A chunked command is complete only after its last chunk.
+    // The duration is recorded only if a command was applied. A command that is split into chunks is applied with its
+    // last chunk.
     if (this.#command !== undefined) {
       sampleCommand(this.#metrics, this.#command, this.#clock.monotonicMs() - startMs);
     }

@@ -28,7 +28,10 @@ const firstIndex = 2;
 /** The term that a single Raft server has after its bootstrap and first election. */
 const term = 2;
 
-/** The commands whose data is recreated at each start. Users expect the data of all other commands to persist. */
+/**
+ * The commands whose data the server recreates at each start, so losing it is harmless. Users expect the data of all
+ * other commands to persist.
+ */
 const derivedCommands: ReadonlySet<CommandName> = new Set([
   'Register',
   'Deregister',

@@ -170,8 +170,8 @@ export class RaftLog implements Consensus {
   }
 
   async save(): Promise<SavedState> {
-    // A snapshot must end at a command or a barrier. After a barrier it includes everything, also configuration
-    // changes.
+    // The leader first writes a barrier, because the last entry of a snapshot must be a command or a barrier. The
+    // snapshot then includes all earlier entries, including configuration changes.
     if (this.#node.isLeader) await this.barrier();
     else await this.#withCallErrors(this.#node.untilRecovered());
     if (this.#node.diskFailure !== undefined) return await this.#saveInMemory();
@@ -203,7 +203,8 @@ export class RaftLog implements Consensus {
         if (!(error instanceof RaftError)) throw error;
         const [newest] = await this.#snapshots.list();
         if (newest !== undefined && newest.Index >= this.#node.appliedIndex) return newest;
-        // A snapshot cannot end before the last configuration entry, which only a leader can confirm.
+        // A snapshot must include the last configuration entry, and only a leader can commit that entry. A retry can
+        // therefore succeed only if there is a leader or another snapshot is in progress.
         const isTemporary = error.code === 'snapshot-in-progress' || this.#node.leaderAddress !== '';
         if (!isTemporary && newest !== undefined) return newest;
         if (!isTemporary || attempt === snapshotAttemptsMax) throw error;

@@ -6,16 +6,19 @@ import { separateClustersRemedy } from '../leader/other-clusters.ts';
 
 /** The interval between updates, in ms. Changes of the leader and the disk are reported at once. */
 const updateIntervalMs = 2_000;
-/** An election normally ends within this many election timeouts. */
+/** The grace period before a missing leader is reported, in election timeouts. An election normally ends within it. */
 const electionTimeoutsOfGrace = 3;
 /** The lower and upper bounds of the grace period before a missing leader is reported, in ms. */
 const electionGraceMsMin = 5_000;
 const electionGraceMsMax = 15_000;
-/** A server that restarts is normally reachable again within this time, in ms. */
+/**
+ * The grace period before an unreachable peer is reported, in ms. A server that restarts is normally reachable again
+ * within it.
+ */
 const peerGraceMs = 5_000;
 /**
- * A conflict counts as ended after this many ms without a request. A conflicting leader repeats its request at least
- * every 10 s.
+ * How long a leader with a conflicting Raft history is reported after its last request, in ms. Such a leader repeats
+ * its request at least every 10 s.
  */
 const conflictExpiryMs = 30_000;
 

@@ -3,7 +3,10 @@ import { CallError } from '../../model/index.ts';
 import { rpcErrorKindOf, originalErrorText } from '../../rpc/index.ts';
 import { isNoRouteError } from '../forwarding.ts';
 
-/** The address is omitted from the reason, because the choice of server is random. */
+/**
+ * Extracts the port and the reason from a connection error. The host is not captured, because each attempt picks a
+ * random server.
+ */
 const unreachable = /dial tcp \S+:(\d+): (.+)/;
 
 /** Returns why the servers of a datacenter are unreachable, or undefined if `error` has another cause. */

@@ -50,7 +50,8 @@ export function createPrimaryTokenResolver(
     );
     try {
       const response = await primary.call(method, request, abort.signal);
-      // Older servers omit `SourceDatacenter`, which is needed to reject the primary's local tokens in this datacenter.
+      // The response gets the primary's name as `SourceDatacenter`, which older servers omit. The resolver needs that
+      // field to reject the primary's local tokens in this datacenter.
       return method === 'ACL.TokenRead'
         ? Object.assign({}, response, { SourceDatacenter: primary.datacenter })
         : response;

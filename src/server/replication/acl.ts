@@ -27,7 +27,10 @@ import { planTokenWrite } from './token-conflicts.ts';
 
 const { fullList, index, localTime, str, struct } = shapes;
 
-/** The number of records per request. Decoding, writing and applying a batch each take one tick of about 5 ms. */
+/**
+ * The number of records per request. Decoding, writing and applying such a batch each block the event loop for about 5
+ * ms.
+ */
 const recordsPerRequest = 128;
 /** The maximum size of one command, in bytes, so that followers apply it quickly. */
 const commandBytesMax = 256 * 1024;
@@ -197,7 +200,7 @@ function roleReplicator(deps: AclReplicationDeps, reports: ProgressCallbacks): R
           ({ ID }) => ID,
           (RoleIDs) => log.propose({ type: 'ACLRoleDelete', request: { RoleIDs } }),
         );
-        // A role's policies may not have been replicated yet.
+        // Missing links are allowed, because a role's policies may not have been replicated yet.
         const write = (Roles: readonly ACLRole[]): Promise<unknown> =>
           log.propose({ type: 'ACLRoleSet', request: { Roles, AllowMissingLinks: true } });
         const first = await runSliced(
@@ -227,7 +230,8 @@ function tokens(deps: AclReplicationDeps, reports: ProgressCallbacks): Replicato
       },
       localRecords: () => globalTokens(store.acl.tokens().result),
       idOf: ({ AccessorID }) => AccessorID.toLowerCase(),
-      // The hash omits the secret and the expiration time. They change only when a token is created again.
+      // The creation time is compared too, because the hash omits the secret and the expiration time. Those two change
+      // only when a token is deleted and created again.
       isSame: (local, remote) => isSame(local, remote) && isSameTime(local.CreateTime, remote.CreateTime),
       async *commands({ changed, removed }, baseRequest, signal) {
         const remove = (batch: readonly ACLToken[]): Generator<Command> =>
@@ -324,7 +328,8 @@ async function* prefetched<T, A>(requests: Iterable<T>, send: (baseRequest: T) =
   let before: Promise<A> | undefined;
   for (const baseRequest of requests) {
     const next = send(baseRequest);
-    // The error surfaces when this response is awaited, which never happens if processing the previous one fails.
+    // This prevents an unhandled rejection. The response is never awaited if the caller fails while processing the
+    // previous one.
     next.catch(() => undefined);
     if (before !== undefined) yield await before;
     before = next;

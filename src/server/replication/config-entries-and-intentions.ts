@@ -11,7 +11,8 @@ import { intentionRight, serviceRight } from './rights.ts';
 import { type Command, createReplicator } from './round.ts';
 
 /**
- * The maximum number of intentions per transaction. An intention and its replacement should be in the same transaction.
+ * The maximum number of intention operations per transaction. It is high so that the deletion of an intention and the
+ * write of its replacement are normally atomic.
  */
 const intentionsPerCommand = 1024;
 

@@ -67,7 +67,7 @@ function routesOver(writes: readonly EntryWrite[], entries: readonly ConfigEntry
   if (writes.some(({ Entry }) => Entry.Kind === 'proxy-defaults')) return routes;
   const texts = new Map(routes.map((route) => [route, JSON.stringify(route)]));
   const found: ConfigEntry[] = [];
-  // The loop also visits the names that it adds.
+  // Names that are added to the set during the loop are visited too, which finds the indirect routes.
   const names = new Set(writes.map(({ Entry }) => Entry.Name));
   for (const name of names) {
     for (const [route, text] of texts) {

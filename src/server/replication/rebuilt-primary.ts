@@ -46,7 +46,8 @@ async function hasInitialPolicies(primary: Primary, baseRequest: DCRequest, sign
     const { Index, Policy } = await primary.call('ACL.PolicyRead', request, signal);
     return Policy === null || Index <= Policy.CreateIndex;
   } catch (error) {
-    // Policies remain stored after ACLs have been disabled, and must not block the replication of other records.
+    // The primary has ACLs disabled, so its policies cannot be checked. The local policies are left over from when ACLs
+    // were enabled, and must not block the replication of other records.
     if (error instanceof CallError && error.message.includes('ACL support disabled')) return false;
     throw error;
   }

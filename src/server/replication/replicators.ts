@@ -21,7 +21,10 @@ const roundLimits = { rpcRate: 1, rpcMaxBurst: 5 };
 /** The delay after the first failure, in ms. It doubles with each further failure, up to the maximum. */
 const pauseMsMin = 1_000;
 const pauseMsMax = 64_000;
-/** The interval between checks for a live primary server or a new token, in ms. These checks send no requests. */
+/**
+ * How often a failing replicator checks whether the primary has a live server or the replication token has changed, in
+ * ms. These checks send no requests.
+ */
 const pollIntervalMs = 2_000;
 /** The maximum jitter as a fraction of the delay, so that datacenters do not retry simultaneously. */
 const pauseJitter = 0.25;
@@ -30,7 +33,10 @@ const pauseJitter = 0.25;
 const failuresBeforeLogging = 2;
 /** How long logging is delayed, in ms, so that failures with the same cause share one line. */
 const logDelayMs = 5_000;
-/** How long replication must fail before it is a problem, in ms. An election in the primary takes less. */
+/**
+ * How long replication must fail before the problem is reported to the operator, in ms. An election in the primary
+ * takes less time.
+ */
 const problemGraceMs = 15_000;
 
 export interface Replicator {

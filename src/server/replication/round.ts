@@ -21,7 +21,10 @@ const commandPauseMs = 5;
 export interface ReplicationSpec<Here, There> {
   /** The name of the data in log messages, such as `ACL policies`. */
   readonly name: string;
-  /** The permission by which the primary filters the list, if it does. */
+  /**
+   * The permission that the token needs to see every record in the primary's list. It is omitted if ACLs do not filter
+   * the list.
+   */
   readonly right?: ReadRight;
   /** Fetches all records from the primary. */
   list(
@@ -67,15 +70,19 @@ export function createReplicator<Here, There>(
     replicate: async (after, signal) => {
       const checkRights = async (): Promise<Error | undefined> =>
         spec.right && (await findMissingRight(primary, baseRequest(), spec.right, signal));
-      // A right that is granted during the request may not apply to it. Later rounds follow a successful check.
+      // The first round checks the token's permissions before it fetches the list, because a permission that is granted
+      // during the request may not apply to that response. Later rounds rely on the check at the end of the previous
+      // round.
       const missingBefore = after === 0 ? await checkRights() : undefined;
       let response = await all(after, signal);
-      // The primary was restored to an older state, or the responding server is stale.
+      // A lower index means that the primary was restored to an older state or that the responding server is stale, so
+      // the list is fetched again with a consistent read.
       if (response.Index < after) response = await all(0, signal);
       signal.throwIfAborted();
       const found = await runSliced(clock, difference(spec.localRecords(), response.records, spec));
       const missingRight = missingBefore ?? (await checkRights());
-      // A record that is missing from a filtered list may still exist.
+      // Nothing is deleted if the token lacks a permission, because a record that ACLs removed from the list may still
+      // exist.
       const removed = missingRight === undefined ? found.removed : [];
       if (removed.length > 0) {
         await requireEstablishedPrimary(deps, { name: spec.name, index: response.Index }, baseRequest(), signal);

@@ -18,7 +18,8 @@ export function planTokenWrite(store: StateStore, incoming: readonly ACLToken[])
   const writable: ACLToken[] = [];
   const localConflicts: ACLToken[] = [];
   for (const token of incoming) {
-    // The primary may have created the token again as a local one after it returned the list.
+    // Local tokens are never replicated. One can appear here if the primary recreated a global token as a local one
+    // after it returned the list.
     if (token.Local) continue;
     const conflicts = conflictsOf(store, token);
     const local = conflicts.filter(({ Local }) => Local);

@@ -1,4 +1,4 @@
-/** The permission of every RPC method. A method without an entry does not compile. */
+/** Declares the permission that each RPC method requires. A method without an entry causes a compile error. */
 import type { AnyCallName } from '../../../rpc/index.ts';
 import { filteredBy, isPublic, type Permission, provenBy, requires } from './permission.ts';
 

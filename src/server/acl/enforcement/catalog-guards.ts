@@ -49,7 +49,7 @@ function* registerChanges(store: StateStore, request: RegisterRequest): Generato
   if (stored === undefined || changesNode(stored, request)) yield { kind: 'set-node', node, nodeId: request.ID ?? '' };
   if (Service) yield setService(node, Service);
   for (const check of [...(request.Check ? [request.Check] : []), ...(request.Checks ?? [])]) {
-    // The handler rejects a request whose list contains null.
+    // A null check is skipped here, because the handler rejects the whole request for it.
     if (!check) continue;
     const { Node: checkNode, CheckID, ServiceID } = check;
     if (checkNode && checkNode !== node) {

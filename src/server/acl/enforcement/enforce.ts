@@ -42,7 +42,7 @@ function guarded<M extends CallName>(
     if (prefetching !== undefined) await prefetching;
     let caller = callerOf(request);
     const allowed = guard.allows?.(caller, request);
-    // Nearly all guards are synchronous, and their calls skip the `await`.
+    // Only a promise is awaited, so that a synchronous guard, which nearly every guard is, adds no microtask.
     if ((typeof allowed === 'object' ? await allowed : allowed) === false) throw permissionDenied();
     const reply = guard.substitute?.(caller, request);
     if (reply !== undefined) return reply;

@@ -36,7 +36,8 @@ export function filterAfterAcl(handlers: Handlers, resolver: AclResolver): Handl
     const handler: Handler<M> = handlers[method];
     const filtered = async (...[request, signal]: Parameters<Handler<M>>): Promise<CallReply<M>> => {
       const { Filter = '', Token = '' } = request as { readonly Filter?: string; readonly Token?: string };
-      // An unknown token is reported first, and an invalid expression before a blocking query waits.
+      // The token and then the expression are validated before the handler runs, so that neither error is delayed by a
+      // blocking query.
       await resolver.prefetch(Token);
       resolver.resolve(Token);
       const filter = filterOf(Filter, fields)!;

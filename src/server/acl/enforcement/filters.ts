@@ -40,7 +40,7 @@ export const canReadEntry: ReadFilter<DirEntry> = (authorizer) => (entry) => aut
 
 export const canReadKey: ReadFilter<ByteString> = (authorizer) => (key) => authorizer.may('key:read', key);
 
-/** Applies to a service that is linked to a gateway. */
+/** Decides whether the caller may read a gateway's link to a service, which requires read access to that service. */
 export const canReadGatewayService: ReadFilter<GatewayService> =
   (authorizer) =>
   ({ Service }) =>

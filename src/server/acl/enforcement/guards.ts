@@ -40,7 +40,7 @@ import {
   redactToken,
 } from './filters.ts';
 
-/** The context in which a guard decides. */
+/** The caller's permissions, and the state that a guard reads to authorize the call. */
 export interface Caller {
   readonly authorizer: Authorizer;
   readonly store: StateStore;
@@ -176,7 +176,8 @@ export const guards: Guards = {
   },
   'KVS.ListKeys': {
     allows: (caller, { Prefix }) => mayListKeys(caller, Prefix),
-    // Permissions apply to full keys, so the keys are truncated at the separator after filtering.
+    // The separator is removed from the request so that the handler returns full keys, which the ACL rules apply to.
+    // `filterResponse` truncates the keys at the separator after filtering.
     rewrite: (request) => ({ ...request, Seperator: '' }),
     filterResponse: async (caller, reply, { Prefix, Seperator }) => {
       const readableItems = await readableRows(caller, reply.Keys ?? [], canReadKey);
@@ -490,7 +491,10 @@ function txnErrors(
   );
 }
 
-/** Authorizes the operations outside the catalog. The results of reads are filtered afterwards. */
+/**
+ * Authorizes the key, session and intention operations of a transaction. `get` and `get-tree` are always allowed,
+ * because their results are filtered afterwards.
+ */
 function mayTxnOp({ authorizer, store }: Caller, op: TxnOp): boolean {
   if (op.KV) {
     const { Verb, DirEnt } = op.KV;
@@ -503,7 +507,8 @@ function mayTxnOp({ authorizer, store }: Caller, op: TxnOp): boolean {
     const found = op.Session.Session.ID ? store.session(op.Session.Session.ID).result : null;
     return authorizer.mayIgnoringCase('session:write', found?.[0].Node ?? op.Session.Session.Node ?? '');
   }
-  // The state store applies an intention without the endpoint's validation, and a create can replace one by its ID.
+  // An intention operation requires write access to all intentions. A transaction skips the validation of the intention
+  // endpoint, so even a create could replace any intention by reusing its ID.
   return !op.Intention || authorizer.may('intention:write', '*');
 }
 

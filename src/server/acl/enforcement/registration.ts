@@ -25,7 +25,7 @@ export interface RegistrationView {
 
 interface CheckChange {
   readonly checkId: string;
-  /** "" for a node check. */
+  /** The ID of the check's service, or "" for a node check. */
   readonly serviceId: string;
   /** The service name under which the catalog lists a node check. */
   readonly serviceName?: string;
@@ -98,7 +98,8 @@ class Requirements {
     const { node } = change;
     switch (change.kind) {
       case 'set-node': {
-        // The catalog deletes the node that has this ID under another name.
+        // Registering an existing node ID under a new name deletes the node with the old name, so the token also needs
+        // write access to that node.
         const renamed = change.nodeId === '' ? undefined : this.#view.nodeNameById(change.nodeId);
         return [...this.#node(node), ...(renamed === undefined ? [] : [writeNode(renamed)])];
       }
@@ -159,8 +160,9 @@ class Requirements {
 }
 
 /**
- * Returns the owner of a built-in check ID, even if the check does not exist: a service ID, or "" for the node. Another
- * owner's check with such an ID would prevent maintenance mode or replace the node's gossip status.
+ * Returns the owner that a built-in check ID is reserved for, even if the check does not exist: a service ID, or "" for
+ * the node. If another owner could register a check with such an ID, it could prevent maintenance mode or replace the
+ * node's gossip status.
  */
 function reservedOwnerOf(checkId: string): string | undefined {
   const id = checkId.toLowerCase();

@@ -5,7 +5,9 @@ import type { FilterFields } from '../../../codec/index.ts';
 
 /** The verified identity of a login. */
 export interface Identity {
-  /** The values that binding rule selectors are evaluated against. They follow the validator's `fields`. */
+  /**
+   * The values that binding rule selectors are evaluated against. The validator's `fields` describe their structure.
+   */
   readonly selectable: Readonly<Record<string, unknown>>;
   /** The variables that can be interpolated into bind names. */
   readonly variables: Readonly<Record<string, string>>;

@@ -273,7 +273,7 @@ export function loginHandlers(endpoint: AclEndpoint): Handlers<'ACL.Login' | 'AC
       const token = request.Token ? store.acl.tokenRecord(request.Token) : undefined;
       if (token === undefined || resolver.isExpired(token)) throw tokenNotFound();
       if (token.AuthMethod === '') throw permissionDenied();
-      // A global token comes from a login in the primary datacenter.
+      // The primary datacenter issued this global token, so the logout is forwarded there.
       if (!token.Local && !primary.isLocal) return await primary.call('ACL.Logout', request);
       await log.propose({ type: 'ACLTokenDelete', request: { TokenIDs: [token.AccessorID] } });
       return true;

@@ -155,7 +155,7 @@ class StatusError extends Error {
 
 async function fetchPage(firstUrl: string, ca: string, { clock, http }: KeyFetchDeps): Promise<Page> {
   let url = firstUrl;
-  // Unauthenticated callers receive this error when their login fails.
+  // Credentials in the URL are redacted, because unauthenticated callers receive this error when their login fails.
   const failed = (reason: string): Error => new Error(`Get ${JSON.stringify(redactUrl(url))}: ${reason}`);
   const abortController = new AbortController();
   const timer = clock.after(fetchTimeoutMs, () => abortController.abort(new Error('context deadline exceeded')));
@@ -175,7 +175,7 @@ async function fetchPage(firstUrl: string, ca: string, { clock, http }: KeyFetch
         throw new StatusError(`${status} ${statusText}`, body);
       if (!URL.canParse(location, url)) throw failed(`invalid Location header ${JSON.stringify(location)}`);
       const next = new URL(location, url);
-      // Anyone on the network path could replace keys that are sent without TLS.
+      // A downgrade to HTTP is refused, because an attacker on the network path could then replace the keys.
       if (scheme === 'https' && next.protocol === 'http:') throw failed('refused a redirect from HTTPS to HTTP');
       url = next.href;
     }

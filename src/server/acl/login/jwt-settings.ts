@@ -11,9 +11,12 @@ const leewaySecondsDefault = 150;
 /** The allowed clock skew between the issuer and the server, in seconds. */
 const skewSecondsDefault = 60;
 
-/** Shorter RSA keys can be broken (RFC 7518 §3.3). */
+/** The minimum RSA key size, in bits. Shorter keys can be broken (RFC 7518 §3.3). */
 const rsaBitsMin = 2048;
-/** Parsing a key takes about half a millisecond, and a login may try every key. Providers use a few. */
+/**
+ * The maximum number of configured keys. Parsing a key takes about half a millisecond, and a login may try every key.
+ * Providers use only a few.
+ */
 const publicKeysMax = 64;
 
 /** The source of the public keys. `ca` holds the PEM certificates to trust for the URL, or "" for the system's CAs. */

@@ -104,14 +104,15 @@ const invalidClaim = (reason: string): CallError => claimsError(`square/go-jose/
 
 function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number): void {
   const { issuer, audiences } = settings;
-  // The times of a provider's token have been checked by the rules of OpenID Connect.
+  // The time checks are skipped for an OpenID provider's token, because `verifiedByProvider` has already done them.
   const period = settings.origin.kind === 'oidc' ? undefined : validityPeriod(settings, claims);
   if (issuer !== '' && claims['iss'] !== issuer) throw invalidClaim('invalid issuer claim (iss)');
   if (period !== undefined) requireWithin(period, nowSeconds, settings.skewSeconds);
   const audience = claims['aud'];
   const tokenAudiences: readonly unknown[] =
     audience === undefined ? [] : Array.isArray(audience) ? audience : [audience];
-  // OpenID providers set the audience to the requesting client, which is accepted if no audiences are bound.
+  // A token with an audience is rejected if the auth method has no `BoundAudiences`. OpenID tokens are exempt, because
+  // providers always set the audience to the requesting client.
   if (audiences.length === 0 && tokenAudiences.length > 0 && settings.origin.kind !== 'oidc') {
     throw claimsError('audience claim found in JWT but no audiences are bound');
   }
@@ -120,14 +121,14 @@ function checkClaims(settings: JwtSettings, claims: Claims, nowSeconds: number):
   }
 }
 
-/** Unix times in seconds. */
+/** When a token was issued, becomes valid and expires, as Unix times in seconds. */
 interface ValidityPeriod {
   readonly issuedAt: number;
   readonly notBefore: number;
   readonly expires: number;
 }
 
-/** Derives missing times from the others. */
+/** Reads the `iat`, `nbf` and `exp` claims. A missing `nbf` or `exp` is derived from the claims that are present. */
 function validityPeriod(settings: JwtSettings, claims: Claims): ValidityPeriod {
   const time = (name: string): number => Number(claims[name] ?? 0);
   const issuedAt = time('iat');
@@ -155,8 +156,8 @@ function requireWithin(
 }
 
 /**
- * Selectors receive only the claims that are present. Bind names can use every mapped claim, and a missing claim is
- * empty.
+ * Maps the token's claims to an identity. A missing claim is omitted from the values for selectors, and is an empty
+ * string in the variables for bind names.
  */
 function identityOf(settings: JwtSettings, claims: Claims): Identity {
   const mapClaims = <T>(mappings: Readonly<Record<string, string>>, read: (source: string, value: unknown) => T) =>

@@ -4,14 +4,16 @@
  */
 import type { Clock } from '../../../interfaces/index.ts';
 
-/** How long keys are cached if the response does not say, in ms. */
+/** How long keys are cached if the response headers specify no lifetime, in ms. */
 const lifetimeMsDefault = 300_000;
 /** The bounds of the lifetime, in ms. They limit the request rate and the time for which a withdrawn key works. */
 const lifetimeMsMin = 1_000;
 const lifetimeMsMax = 3_600_000;
 /** How long expired keys are used while requests fail, in ms. */
 const staleMsMax = 3_600_000;
-/** The minimum time before a request after a failure or for an unknown key, in ms. */
+/**
+ * The minimum delay before the keys are fetched again after a failed request or for a token with an unknown key, in ms.
+ */
 const retryMsMin = 5_000;
 
 export type ResponseHeaders = Readonly<Record<string, string | undefined>>;
@@ -48,7 +50,10 @@ export class KeySetCache<Keys> {
     }
   }
 
-  /** Fetches the keys before they expire, because a token that matches none of them may have a new key. */
+  /**
+   * Fetches the keys again even if they have not expired. It is used when a token matches none of them, because the
+   * issuer may have added a key.
+   */
   refreshed(): Promise<Keys> {
     return this.#fetchUnlessWithin(retryMsMin);
   }

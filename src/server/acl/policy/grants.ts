@@ -81,7 +81,8 @@ export class AuthorizerCache {
       for (const { ID: id } of role.Policies ?? []) addPolicy(id);
     }
     const key = JSON.stringify([
-      // After a restore, the same ID and index can belong to different rules.
+      // The cache key includes the hash, because after a snapshot restore the same ID and index can belong to different
+      // rules.
       [...policies.values()].map(({ ID, ModifyIndex, Hash }) => [ID, ModifyIndex, Hash]),
       [...services.keys()],
       [...nodes.keys()],

@@ -44,7 +44,7 @@ export function parseRules(text: string, syntax: number = aclSyntax.current): Po
   if (text.length > rulesBytesMax) {
     throw new CallError(`Failed to parse ACL rules: the text has ${text.length} bytes, ${rulesBytesMax} are allowed`);
   }
-  // Consul agents also parse the stored text, and they reject a byte-order mark.
+  // A byte-order mark is rejected, because Consul agents also parse the stored text and would fail on it.
   if (text.startsWith('\ufeff')) {
     throw new CallError(
       'Failed to parse ACL rules: At 1:1: illegal character, a byte-order mark: save the file without it',
