@@ -13,7 +13,7 @@ export interface SummarySources {
   readonly nodes: readonly NodeInfo[];
 }
 
-/** The catalog returns the same array until its content changes, so the array can be the cache key. */
+/** Caches the sources by the node dump array. The catalog returns the same array until its content changes. */
 const cache = new WeakMap<readonly NodeInfo[], SummarySources>();
 
 /** Returns the same sources object until the catalog changes. */

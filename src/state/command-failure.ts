@@ -11,7 +11,10 @@ export class CommandFaultError extends CallError {
   }
 }
 
-/** Node.js reports these limits with a plain `Error`. */
+/**
+ * The error codes with which Node.js reports a memory or string length limit as a plain `Error` instead of a
+ * `RangeError`.
+ */
 const exhaustionCodes: ReadonlySet<unknown> = new Set(['ERR_STRING_TOO_LONG', 'ERR_MEMORY_ALLOCATION_FAILED']);
 
 /**

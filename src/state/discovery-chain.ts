@@ -40,8 +40,9 @@ const connectTimeoutDefaultNs = 5e9;
 /** Protocols with separate requests, which can be routed and split. */
 const httpLike: readonly string[] = ['http', 'http2', 'grpc'];
 /**
- * The maximum nesting depth of splitters. Chains are compiled while a command is applied, so this limit and the next
- * make an oversized chain fail identically on every server before it exhausts the stack or the heap.
+ * The maximum nesting depth of splitters. Chains are compiled while a command is applied, so an oversized chain must
+ * fail identically on every server. This limit and `flattenedSplitsMax` reject it before it exhausts the stack or the
+ * heap.
  */
 const splitterDepthMax = 256;
 /** The maximum number of splits that flattening may create. The number can double with each level of splitters. */

@@ -3,7 +3,10 @@
  * from an empty list or map. An omitted field equals its zero value, as in a decoded Go struct.
  */
 
-/** Fields that are maps with user-defined keys. In these maps, a missing key differs from an empty value. */
+/**
+ * Fields that are maps with user-defined keys. In these maps, a missing key and a key with an empty value count as
+ * different.
+ */
 const userMapFields = new Set(['Meta', 'TaggedAddresses', 'Config', 'Header']);
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -266,22 +266,22 @@ export class StateStore {
     return this.#indexed(this.#rows.get('nodes'), this.#catalog.nodeList);
   }
 
-  /** Returns the node with this name, without an index. */
+  /** Returns the node with this name. The result has no query index, so it does not support blocking queries. */
   node(name: string): Node | undefined {
     return this.#catalog.node(name)?.node;
   }
 
-  /** Returns the node with exactly this ID, without an index. */
+  /** Returns the node with exactly this ID. The result has no query index. */
   nodeById(id: string): Node | undefined {
     return this.#catalog.nodeById(id)?.node;
   }
 
-  /** Returns one check of a node, without an index. */
+  /** Returns one check of a node. The result has no query index. */
   nodeCheck(node: string, checkId: string): HealthCheck | undefined {
     return this.#catalog.node(node)?.checks.map.get(checkId.toLowerCase());
   }
 
-  /** Returns one service of a node, without an index. */
+  /** Returns one service of a node. The result has no query index. */
   nodeService(node: string, serviceId: string): NodeService | undefined {
     return this.#catalog.node(node)?.services.get(serviceId.toLowerCase())?.service;
   }
@@ -462,8 +462,8 @@ export class StateStore {
   }
 
   /**
-   * Returns the index for a service without instances. It is the last index at which any service lost its final
-   * instance, so a later registration always has a higher one.
+   * Returns the query index for a service without instances. It is the most recent index at which any service lost its
+   * last instance, so a later registration always has a higher one.
    */
   #absentServiceIndex(withChecks: boolean): number {
     const extinction = this.#rows.get(serviceLastExtinction);
@@ -474,7 +474,7 @@ export class StateStore {
   #onNode<T>(nameOrId: string, watch: WatchList, resultOf: (entry: NodeEntry) => T): IndexedResult<T | null> {
     let entry = this.#catalog.node(nameOrId);
     if (entry === undefined && idPrefix.test(nameOrId)) {
-      // A new node may match the ID prefix or make it ambiguous.
+      // All nodes are watched, because a new node may match the ID prefix or make it ambiguous.
       watch?.push(watchKeys.nodes);
       entry = this.#catalog.nodeByIdPrefix(nameOrId);
     }
@@ -507,5 +507,5 @@ export class StateStore {
   }
 }
 
-/** At least two characters of a UUID. */
+/** Matches a prefix of a node's UUID that has at least two characters. */
 const idPrefix = /^[0-9a-f-]{2,36}$/i;

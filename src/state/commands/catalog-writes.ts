@@ -75,7 +75,8 @@ export function deleteService(tables: CatalogTables, tx: Transaction, instance: 
   const nodeName = entry.node.Node;
   catalog.dropService(instance);
   tx.onRollback(() => catalog.putService(catalog.node(nodeName)!, service));
-  // The checks index rises even if the service had no checks. Clients see this in every response that uses that index.
+  // As in Consul, the index of the checks table is raised even if the service had no checks. Clients can observe that
+  // index in responses.
   rows.bump(tx, 'checks');
   rows.bump(tx, 'services');
   rows.bump(tx, kindRow(service.Kind));
@@ -95,8 +96,8 @@ function bumpFormerName({ catalog, rows }: CatalogTables, tx: Transaction, servi
 }
 
 /**
- * Raises the index of a Connect target that has lost an instance. That index is the maximum over the remaining
- * instances, so raising one of them is enough.
+ * Raises the index of the Connect query for the service that a removed proxy or native instance served. That index is
+ * the maximum over the remaining instances, so raising the index of one of them is enough.
  */
 function bumpFormerTarget({ catalog, rows }: CatalogTables, tx: Transaction, service: NodeService): void {
   const target = connectTargetOf(service);

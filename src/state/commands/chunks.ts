@@ -39,7 +39,7 @@ interface Extensions {
 const operationTag = 0x08;
 const sequenceTag = 0x10;
 const countTag = 0x18;
-/** Far more chunks than the largest value that the HTTP API accepts would need. */
+/** The maximum number of chunks per command. The largest value that the HTTP API accepts needs far fewer. */
 const chunksMax = 65_536;
 
 function encodeExtensions({ operation, sequence, count }: Extensions): Uint8Array {

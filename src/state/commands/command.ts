@@ -62,7 +62,7 @@ export type CommandOf<T extends CommandName> = { readonly type: T; readonly requ
 export type Command = { [T in CommandName]: CommandOf<T> }[CommandName];
 export type CommandResult<T extends CommandName = CommandName> = Commands[T]['result'];
 
-/** Type numbers in the log. */
+/** The type byte that identifies each command in a log entry. */
 export const commandNumbers: Readonly<Record<CommandName, number>> = {
   ...aclCommandNumbers,
   Register: 0,

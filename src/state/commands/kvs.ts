@@ -94,7 +94,7 @@ export function lock(tables: LockTables, tx: Transaction, requested: RequestedEn
   const before = tables.kv.get(requested.Key);
   if (before !== undefined && before.Session !== '' && before.Session !== session) return false;
   const isSameHolder = before?.Session === session;
-  // A request can set any lock index, and a snapshot holds only safe integers.
+  // The lock index is capped, because a request can set it to any value and a snapshot holds only safe integers.
   const lockIndex = Math.min((before?.LockIndex ?? 0) + (isSameHolder ? 0 : 1), Number.MAX_SAFE_INTEGER);
   write(tables, tx, requested, lockIndex, session);
   return true;
@@ -149,8 +149,9 @@ export function deleteTree({ kv, rows }: KvTables, tx: Transaction, prefix: Byte
   });
   if (keys.length === 0) return;
   for (const key of keys) kv.remove(rows, tx, key);
-  // Remove the older tombstones under the prefix. A query for a longer prefix would report their old index and miss
-  // this deletion. Without a tombstone, that query reports the table's index.
+  // The older tombstones under the prefix are removed. Otherwise a query for a longer prefix would report their old
+  // index and miss this deletion. Without a tombstone, that query reports the table's index, which this deletion
+  // raises.
   for (const longer of new Set(keys.map((key) => key.slice(0, prefix.length + 1))))
     kv.removeTombstonesUnder(tx, longer);
   if (prefix !== '') kv.putTombstone(rows, tx, prefix);

@@ -86,7 +86,8 @@ function claimIdentity(
   if (sameId?.node.Node === requested.Node) return sameId.node.CreateIndex;
   const owner = sameName?.node;
   if (owner !== undefined && owner.ID.toLowerCase() !== requested.ID.toLowerCase() && isAlive(sameName!)) {
-    // A node without an ID may be assigned one, but another node may not be renamed to its name.
+    // The request may take over a live node's name only to assign an ID to a node that has none. Renaming another node
+    // to that name is rejected.
     if (owner.ID !== '' || sameId !== undefined) {
       throw new CallError(
         `Error while renaming Node ID: "${requested.ID}": Node name ${requested.Node} ` +
@@ -140,7 +141,7 @@ export function ensureService(
   writeService(tables, tx, node, Object.freeze({ ...requested, CreateIndex, ModifyIndex: tx.index }));
 }
 
-/** Replaces missing or invalid weights. */
+/** The weights of a service whose own weights are missing or invalid. */
 const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Applies a Session command. Creating a session requires a registered node and checks that exist and are not critical.
- * Destroying an unknown session succeeds.
+ * Applies a Session command. Creating a session requires a registered node, and each of the session's checks must exist
+ * and must not be critical. Destroying an unknown session succeeds.
  */
 import { CallError, type Session, sessionBehaviors, sessionCheckIds, type SessionRequest } from '../../model/index.ts';
 import type { Transaction } from '../storage/transaction.ts';

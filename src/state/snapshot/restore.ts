@@ -26,8 +26,9 @@ import { header, recordNameOf, recordShapes, type RecordName, type RecordOf } fr
 const recordBytesMax = 1024 ** 3;
 
 /**
- * A record can combine several commands, so it can exceed the limits of one request. A server in -dev mode used to store
- * negative numbers in unsigned fields; such a field must not make the whole snapshot unreadable.
+ * Decodes records leniently. The size limits of a request do not apply, because a record can combine several commands.
+ * Negative numbers in unsigned fields are clamped, because -dev mode used to store them and they must not make the
+ * whole snapshot unreadable.
  */
 const recordOptions: ReadOptions = { stored: true, clampUnsigned: true };
 
@@ -89,7 +90,10 @@ const restorers: Restorers = {
   },
 };
 
-/** Every service and check record repeats its node, which is written only once. */
+/**
+ * Restores a node, service or check record. Every service and check record repeats its node, so the node is written
+ * only if it differs from the stored one.
+ */
 function restoreRegistration({ tables, at, lastIndex }: Target, given: RecordOf<'register'>): void {
   const { catalog } = tables;
   const node: Node = {
@@ -99,7 +103,7 @@ function restoreRegistration({ tables, at, lastIndex }: Target, given: RecordOf<
     Datacenter: given.Datacenter,
     TaggedAddresses: given.TaggedAddresses ?? null,
     Meta: given.NodeMeta ?? null,
-    // Snapshots from old servers have no node indexes.
+    // Snapshots from old servers have no node indexes, so such a node gets the snapshot's last index.
     CreateIndex: given.CreateIndex || lastIndex,
     ModifyIndex: given.CreateIndex === 0 ? lastIndex : given.ModifyIndex,
   };

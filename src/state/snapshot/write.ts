@@ -77,7 +77,10 @@ function* each<N extends RecordName>(type: N, values: Iterable<RecordOf<N>>): Ge
   for (const value of values) yield { type, value } as SnapshotRecord;
 }
 
-/** A snapshot does not record the operation that wrote the entry. */
+/**
+ * Wraps a config entry in the request format that snapshots use. `Op` is empty, because a snapshot does not record the
+ * operation that wrote the entry.
+ */
 function entryRequest(Entry: ConfigEntry): RecordOf<'configEntry'> {
   return { Op: '' as RecordOf<'configEntry'>['Op'], Datacenter: '', Entry };
 }

@@ -6,14 +6,17 @@ import { OrderedMap } from './ordered-map.ts';
 import type { Transaction } from './transaction.ts';
 
 export interface IndexRow {
-  /** The key in the case of its last write, such as `nodes` or `service.web`. */
+  /** The row's key, such as `nodes` or `service.web`, with the letter case that its last write used. */
   readonly Key: string;
   readonly Value: number;
 }
 
 export const serviceLastExtinction = 'service_last_extinction';
 export const serviceRow = (name: string): string => `service.${name}`;
-/** The empty kind is named `typical`. */
+/**
+ * Returns the key of the index row for a service kind. Ordinary services have the empty kind, whose row is named
+ * `typical`.
+ */
 export const kindRow = (kind: string): string => `service_kind.${kind === '' ? 'typical' : kind}`;
 
 export class IndexRows {
@@ -24,7 +27,10 @@ export class IndexRows {
 
   #highest = 0;
 
-  /** During a restore a row can only rise, because snapshot records are ordered by name and not by index. */
+  /**
+   * Whether a snapshot is being restored. `set` then never lowers a row's value, because snapshot records are ordered
+   * by name and not by index.
+   */
   restoring = false;
 
   /** Returns 0 if the row was never written. */

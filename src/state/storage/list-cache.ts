@@ -1,7 +1,7 @@
 /**
- * Caches the values of an ordered map as a frozen array of rows, which keeps its identity until a row changes. A short
- * list is then rebuilt, while a long list reuses its unchanged rows. Long lists can be built in steps, so that they do
- * not block the event loop.
+ * Caches the values of an ordered map as a frozen array of rows. Readers receive the same array until a row changes.
+ * After a change, a short list is rebuilt, while a long list reuses its unchanged rows. Long lists can be built in
+ * steps, so that they do not block the event loop.
  */
 import { runSync } from '../../interfaces/index.ts';
 import { frozenList, sortSliced } from '../../lib/index.ts';
@@ -21,8 +21,8 @@ export interface RowMapping<V, R> {
 /** The minimum length of a list that is built in steps. Shorter lists take a fraction of a millisecond. */
 export const longListMin = 1000;
 /**
- * A cached long list is discarded when the changed rows reach 1/`discardRatio` of its length, because it may never be
- * read again.
+ * A cached long list is discarded once 1/`discardRatio` of its rows have changed. This bounds the tracking of changes
+ * for a list that may never be read again.
  */
 const discardRatio = 4;
 /** Up to this many changes are spliced into a long list, at 0.5 ms per copy. More changes are merged in one pass. */
@@ -81,7 +81,10 @@ export class ListCache<V, R> {
     return this.#changed.size > fewChangesMax ? this.#continueBuild() : this.#patchSteps(this.#changed);
   }
 
-  /** Patches the list in a separate step, because one response may need several lists. */
+  /**
+   * Applies a few changes to the list in a step of its own, so that a response that needs several lists does not copy
+   * them all without yielding.
+   */
   *#patchSteps(changed: Iterable<string>): Generator<void, void> {
     if (this.#mapping.prebuild !== undefined) yield* this.#prebuildRows(this.#valuesAt(changed));
     yield;
@@ -95,7 +98,8 @@ export class ListCache<V, R> {
       this.#pendingBuild = { work: this.#refreshSteps(changed), changed };
     }
     const next = this.#pendingBuild;
-    // The build is cleared or replaced if another reader has built the list synchronously in the meantime.
+    // The loop also ends if `#pendingBuild` changes, which means that another reader has built the list synchronously
+    // in the meantime.
     while (this.#pendingBuild === next && next.work.next().done !== true) yield;
   }
 

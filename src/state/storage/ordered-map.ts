@@ -5,7 +5,8 @@
 import sortedBTree from 'sorted-btree';
 
 type BTree<V> = InstanceType<typeof sortedBTree.default<string, V>>;
-// The package is CommonJS. Some loaders return its `default` export, and others return the whole exports object.
+// The tree class is looked up in two places, because `sorted-btree` is a CommonJS package. Some loaders return its
+// `default` export, and others return the whole exports object.
 const exported = sortedBTree as { readonly default?: typeof sortedBTree.default };
 const BTree = exported.default ?? (sortedBTree as unknown as typeof sortedBTree.default);
 
@@ -38,8 +39,8 @@ export interface Ordered<V> {
 
 export class OrderedMap<V> implements Ordered<V> {
   /**
-   * The tree is created for the second key. It takes 500 bytes, and most maps (the checks of an instance, the instances
-   * at an address) never have more than one key.
+   * The tree is created only when a second key is added. It takes 500 bytes, and most maps (the checks of an instance,
+   * the instances at an address) never have more than one key.
    */
   #tree: BTree<V> | undefined;
   /** The single entry while there is no tree. */
@@ -133,7 +134,7 @@ export class OrderedMap<V> implements Ordered<V> {
   /** Up to `limit` values whose keys begin with `prefix`. */
   firstOfPrefix(prefix: string, limit: number): V[] {
     const tree = this.#ensureTree();
-    // The tree returns one more pair than the limit.
+    // The result is sliced, because `getRange` returns one more pair than the limit.
     const pairs = tree.getRange(...rangeOf(tree, prefix), limit);
     return pairs.slice(0, limit).map(([, value]) => value);
   }

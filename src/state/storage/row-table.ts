@@ -13,7 +13,7 @@ export class RowTable<T> {
   readonly #keyOf: (row: T) => string;
   readonly #byKey = new OrderedMap<T>();
   readonly #nameOf: ((row: T) => string) | undefined;
-  /** Keys by name. */
+  /** Maps the second unique key of each row (see `nameOf`) to its primary key. */
   readonly #named = new Map<string, string>();
   #list: readonly T[] | undefined;
 
@@ -94,7 +94,8 @@ export class RowTable<T> {
   #replace(key: string, row: T | undefined): void {
     if (this.#nameOf !== undefined) {
       const before = this.#byKey.get(key);
-      // Another row may have taken the name in the meantime.
+      // The old name is removed only if it still points to this row, because another row may have taken it in the
+      // meantime.
       if (before !== undefined && this.#named.get(this.#nameOf(before)) === key)
         this.#named.delete(this.#nameOf(before));
       if (row !== undefined) this.#named.set(this.#nameOf(row), key);

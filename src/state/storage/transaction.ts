@@ -6,7 +6,10 @@ import type { ByteString } from '../../lib/index.ts';
 import type { Session } from '../../model/index.ts';
 import type { Watches, WatchGroup } from './watches.ts';
 
-/** A session event for the code that runs TTL and lock-delay timers, because the state has no clock. */
+/**
+ * Reports that a session started or ended. The TTL and lock-delay timers run outside the state store, which has no
+ * clock, and they consume these events.
+ */
 export type SessionChange =
   | { readonly kind: 'created'; readonly session: Session }
   /** `heldKeys` are the keys that the session had locked when it ended. */

@@ -98,7 +98,8 @@ export class Watches {
   fire(groups: ReadonlySet<WatchGroup>): void {
     const woken: Watcher[] = [];
     for (const group of groups) {
-      // A callback that watches again immediately creates a new group, which only a later command notifies.
+      // The group is removed before its callbacks run. A callback that watches the key again therefore joins a new
+      // group, which only a later command notifies.
       if (this.#groups.get(group.key) === group) this.#drop(group.key);
       for (const watcher of group.watchers) {
         if (watcher.done) continue;

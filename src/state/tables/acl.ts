@@ -56,7 +56,7 @@ export interface AclCommands {
   LegacyACL: { request: LegacyACLRequest; result: string | null };
 }
 
-/** Type numbers in the log. */
+/** The type byte that identifies each ACL command in a log entry. */
 export const aclCommandNumbers: Readonly<Record<keyof AclCommands, number>> = {
   LegacyACL: 4,
   ACLBootstrap: 11,
@@ -133,7 +133,10 @@ export class AclTables {
     };
   }
 
-  /** Returns the stored token with unresolved links. Use it for authorization, not for API responses. */
+  /**
+   * Returns the stored token, whose policy and role links have IDs but no names. Use it for authorization, not for API
+   * responses.
+   */
   tokenRecord(secret: string): ACLToken | undefined {
     return this.#tokens.get(secret);
   }
@@ -215,7 +218,10 @@ export class AclTables {
     return { index: this.#roles.index, result: found === undefined ? null : this.withPolicyNames(found) };
   }
 
-  /** Returns all roles. There may be thousands, so callers resolve the links with {@link withPolicyNames}. */
+  /**
+   * Returns all roles without the names of their policies. There may be thousands, so callers add the names in time
+   * slices with {@link withPolicyNames}.
+   */
   roles(watch?: WatchList): IndexedResult<readonly ACLRole[]> {
     this.#watchRoles(watch);
     return { index: this.#roles.index, result: this.#roles.list };
@@ -415,8 +421,8 @@ export class AclTables {
   }
 
   /**
-   * Deletes auth methods with their binding rules. It also deletes the tokens that a method issued, if they are local
-   * or global as the method's `TokenLocality` specifies.
+   * Deletes auth methods with their binding rules and the tokens that they issued. A method whose `TokenLocality` is
+   * `global` loses only its global tokens, and any other method only its local tokens.
    */
   deleteAuthMethods(tx: Transaction, names: readonly string[]): void {
     for (const name of names) {
@@ -516,7 +522,10 @@ export class AclTables {
   }
 }
 
-/** A legacy token that has not been upgraded has no accessor and sorts first. */
+/**
+ * Returns a token's key in the accessor index. A legacy token that has not been upgraded has no accessor, so its key is
+ * a space followed by its secret, which sorts first.
+ */
 function accessorKey({ AccessorID, SecretID }: ACLToken): string {
   return AccessorID === '' ? ` ${SecretID}` : lower(AccessorID);
 }

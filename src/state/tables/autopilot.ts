@@ -1,4 +1,4 @@
-/** Stores the autopilot configuration, a single row without an index row. */
+/** Stores the autopilot configuration. It is a single record, and changing it raises no table index. */
 import type { AutopilotConfig, AutopilotSetConfigRequest } from '../../model/index.ts';
 import type { Transaction } from '../storage/transaction.ts';
 

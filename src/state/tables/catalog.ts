@@ -95,7 +95,7 @@ export class NodeEntry {
   readonly checks = new Rows(idOfCheck);
   /** The checks that do not belong to a service. */
   readonly nodeChecks = new Rows(idOfCheck);
-  /** Services by ID in its original case. */
+  /** The node's services, keyed by service ID with its original letter case. */
   readonly #byId = new OrderedMap<NodeService>();
   readonly #serviceList = new ListCache(this.services, serviceRows);
   #serviceMap: OrderedMap<NodeService> | undefined;
@@ -121,7 +121,7 @@ export class NodeEntry {
     yield* this.checks.prebuild() ?? [];
   }
 
-  /** Services by ID in its original case. */
+  /** Returns a snapshot of the node's services, keyed by service ID with its original letter case. */
   get serviceMap(): OrderedMap<NodeService> {
     return (this.#serviceMap ??= this.#byId.clone());
   }
@@ -167,7 +167,7 @@ export class NodeEntry {
 /** One service on one node. */
 export class Instance {
   readonly on: NodeEntry;
-  /** Sorts by node name, then by service ID. */
+  /** The instance's key in sorted lists, which orders by node name and then by service ID. */
   readonly key: string;
   readonly service: NodeService;
   readonly checks: Rows<HealthCheck>;
@@ -265,7 +265,10 @@ export class ServiceGroup {
     return (list === 'health' ? this.#health : this.#catalog).prebuild();
   }
 
-  /** Maps each spelling of the service name to the union of its instances' tags, in order of first appearance. */
+  /**
+   * Maps the service name to the union of its instances' tags, in order of first appearance. Names that differ only in
+   * case have separate entries.
+   */
   get tags(): ReadonlyMap<string, readonly string[]> {
     if (this.#tags === undefined) runSync(this.#mergeTagsSteps());
     return this.#tags!;
@@ -309,7 +312,7 @@ const noTags: readonly string[] = Object.freeze([]);
 const noMeta: Readonly<Record<string, string>> = Object.freeze({});
 const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
 
-/** Matches every check state. */
+/** The pseudo-state under which every check is listed, whatever its status. */
 const anyState = 'any';
 
 /** Catalog reads that can be slow. */
@@ -423,12 +426,15 @@ export class Catalog {
   readonly #checksOfService = new CheckLists();
   /** Tags by service name in its original case. */
   readonly #tags = new OrderedMap<readonly string[]>();
-  /** Maps a lower-cased service name to its spellings in {@link #tags}. */
+  /** Maps a lower-cased service name to the keys in {@link #tags} that differ from it only in case. */
   readonly #namesOfTags = new Map<string, readonly string[]>();
   /** The lower-cased names of the services that have changed since {@link #tags} was updated. */
   readonly #staleTags = new Set<string>();
   #tagsByService: OrderedMap<readonly string[]> | undefined;
-  /** The node list as of the last prebuild of all lists. While it is current, nothing needs to be built again. */
+  /**
+   * The node list at the end of the last `#prebuildAll`. If the list is still the same array, the catalog has not
+   * changed and that work is skipped.
+   */
   #prebuiltFor: readonly NodeInfo[] | undefined;
 
   /** Looks up a node by its case-insensitive name. */

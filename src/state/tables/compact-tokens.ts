@@ -6,7 +6,10 @@ import type { ACLLink, ACLToken } from '../../model/index.ts';
 
 type Links = readonly ACLLink[] | null;
 
-/** The cache of link lists is cleared at this size, which allows one list per policy and role of a large cluster. */
+/**
+ * The maximum number of cached link lists, which allows one list per policy and role of a large cluster. The cache is
+ * cleared when it is full.
+ */
 const listsMax = 20_000;
 
 export class CompactTokens {

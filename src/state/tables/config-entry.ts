@@ -19,7 +19,7 @@ import type { Transaction } from '../storage/transaction.ts';
 
 type WatchList = string[] | undefined;
 
-/** Names are case-insensitive. */
+/** Returns the table key of an entry. The name is lower-cased, because names are case-insensitive. */
 function keyOf(kind: string, name: string): string {
   return joinKey(kind, name.toLowerCase());
 }
@@ -40,7 +40,7 @@ export class ConfigEntryTable {
     return this.#table.list;
   }
 
-  /** Returns the entry without an index. */
+  /** Returns the entry. Unlike `get`, it returns no query index and registers no watch. */
   find<K extends ConfigEntryKind>(kind: K, name: string): ConfigEntryOf<K> | undefined {
     return this.#table.get(keyOf(kind, name)) as ConfigEntryOf<K> | undefined;
   }
@@ -115,7 +115,8 @@ export class ConfigEntryTable {
   }
 
   /**
-   * Returns `name` followed by the services whose chains refer to it, or all services with a chain if it is undefined.
+   * Returns the services whose discovery chains must be validated again: `name` and the services whose chains refer to
+   * it. If `name` is undefined, it returns all services that have a chain.
    */
   #chainsOf(name: string | undefined): readonly string[] {
     const services = new Set<string>(name === undefined ? [] : [name]);

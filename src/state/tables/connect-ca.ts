@@ -50,7 +50,10 @@ export class ConnectCaTables {
     );
   }
 
-  /** The index of the last change to the roots. A request that replaces the roots must pass it. */
+  /**
+   * The index of the last change to the roots. A request that replaces the roots must include this value as its
+   * check-and-set index.
+   */
   get rootsIndex(): number {
     return this.#rows.get(rootsTable);
   }
@@ -101,7 +104,7 @@ export class ConnectCaTables {
         return true;
       }
       case 'delete-provider-state': {
-        // A deletion does not raise the table's index.
+        // The table's previous index is restored afterwards, so that deleting a provider does not raise it.
         const before = this.#rows.get(providerTable);
         this.#providers.remove(tx, request.ProviderState.ID);
         this.#rows.set(tx, providerTable, before);
@@ -166,7 +169,10 @@ export function applyConnectCa(
   return connectCa.apply(tx, request);
 }
 
-/** This command changes nothing. The caller only needs a log index. */
+/**
+ * Applies a ConnectCALeaf command, which changes no state. It returns the command's log index, which the caller uses as
+ * a unique certificate serial number.
+ */
 export function applyCaLeaf(_tables: object, tx: Transaction): number {
   return tx.index;
 }

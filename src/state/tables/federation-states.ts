@@ -42,7 +42,8 @@ export class FederationStateTable {
           tx,
           Object.freeze({
             ...State,
-            // A state without this index was not replicated, so this is the primary datacenter.
+            // Only replicated states arrive with a `PrimaryModifyIndex`. Without one, this is the primary datacenter,
+            // so the current index is used.
             PrimaryModifyIndex: State.PrimaryModifyIndex || tx.index,
             CreateIndex: before?.CreateIndex ?? tx.index,
             ModifyIndex: tx.index,

@@ -17,7 +17,7 @@ type GatewayKind = GatewayService['GatewayKind'];
 type Gateway = ConfigEntryOf<GatewayKind>;
 type Link = Omit<GatewayService, 'Service' | 'FromWildcard'>;
 
-/** A wildcard never matches the servers' own service. */
+/** The service under which the servers register themselves. A gateway's `*` wildcard never includes it. */
 const serverService = 'consul';
 
 /** Returns a gateway's services ordered by name and port. The list is empty if the gateway has no config entry. */

@@ -54,7 +54,8 @@ export class IntentionTable {
   }
 
   /**
-   * Returns the intentions whose given end matches `namespace/name` exactly or by wildcard, the most specific first.
+   * Returns the intentions whose source or destination, as selected by `end`, matches `namespace/name` exactly or by
+   * wildcard. The most specific intention is first.
    */
   match(
     end: 'source' | 'destination',

@@ -164,7 +164,7 @@ export class KvTable {
   }
 }
 
-/** Session IDs are case-insensitive, and keys are case-sensitive. */
+/** Returns the key of a lock in `#held`. Only the session ID is lower-cased, because KV keys are case-sensitive. */
 function heldKey(session: string, key: ByteString): string {
   return `${session.toLowerCase()}\0${key}`;
 }
