@@ -41,12 +41,12 @@ function isAlive(pid) {
 /** Tries to claim the port for the lifetime of this process. */
 function claim(port) {
   const path = join(claims, String(port));
-  // The next test run may belong to another user.
+  // The directory is writable for everyone, because the next test run may belong to another user.
   mkdirSync(claims, { recursive: true, mode: 0o777 });
   try {
     if (!isAlive(Number(readFileSync(path, 'utf8')))) rmSync(path, { force: true });
   } catch {
-    // The port is unclaimed.
+    // No lock file could be read, so the port is treated as unclaimed.
   }
   try {
     writeFileSync(path, String(process.pid), { flag: 'wx' });

@@ -88,7 +88,7 @@ export class MockEngine {
     this.#emit(isPaused ? 'pause' : 'unpause', inspect);
   }
 
-  /** Sends a signal that the container survives. */
+  /** Emits the `kill` event for a signal, and leaves the container running. */
   kill(reference: string, signal: number): void {
     const inspect = this.#find(reference);
     if (inspect === undefined) throw new Error(`there is no container ${reference}`);

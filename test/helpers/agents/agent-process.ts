@@ -100,7 +100,7 @@ export class AgentProcess {
       '-grpc-port=-1',
       `-serf-lan-port=${serfLan}`,
       `-server-port=${server}`,
-      // These agents never join a WAN pool.
+      // The WAN gossip port is disabled, because these agents never join a WAN pool.
       '-serf-wan-port=-1',
       `-client=${this.address === '127.0.0.1' ? '127.0.0.1' : '0.0.0.0'}`,
       `-data-dir=${this.dataDir}`,

@@ -420,7 +420,7 @@ export class Cluster {
           resolve({ code, stdout, stderr });
         },
       );
-      // A command that does not read stdin may already have exited.
+      // Write errors are ignored, because a command that does not read stdin may already have exited.
       child.stdin?.on('error', () => undefined);
       child.stdin?.end(input);
     });

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 export function copyProgram(from: string, to: string): void {
   copyFileSync(from, to);
   const chunks = join(dirname(from), 'parts');
-  // Older builds have no chunks.
+  // Builds from older versions have no chunk directory, so there is nothing more to copy.
   if (!existsSync(chunks)) return;
   cpSync(chunks, join(dirname(to), 'parts'), { recursive: true, filter: (path) => !path.endsWith('.map') });
 }

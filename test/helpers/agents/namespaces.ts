@@ -26,7 +26,7 @@ import { join } from 'node:path';
 const range = '198.18';
 const namePrefix = 'ptl';
 const networksMax = 254;
-/** Host addresses start at 1, and the test process has the last one. */
+/** The last octet of the test process's address. The addresses of the hosts start at 1 and stay below it. */
 const ownHost = 254;
 const filterTable = 'portolan';
 /** Network namespaces are shared by the whole machine, so the lock is not in the temporary directory of one run. */
@@ -135,7 +135,7 @@ export class Network {
     run('ip', 'netns', 'add', this.#switch);
     run('ip', '-n', this.#switch, 'link', 'add', 'switch', 'type', 'bridge', 'forward_delay', '0');
     run('ip', '-n', this.#switch, 'link', 'set', 'switch', 'up');
-    // Interface names are limited to 15 characters.
+    // The name is kept short, because Linux limits interface names to 15 characters.
     const testInterface = `${namePrefix}${process.pid.toString(36)}x${networkCount}`;
     run('ip', 'link', 'add', testInterface, 'type', 'veth', 'peer', 'name', 'test', 'netns', this.#switch);
     run('ip', '-n', this.#switch, 'link', 'set', 'test', 'master', 'switch', 'up');
@@ -294,7 +294,8 @@ function freeSubnet(): string {
 function withLock(action: () => void): void {
   const descriptor = openSync(lockFile, 'w');
   try {
-    // The lock belongs to the open file, so it remains after `flock` has exited.
+    // `flock` locks the inherited file descriptor. The lock belongs to the open file, so this process keeps it after
+    // `flock` has exited.
     execFileSync('flock', ['3'], { stdio: ['ignore', 'ignore', 'pipe', descriptor] });
     action();
   } finally {
@@ -302,7 +303,10 @@ function withLock(action: () => void): void {
   }
 }
 
-/** Removes the networks of test processes that no longer exist. Two processes must not remove the same network. */
+/**
+ * Removes the networks of test processes that no longer exist. The caller must hold the lock, so that two processes do
+ * not remove the same network.
+ */
 function removeOrphans(): void {
   const ids = new Set<string>();
   const names = [...listNetns(), ...readdirSync(tmpdir())];
@@ -332,6 +336,6 @@ function removeAll(id: string, directory: string): void {
     const path = / on (\S+) type tmpfs /.exec(line)?.[1];
     if (path?.startsWith(`${directory}/`)) run('umount', '-l', path);
   }
-  // A killed process may still complete a write to the directory.
+  // The removal is retried, because a killed process may still complete a write to the directory.
   rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
 }

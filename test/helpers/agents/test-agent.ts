@@ -18,7 +18,7 @@ const transitionTimeoutMs = 60_000;
 const dnsTimeoutMs = 10_000;
 
 export interface TestAgentOptions {
-  /** `server` is a single server with its log on disk. The default is `server`. */
+  /** The kind of agent. The default, `server`, is a single server with its log on disk. */
   readonly mode?: 'server' | 'client' | 'dev';
   /** Configuration keys, which override the defaults of this helper. */
   readonly config?: object;

@@ -2,7 +2,7 @@
  * An in-memory Docker engine for simulations. It models containers, networks, health checks and the event stream with
  * its 256-event `since` replay. It can inject faults: daemon downtime, broken streams, slow or failing requests, and
  * events lost in a live-restore restart. The events and their order were recorded from real engines. Tests change its
- * state with the methods under `// Host actions`.
+ * state with methods such as `run`, `stop` and `remove`.
  */
 import { EngineError, sleep } from '../../../src/interfaces/index.ts';
 import type {
@@ -124,7 +124,7 @@ export class FakeEngine implements DockerEngine {
     this.eventLatencyMs = options.eventLatencyMs ?? 0;
   }
 
-  // The DockerEngine interface
+  // The following methods implement `DockerEngine` for the code under test.
 
   version(signal?: AbortSignal): Promise<EngineVersion> {
     return this.#request('version', signal, () => ({ Version: '28.2.2', ApiVersion: '1.50', MinAPIVersion: '1.24' }));
@@ -236,7 +236,7 @@ export class FakeEngine implements DockerEngine {
     };
   }
 
-  // Host actions
+  // Tests call the following methods to simulate Docker commands and container events.
 
   /** Simulates `docker create` and returns the container's ID. */
   create(spec: FakeContainerSpec): string {
@@ -419,7 +419,7 @@ export class FakeEngine implements DockerEngine {
     }
   }
 
-  // Fault injection
+  // Tests call the following methods to inject engine faults.
 
   /** Makes the next request of this kind fail with `error`, by default an HTTP 500. */
   failNext(request: FakeRequest, error: Error = new EngineError('simulated failure', 500)): void {
@@ -459,9 +459,12 @@ export class FakeEngine implements DockerEngine {
     for (const subscriber of subscribers) this.#subscribers.add(subscriber);
   }
 
-  // Inspection for tests
+  // Tests use the following members to inspect the engine's state.
 
-  /** The IDs of running, paused and restarting containers, which a registrator must converge to. */
+  /**
+   * The IDs of running, paused and restarting containers. Tests expect the registrator to end up tracking exactly
+   * these.
+   */
   get runningIds(): readonly string[] {
     return [...this.#containers.values()].filter(isUp).map(({ id }) => id);
   }

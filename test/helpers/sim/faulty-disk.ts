@@ -129,7 +129,8 @@ export class FaultyDisk {
       syncDirectory: async () => {
         await pathStep(true);
         if (this.#syncFails()) throw systemError('EIO', 'i/o error, fsync');
-        // All directories share one journal, as in real file systems.
+        // Syncing one directory makes the pending changes of all directories durable, because they share one journal,
+        // as in real file systems.
         for (const change of this.#pendingNames) applyName(this.#durableNames, change);
         this.#pendingNames = [];
       },

@@ -19,7 +19,7 @@ import { invariant } from '../../../src/lib/index.ts';
 
 /** The quality of the link between two hosts. */
 export interface LinkConditions {
-  /** The fraction of packets that are lost, from 0 to 1. Streams are delayed instead. */
+  /** The fraction of packets that are lost, from 0 to 1. On a stream, a loss delays the data instead of dropping it. */
   readonly loss: number;
   /** The fraction of packets that arrive twice. */
   readonly duplicates: number;
@@ -119,7 +119,7 @@ export class SimNetwork {
     return this.#linkTraffic?.get(linkKey(from, to));
   }
 
-  // Methods for SimHost and SimStream
+  // The following methods are internal. Only SimHost and SimStream call them.
 
   reaches(from: string, to: string): boolean {
     if (this.#groups !== undefined && this.#groups.get(from) !== this.#groups.get(to)) return false;
@@ -203,8 +203,6 @@ export class SimHost {
     this.#connections.clear();
   }
 
-  // Packets
-
   #bind(at: Endpoint, onPacket: (packet: Uint8Array, from: Endpoint) => void): DatagramSocket {
     const port = this.#claim(at, this.#packetSockets);
     const generation = this.#generation;
@@ -252,8 +250,6 @@ export class SimHost {
     if (this.#stalled.packets.length >= stalledPacketsMax) return;
     this.#stalled.packets.push(() => this.#packetSockets.get(port)?.(packet, from));
   }
-
-  // Streams
 
   #listen(at: Endpoint, onStream: (stream: Stream) => void): StreamListener {
     const port = this.#claim(at, this.#listeners);
@@ -332,8 +328,6 @@ export class SimHost {
   forget(stream: SimStream): void {
     this.#connections.delete(stream);
   }
-
-  // Time
 
   #after(delayMs: number, callback: () => void): Timer {
     const generation = this.#generation;

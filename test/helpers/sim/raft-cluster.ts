@@ -58,7 +58,7 @@ const diskTimeoutMs = 250;
 const diskRetryMs = 60;
 /** The maximum duration of a disk fault. */
 const diskFaultMs = 1000;
-/** Segments are small, so that each run creates many. */
+/** The size of a log segment file. It is small, so that each run creates many segments. */
 const segmentBytes = 2048;
 const cacheBytes = 2048;
 
@@ -77,7 +77,8 @@ const earlyCrashRate = 0.2;
 const earlyCrashMs = 80;
 
 /**
- * The fraction of new leaders whose messages are dropped for up to `silenceMs`, so their entries are not replicated.
+ * The fraction of new leaders whose outgoing messages are dropped for up to `silenceMs`, so that their entries are not
+ * replicated.
  */
 const earlySilenceRate = 0.3;
 const silenceMs = 700;
@@ -89,8 +90,8 @@ const inheritedEntryCrashRate = 0.5;
 const duplicateRate = 0.08;
 
 /**
- * Each run picks one of these rates for restarts at another address, and one probability of a disk fault per round.
- * Runs with a rate of 0 commit more entries.
+ * Each run picks one probability that a server restarts at another address, and one probability that a round of faults
+ * includes a disk fault. Both lists include 0, because runs without these faults commit more entries.
  */
 const moveRates = [0, 0.2, 0.6];
 const diskFaultRates = [0, 0.1, 0.3];
@@ -136,7 +137,7 @@ export interface RaftClusterReport {
   transfers: number;
   moves: number;
   diskFailures: number;
-  /** The runs in which a majority committed an entry while the other servers were down or had a failed disk. */
+  /** The number of times that a majority committed an entry while the other servers were down or had a failed disk. */
   minorityOutages: number;
 }
 
@@ -185,7 +186,8 @@ export class RaftCluster {
     minorityOutages: 0,
   };
   readonly #options: RaftClusterOptions;
-  // A nextTick callback runs after all pending promises, and is cheaper than a fixed number of microtask rounds.
+  // Pending promises are drained with a nextTick callback, which runs after all of them and is cheaper than a fixed
+  // number of microtask rounds.
   readonly #clock = new VirtualClock({ drain: () => new Promise((resolve) => process.nextTick(resolve)) });
   readonly #random: SeededRandom;
   readonly #network: RaftNetwork;
@@ -276,8 +278,6 @@ export class RaftCluster {
   #violated(what: string): void {
     this.#violation ??= new RaftViolation(this.#options.seed, what);
   }
-
-  // --- servers ------------------------------------------------------------------------------------------------------
 
   async #start(server: Server): Promise<void> {
     const clock = new ServerClock(this.#clock, server.rate);
@@ -441,8 +441,6 @@ export class RaftCluster {
     return from[this.#random.integer(Math.max(1, from.length))];
   }
 
-  // --- clients ------------------------------------------------------------------------------------------------------
-
   /** Resolves with undefined on a timeout or an error, where the outcome is unknown to the client. */
   async #withTimeout<T>(promise: Promise<T>): Promise<T | undefined> {
     return await Promise.race([
@@ -480,8 +478,6 @@ export class RaftCluster {
       if (verified < before) this.#violated(`a verified read saw ${verified}, although ${before} was acknowledged`);
     }
   }
-
-  // --- faults -------------------------------------------------------------------------------------------------------
 
   async #faults(): Promise<void> {
     while (this.#chaos) {
@@ -531,14 +527,17 @@ export class RaftCluster {
     });
   }
 
-  /** Fails the disk of the leader, of any one server or, like equal volumes that fill together, of all servers. */
+  /**
+   * Injects a disk fault on the leader, on a random server or on all servers. The last case models equally sized
+   * volumes that fill up at the same time.
+   */
   #failDisks(): void {
     const roll = this.#random.next();
     const one = roll < 0.5 ? this.#leader() : this.#pick(this.#servers);
     const fault = this.#pick(diskFaults)!;
     for (const { disk, node } of roll > 0.85 || one === undefined ? this.#servers : [one]) {
-      // Skip stopped servers. A server that starts without its directory would be a new server, which this fault does
-      // not model.
+      // The `missing` fault skips stopped servers. A server that starts without its directory would be a new server,
+      // which the simulation does not model.
       if (fault === 'missing' && node === undefined) continue;
       disk.fault = fault;
       this.#clock.after(this.#random.next() * diskFaultMs, () => {
@@ -570,8 +569,6 @@ export class RaftCluster {
     );
   }
 
-  // --- final checks ------------------------------------------------------------
-
   /** Ends all faults and waits until every server runs. */
   async #healAll(): Promise<void> {
     this.#network.heal();
@@ -599,15 +596,16 @@ export class RaftCluster {
     while (!outcome.isCommitted && this.#clock.monotonicMs() < deadlineMs) {
       const leader = this.#leader();
       leader?.node!.barrier().then(
-        // A leader with a missing directory may still commit, because it notices the fault late and its open files stay
-        // durable.
+        // Only a commit by a healthy leader counts, or by a leader with a missing directory. Such a leader notices the
+        // fault late, and writes to its open files are still durable.
         () => (outcome.isCommitted ||= !failed.has(leader) || failed.get(leader) === 'missing'),
         () => {},
       );
       await this.#advance(2 * clientPauseMs);
     }
     if (outcome.isCommitted) this.report.minorityOutages += Math.min(1, failed.size);
-    // A membership change that was already in progress may have made the failed servers necessary for a quorum.
+    // The lack of a commit is a violation only if the healthy servers still form a quorum. A membership change that was
+    // already in progress may have altered that.
     else if (this.#hasQuorumWithout([...failed.keys()])) {
       this.#violated(`a healthy majority does not commit: ${this.#describeServers()}`);
     }

@@ -8,7 +8,10 @@ import type { SeededRandom } from './seeded-random.ts';
 
 type Handler = (request: RaftRequest, body: SnapshotBody | undefined) => Promise<RaftReply>;
 
-/** A duplicate is delayed by up to this factor, which is long enough to outlast the leader that sent it. */
+/**
+ * The delay of a duplicate request is up to this many times the normal delay, so it can arrive after its sender has
+ * stopped being the leader.
+ */
 const duplicateDelayFactor = 100;
 
 /** One shared timeout error. Creating an error is expensive, and the simulations have thousands of timeouts. */
