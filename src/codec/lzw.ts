@@ -64,7 +64,8 @@ export function decodeLzw(input: Uint8Array, limit: number): Uint8Array {
     }
     if (code === endCode) return output.subarray(0, written);
     if (code > high) throw new LzwError(`lzw: code ${code} is used before it is defined`);
-    // The new entry is the previous expansion plus the first byte of this one, which are adjacent in the output.
+    // The new dictionary entry is the output of the previous code plus the first byte of this code's output. Those
+    // bytes are adjacent in the output, so an offset and a length describe them.
     if (lastOffset >= 0) {
       offsets[high] = lastOffset;
       lengths[high] = lastLength + 1;
@@ -98,7 +99,8 @@ export function decodeLzw(input: Uint8Array, limit: number): Uint8Array {
 
 /** Compresses `input`. Like Consul 1.8, it omits the leading clear code by default; decoders start in that state. */
 export function encodeLzw(input: Uint8Array, options: { readonly leadingClear?: boolean } = {}): Uint8Array {
-  // The worst case is 12 bits per byte, plus one clear code per table and the end code.
+  // The buffer is sized for the worst case: 12 bits per input byte, plus one clear code per table reset and the end
+  // code.
   const output = new Uint8Array(Math.ceil(((input.length + Math.ceil(input.length / 3_000) + 4) * lastWidth) / 8));
   /** Each slot holds `(code, byte) << 12 | entry code`. 0 marks an empty slot, because no entry has code 0. */
   const table = new Uint32Array(hashSize);

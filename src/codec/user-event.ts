@@ -1,6 +1,6 @@
 /**
  * Encodes and decodes the payload of a user event. It is one msgpack map with empty fields omitted. Unlike all other
- * messages, it uses the newer msgpack dialect.
+ * messages, it uses the newer msgpack types (str8 and bin).
  */
 
 export interface UserEventFields {

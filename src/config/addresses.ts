@@ -20,7 +20,7 @@ export function buildAddresses(
   host: TemplateHost,
   warn: Warn,
 ): Config['addresses'] {
-  // If the template fails, the agent falls back to the bind address.
+  // Returns null with a warning if the setting's template fails, so that the agent falls back to the bind address.
   const advertised = (key: AdvertiseKey): string | null => {
     const text = c[key];
     if (text === undefined) return null;

@@ -318,7 +318,8 @@ export function* buildConfigSliced({
       },
     },
     connect: {
-      // The mesh CA signs the certificates of clients, so `allow_tls` enables it, as in Consul.
+      // `auto_encrypt.allow_tls` also enables the mesh CA, as in Consul, because that CA signs the certificates of
+      // client agents.
       enabled: c.connect?.enabled === true || c.auto_encrypt?.allow_tls === true,
       caProvider: c.connect?.ca_provider ?? '',
       caConfig: caSettings(c),

@@ -14,7 +14,7 @@ const names = [
   'ClusterID',
 ] as const;
 
-/** Files use either snake case (`leaf_cert_ttl`) or the API name in any letter case. */
+/** Returns the API name for a key. Files use either snake case (`leaf_cert_ttl`) or the API name in any letter case. */
 const nameOf = (key: string): string | undefined =>
   names.find((name) => name.toLowerCase() === key.replaceAll('_', '').toLowerCase());
 

@@ -173,7 +173,7 @@ export interface Config {
     readonly aRecordLimit: number;
     readonly disableCompression: boolean;
     readonly nodeMetaTxt: boolean;
-    /** The times of the SOA record, in seconds. */
+    /** The timer fields of the SOA record, in seconds. */
     readonly soa: {
       readonly refresh: number;
       readonly retry: number;
@@ -237,7 +237,10 @@ export interface Config {
       readonly dns: string;
       /** The token for services and checks from config files that specify none. */
       readonly fileRegistration: string;
-      /** Container tokens by name. They are kept out of `registrator`, because those settings are public. */
+      /**
+       * The ACL tokens that containers can select by name. They are kept out of `registrator`, because the API shows
+       * those settings.
+       */
       readonly containers: Readonly<Record<string, string>>;
     };
   };

@@ -2,7 +2,7 @@
 import type { RawRegistrator } from './schema/keys.ts';
 import { ConfigError } from './schema/schema.ts';
 
-/** The default interval of the full reconciliation, as a Go duration. */
+/** The default interval of the full reconciliation with the container engine, as a Go duration. */
 const resyncDefault = '60s';
 /** By default, five container starts within five minutes count as a restart loop. */
 const flapCountDefault = 5;
@@ -24,7 +24,7 @@ export interface RegistratorConfig {
   readonly ip: string;
   /** Registers the container's address and port instead of the published ones. */
   readonly internal: boolean;
-  /** Registers only ports that have a service name label or environment variable. */
+  /** Registers only the ports for which a label or an environment variable sets a service name. */
   readonly explicit: boolean;
   /** The container label that holds the service address, or "" for none. */
   readonly useIpFromLabel: string;
@@ -73,7 +73,10 @@ export interface RegistratorConfig {
   readonly hostname: string;
 }
 
-/** Applies the defaults. `durationMs` records an invalid duration under the given key. */
+/**
+ * Builds the registrator's configuration from the raw settings and the defaults. `durationMs` parses a duration and
+ * records an invalid one under the given key.
+ */
 export function registratorConfig(
   raw: RawRegistrator,
   devMode: boolean,

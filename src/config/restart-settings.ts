@@ -20,7 +20,7 @@ const reloadable: ReadonlySet<string> = new Set([
   ),
 ]);
 
-/** The values of the settings that only a restart applies, as JSON, by dotted key. They include secrets. */
+/** Maps the dotted key of each setting that a reload cannot apply to its value as JSON. The values include secrets. */
 export type RestartSettings = ReadonlyMap<string, string>;
 
 export function restartSettingsOf(merged: RawConfig): RestartSettings {

@@ -15,12 +15,12 @@ import type { Problems } from './conversions.ts';
 import type { RawCheck, RawProxy, RawService, RawSidecar, RawWatch } from './schema/keys.ts';
 import { ConfigError, type Warn } from './schema/schema.ts';
 
-/** The kinds that Consul supports. Any other value means a typical service. */
+/** The service kinds that Consul supports. Any other value means an ordinary service that is not a proxy or gateway. */
 const serviceKinds = new Set(['connect-proxy', 'mesh-gateway', 'terminating-gateway', 'ingress-gateway']);
 const watchTypes = ['key', 'keyprefix', 'services', 'nodes', 'service', 'checks', 'event'] as const;
 type WatchType = (typeof watchTypes)[number];
 const watchHttpTimeoutDefault = '10s';
-/** The default for a weight if only the other weight is given. */
+/** The default for the passing or the warning weight if a service sets only one of the two. */
 const weightDefault = 1;
 
 export type WatchHandler =
@@ -101,7 +101,7 @@ export function checkDefinition(raw: RawCheck, problems: Problems): CheckDefinit
   });
 }
 
-/** Warns about unknown kinds. Consul treats them as a typical service, which is rarely intended. */
+/** Warns about unknown service kinds. Consul treats such a service as an ordinary one, which is rarely intended. */
 export function* warnAboutKindsSliced(services: readonly RawService[], warn: Warn): Generator<void, void> {
   for (const [index, { kind = '', name = '' }] of services.entries()) {
     yield;
@@ -213,8 +213,8 @@ function proxyDefinition(raw: RawProxy): ConnectProxyConfig {
 }
 
 /**
- * Validates each service, and then that IDs are unique across all files. It runs after the collected conversion errors.
- * As in Consul, invalid checks are reported only at registration.
+ * Validates each service, and then checks that service and check IDs are unique across all files. It runs after the
+ * conversion errors have been reported. As in Consul, invalid checks are reported only at registration.
  * @throws ConfigError
  */
 export function* validateDefinitionsSliced(

@@ -7,7 +7,7 @@ interface SoaOptions {
   readonly refresh: number;
   readonly retry: number;
   readonly expire: number;
-  /** Negative caching time, and the SOA record's own TTL. */
+  /** How long clients cache a negative response, in seconds. It is also the TTL of the SOA record itself. */
   readonly minTtl: number;
 }
 
@@ -20,7 +20,8 @@ export interface DnsOptions {
   readonly altDomain: string;
   readonly nodeTtlMs: number;
   /**
-   * Maps a service name, a prefix ending in `*`, or `*` to a TTL in ms. Keys must match the lower-cased label exactly.
+   * Maps a service name, a prefix ending in `*`, or `*` to a TTL in ms. Keys are compared with the lower-cased service
+   * name of the query, so a key with upper-case letters never matches.
    */
   readonly serviceTtlMs: Readonly<Record<string, number>>;
   /** Returns only instances whose checks all pass. Otherwise instances with warnings are returned too. */
@@ -48,7 +49,7 @@ export interface DnsOptions {
   readonly translateWanAddrs: boolean;
 }
 
-/** Consul's defaults; node name and datacenter have none. */
+/** Consul's default options. The node name and the datacenter are omitted because they have no default here. */
 export const defaultDnsOptions: Omit<DnsOptions, 'nodeName' | 'datacenter'> = Object.freeze({
   domain: 'consul.',
   altDomain: '',

@@ -6,7 +6,7 @@
 import { recordType } from './wire/message.ts';
 import { labelsOf, type Name } from './wire/name.ts';
 
-/** The zone that handles a query. */
+/** The zone that handles a query: reverse lookups under `arpa`, the Consul domain (`own`) or any other name. */
 export type Zone = 'reverse' | 'own' | 'other';
 
 /** The lookup for a name in the Consul zone. `datacenter` is "" for the local one. */
@@ -22,7 +22,10 @@ export type Lookup =
       readonly ingress: boolean;
     }
   | { readonly kind: 'query'; readonly query: string; readonly datacenter: string }
-  /** `owner` is the lower-cased name under the primary domain. `address` is null unless it has 4 or 16 bytes. */
+  /**
+   * A `<hex>.addr` name. `owner` is the lower-cased name under the primary domain. `address` is null unless the hex
+   * label encodes 4 or 16 bytes.
+   */
   | { readonly kind: 'address'; readonly owner: string; readonly address: Uint8Array | null }
   /** An empty non-terminal, which has only subdomains: `consul`, `service.consul`, `dc1.consul`, `_tcp.consul`. */
   | { readonly kind: 'branch'; readonly datacenter: string }
@@ -88,8 +91,8 @@ export function lookupOf(labels: readonly string[], type: number, domains: Domai
 }
 
 /**
- * Returns the lookup for a name without records of its own. It is invalid if more than one label, the datacenter, is
- * between the keyword and the domain.
+ * Returns the lookup for a name that has subdomains but no records. `suffix` holds the labels between the keyword and
+ * the domain. Only a datacenter may appear there, so more than one label is invalid.
  */
 function branch(suffix: readonly string[]): Lookup {
   return suffix.length > 1 ? invalid : { kind: 'branch', datacenter: suffix[0] ?? '' };

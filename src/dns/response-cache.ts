@@ -24,7 +24,10 @@ const bytesMax = 16 * 1024 * 1024;
 const idBytes = 2;
 
 interface CachedReply {
-  /** The response with one character per byte. A Buffer would retain its shared pool or need its own allocation. */
+  /**
+   * The response as a string with one character per byte. A Buffer would keep Node's whole shared pool in memory or
+   * need its own allocation.
+   */
   readonly text: string;
   usesLeft: number;
 }
@@ -33,7 +36,10 @@ interface CacheEntry {
   readonly replies: CachedReply[];
   /** The number of response variants that must be cached for this query before the cache serves any of them. */
   readonly targetCount: number;
-  /** The Unix second in which the responses are valid if they contain a timestamp, otherwise null. */
+  /**
+   * If the responses contain a timestamp (the SOA serial), this is the only Unix second in which they are valid.
+   * Otherwise it is null.
+   */
   readonly second: number | null;
 }
 
@@ -63,12 +69,14 @@ export class DnsResponseCache {
   #size = 0;
 
   constructor(dependencies: DnsResponseCacheDependencies, options: DnsOptions) {
-    // The agent's cache has its own expiry, which the generation does not track.
+    // Response caching is disabled with `useCache`, because entries of the agent's cache expire without changing the
+    // cache generation.
     this.#cacheGeneration = options.useCache ? undefined : dependencies.cacheGeneration;
     this.#clock = dependencies.clock;
     this.#random = dependencies.random;
     this.#logger = dependencies.logger;
-    // If staleness is limited, only the leader can guarantee that a cached response meets the limit.
+    // If `max_stale` is below its default, responses are cached only on the leader, because no other agent can
+    // guarantee that they meet the limit.
     this.#allowStale = options.allowStale && options.maxStaleMs >= defaultDnsOptions.maxStaleMs;
   }
 
@@ -139,7 +147,10 @@ export class DnsResponseCache {
     }
   }
 
-  /** Returns undefined while caching is disabled, for example when debug logging must record every query. */
+  /**
+   * Returns the current cache generation, or undefined while caching is disabled. Debug logging disables it, because
+   * every query must then be logged.
+   */
   #currentGeneration(): number | undefined {
     return this.#cacheGeneration === undefined || this.#logger.wants?.('debug') !== false
       ? undefined
@@ -159,7 +170,10 @@ export class DnsResponseCache {
   }
 }
 
-/** The key is the query without its ID. It includes the flags, the name in its exact case, the type and EDNS. */
+/**
+ * Returns the cache key, which is the query without its ID. It includes the flags, the name in its exact case, the type
+ * and EDNS.
+ */
 function keyOf(query: Buffer): string {
   return query.toString('latin1', idBytes);
 }

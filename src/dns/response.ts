@@ -13,7 +13,10 @@ export interface MutableSections {
 export interface DnsResponse extends MutableSections {
   code: number;
   truncated: boolean;
-  /** Whether the response varies by client. The scope of the EDNS client subnet option reports this. */
+  /**
+   * Whether the response varies by client. If so, the EDNS client subnet option of the response limits its scope to the
+   * client's subnet.
+   */
   readonly dependsOnClient?: boolean;
   /**
    * Whether the response depends only on this datacenter's replicated state, so it can be cached until that changes.

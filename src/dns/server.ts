@@ -84,8 +84,8 @@ export function createDnsServer(dependencies: DnsServerDependencies): DnsServer 
           const opened = await listen(host, port, listenerDeps);
           listeners.push(...opened);
           bound.push({ host, port: opened[0].port });
-          // The address `::` covers IPv4 too, so `0.0.0.0` is also opened unless an IPv4 address is configured
-          // separately.
+          // A configured `::` means all addresses, but its sockets are IPv6-only. `0.0.0.0` is therefore opened too,
+          // unless an IPv4 address is configured separately.
           if (host !== '::' || addresses.some((other) => isIPv4(other.host))) continue;
           try {
             listeners.push(...(await listen('0.0.0.0', opened[0].port, listenerDeps)));

@@ -134,7 +134,7 @@ function givenCredentials(values: ReadonlyMap<string, string>): FoundCredentials
   return { credentials: { accessKeyId, secretAccessKey }, source: 'join string' };
 }
 
-/** An unknown value falls back to the default, as in Consul. */
+/** Parses `addr_type`. An unknown value falls back to `private_v4`, as in Consul. */
 function addressType(text: string | undefined, logger: Logger): AddressType {
   const type = addressTypes.find((each) => each === text);
   if (type === undefined && text !== undefined) {

@@ -9,7 +9,10 @@ import type { ContainerFacts, ContainerIdCandidate } from './environment-facts.t
 export interface ContainerFiles {
   readonly dockerenvExists: boolean;
   readonly containerenvExists: boolean;
-  /** `/proc/self/cgroup`. The file of PID 1 is not used, because it describes the host under `--pid host`. */
+  /**
+   * The contents of `/proc/self/cgroup`. The file of PID 1 is not used, because it describes the host under `--pid
+   * host`.
+   */
   readonly cgroup: string | undefined;
   /** `/proc/self/mountinfo`. */
   readonly mountinfo: string | undefined;
@@ -32,8 +35,9 @@ export function containerIdFromCgroup(cgroup: string): string | undefined {
 }
 
 /**
- * Returns the ID in the source path of the mounts on `/etc/hostname`, `/etc/hosts` and `/etc/resolv.conf`. In
- * `container:` mode this is the network owner's ID, which is correct for ports and addresses but not for exec.
+ * Returns the container ID in the source path of the mounts on `/etc/hostname`, `/etc/hosts` and `/etc/resolv.conf`.
+ * With `--network container:OTHER`, this is the other container's ID. That is correct for looking up ports and
+ * addresses, but not for running commands.
  */
 export function containerIdFromMountinfo(mountinfo: string): string | undefined {
   for (const line of mountinfo.split('\n')) {
@@ -45,7 +49,7 @@ export function containerIdFromMountinfo(mountinfo: string): string | undefined 
   return undefined;
 }
 
-/** Docker's default host name is the first 12 digits of the container ID. */
+/** Returns the host name if it looks like Docker's default, which is the first 12 hex digits of the container ID. */
 function shortId(name: string | undefined): string | undefined {
   const trimmed = name?.trim() ?? '';
   return /^[0-9a-f]{12}$/.test(trimmed) ? trimmed : undefined;
@@ -79,8 +83,8 @@ export function identifyContainer(
   if (files.mountinfo !== undefined && hasOverlayRoot(files.mountinfo))
     evidence.push('the root file system is an overlay');
 
-  // A host name of 12 hexadecimal digits does not prove that this is a container, but inside a container it is a good
-  // candidate.
+  // A host name of 12 hexadecimal digits does not prove that this is a container. It is used as a candidate ID only if
+  // other evidence does.
   if (evidence.length > 0 || certain > 0) {
     add(shortId(hostname), 'host name');
     add(shortId(variables['HOSTNAME']), 'variable HOSTNAME');

@@ -112,7 +112,7 @@ async function readCgroup(readFile: ProbeDeps['readFile']): Promise<DoctorReport
   );
   const version = v2 !== undefined ? 2 : v1Limit !== undefined ? 1 : null;
   const limit = Number((v2 !== undefined ? max : v1Limit)?.trim() ?? 'max');
-  // cgroup v1 represents "no limit" as a number near 2^63.
+  // cgroup v1 represents "no limit" as a number near 2^63, which is not a safe integer and so becomes null.
   return { version, memoryMaxBytes: Number.isSafeInteger(limit) ? limit : null };
 }
 
@@ -139,7 +139,10 @@ function missingWarnings({ missing }: HostAddressDecision): EnvironmentWarning[]
   return [{ text: `published ports are not registered: ${missing.reason}`, fix: missing.hint }];
 }
 
-/** The engine client's error messages already contain the cause and the fix. */
+/**
+ * Returns a warning if the Docker daemon is slow or unavailable. The client's error message serves as the fix, because
+ * it already contains advice.
+ */
 function engineWarnings({ docker }: EnvironmentFacts): EnvironmentWarning[] {
   if (docker.state !== 'absent') return [];
   return docker.silent
@@ -174,7 +177,7 @@ function descriptorWarnings(soft: number | null): EnvironmentWarning[] {
   ];
 }
 
-/** Returns a decision with the field name that scripts expect for its candidates. */
+/** Renames a decision's `candidates` to `rungs`, the field name that scripts expect in the JSON output. */
 function decisionJson({ candidates, ...rest }: AdvertiseDecision | HostAddressDecision): object {
   return { ...rest, rungs: candidates };
 }
@@ -245,7 +248,8 @@ export function formatDoctor(
 
   const { hostAddress } = report;
   const published = hostAddress.ipv4 ?? hostAddress.ipv6 ?? 'none';
-  // On a host, or with -advertise, both addresses are the same.
+  // The address of published ports gets its own section only if it differs from the advertise address. Outside a
+  // container, or with -advertise, they are the same.
   if (published !== advertise.address) {
     const inside = hostAddress.reach === 'this-host' ? ' (reachable only from this host and its containers)' : '';
     blocks.push([

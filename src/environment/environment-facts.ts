@@ -120,7 +120,10 @@ export interface EnvironmentFacts {
   readonly interfaces: readonly InterfaceAddress[];
   /** The names of all interfaces, including those without an address (`/proc/net/dev`). */
   readonly interfaceNames: readonly string[];
-  /** The names of bridges that have no uplink to other hosts, excluding those that are recognized by name. */
+  /**
+   * The names of bridges that have no uplink to other hosts. Bridges with a well-known name, such as `docker0`, are not
+   * listed.
+   */
   readonly isolatedBridges: readonly string[];
   /** The interface of the IPv4 default route, or null if there is none. */
   readonly defaultInterface: string | null;

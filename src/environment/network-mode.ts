@@ -51,8 +51,8 @@ export function detectNetworkMode(facts: EnvironmentFacts): NetworkModeVerdict {
       case 'host':
         return { mode: 'host', why };
       case 'none':
-        // A Kubernetes pod also has the network mode `none`, because its network is attached to the pause container
-        // from outside.
+        // Docker also reports `none` for a Kubernetes pod, because Kubernetes sets up the pod's network without Docker.
+        // The Kubernetes variable distinguishes the two cases.
         return facts.variables['KUBERNETES_SERVICE_HOST'] === undefined
           ? { mode: 'none', why }
           : { mode: 'pod', why: 'KUBERNETES_SERVICE_HOST is set' };

@@ -32,7 +32,10 @@ export interface CollectOptions {
   readonly decided: boolean;
   /** The agent's published ports are needed even if its address is configured, because they may be remapped. */
   readonly needsPorts?: boolean;
-  /** Set if the host address of published ports is also needed. These settings may already determine it. */
+  /**
+   * Set if the caller also needs the host address of published ports. No source is queried for it if these settings
+   * already determine it.
+   */
   readonly hostAddress?: HostAddressSettings;
   /** When to query cloud metadata services: if the hardware identifies a provider, always, or never. */
   readonly metadata: 'auto' | 'always' | 'never';
@@ -56,7 +59,10 @@ const dockerTimeoutMs = 800;
 const longTimeoutMs = 10_000;
 /** The timeout of one cloud metadata request, in ms. The total timeout limits the sequence of requests on EC2. */
 const metadataTimeoutMs = 700;
-/** The same timeout with `waitLonger`, in ms. With a hop limit of 1 on EC2, every start waits this long. */
+/**
+ * The timeout of one cloud metadata request with `waitLonger`, in ms. On EC2 with a hop limit of 1, the token request
+ * always times out, so every agent start waits this long.
+ */
 const longMetadataTimeoutMs = 3_000;
 
 /**
@@ -66,8 +72,8 @@ const longMetadataTimeoutMs = 3_000;
 export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Promise<EnvironmentFacts> {
   const total = new AbortController();
   const limitMs = options.waitLonger === true ? longTimeoutMs + probesTotalMs : probesTotalMs;
-  // On a busy machine, reading local files can use up most of the total timeout. The abort is a ProbeTimeoutError, so
-  // that the engine then counts as slow and not as missing.
+  // The total timeout aborts with a ProbeTimeoutError, so that an interrupted engine probe counts as slow and not as
+  // missing. This matters on a busy machine, where reading local files can use up most of the time.
   const onTimeout = (): void => total.abort(new ProbeTimeoutError(`no response within ${limitMs} ms`));
   const timer = startProbeTimer(deps.clock, limitMs, onTimeout);
   try {
@@ -80,8 +86,8 @@ export async function collectFacts(deps: ProbeDeps, options: CollectOptions): Pr
 
 async function collect(deps: ProbeDeps, options: CollectOptions, total: AbortController): Promise<EnvironmentFacts> {
   const variables = pickVariables(deps.variables);
-  // The interfaces are read first. Otherwise, a bridge created in between could have an address here without being
-  // recognized as a bridge below.
+  // The interface addresses are read before the bridges are detected. In the opposite order, a bridge created between
+  // the two steps would have an address without being recognized as a bridge.
   const interfaces = deps.interfaces();
   const [container, interfaceNames, defaultInterface, hints] = await Promise.all([
     findContainer(deps, variables),

@@ -32,8 +32,8 @@ export async function collectStartupFacts(
 }
 
 function failuresOf({ docker, ecsFile, ecsTask, cloud }: EnvironmentFacts, options: CollectOptions): string[] {
-  // A missing socket is normal. The host address of published ports is refreshed when the engine responds, so only the
-  // agent's own address and ports have to wait for a slow engine.
+  // An engine failure causes a retry only if it was a timeout and the agent's own address or ports depend on the
+  // engine. A missing socket is normal, and the host address of published ports is refreshed later anyway.
   const waitsForEngine = docker.state === 'absent' && docker.silent && (!options.decided || options.needsPorts);
   return [...(waitsForEngine ? [docker] : []), ecsFile, ecsTask, cloud].flatMap((finding) =>
     finding.state === 'absent' ? [finding.why] : [],

@@ -181,7 +181,9 @@ export interface NetworkInspect {
   readonly Name?: string;
   /** `bridge`, `overlay`, `macvlan`, `ipvlan`, `host`, `null`, or a plugin's name. */
   readonly Driver?: string;
-  /** An internal network has no external connectivity, so published ports have no effect. */
+  /**
+   * Whether the network is internal. Such a network has no external connectivity, so published ports have no effect.
+   */
   readonly Internal?: boolean;
   /** The driver's options, such as `com.docker.network.bridge.gateway_mode_ipv4`. */
   readonly Options?: Readonly<Record<string, string>> | null;

@@ -1,6 +1,6 @@
 /** The kinds of problems. The codes appear in the log, the HTTP API and a metric label, so they must not change. */
 export type ProblemCode =
-  /** The datacenter has no leader. No subject. */
+  /** The datacenter has no leader. This problem has no subject. */
   | 'no_leader'
   /** A server cannot reach another server. The subject is the other server's name or address. */
   | 'peer_unreachable'
@@ -8,13 +8,13 @@ export type ProblemCode =
   | 'disk_failure'
   /** Servers of two clusters are in one gossip pool. The subject, if any, is a server of the other cluster. */
   | 'clusters_joined'
-  /** The subject is the address of the Docker daemon. */
+  /** The agent cannot reach the Docker daemon. The subject is the daemon's address. */
   | 'docker_unreachable'
   /** Replication from the primary datacenter has stopped. The subject is the kind of data. */
   | 'replication_stalled'
-  /** A client knows no live server. No subject. */
+  /** A client agent knows no live server. This problem has no subject. */
   | 'no_known_server'
-  /** A client knows servers, but its requests reach none of them. No subject. */
+  /** A client agent knows servers, but its requests reach none of them. This problem has no subject. */
   | 'servers_unreachable'
   /** The subject of the three certificate problems identifies the certificate. */
   | 'certificate_expired'
@@ -22,14 +22,17 @@ export type ProblemCode =
   | 'certificate_expiring'
   /** ACLs reject a registration. The subject is the node, service or check. */
   | 'registration_blocked'
-  /** Two agents have the same node ID. No subject. */
+  /** Two agents have the same node ID. This problem has no subject. */
   | 'duplicate_node_id'
-  /** Another live agent has this agent's name. No subject. */
+  /** Another live agent has this agent's name. This problem has no subject. */
   | 'duplicate_node_name';
 
 export interface ProblemReport {
   readonly code: ProblemCode;
-  /** Distinguishes problems with the same code. The default is the empty string. */
+  /**
+   * The affected object, such as a server or a directory. It distinguishes problems with the same code. The default is
+   * the empty string.
+   */
   readonly subject?: string;
   /** Why the problem exists, in full sentences. Operators see it, so it must not contain a secret. */
   readonly cause: string;

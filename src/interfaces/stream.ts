@@ -9,7 +9,7 @@ export interface Endpoint {
 
 /** The events of a stream. `onClose` is called exactly once and is the last event. */
 export interface StreamEvents {
-  /** The handler may keep the bytes. */
+  /** Called with received bytes, which the handler may keep without copying. */
   onData(bytes: Uint8Array): void;
   /** The peer has finished sending. The local side may still write. */
   onEnd(): void;

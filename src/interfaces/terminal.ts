@@ -19,8 +19,8 @@ export interface Terminal {
   /** Returns the size in character cells. */
   size(): { readonly columns: number; readonly rows: number };
   /**
-   * Acquires the screen and keyboard until they are released. Their state is restored however the process exits. It is
-   * undefined without a keyboard, such as when input comes from a pipe.
+   * Acquires the screen and keyboard until `giveBack` is called. Their state is restored however the process exits.
+   * This function is undefined if there is no keyboard, such as when input comes from a pipe.
    */
   readonly takeOver?: ((events: TerminalEvents) => TerminalSession) | undefined;
 }

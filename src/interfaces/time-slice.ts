@@ -5,8 +5,8 @@ import type { Clock } from './clock.ts';
 /** The time in ms that a slice may block the event loop. A slice always finishes its current step. */
 export const sliceMsMax = 5;
 /**
- * The minimum slice in ms. A task gets it even if earlier tasks have used up the tick's time, so short tasks never
- * yield.
+ * The minimum length of a slice, in ms. A task gets it even if earlier tasks have used up the `sliceMsMax` of this
+ * event loop tick, so short tasks never yield.
  */
 const sliceMsMin = 1;
 
@@ -61,7 +61,8 @@ async function runRemainingSlices<T>(clock: Clock, work: Iterator<void, T>): Pro
 function runSlice<T>(clock: Clock, work: Iterator<void, T>): IteratorResult<void, T> {
   const nowMs = clock.monotonicMs();
   const before = runs.get(clock);
-  // One response often runs several tasks in the same tick, so consecutive tasks share one budget.
+  // Tasks that run back to back share one time budget, because building one response often runs several tasks in the
+  // same tick.
   const beganMs = before !== undefined && nowMs - before.endedMs < sliceMsMax ? before.beganMs : nowMs;
   const endMs = Math.max(beganMs + sliceMsMax, nowMs + sliceMsMin);
   for (;;) {
@@ -109,8 +110,9 @@ function* visitEach<T>(items: Iterable<T>, visit: (item: T) => void): Generator<
 }
 
 /**
- * Time-slices an async loop whose awaits may all resolve within one tick. Await the returned function's result after
- * each step. Loops that belong to one task share a pacer and resume together.
+ * Returns a function for an async loop whose awaits may all resolve within one tick, which would block the event loop.
+ * Await the function's result after each step. It pauses the loop when the time slice is used up. Loops that belong to
+ * one task share a pacer and resume together.
  */
 export function pacer(clock: Clock): () => Promise<void> | undefined {
   let endMs = clock.monotonicMs() + sliceMsMax;

@@ -1,4 +1,7 @@
-/** TLS on top of an existing stream, as the protocol on port 8300 requires. */
+/**
+ * A TLS connection on top of an existing stream. The server RPC protocol on port 8300 needs this, because it starts TLS
+ * on an open connection.
+ */
 import type { Stream } from './stream.ts';
 
 export interface TlsStream extends Stream {
@@ -35,8 +38,8 @@ export interface TlsClient {
    * @param options.serverName the name to send as SNI and to require in the certificate. null sends no name and only
    * checks that the configured CA signed the certificate.
    * @param options.verify false accepts any certificate.
-   * @param options.sendCloseNotify if false, `end` half-closes the underlying connection without a close_notify alert,
-   * which a peer that has finished reading would leave unread.
+   * @param options.sendCloseNotify if false, `end` half-closes the underlying connection without a close_notify alert.
+   * Use it if the peer stops reading after the data and would never read the alert.
    * @param options.timeoutMs the timeout for the whole handshake.
    * @throws Error if the handshake fails, which destroys the stream.
    */

@@ -1,4 +1,7 @@
-/** A certificate that becomes valid within this many ms is kept, because the clocks of two hosts always differ a little. */
+/**
+ * The tolerated clock skew, in ms. A certificate that becomes valid within this time is not replaced, because the
+ * clocks of two hosts always differ a little.
+ */
 const clockSkewMsMax = 5 * 60_000;
 
 /**

@@ -5,7 +5,10 @@ export function isUnspecified(address: string): boolean {
   return address === '0.0.0.0' || address === '::' || address === '';
 }
 
-/** Do not use this to grant trust, because it also accepts a host name such as `127.example.com`. */
+/**
+ * Returns whether the address looks like loopback. Do not use it to grant trust, because it also accepts a host name
+ * such as `127.example.com`.
+ */
 export function isLoopback(address: string): boolean {
   return address.startsWith('127.') || address === '::1';
 }

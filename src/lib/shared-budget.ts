@@ -17,7 +17,7 @@ interface Entry {
 
 interface Account {
   bytes: number;
-  /** Oldest first. */
+  /** The client's reservations, oldest first. */
   readonly entries: Set<Entry>;
 }
 

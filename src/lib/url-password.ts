@@ -3,7 +3,10 @@
 /** The replacement that Go's `URL.Redacted` uses. */
 const mask = 'xxxxx';
 
-/** Matching is linear because a match starts at `://` and cannot contain another slash. */
+/**
+ * Matches the user and password of a URL. It runs in linear time, because a match starts at `://` and cannot contain
+ * another slash.
+ */
 const userInfo = /(:\/\/[^\s/:]*:)[^\s/]+(?=@)/g;
 
 /** Replaces the password of every URL in free text. */

@@ -35,7 +35,7 @@ export const datacenter = computed(() => {
   return first === undefined || first === 'setting' ? settings.datacenter : first;
 });
 
-/** Builds a page URL in the selected datacenter, as in `to('services', name)`. */
+/** Builds a page URL in the selected datacenter, as in `pageUrl('services', name)`. */
 export function pageUrl(...names: readonly string[]): string {
   return `${settings.contentPath}${[datacenter.value, ...names].map(encodeURIComponent).join('/')}`;
 }

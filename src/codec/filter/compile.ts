@@ -50,7 +50,8 @@ function compileTree(tree: FilterTree, fields: FilterFields, budget: GoRegexpBud
     const operand = compileTree(tree.operand, fields, budget);
     return (record) => !operand(record);
   }
-  // A chain is right-nested. A loop walks it, so that a long chain cannot overflow the stack.
+  // A chain such as `a and b and c` nests to the right. A loop walks it, so that a long chain cannot overflow the
+  // stack.
   const { op } = tree;
   const operands: Predicate[] = [];
   let rest: FilterTree = tree;

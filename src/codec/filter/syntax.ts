@@ -230,7 +230,6 @@ class Parser {
     return this.#pattern(/[ \t\r\n]+/y, undefined) !== undefined;
   }
 
-  /** Consumes required whitespace. */
   #requireSpace(): boolean {
     return this.#pattern(/[ \t\r\n]+/y, 'whitespace') !== undefined;
   }

@@ -8,9 +8,15 @@ import { runSync } from '../../interfaces/index.ts';
 import { describeLookalike } from '../text/lookalike-characters.ts';
 import { mergeValue, type SourcePositions } from '../text/source-positions.ts';
 
-/** The maximum nesting depth for parsing and encoding. Go's limit is 10,000, far more than any request needs. */
+/**
+ * The maximum nesting depth for parsing and encoding. Go allows 10,000 levels, which is far more than any request
+ * needs.
+ */
 const depthMax = 512;
-/** The longest integer that is parsed exactly. BigInt parsing takes quadratic time, and 64 bits need only 20 digits. */
+/**
+ * The maximum length, in characters, of an integer literal that is parsed exactly. BigInt parsing takes quadratic time,
+ * and 64 bits need only 20 digits.
+ */
 const bigintCharactersMax = 64;
 
 export class GoJsonError extends Error {
@@ -235,7 +241,7 @@ class Parser {
     const end = ++this.#at;
     // JSON.parse decodes the validated literal in one pass. Concatenating per escape costs ten times as much.
     const value: unknown = hasEscapes ? JSON.parse(text.slice(start, end)) : text.slice(start + 1, end - 1);
-    // Lone surrogates (from `\\ud800` escapes) have no UTF-8 form.
+    // Lone surrogates (from `\ud800` escapes) have no UTF-8 form, so they are replaced with U+FFFD.
     return String(value).toWellFormed();
   }
 
@@ -310,7 +316,8 @@ class Parser {
     const character = this.#text[this.#at];
     if (character === undefined) return this.#error('unexpected EOF');
     const lookalike = this.#file === undefined ? undefined : describeLookalike(character);
-    // Go would report only the first byte, which does not help with an invisible or lookalike character.
+    // The error names an invisible or lookalike character. Go would report only its first byte, which does not help the
+    // user find it.
     if (lookalike !== undefined) return this.#error(`invalid character ${where}, ${lookalike}`);
     const hint = this.#file === undefined ? '' : this.#hintFor(character);
     return this.#error(`invalid character ${quoteCharacter(character)} ${where}${hint}`);
@@ -438,7 +445,8 @@ function write(value: unknown, depth: number, pretty: boolean): string {
       if (field !== undefined) add(`${encodeGoJsonString(name)}:`, field);
     }
   } else {
-    // In a for-in loop, V8 reads fields by offset instead of looking them up by name.
+    // A for-in loop is the fastest option here, because V8 then reads fields by offset instead of looking them up by
+    // name.
     for (const name in value) {
       const field = (value as Record<string, unknown>)[name];
       if (field !== undefined) add(labelOf(name), field);
@@ -448,7 +456,8 @@ function write(value: unknown, depth: number, pretty: boolean): string {
 }
 
 /**
- * The limits of the cache of encoded field names. All record types fit, but user-supplied objects can have any names.
+ * The cache of encoded field names is limited in entries and in name length, because user-supplied objects can have any
+ * names. The field names of all built-in record types fit.
  */
 const labelsMax = 4096;
 const labelCharactersMax = 64;

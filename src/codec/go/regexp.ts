@@ -324,7 +324,8 @@ class Parser {
   #escapedCode(start: number): number {
     const rest = this.#pattern.slice(this.#at);
     const numeric = /^(?:([0-7]{1,3})|x([\da-fA-F]{2})|x\{([\da-fA-F]+)\})/.exec(rest);
-    // A lone \1 to \7 would be a backreference, which RE2 does not support.
+    // A single digit from \1 to \7 is not accepted as an octal escape. It would be a backreference, which RE2 does not
+    // support.
     if (numeric !== null && !(numeric[1] !== undefined && numeric[1].length === 1 && numeric[1] !== '0')) {
       const code =
         numeric[1] === undefined ? Number.parseInt(numeric[2] ?? numeric[3]!, 16) : Number.parseInt(numeric[1], 8);
@@ -558,7 +559,10 @@ function run({ instructions, start }: Program, text: string, budget: GoRegexpBud
   }
 }
 
-/** A capture position that a thread recorded. The latest one for a slot wins. */
+/**
+ * A text position that a thread recorded as the start or end of a capture group. If a slot was recorded several times,
+ * the latest position is used.
+ */
 interface Capture {
   readonly slot: number;
   readonly at: number;

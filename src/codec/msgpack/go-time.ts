@@ -67,7 +67,8 @@ export function decodeGoTime(bytes: Uint8Array | null): string {
     throw new MsgpackRangeError('a time outside the years 0 to 9999');
   }
   const milliseconds = nanoseconds / 1e6;
-  // For whole milliseconds, `toISOString` returns a flat string. A concatenated string would retain its pieces.
+  // This fast path for whole milliseconds saves memory: `toISOString` returns one flat string, whereas V8 keeps all the
+  // pieces of a concatenated string.
   if (minutes === 0 && Number.isInteger(milliseconds) && milliseconds % 10 !== 0) {
     return new Date(wallSeconds * 1000 + milliseconds).toISOString();
   }

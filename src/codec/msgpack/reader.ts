@@ -7,17 +7,18 @@ import { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 import { cachedString, cachedStringBytesMax } from './string-cache.ts';
 
 /**
- * The allocation budget, in slots for values (items, pairs and fields). Every input gets `slotsMin` slots, plus one per
- * `bytesPerSlot` bytes. The densest real messages use one slot per three bytes. Without a budget, a million empty
- * records in one megabyte would allocate a gigabyte.
+ * The allocation budget limits how many values (list items, map pairs and fields) one input may create, counted in
+ * slots. Every input gets `slotsMin` slots, plus one per `bytesPerSlot` bytes. The densest real messages use one slot
+ * per three bytes. Without a budget, a million empty records in one megabyte would allocate a gigabyte.
  */
 const slotsMin = 1 << 20;
 const bytesPerSlot = 2;
 /** The budget limit for a message of any length. This many slots take at least 256 MB of memory. */
 const slotsMax = 1 << 25;
 /**
- * The maximum number of budget slots per byte of encoder output. The worst case is an empty list inside a list, with
- * two. Records use fewer because their field names take bytes, so every record that can be written can also be read.
+ * The slots per input byte that log entries and snapshot records get. No encoder output needs more, so every record
+ * that can be written can also be read. The worst case is an empty list inside a list, which uses two slots for one
+ * byte. Records use fewer, because their field names take bytes.
  */
 const storedSlotsPerByte = 2;
 
@@ -317,7 +318,7 @@ export interface MsgpackHead {
   readonly lengthSize: 0 | 1 | 2 | 4;
   /** The length or count that the marker contains. */
   readonly fixed: number;
-  /** Whether the count is of bytes that follow, or of values. */
+  /** Whether the length counts the bytes that follow (a string) or nested values (an array or map). */
   readonly kind: 'bytes' | 'values';
   /** The number of values per counted item, which is 2 in a map. */
   readonly perItem: number;

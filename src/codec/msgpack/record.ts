@@ -94,7 +94,10 @@ function isZero(value: unknown, zero: unknown): boolean {
   return true;
 }
 
-/** A string with a narrower TypeScript type. The value is not validated; the caller must check it. */
+/**
+ * Returns a string shape that is typed as `T`, such as a union of literals. The value is not validated, so the caller
+ * must check it.
+ */
 export function text<T extends string>(): Shape<T> {
   return str as Shape<unknown> as Shape<T>;
 }

@@ -115,8 +115,8 @@ export const index: Shape<number> = {
 const int64MaxNs = 2n ** 63n - 1n;
 
 /**
- * Go's `time.Duration` in ns. Values above 104 days are rounded instead of rejected, because ten years is used as a
- * limit.
+ * Go's `time.Duration` in ns. Values above 2^53 ns (104 days) are rounded instead of rejected, because a duration of
+ * ten years is in use as a limit.
  */
 export const durationNs: Shape<number> = {
   write: (writer, value) => {
@@ -213,7 +213,8 @@ function writeItems<In>(writer: MsgpackWriter, item: Shape<unknown, In>, items: 
 function readItems<T>(reader: MsgpackReader, item: Shape<T, never>): T[] | null {
   const count = reader.arrayHeader();
   if (count === null) return null;
-  // Most lists in records have one item, and V8 allocates room for 17 on the first push to an empty array.
+  // A one-item list is built as a literal to save memory. Most lists in records have one item, and V8 allocates room
+  // for 17 on the first push to an empty array.
   if (count === 1) return [readAt(0, item, reader)];
   const items: T[] = [];
   for (let i = 0; i < count; i++) items.push(readAt(i, item, reader));

@@ -5,7 +5,10 @@
 import { MsgpackError } from './error.ts';
 import { headOf } from './reader.ts';
 
-/** An incomplete value shorter than this is copied, so that a few bytes do not retain the whole chunk. */
+/**
+ * The bytes of an incomplete value are copied if there are fewer than this, so that they do not keep the caller's whole
+ * chunk in memory.
+ */
 const copyBytesMax = 512;
 /** The buffer for an incomplete value grows up to this size. A longer value is kept as several chunks. */
 const chunkBytes = 1024 * 1024;
@@ -108,7 +111,7 @@ export class MsgpackStream {
     return true;
   }
 
-  /** Returns the scanned bytes of the buffer. The next value starts after them. */
+  /** Returns the scanned bytes of the buffer and resets the scan state, so that the next value starts after them. */
   #cut(): Uint8Array {
     const value = this.#buffer.subarray(this.#start, this.#at);
     this.#start = this.#at;

@@ -177,7 +177,7 @@ function layoutOf(fields: Fields, omitEmpty: readonly string[]): Layout {
     key: encodeShape(str, name),
     omitEmpty: omitEmpty.includes(name),
   }));
-  // Names are ASCII, where UTF-16 order is byte order.
+  // Go sorts the names by bytes. JavaScript's string comparison gives the same order, because the names are ASCII.
   const sorted = declared.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const omitted = sorted.filter((field) => field.omitEmpty);
   return {

@@ -27,7 +27,8 @@ type OnLatin1 = (problem: string) => void;
  */
 export function decodeText(bytes: Uint8Array, onLatin1?: OnLatin1): string {
   const text = decode(bytes, onLatin1);
-  // Some spreadsheets still write classic Mac line endings. The file would be read as one line, often a comment.
+  // Convert classic Mac line endings (CR only), which some spreadsheets still write. Otherwise the whole file would be
+  // read as one line, which is often a comment.
   return text.includes('\r') && !text.includes('\n') ? text.replaceAll('\r', '\n') : text;
 }
 
@@ -39,7 +40,8 @@ function decode(bytes: Uint8Array, onLatin1: OnLatin1 | undefined): string {
   }
   if (beginsWith(bytes, [0xff, 0xfe])) return fromUtf16(buffer.subarray(2), false);
   if (beginsWith(bytes, [0xfe, 0xff])) return fromUtf16(buffer.subarray(2), true);
-  // UTF-16 without a byte-order mark still starts with an ASCII character, which has one zero byte.
+  // Detect UTF-16 without a byte-order mark: the file starts with an ASCII character, so exactly one of its first two
+  // bytes is zero.
   if (bytes.length > 1 && bytes.length % 2 === 0 && (bytes[0] === 0) !== (bytes[1] === 0)) {
     return fromUtf16(buffer, bytes[0] === 0);
   }
@@ -61,13 +63,16 @@ function fromUtf8(bytes: Buffer, onLatin1: OnLatin1 | undefined): string {
   const byte = bytes[at]!;
   const latin1Hint = byte >= 0xa0 ? `; in Latin-1 it is "${String.fromCharCode(byte)}"` : '';
   const problem = `the text is not UTF-8: line ${line}, column ${column} has the byte 0x${byte.toString(16)}${latin1Hint}`;
-  // A zero byte indicates a binary file.
+  // A zero byte indicates a binary file, which is rejected even if the caller accepts Latin-1.
   if (onLatin1 === undefined || bytes.includes(0)) throw new TextError(`${problem}. Save it as UTF-8`);
   onLatin1(problem);
   return fromMixedEncodings(bytes);
 }
 
-/** Keeps valid UTF-8 sequences, because a file that was edited on several systems can contain both encodings. */
+/**
+ * Decodes valid UTF-8 sequences as UTF-8 and all other bytes as Windows-1252, because a file that was edited on several
+ * systems can contain both encodings.
+ */
 function fromMixedEncodings(bytes: Buffer): string {
   let text = '';
   for (let start = 0; start < bytes.length;) {

@@ -118,7 +118,8 @@ class Scanner {
     const at = this.#at;
     const text = this.#text;
     const c = text[at];
-    // hashicorp/hcl advances one column each time it looks past the end for more of a name or number.
+    // The EOF token gets the column that hashicorp/hcl reports. That parser advances one column each time it reads past
+    // the end of the text while scanning a name or number.
     if (c === undefined) {
       const end = this.#lookahead.from === at ? at + this.#lookahead.columns : at;
       return { kind: 'EOF', text: '', at: end, end };
@@ -311,7 +312,8 @@ class Parser {
       this.#advance();
       const { at, kind, text } = this.#token;
       const value = kind === 'LBRACK' ? yield* this.#list() : this.#value();
-      // The first value determines a key's type, so a number that follows a string becomes a string.
+      // If a key is assigned twice, the first value determines its type, so a number that replaces a string is stored
+      // as a string.
       const before = object[key.text];
       const isText = kind === 'NUMBER' && typeof before === 'string';
       if (before !== undefined && (typeof before === 'object') !== (typeof value === 'object')) {
@@ -349,7 +351,7 @@ class Parser {
     this.#advance();
     const object = runSync(this.#entries());
     if (!this.#is('RBRACE')) {
-      // At EOF, hashicorp/hcl has advanced one more column.
+      // At EOF, hashicorp/hcl reports this error one column further to the right, so add 1 to match it.
       const at = this.#token.at + (this.#is('EOF') ? 1 : 0);
       throw this.#scanner.error(`object expected closing RBRACE got: ${this.#token.kind}`, at);
     }

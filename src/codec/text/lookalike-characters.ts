@@ -45,7 +45,10 @@ export function findLookalike(text: string, start = 0): number {
   return found === null ? -1 : start + found.index;
 }
 
-/** Returns whether `text` is enclosed in one pair of typographic quotes. A sentence with several quotations is not. */
+/**
+ * Returns whether `text` is enclosed in one pair of typographic quotes. It returns false for a sentence that contains
+ * several quotations.
+ */
 export function hasTypographicQuotes(text: string): boolean {
   return /^[“”„‟″«»‘’‚‛′][^“”„‟″«»]*[“”„‟″«»‘’‚‛′"']$/su.test(text);
 }

@@ -89,7 +89,8 @@ export class SourcePositions {
     }
     const spans = this.#values.get(container);
     if (spans === undefined) return undefined;
-    // Keys are strings and offsets are numbers, so the search cannot confuse them.
+    // The array mixes keys and offsets. A search for a key cannot match an offset, because keys are strings and offsets
+    // are numbers.
     const at = spans.length <= 3 * linearSearchKeysMax ? spans.lastIndexOf(key) : this.#indexOf(container, spans, key);
     return at < 0 ? undefined : [spans[at + 1] as number, spans[at + 2] as number];
   }

@@ -6,7 +6,7 @@
 import { Composer, type CST, type Document, isMap, isSeq, Lexer, type ParsedNode, Parser, type YAMLError } from 'yaml';
 
 const options = { version: '1.2', merge: false, prettyErrors: false, uniqueKeys: true } as const;
-/** The number of tokens between two yields. They take far less than a millisecond. */
+/** The number of tokens that are parsed between two yields, which takes far less than a millisecond. */
 const tokensPerYield = 200;
 /** Finished list elements are converted to nodes only once at least this many have accumulated. */
 const elementsMin = 50;
@@ -44,14 +44,17 @@ export function* parseYamlDocumentsSliced(text: string): Generator<void, readonl
 class FinishedElements {
   readonly #errors: YAMLError[] = [];
   readonly #warnings: YAMLError[] = [];
-  /** The composed elements, keyed by the offset at which the rest of their list starts. */
+  /**
+   * The nodes that were already built for each top-level list. The key is the offset at which the part of the list that
+   * is still in the parser starts.
+   */
   readonly #lists = new Map<number, { readonly from: number; readonly nodes: unknown[] }>();
 
   /** @param stack the parser's open tokens, outermost first. */
   takeFrom([document, map, list]: readonly CST.Token[]): void {
     if (document?.type !== 'document' || map?.type !== 'block-map' || list?.type !== 'block-seq') return;
     if (list.items.length < elementsMin || !isValue(map.items.at(-1)!)) return;
-    // The parser may still modify the last two items.
+    // Leave the last two items in the list, because the parser may still modify them.
     const items = list.items.splice(0, list.items.length - 2);
     const composer = new Composer(options);
     const token: CST.Document = { type: 'document', offset: list.offset, start: [], value: { ...list, items } };
@@ -81,7 +84,10 @@ class FinishedElements {
   }
 }
 
-/** Returns whether the next token is the entry's value and has no explicit tag. */
+/**
+ * Returns whether the map entry is past its colon and has no explicit tag, which means that the open list is the
+ * entry's untagged value.
+ */
 const isValue = ({ sep = [] }: CST.BlockMap['items'][number]): boolean =>
   sep.some(({ type }) => type === 'map-value-ind') && !sep.some(({ type }) => type === 'tag');
 

@@ -206,7 +206,10 @@ class Reader {
     return map;
   }
 
-  /** YAML parses an unquoted `{{ GetPrivateIP }}` as a map whose key is a map. */
+  /**
+   * Returns the error for a key that is a map or list. The usual cause is an unquoted template such as `{{ GetPrivateIP
+   * }}`, which YAML parses as a map whose key is a map.
+   */
   #invalidKeyError(node: YAMLMap, at: number): YamlFileError {
     const written = this.#text.slice(at, node.range?.[1]).trim();
     if (written.startsWith('{{')) return this.#fail(quoteTemplate(written), at);

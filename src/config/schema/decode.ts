@@ -18,7 +18,7 @@ export interface DecodeOptions {
   readonly path: string;
   readonly positions: SourcePositions;
   /**
-   * Whether errors include the line and column. It is false for a single line of input that errors may quote, where a
+   * Whether errors include the line and column. It is false if the input is a single line that is not secret, where a
    * position adds nothing.
    */
   readonly reportsPositions: boolean;
@@ -107,7 +107,7 @@ class Decoder {
           ? yield* this.#blocks(spec, source, key, at)
           : this.#value(spec, source, key, at);
       if (decoded === undefined) continue;
-      // The same key may already have occurred in another letter case.
+      // The same key may already have occurred in another letter case. If so, the two values are merged.
       const before = result[known];
       result[known] = before === undefined ? decoded : mergeValues(spec, [before, decoded], this.#options.origins);
       if (known !== key || before !== undefined) this.#recordOrigin(result, known, source, key);

@@ -43,7 +43,10 @@ const checkKeys = {
   deregister_critical_service_after: 'string',
 } as const satisfies Schema;
 
-/** The only accepted spellings other than snake_case. They apply only inside checks. */
+/**
+ * Maps the alternative spellings of keys to their snake_case names. They are accepted only inside checks, and no other
+ * key has one.
+ */
 export const checkAliases: Readonly<Record<string, string>> = {
   serviceid: 'service_id',
   scriptargs: 'args',
@@ -522,7 +525,7 @@ export const agentKeys = {
   acl_token: 'string',
   enable_acl_replication: 'bool',
   acl_enforce_version_8: 'bool',
-  // Keys that are accepted but overwritten by the agent's internal values.
+  // These keys are accepted but have no effect, because the agent always uses its built-in values.
   ae_interval: 'string',
   check_reap_interval: 'string',
   check_deregister_interval_min: 'string',

@@ -4,13 +4,13 @@ import type { Origins } from '../sources/source-locations.ts';
 export type Spec =
   | 'string'
   | 'bool'
-  /** An integer. The fractional part of a number is truncated. */
+  /** An integer. A number with a fractional part is accepted and truncated. */
   | 'int'
   | 'float'
   | 'strings'
   /** A map from strings to strings. */
   | 'map'
-  /** A map from strings to lists of strings. */
+  /** A map from strings to lists of strings, such as HTTP headers. */
   | 'multimap'
   | 'any'
   /** A map with arbitrary keys, such as a proxy's config. */

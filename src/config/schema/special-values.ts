@@ -1,7 +1,8 @@
 /**
  * Translates the zero, negative and very large values of numeric and duration settings to what they mean in Consul.
- * Settings that are not listed here use such values unchanged. Some values that Consul rejects or cannot run with
- * worked in earlier Portolan versions. They cause a warning and are replaced by the default.
+ * Settings that are not listed here use such values unchanged. Earlier Portolan versions accepted some values that
+ * Consul rejects or cannot run with. So that existing configurations still load, those values only cause a warning and
+ * are replaced by the default.
  */
 import { GoDurationError, parseGoDurationMs } from '../../codec/index.ts';
 import { defaults, type FilledConfig } from './defaults.ts';
@@ -29,14 +30,15 @@ const timeoutMax = '576h';
 /** The upper limit of counts. JavaScript cannot represent larger integers exactly. */
 const countMax = Number.MAX_SAFE_INTEGER;
 /**
- * Replaces a retry interval of zero or less, with which Consul retries without a pause. The pause keeps an agent
- * without servers from using a whole CPU core.
+ * The 100 ms pause that replaces a retry interval of zero or less. Consul retries without any pause in that case, which
+ * makes an agent without servers use a whole CPU core.
  */
 const immediateRetry = { use: '100ms' };
 
 const nonPositive = (meaning: Meaning): Rule => ({ zero: meaning, negative: meaning });
 /**
- * Returns the rule for a count that Consul converts to an unsigned integer, which makes a negative value very large.
+ * Returns the rule for a count that Consul converts to an unsigned integer. A negative value therefore means
+ * "unlimited" and causes `warning`.
  */
 const unsigned = (warning: string): Rule => ({ negative: { use: countMax, warning }, max: countMax });
 const aclCacheTtl: Rule = {

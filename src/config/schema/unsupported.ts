@@ -16,7 +16,10 @@ const unless =
     fulfilled(value) ? undefined : reason;
 const off = (value: unknown): boolean => value === false || value === '' || value === 0 || value === -1;
 
-/** Maps a key to a suggested alternative, or "". A setting at its default value causes no warning. */
+/**
+ * Maps each unsupported key to the advice that is appended to its warning, or to "" for no advice. A setting at its
+ * default value causes no warning.
+ */
 const reasons: Readonly<Record<string, Reason>> = {
   // These keys cause no warning, because Portolan does not have the features that they disable.
   disable_update_check: unless(() => true),
@@ -71,7 +74,7 @@ const reasons: Readonly<Record<string, Reason>> = {
     ]),
   ),
 
-  // These keys are internal to Consul, which overwrites them too.
+  // These keys are internal to Consul, which also ignores their configured values.
   ae_interval: '',
   check_reap_interval: '',
   check_deregister_interval_min: '',
@@ -137,7 +140,10 @@ const reasons: Readonly<Record<string, Reason>> = {
   xds: '',
 };
 
-/** Non-default sample values, used to obtain the warning text for a key. */
+/**
+ * Sample values that differ from every default. They are passed to the functions in `reasons` to obtain the warning
+ * text of each key.
+ */
 const sampleValues: readonly unknown[] = ['zz', { enabled: true }];
 
 /** Returns the keys and blocks that have no effect, each with its suggested alternative or "", for the manual. */
@@ -157,7 +163,7 @@ export function unsupportedKeys(): ReadonlyMap<string, string> {
 
 function at(container: unknown, path: string): unknown {
   if (typeof container !== 'object' || container === null) return undefined;
-  // One key (`disable_compat_1.9`) contains a dot itself.
+  // Try the whole path as one key before splitting it, because the key `disable_compat_1.9` contains a dot.
   const [first = '', ...rest] = Object.hasOwn(container, path) ? [path] : path.split('.');
   const value = (container as Readonly<Record<string, unknown>>)[first];
   return rest.length === 0 ? value : at(value, rest.join('.'));

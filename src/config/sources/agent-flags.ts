@@ -77,7 +77,7 @@ export const agentFlags = {
 
 export type AgentFlags = FlagValues<typeof agentFlags>;
 
-/** Maps a flag to its config key, unless the key is just the flag name with underscores. */
+/** Maps a flag to its config key. Flags that are not listed use their own name, with underscores instead of dashes. */
 const flagKeys: Readonly<Record<string, string>> = {
   advertise: 'advertise_addr',
   'advertise-wan': 'advertise_addr_wan',

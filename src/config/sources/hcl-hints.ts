@@ -19,7 +19,8 @@ export function hclHint(text: string, { line, column, message }: HclError): stri
   const character = here[column - 1];
   if (character === "'") return ': strings must use double quotes';
   if (character === ':') return ': use = between the key and the value';
-  // The parser reads the `m` of `5m` as the next key, so the error may be reported on the following line.
+  // Search the previous line too. The parser reads the `m` of an unquoted `5m` as the next key, so it may report the
+  // error one line late.
   const value = unquotedValue.exec(here)?.[1] ?? unquotedValue.exec(before)?.[1];
   if (value === undefined) return '';
   if (/^(?:true|false)$/i.test(value)) return value === value.toLowerCase() ? '' : `: write ${value.toLowerCase()}`;

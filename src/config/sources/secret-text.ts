@@ -3,11 +3,11 @@ import { agentKeys } from '../schema/keys.ts';
 import type { Schema } from '../schema/schema.ts';
 
 /**
- * The minimum length of a word of a secret value that is redacted on its own. Shorter words also occur in ordinary
- * message text.
+ * The individual words of a secret value are redacted only if they have at least this many characters, because shorter
+ * words also occur in ordinary message text.
  */
 const wordLengthMin = 4;
-/** Matches a source position, which is kept, or a quoted string. */
+/** Matches a source position or a quoted string. Positions are matched so that their numbers are never redacted. */
 const positionOrQuoted = String.raw`(line \d+, column \d+)|"((?:[^"\\\n]|\\.)+)"`;
 
 /**
@@ -29,7 +29,10 @@ function keyNames(schema: Schema): string[] {
   });
 }
 
-/** Replaces the string values of `settings` in a message, as well as their words and quoted parts of them. */
+/**
+ * Redacts every string value of `settings` in a message. It also redacts single words of those values, and quoted text
+ * that is part of a value.
+ */
 export function redactValues(message: string, settings: unknown): string {
   const values = stringsOf(settings).filter((value) => value.trim() !== '');
   if (values.length === 0) return message;

@@ -24,8 +24,8 @@ interface Origin extends ParsedContainer {
 
 export class Origins {
   /**
-   * Maps a block or list to the parsed container that it came from. Its keys are unchanged, so they need no entries of
-   * their own.
+   * Maps a decoded block or list to the parsed container that it came from. A key that is the same in both is located
+   * through this map and needs no entry in `#origins`.
    */
   readonly #sources = new ShardedMap<object, ParsedContainer>();
   /** The origins of individual settings. They take precedence over `#sources`. */

@@ -39,7 +39,8 @@ const layouts: Readonly<Record<number, readonly DataField[]>> = {
 };
 
 /**
- * Returns `message` itself if it has no compressed names or if the result would not fit into a message.
+ * Returns the message with all names expanded. It returns `message` itself if no name is compressed or if the result
+ * would exceed 65,535 bytes.
  * @throws Error if the message is malformed.
  */
 export function decompress(message: Buffer): Buffer {

@@ -24,10 +24,10 @@ export function forwarded(message: Buffer, query: Query, compress: boolean): Buf
   try {
     if (!compress) return decompress(message);
     const decoded = decode(message);
-    // dns-packet never compresses names.
     const uncompressed = encode(decoded);
     const { questions = [], answers = [], authorities = [], additionals = [] } = decoded;
-    // Identical bytes show that no name was compressed and that decoding lost nothing.
+    // If re-encoding gives different bytes, the response is already compressed or decoding lost data, so it is
+    // forwarded unchanged.
     if (!uncompressed.equals(message)) return message;
     const sections = {
       answer: answers.map(recordOf),
@@ -37,7 +37,8 @@ export function forwarded(message: Buffer, query: Query, compress: boolean): Buf
     const question = questions.length === 0 ? null : query;
     return writeMessage(query.id, message.readUInt16BE(2), question, sections, { compress });
   } catch {
-    // A truncated message may end anywhere, and dns-packet does not support every record type.
+    // Forward the response unchanged if it cannot be parsed. It may be truncated, or have a record type that dns-packet
+    // does not support.
     return message;
   }
 }
@@ -64,13 +65,19 @@ function recordOf(answer: Answer): ResourceRecord {
   }
 }
 
-/** @param answer a record whose trailing names have been replaced by the root name. */
+/**
+ * Builds a record whose data ends in `names`.
+ * @param answer the record, with each of those names replaced by the root name as a placeholder.
+ */
 function withNames(answer: Answer, names: readonly string[]): Omit<ResourceRecord, 'owner'> {
   const { data, ...fields } = recordBody(answer);
   return { ...fields, head: data.subarray(0, data.length - names.length), names: names.map(nameOf), tail: noBytes };
 }
 
-/** dns-packet's names have no escapes, apart from dots in SOA's mailbox. */
+/**
+ * Parses a name from dns-packet. Backslashes are escaped first, because dns-packet treats them as ordinary characters
+ * everywhere except in the mailbox of an SOA record.
+ */
 function nameOf(text: string): Name {
   return parseName(text.replaceAll('\\', '\\\\'));
 }

@@ -17,8 +17,8 @@ const stoppedReason = 'the DNS server has stopped';
 /** The limit on concurrent exchanges with one recursor over one transport. Each holds a file descriptor. */
 const exchangesMax = 1024;
 /**
- * At the limit, a new exchange replaces the oldest one if that has waited for this many ms, so that the queries for an
- * unresponsive zone do not block other names. Otherwise the new exchange fails.
+ * When `exchangesMax` is reached, a new exchange cancels the oldest one if that has waited for this many ms, so that
+ * the queries for an unresponsive zone do not block other names. Otherwise the new exchange fails.
  */
 const evictionAgeMs = 250;
 
@@ -87,7 +87,10 @@ interface Exchange {
   readonly fail: (reason: string) => void;
 }
 
-/** The state of one recursor for one transport. A firewall may block only one of the transports. */
+/**
+ * The state of one recursor for one transport. UDP and TCP are tracked separately, because a firewall may block only
+ * one of them.
+ */
 interface Upstream {
   /** The exchanges in progress, oldest first. */
   readonly open: Set<Exchange>;
@@ -197,7 +200,7 @@ export class RecursorClient {
           return;
         const questions = packet.readUInt16BE(4);
         if (questions > 1) fail('malformed response', undefined);
-        // Some resolvers omit the question.
+        // A response without a question section is accepted, because some resolvers omit it.
         else if (questions === 0 || repeatsQuestion(packet, query)) finish(() => resolve(packet));
       };
       close =
@@ -250,7 +253,7 @@ function exchangeTcp({ host, port }: Recursor, query: Buffer, onMessage: OnMessa
       onMessage(received.subarray(2, end));
       received = received.subarray(end);
     }
-    // At most one length-prefixed message can be incomplete here.
+    // The remaining bytes are at most one incomplete message, so more than a message and its length prefix is an error.
     if (received.length > messageBytesMax + 2) onFail('response too long', undefined);
   });
   return () => {

@@ -3,7 +3,10 @@ import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { isLoopback } from '../../lib/index.ts';
 
-/** Link-local addresses exist on every interface. The wildcard socket already responds from the correct one. */
+/**
+ * Link-local addresses, which exist on every interface, get no socket of their own. The wildcard socket already
+ * responds from the correct one.
+ */
 const linkLocalPrefix = 'fe80:';
 
 export function isLinkLocal(address: string): boolean {

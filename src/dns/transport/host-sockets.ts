@@ -11,7 +11,10 @@ import { isLoopback } from '../../lib/index.ts';
 import { connectedLoopback, interfaceAddresses, isLinkLocal } from './host-addresses.ts';
 import { type OnPacket, openUdpSocket, type UdpSocket } from './udp-socket.ts';
 
-/** The scan interval in ms. Address changes are not signaled, and a scan takes 30 ms with a thousand addresses. */
+/**
+ * The interval in ms at which the host's addresses are scanned. Polling is needed because address changes are not
+ * signaled. It is infrequent because a scan takes 30 ms with a thousand addresses.
+ */
 const scanIntervalMs = 60_000;
 /**
  * After a scan that found no new address, queries to the wildcard socket trigger no further scan for this many ms. The
@@ -42,7 +45,8 @@ export async function openHostSockets(
   port: number,
   dependencies: HostSocketsDependencies,
 ): Promise<UdpSocket> {
-  // A shared socket could share the port with another process. An exclusive bind first checks that it is free.
+  // A socket with port sharing would bind even if another process used the port. An exclusive bind therefore checks
+  // first that the port is free.
   const exclusive = await openUdpSocket(host, port, { ...dependencies, shared: false });
   await exclusive.close();
   const hostSockets = new HostSockets(host, exclusive.port, dependencies);
@@ -108,7 +112,8 @@ class HostSockets implements UdpSocket {
     if (this.#scanning === null && clock.monotonicMs() < this.#cooldownUntilMs) return this.#wildcard;
     const { added, loopbackByPort } = await this.#scan();
     if (added.length === 0) this.#cooldownUntilMs = clock.monotonicMs() + scanCooldownMs;
-    // If the scan found several new addresses, it is unknown which one was queried, so the client may have to retry.
+    // Respond from the address that the client most likely queried. If the scan found several new addresses, that
+    // address is unknown, so the wildcard socket responds and the client may have to retry.
     const at =
       (isLoopback(address) ? loopbackByPort.get(port) : undefined) ?? (added.length === 1 ? added[0] : undefined);
     return (at === undefined ? undefined : this.#byAddress.get(at)) ?? this.#wildcard;
@@ -130,7 +135,8 @@ class HostSockets implements UdpSocket {
     if (onInterfaces === null) return { added: [], loopbackByPort: new Map() };
     const loopbackByPort = isV6 ? new Map<number, string>() : await connectedLoopback(this.port);
     for (const [address, socket] of this.#byAddress) {
-      // All of 127.0.0.0/8 belongs to this host, but the interface list shows only 127.0.0.1.
+      // Sockets on loopback addresses stay open. All of 127.0.0.0/8 belongs to this host, although the interface list
+      // shows only 127.0.0.1.
       if (onInterfaces.has(address) || (!isV6 && isLoopback(address))) continue;
       this.#byAddress.delete(address);
       void socket.close();
@@ -156,7 +162,8 @@ class HostSockets implements UdpSocket {
       return '';
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
-      // An IPv6 address is unusable during duplicate address detection, and any address may just have been removed.
+      // This error is not reported, because it is temporary: an IPv6 address is still in duplicate address detection,
+      // or the address has just been removed.
       if (code === 'EADDRNOTAVAIL') return '';
       return code === 'EACCES' ? `${message}; keep CAP_NET_BIND_SERVICE while the agent runs` : message;
     }

@@ -22,7 +22,7 @@ export function listenTcp(host: string, port: number, dependencies: ListenerDepe
   const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
     sockets.add(socket);
     socket.on('close', () => sockets.delete(socket));
-    // A broken connection also ends the iteration in `serve`.
+    // A socket error only needs to be logged here, because it also ends the read loop in `serve`.
     socket.on('error', (error) => dependencies.logger.debug('DNS connection failed', { error: error.message }));
     void serve(socket, dependencies).catch(() => socket.destroy());
   });

@@ -3,7 +3,10 @@ import { createSocket, type RemoteInfo } from 'node:dgram';
 import { isIPv6 } from 'node:net';
 import type { Logger } from '../../interfaces/index.ts';
 
-/** The kernel buffer holds bursts while the event loop is busy. Linux caps it at `net.core.rmem_max`. */
+/**
+ * The size of the kernel's receive buffer, which holds bursts of queries while the event loop is busy. Linux caps it at
+ * `net.core.rmem_max`.
+ */
 const receiveBufferBytes = 2 * 1024 * 1024;
 
 /** Sends a response back to the client. */
@@ -44,7 +47,8 @@ export function openUdpSocket(
   const socket = createSocket({
     type: family === 6 ? 'udp6' : 'udp4',
     ipv6Only: family === 6,
-    // Destinations are always IP addresses. The default lookup would cost one tick per response.
+    // Skip the DNS lookup on send, because destinations are always IP addresses. The default lookup would cost one tick
+    // per response.
     lookup: (address, _options, callback) => callback(null, address, family),
     ...(shared ? sharing : {}),
   });
@@ -52,7 +56,7 @@ export function openUdpSocket(
   const opened: UdpSocket = {
     port,
     send(reply, to) {
-      // A packet cannot be sent to port 0.
+      // A query with source port 0 gets no response, because a packet cannot be sent to that port.
       if (open && to.port !== 0) socket.send(reply, to.port, to.address);
     },
     close: () =>
@@ -69,7 +73,7 @@ export function openUdpSocket(
     });
     socket.bind({ address: host, port }, () => {
       socket.removeAllListeners('error');
-      // A response that cannot be sent (no route, too long) affects only that client.
+      // A send error (no route, message too long) affects only one client, so it is logged and the socket stays open.
       socket.on('error', (error) => logger.warn('failed to respond', { error: error.message }));
       try {
         socket.setRecvBufferSize(receiveBufferBytes);

@@ -16,7 +16,7 @@ import {
 } from './message.ts';
 import { DnsFormatError, type Name } from './name.ts';
 
-/** A DNS message's length field has 16 bits. */
+/** The maximum size of a DNS message, whose length field has 16 bits. */
 export const messageBytesMax = 65_535;
 /** Extra space after the largest message, so that single fields need no bounds check. */
 const slackBytes = 1024;
@@ -181,7 +181,8 @@ function writeName(name: Name, compressible: boolean, hasQuestion: boolean): voi
     const offset = offsets.get(suffixes[i]!);
     if (offset === undefined) continue;
     if (!compressible) {
-      // The name is written in full, but later names can point to its new suffixes.
+      // This name (an SRV target) must not be compressed. Its new suffixes are still recorded, so that later names can
+      // point to them.
       addSuffixes(name, 0, i, length);
       writeBytes(wire);
       return;

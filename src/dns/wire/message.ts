@@ -103,7 +103,7 @@ export function receive(packet: Buffer): Received {
     let at = end + 4;
     let edns: Edns | null = null;
     for (let i = 0; i < answers + authorities + additionals; i++) {
-      // The header counts may exceed the records that are present.
+      // A query is accepted even if its header counts more records than it contains.
       if (at === packet.length) break;
       const record = readRecordHead(packet, at);
       at = record.end;

@@ -4,10 +4,10 @@
  * as `\.` or `\DDD`. Suffixes are compared case-sensitively, so that a name is echoed exactly as it was queried.
  */
 
-/** RFC 1035 §2.3.4. */
+/** The maximum length of a label (RFC 1035 §2.3.4). */
 const labelBytesMax = 63;
 export const nameBytesMax = 255;
-/** An escape such as `\255` takes four characters for one byte. */
+/** The maximum length of a name as text, where an escape such as `\255` takes four characters for one byte. */
 const nameCharactersMax = 4 * nameBytesMax;
 /** A valid name of 255 bytes has at most 127 labels, so more pointer jumps indicate a loop. */
 const pointerJumpsMax = 127;

@@ -9,7 +9,7 @@ import { classIN, noBytes, recordType, type ResourceRecord } from './message.ts'
 import { DnsFormatError, type Name, parseName } from './name.ts';
 import { recordBody } from './record-data.ts';
 
-/** RFC 1035 §3.3: a character string has one length byte. */
+/** The maximum length of a TXT string, which has one length byte (RFC 1035 §3.3). */
 const textBytesMax = 255;
 /** The TXT record limit per node. It equals the agent's limit on metadata pairs and always fits into a message. */
 const metaRecordsMax = 64;

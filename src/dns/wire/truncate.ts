@@ -9,11 +9,11 @@ import type { Name } from './name.ts';
 
 export type Transport = 'udp' | 'tcp';
 
-/** The size that every resolver accepts (RFC 1035 §2.3.4). */
+/** The UDP message size that every resolver accepts (RFC 1035 §2.3.4). */
 const udpBytesDefault = 512;
 /**
- * The size limit of a UDP response with EDNS. A datagram carries 65,507 bytes, which is less than a client can
- * advertise, and the rest of it is reserved for the OPT record.
+ * The size limit of a UDP response with EDNS, even if the client advertises more. It is the 65,507 bytes that a
+ * datagram can carry, minus room for the OPT record.
  */
 const datagramBytesMax = 65_460;
 /** The upper bound for `udp_answer_limit` in a 512-byte response. More records would not help the client. */
@@ -25,7 +25,10 @@ const tcpBytesMax = 65_523;
 const tcpRecordsMax = 4096;
 /** An upper bound on the number of SRV records that fit into a TCP response. */
 const tcpSrvRecordsMax = 1024;
-/** If a response exceeds the limit by more than this, a binary search replaces removing records one by one. */
+/**
+ * If a response exceeds the size limit by more than this many bytes, the number of records to keep is found by binary
+ * search. Otherwise records are removed one by one.
+ */
 const searchAboveBytes = 100;
 
 export interface LimitedQuestion {
@@ -61,7 +64,10 @@ export function usefulRecordsMax(
   return Math.min(udpRecordLimit(edns, udpAnswerLimit), Math.ceil(searchedBytes / recordBytesMin)) + 1;
 }
 
-/** Returns the length of the leading CNAME chain including its address. A partial chain is useless to a client. */
+/**
+ * Returns the number of records in the leading CNAME chain, including its final address. Truncation keeps them
+ * together, because a partial chain is useless to a client.
+ */
 export function chainLength(answer: readonly ResourceRecord[]): number {
   return answer.findIndex(({ type }) => type !== recordType.CNAME) + 1;
 }

@@ -17,7 +17,10 @@ import { nodeAddress } from './translate.ts';
 
 /** The maximum number of name servers in one response. */
 const nameServersMax = 3;
-/** The `consul` service, which exists in every datacenter. */
+/**
+ * The lookup for the zone's name servers. They are the instances of the `consul` service, which exists in every
+ * datacenter.
+ */
 export const nameServerService = { service: 'consul', tag: '', connect: false, ingress: false } as const;
 /** Matches the node names that are valid in an NS record. */
 const validNodeName = /^[A-Za-z0-9\\-]+$/;

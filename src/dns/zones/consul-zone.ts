@@ -91,7 +91,8 @@ export class ConsulZone {
   async answer(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<DnsResponse> {
     const { name, type, class: klass, edns } = query;
     if (type === recordType.AXFR) return emptyResponse(responseCode.NOTIMP);
-    // Consul returns the zone's SOA and NS records for every subdomain, but resolvers accept them only at the apex.
+    // Without EDNS, an SOA or NS query for any subdomain gets the zone's records, as in Consul. With EDNS, only the
+    // domain itself does, because recursive resolvers reject them for subdomains.
     const isZoneQuery = type === recordType.SOA || type === recordType.NS;
     if (isZoneQuery && (edns === null || isApex(labels, this.#domains))) return await this.#respondSoaOrNs(query);
     const question = { name, type, class: klass, edns, origin: query };
@@ -106,7 +107,8 @@ export class ConsulZone {
       response.answer = [this.#authority.soa()];
       response.authority = servers.records;
     } else response.answer = servers.records;
-    // The alternative domain reuses the primary domain's records, and a resolver expects the queried name as owner.
+    // The queried name becomes the owner of the records, as recursive resolvers require. Otherwise a query for the
+    // alternative domain would get records of the primary domain.
     if (edns !== null) response.answer = response.answer.map((record) => ({ ...record, owner: null }));
     return response;
   }
@@ -160,7 +162,8 @@ export class ConsulZone {
     const { type } = question;
     const response = emptyResponse(responseCode.NOERROR);
     const wantsMeta = type === recordType.ANY || type === recordType.TXT;
-    // Consul returns an empty response here without checking whether the node exists.
+    // Nodes have no records of this type. Like Consul, return an empty response to a query without EDNS without
+    // checking whether the node exists.
     if (!wantsMeta && !isAddress(type) && question.edns === null) return response;
     const datacenter = lookup.datacenter || this.#options.datacenter;
     const node = await this.#catalog.node(datacenter, lookup.node);
@@ -189,7 +192,10 @@ export class ConsulZone {
     return response;
   }
 
-  /** The records are cached per node object. A node that changes is replaced by a new object. */
+  /**
+   * Returns the TXT records of a node's metadata. They are cached per node object, which is safe because a node that
+   * changes is replaced by a new object.
+   */
   #metaOf(node: Node): readonly ResourceRecord[] {
     let records = this.#metaByNode.get(node);
     if (records === undefined) {
@@ -218,7 +224,10 @@ export class ConsulZone {
     return await this.#respondWithInstances(question, drawn, ttl, transport, depth);
   }
 
-  /** The result of a prepared query is already filtered and sorted. */
+  /**
+   * Executes a prepared query. Its instances are used in the given order, because the server has already filtered and
+   * sorted them.
+   */
   async #lookUpQuery(
     question: Question,
     lookup: Extract<Lookup, { kind: 'query' }>,
@@ -280,7 +289,8 @@ export class ConsulZone {
     else await this.#collectAddresses(question, prepared, ttl, depth, recordsMax, response);
     const chain = chainLength(response.answer);
     const trimmed = limitSections(transport, question, response, this.#options);
-    // A CNAME chain without its address is useless, so TC makes the client retry over TCP.
+    // If truncation removed the address at the end of a CNAME chain, TC is set even without `enable_truncate`, so that
+    // the client retries over TCP.
     response.truncated =
       trimmed && (this.#options.enableTruncate || (chain > 1 && response.answer.at(-1)?.type === recordType.CNAME));
     if (response.answer.length === 0 && !response.truncated) response.authority = [this.#authority.soa()];
@@ -344,7 +354,11 @@ export class ConsulZone {
     }
   }
 
-  /** An empty non-terminal exists if its datacenter exists. @throws CallError */
+  /**
+   * Returns an empty response for a name that has only subdomains. For a remote datacenter, it first makes a request
+   * that throws if the datacenter does not exist.
+   * @throws CallError
+   */
   async #lookUpBranch({ datacenter }: Extract<Lookup, { kind: 'branch' }>): Promise<DnsResponse> {
     if (datacenter !== '' && datacenter !== this.#options.datacenter) {
       await this.#catalog.serviceInstances(datacenter, nameServerService);

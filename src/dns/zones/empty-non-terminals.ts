@@ -1,13 +1,17 @@
 /**
  * Detects empty non-terminals, which are names that have subdomains but no records. They occur because nodes, tags and
- * prepared queries may contain dots. Resolvers with QNAME minimization (RFC 9156) stop at an NXDOMAIN response.
+ * prepared queries may contain dots. They must not get NXDOMAIN, because resolvers with QNAME minimization (RFC 9156)
+ * would then never query their subdomains.
  */
 import type { Clock } from '../../interfaces/index.ts';
 import type { Lookup } from '../parse-query-name.ts';
 import { nameBytesMax } from '../wire/name.ts';
 import type { Catalog } from './catalog.ts';
 
-/** The lists are cached, because nonexistent names are queried often and a client agent must fetch them by RPC. */
+/**
+ * How long the lists of node and prepared query names are cached, in ms. Nonexistent names are queried often, and a
+ * client agent must fetch each list by RPC.
+ */
 const cacheTtlMs = 10_000;
 
 interface CachedSuffixes {
@@ -62,7 +66,9 @@ export class EmptyNonTerminals {
   }
 
   /**
-   * Returns whether the tag is a suffix of another tag, or the name is a parent of RFC 2782 names. @throws CallError
+   * Returns whether a service name has subdomains. That is the case if its tag is a suffix of a dotted tag, or if it is
+   * the protocol label of RFC 2782 names, such as `_tcp`.
+   * @throws CallError
    */
   async ofService(datacenter: string, lookup: Extract<Lookup, { kind: 'service' }>): Promise<boolean> {
     if (lookup.tag === '') return lookup.service.startsWith('_');

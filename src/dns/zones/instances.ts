@@ -148,7 +148,10 @@ function prepareInstance(
   return { srvKey: `${Node.Node}:${forService}:${port}`, target: answer, meta };
 }
 
-/** Metadata is optional, so a record that cannot be encoded does not exclude the instance. */
+/**
+ * Returns the node's TXT records, or none if they cannot be encoded. Metadata is optional, so the instance is still
+ * returned.
+ */
 function metaOf(
   nodeName: string,
   ttl: number,
@@ -164,7 +167,7 @@ function metaOf(
   }
 }
 
-/** The maximum number of cached variants per list. Variants differ by query type and TTL. */
+/** The maximum number of record sets that are cached for one instance list. There is one set per query type and TTL. */
 const variantsMax = 8;
 
 /**

@@ -9,7 +9,8 @@ import { recordType, type ResourceRecord, responseCode } from '../wire/message.t
 /** Adjusts a response in place so that resolvers accept it. @param soa returns the zone's SOA record. */
 export function adaptForResolvers(response: DnsResponse, type: number, soa: () => ResourceRecord): void {
   if (response.code !== responseCode.NOERROR) return;
-  // CNAMEs are kept because they lead to the requested type. A CNAME query gets only the first, for the name itself.
+  // CNAME records are kept because they lead to the requested type. A query of type CNAME gets only the first one,
+  // which belongs to the queried name.
   const matches = (record: ResourceRecord): boolean =>
     record.type === type || type === recordType.ANY || (record.type === recordType.CNAME && type !== recordType.CNAME);
   if (!response.answer.every(matches)) response.answer = response.answer.filter(matches);

@@ -1,7 +1,10 @@
 /** A lazy Fisher-Yates shuffle, which draws only as many items as the caller reads. */
 import type { Random } from '../../interfaces/index.ts';
 
-/** The longest list that is copied for shuffling. Few items of a longer list are read, so only its swaps are stored. */
+/**
+ * The longest list that is copied for shuffling. For a longer list only the swapped positions are stored, because
+ * callers read few of its items.
+ */
 const copiedMax = 2000;
 
 export function* inRandomOrder<T>(items: readonly T[], random: Random): Generator<T> {

@@ -158,7 +158,8 @@ function buildDecision(state: {
   const { candidates, chosen } = state.selector;
   const warnings: EnvironmentWarning[] = [...sourceWarnings(facts, candidates)];
 
-  // A machine with only a loopback interface can still run a single-node agent, as with Consul.
+  // Fall back to the loopback address if there is no other interface, so that a single-node agent can still run, as
+  // with Consul.
   const loopback = facts.interfaces.find(
     (each) => each.loopback && each.family === (isIP(settings.bindAddr) === 6 ? 6 : 4),
   );
@@ -267,7 +268,8 @@ export function remappedPorts(facts: EnvironmentFacts, address: string, ports: A
   if (isOwnAddress(facts.interfaces, address) || !isBehindNat(detectNetworkMode(facts).mode)) return {};
   const published = publishedPorts(facts) ?? [];
   const isOnAddress = ({ hostIp }: PublishedPort): boolean => hostIp === address || isUnspecifiedInAnyForm(hostIp);
-  // A port may be published on several host addresses. Behind a cloud's NAT, none of them is the advertised address.
+  // A port may be published on several host addresses, so bindings on the advertised address are preferred. The others
+  // are the fallback, because behind a cloud's NAT no binding has the advertised address.
   const checks = [published.filter(isOnAddress), published].flatMap((each) => checkPublishedPorts(each, ports));
   const other = (name: (typeof checks)[number]['name']): number | undefined => {
     const check = checks.find((each) => each.name === name && each.hostPort !== null);

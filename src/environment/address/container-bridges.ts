@@ -34,8 +34,8 @@ export async function findIsolatedBridges(
         probes.fileExists(`/sys/class/net/${name}/device`),
       ]);
       const type = ueventField(uevent, 'DEVTYPE');
-      // After `nsenter --net`, /sys still describes the previous network namespace, while /proc/net describes the new
-      // one.
+      // If /sys does not list the interface, its multicast groups show whether it is a bridge. This happens after
+      // `nsenter --net`, where /sys still describes the previous network namespace and /proc/net describes the new one.
       const isBridge = uevent === undefined ? snoopers.has(name) : type === 'bridge';
       const isUplink = isPhysical || type !== undefined;
       return { name, isBridge, uplinkOf: isUplink ? ueventField(masterUevent, 'INTERFACE') : undefined };

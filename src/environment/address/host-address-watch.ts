@@ -69,7 +69,7 @@ export class HostAddressWatch {
   /** Refreshes a missing address as soon as the engine is reachable, because the engine may provide it. */
   onEngineConnected(): void {
     this.#missingDelayMs = missingIntervalMs;
-    // If no timer is set, a refresh is in progress and the next one will follow soon.
+    // If no timer is set, a refresh is already in progress and will schedule the next one after a short delay.
     if (this.#current.missing === undefined || this.#timer === undefined) return;
     this.#timer.cancel();
     this.#refreshAndSchedule();
@@ -118,7 +118,8 @@ export class HostAddressWatch {
 
   #stillMissing(next: HostAddressDecision, { reason, hint, waits }: NonNullable<HostAddressDecision['missing']>): void {
     this.#current = next;
-    // An unreachable engine is logged by the component that subscribes to container events.
+    // No warning is logged while the engine is unreachable, because the component that subscribes to container events
+    // already logs that.
     if (!this.#shouldWarn || waits) return;
     this.#shouldWarn = false;
     this.#logger.warn(`published ports are not registered: ${reason}`, { fix: hint });
@@ -129,7 +130,8 @@ const formatAddresses = ({ ipv4, ipv6 }: HostAddressDecision): string => [ipv4, 
 
 function shouldReplace(current: HostAddressDecision, next: HostAddressDecision): boolean {
   if (formatAddresses(next) === formatAddresses(current)) return false;
-  // One failed metadata request does not invalidate the address that the service returned earlier.
+  // The current source may just have failed once. Keep its address if it came from a metadata service, or if only this
+  // host could reach the new address.
   const isSourceAbsent = next.candidates.some(
     ({ source, verdict }) => source === current.source && verdict === 'absent',
   );

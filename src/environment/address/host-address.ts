@@ -23,7 +23,7 @@ export interface HostAddressSettings {
   readonly advertiseAddr: string | null;
   /** `bind_addr` with its templates expanded. `0.0.0.0` and `::` select only the IP family. */
   readonly bindAddr: string;
-  /** The LAN gossip port. Its port binding may contain a host address. */
+  /** The LAN gossip port. If it is published on a specific host address, that address is a candidate. */
   readonly gossipPort: number;
 }
 
@@ -148,8 +148,8 @@ export function decideHostAddress(facts: EnvironmentFacts, settings: HostAddress
 }
 
 /**
- * Prefers an external address of the other IP family to a container bridge. A bridge is used only if the host has no
- * network.
+ * Chooses an interface address of the host. If `family` has no external address, the other IP family is tried. A
+ * container bridge is used only if neither has one.
  */
 function hostInterfaceAddress(facts: EnvironmentFacts, family: 4 | 6): LocalAddress {
   const external = ([family, family === 4 ? 6 : 4] as const).find((each) => externalAddresses(facts, each).length > 0);

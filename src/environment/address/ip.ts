@@ -36,10 +36,10 @@ const linkLocal = lazyBlockList(['169.254.0.0/16', 'fe80::/10']);
 const check = (list: BlockList, address: string): boolean =>
   isIP(address) !== 0 && list.check(address, isIP(address) === 6 ? 'ipv6' : 'ipv4');
 
-/** Uses Consul's definition of private, which includes loopback and link-local addresses. */
+/** Returns whether the address is private by Consul's definition, which includes loopback and link-local addresses. */
 export const isPrivateIpv4 = (address: string): boolean => isIP(address) === 4 && check(privateIpv4(), address);
 export const isPublicIpv6 = (address: string): boolean => isIP(address) === 6 && !check(notPublicIpv6(), address);
-/** Parses the address, so it accepts every form of a loopback IP address and never a host name. */
+/** Returns whether the text is a loopback IP address in any notation. Host names such as `localhost` do not count. */
 export const isLoopbackLiteral = (address: string): boolean => check(loopback(), address);
 
 /** Returns whether `address` is in a CIDR network such as `172.17.0.0/16`. */
@@ -47,7 +47,10 @@ export function inNetwork(address: string, network: string): boolean {
   return check(blockList([network]), address);
 }
 
-/** Also accepts the bracketed and the uncompressed form of `::`, which users may write in settings. */
+/**
+ * Returns whether the address is a wildcard address, including the bracketed and uncompressed forms of `::` that users
+ * may write in settings.
+ */
 export function isUnspecifiedInAnyForm(address: string): boolean {
   return isUnspecified(address) || address === '[::]' || address === '0:0:0:0:0:0:0:0';
 }

@@ -1,7 +1,7 @@
 /**
- * Validates the published gossip and RPC ports. An agent behind NAT with wrong ports appears alive for a long time,
- * because it refutes every suspicion through outgoing traffic. The ports are therefore checked before the first packet
- * is sent.
+ * Validates the published gossip and RPC ports before the first packet is sent. Wrong ports are hard to notice later:
+ * an agent behind NAT appears alive for a long time, because its outgoing gossip refutes every suspicion that it has
+ * failed.
  */
 import type { EnvironmentFacts, PublishedPort } from '../environment-facts.ts';
 import { isLoopbackLiteral } from './ip.ts';
@@ -17,8 +17,8 @@ export interface EnvironmentWarning {
 
 export interface AgentPorts {
   /**
-   * The LAN gossip port. It is 0 or less if the address is not used for gossip, but only for the published ports of
-   * containers.
+   * The LAN gossip port. It is 0 or less if the caller does not gossip and needs an address only to register the
+   * published ports of containers.
    */
   readonly serfLan: number;
   /** The WAN gossip port. It is 0 or less if WAN gossip is disabled, as on client agents. */

@@ -22,7 +22,10 @@ export interface AwsClient {
 
 /** The timeout for one page of results, in ms. The service's timeout is longer, but a join should not wait for it. */
 const requestTimeoutMs = 15_000;
-/** The maximum length of an error message. Some contain kilobytes of data that only the account owner can decode. */
+/**
+ * Error messages from AWS are truncated to this length, because some contain kilobytes of data that only the account
+ * owner can decode.
+ */
 const messageLengthMax = 300;
 
 /** Maps the region prefix of each AWS partition to its domain. */
@@ -122,7 +125,7 @@ function parseError(body: string): AwsError {
       message: truncate(textAt(root, ...path, 'Message') ?? ''),
     };
   } catch {
-    // The response came from an intermediary such as a proxy.
+    // The body is not an AWS error document, so it probably came from a proxy. Its text is used as the message.
     return { code: '', message: truncate(body) };
   }
 }

@@ -3,8 +3,8 @@
  * requires a token from a PUT request, which a request forged through a proxy cannot obtain. Version 1, where it is
  * still enabled, needs no token.
  *
- * The token response may not reach a bridge container. The hop limit was 1 by default for a long time, and the bridge
- * counts as a hop. The request then times out without an error response.
+ * The token response may not reach a container on a bridge network. Its IP hop limit was 1 by default for a long time,
+ * and the bridge counts as a hop. The request then times out without an error response.
  */
 import type { Clock } from '../../interfaces/index.ts';
 import { type HttpRequest, withProbeTimeout } from '../probe-deps.ts';
@@ -55,7 +55,8 @@ export async function openEc2Metadata(
     if (response.status === 200) token = response.body;
     else whyNoToken = `the token request returned HTTP ${response.status}`;
   } catch (error) {
-    // A refused connection means that there is no service. A timeout suggests a hop limit of 1.
+    // Only a timeout is reported to the caller, because it suggests a hop limit of 1. A system error such as a refused
+    // connection means that there is no service.
     whyNoToken = `the token request failed: ${(error as Error).message}`;
     if (!signal.aborted && !('code' in (error as Error))) options.onTokenTimeout?.();
   }

@@ -10,7 +10,7 @@ import { parseXml, textAt } from './xml.ts';
 /** The timeout for the regional STS endpoint, in ms. */
 const requestTimeoutMs = 5_000;
 const apiVersion = '2011-06-15';
-/** Identifies the agent in the account's logs. */
+/** The role session name, which identifies the agent in the AWS account's logs. */
 const sessionName = 'portolan';
 
 /** @throws Error with the reason and what to check. The message never contains the token. */

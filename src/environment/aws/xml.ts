@@ -58,7 +58,7 @@ export function parseXml(document: string): XmlElement {
     if (characters !== undefined) {
       const element = open.at(-1);
       if (element !== undefined) element.text += characters;
-      // trim() treats a byte order mark as whitespace.
+      // A byte order mark before the root element passes this check, because trim() treats it as whitespace.
       else if (characters.trim() !== '') fail('text outside the root element', at);
     } else if (name !== undefined) {
       if (closing === '/') {

@@ -3,7 +3,10 @@
  * costs about 100 bytes of memory and retains the whole buffer that it arrived in.
  */
 
-/** Smaller chunks are copied into a shared block. This size is many times the overhead of a separate chunk. */
+/**
+ * Chunks smaller than this are copied into a shared block. For larger ones, the overhead of a separate chunk is
+ * negligible.
+ */
 const smallBytes = 4096;
 const blockBytes = 32_768;
 

@@ -1,6 +1,6 @@
 /**
- * The longest list that is frozen against accidental changes. V8 copies a list item by item to freeze it, and again
- * whenever a frozen list is copied, which blocks the event loop for 25 ms at 100,000 items.
+ * The longest list that is frozen against accidental changes. Longer lists stay unfrozen, because V8 processes a list
+ * item by item to freeze it and to copy it afterwards, which blocks the event loop for 25 ms at 100,000 items.
  */
 const frozenItemsMax = 1000;
 

@@ -3,7 +3,7 @@
  * milliseconds, so this one is split into shards by a hash that the caller supplies.
  */
 
-/** This is a prime, so that evenly spaced hashes are spread over all shards. */
+/** The number of shards. It is a prime, so that evenly spaced hashes are spread over all shards. */
 const shardCount = 61;
 
 export class ShardedWeakMap<K extends WeakKey, V> {

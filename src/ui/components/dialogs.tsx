@@ -94,7 +94,8 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
   /** Whether Enter was pressed, possibly before the names were loaded. */
   const [isEntered, setEntered] = useState(false);
   const { data, error, refetch: renew } = useSummary();
-  // The summary is fetched again when the dialog opens, because container changes do not wake its blocking query.
+  // The summary is fetched again when the dialog opens, because its blocking query does not return when only containers
+  // change.
   useEffect(renew, []);
   const all = useMemo(() => (data === undefined ? pages() : [...hitsOf(data), ...pages()]), [data]);
   const searchText = text.trim().toLowerCase();

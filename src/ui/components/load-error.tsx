@@ -1,4 +1,7 @@
-/** Placeholders for missing data: access denied with the required ACL rule, an unreachable agent, and loading. */
+/**
+ * Components that are shown in place of missing data: a permission error that names the required ACL rule, a lost
+ * connection to the agent, and a loading message.
+ */
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { token } from '../data/api.ts';

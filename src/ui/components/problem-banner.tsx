@@ -9,8 +9,8 @@ const shownProblemsMax = 3;
 
 export function ProblemBanner(): JSX.Element | null {
   const { data, error } = useLive<ProblemsView>('/v1/agent/problems');
-  // If the problem list cannot be read, as without agent:read, the leader is queried so that the banner can still warn
-  // about outdated data.
+  // If the problem list cannot be read, for example without the agent:read permission, the page checks whether a leader
+  // exists. The banner can then still warn that the data may be outdated.
   const leader = useLive<string>(error === undefined ? undefined : '/v1/status/leader');
   const problems = data?.problems ?? (leader.data === '' ? [leaderlessProblem] : []);
   if (problems.length === 0) return null;
@@ -32,7 +32,10 @@ export function ProblemBanner(): JSX.Element | null {
   );
 }
 
-/** Only the heading is announced to screen readers, because the cause can change while the problem lasts. */
+/**
+ * Shows one problem. Only its heading is announced to screen readers, because each change of the cause would repeat the
+ * announcement.
+ */
 function Problem({ problem }: { readonly problem: DisplayedProblem }): JSX.Element {
   return (
     <div class={`problem problem-${problem.severity}`}>

@@ -1,6 +1,6 @@
 /**
- * The split table that lists use. The left side shows where something runs, the right side shows how it is registered,
- * and the icon on the divider shows its state.
+ * The table component for lists, which a vertical divider splits in two. The left side shows where a service runs, the
+ * right side shows how it is registered, and the icon on the divider shows its state.
  */
 import type { ComponentChildren, JSX } from 'preact';
 

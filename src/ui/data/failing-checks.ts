@@ -1,4 +1,7 @@
-/** Fetches the output of failing checks for lists whose own data has only counts. */
+/**
+ * Fetches the output of failing checks for the service and node lists, whose summary endpoint returns only check
+ * counts.
+ */
 import { useMemo } from 'preact/hooks';
 import type { HealthCheck } from '../../model/index.ts';
 import { count, summarizeOutput } from '../../views/index.ts';

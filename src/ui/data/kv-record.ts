@@ -35,7 +35,7 @@ export function parseKv(responseText: string): KvRecord {
 function textOf(bytes: Uint8Array<ArrayBuffer>): string | undefined {
   try {
     const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-    // A textarea would silently alter NUL and carriage return characters.
+    // Text with NUL or carriage return characters is treated as binary, because a textarea would silently alter them.
     return /[\0\r]/.test(text) ? undefined : text;
   } catch {
     return undefined;

@@ -7,7 +7,10 @@ import { effect, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import { apiRequest, ApiError, token, withQuery } from './api.ts';
 
-/** The wait of a blocking query, in seconds. Proxies often close idle connections after a minute. */
+/**
+ * The `wait` parameter of blocking queries, in seconds. It is under a minute, because proxies often close idle
+ * connections after that time.
+ */
 const waitS = 50;
 /** The minimum delay between queries, in ms, so that a busy cluster does not cause constant rendering. */
 const minDelayMs = 300;
@@ -109,7 +112,8 @@ class LiveQuery {
         const response = await apiRequest(path, { signal: abort });
         this.live.value = { data: this.#parse(response.text) };
         retryMs = retryFirstMs;
-        // An index that went backwards means that the agent restarted, so the next query does not block.
+        // An index that went backwards means that the agent restarted. It is reset to 0, so that the next query does
+        // not block.
         index = response.index < index ? 0 : response.index;
         if (response.index === 0) pauseMs = pollMsByPath.get(this.#path) ?? pollMs;
       } catch (error) {

@@ -37,7 +37,7 @@ export function lanesOf(events: readonly TimelineEvent[], checks: readonly Healt
   }
   const checksOf = checksByService(checks);
   for (const [id, lane] of lanes) {
-    // A service without a recorded state change has had its current state since it was registered.
+    // If the timeline has no state change for a service, its whole lane shows the current state of its checks.
     if (lane.hasChanged) continue;
     const state = worstOf(checksOf(id).map(({ Status }) => stateOf(Status)));
     lane.segments = lane.segments.map((segment) => ({ ...segment, state }));

@@ -118,8 +118,8 @@ function Drawing({
 }
 
 /**
- * Chooses the failing services to label. It prefers those that are spaced apart, so that labels spread across the
- * chart, and then fills up in order.
+ * Chooses the failing services to label. The first pass takes only services that are far enough apart, so that labels
+ * spread across the chart. The second pass fills the remaining places in the given order.
  */
 function chooseLabels<T extends { readonly index: number }>(failing: readonly T[], all: number): T[] {
   const chosen: T[] = [];

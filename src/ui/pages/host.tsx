@@ -45,7 +45,8 @@ export function HostPage(props: { readonly node: string; readonly selected: stri
   const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
   const services = useLive<Readonly<Record<string, NodeService>>>('/v1/agent/services');
   const self = useLive<AgentSelf>('/v1/agent/self');
-  // Neither endpoint supports blocking queries, so both are refreshed when the timeline changes.
+  // The checks and services endpoints do not support blocking queries, so both are refreshed whenever the timeline
+  // changes.
   useEffect(() => {
     checks.refresh();
     services.refresh();
@@ -173,8 +174,8 @@ function HostTable(props: {
 }
 
 /**
- * Returns the index of the selected row. If that port is gone it returns the container's first row, and if the
- * container is gone it returns -1.
+ * Returns the index of the selected row, which stands for one port of a container. If that port is gone, it returns the
+ * container's first row. If the container is gone, it returns -1.
  */
 function selectedRowIndex(lines: readonly HostRow[], selected: string): number {
   const at = lines.findIndex(({ key }) => key === selected);
@@ -218,8 +219,8 @@ function HostTableRow({
         on={on}
         cells={[
           containerCell,
-          // Narrow layouts also show the port of a skipped row. For a registered service, they show the address
-          // instead.
+          // The `only` class keeps the port visible in narrow layouts, because an unregistered port has no address to
+          // show instead.
           {
             place: 'port only',
             children: port !== '' && (

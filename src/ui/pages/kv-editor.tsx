@@ -46,7 +46,8 @@ function Value({ record, canWrite }: { readonly record: KvRecord; readonly canWr
   const short = record.key.slice(record.key.lastIndexOf('/') + 1);
   const isChanged = draft !== (base.text ?? '');
   const hasRemoteChange = record.version !== base.version;
-  // Without local edits, the new value replaces the old one without a prompt.
+  // If another client changed the key and the user has no unsaved edits, the editor shows the new value without a
+  // prompt.
   if (hasRemoteChange && !isChanged) {
     setBase(record);
     setDraft(record.text ?? '');

@@ -33,7 +33,7 @@ interface Autopilot {
 export function OperatePage(): JSX.Element {
   const dc = encodeURIComponent(datacenter.value);
   const health = useLive<Autopilot>(`/v1/operator/autopilot/health?dc=${dc}`, parseHealth);
-  // An unhealthy cluster returns its report with status 429.
+  // An unhealthy cluster returns its report with status 429, so the body of that error is used as the data.
   const live: Live<Autopilot> =
     health.error?.status === 429 ? { data: JSON.parse(health.error.message) as Autopilot } : health;
   return (
