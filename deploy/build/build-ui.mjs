@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-/** Returns the esbuild metafile. */
+/** Builds the web UI and returns the esbuild metafile, which lists the bundled source files. */
 export async function buildUi(root) {
   const output = new URL('dist/ui/', root);
   await rm(output, { recursive: true, force: true });

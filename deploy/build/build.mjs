@@ -42,7 +42,7 @@ function asciiOnly(source) {
  */
 const lazyModules = /^node:(http2|https|tls|zlib)$/;
 const lazyPackage = 'yaml';
-/** Returns the source of a module that evaluates the expression only when one of its exports is read. */
+/** Returns the source of a proxy module. The proxy evaluates `expression` only when one of its exports is read. */
 const lazyModuleSource = (expression) =>
   `module.exports = Object.create(new Proxy({}, { get: (_, name) => (${expression})[name] }));`;
 
@@ -116,7 +116,7 @@ async function buildChunk(entry, name) {
     supported: { 'dynamic-import': false },
     minifySyntax: true,
     minifyWhitespace: true,
-    // Short lines keep the effect of `asciiOnly` on the source map local.
+    // The escapes that `asciiOnly` inserts make the source map wrong for the rest of a line, so lines are kept short.
     lineLimit: 500,
     sourcemap: 'linked',
     sourcesContent: false,

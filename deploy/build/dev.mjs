@@ -6,7 +6,7 @@ import { watch } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-/** Editors write several events for one save; changes within this time cause one rebuild, in ms. */
+/** The delay before a rebuild, in ms. It merges the several file events that an editor causes with one save. */
 const debounceMs = 100;
 
 const args = process.argv.slice(2);
@@ -23,7 +23,7 @@ async function restart() {
     cwd: root,
     stdio: 'inherit',
   });
-  // The previous agent keeps running until the sources build again.
+  // If the build failed, the previous agent keeps running until a later build succeeds.
   if (status !== 0) return;
   await stopAgent();
   const command = [...nodeArgs, 'dist/portolan.js', 'agent', '-dev', ...agentArgs];

@@ -19,7 +19,7 @@ function isLinkToClone(path) {
 }
 
 if (isGlobal === 'true' && prefix !== undefined && gitUrl !== undefined) {
-  // On Windows, the prefix has no `lib` directory.
+  // The package is searched in two places, because npm's global prefix has no `lib` directory on Windows.
   const installDir = [join(prefix, 'lib', 'node_modules', name), join(prefix, 'node_modules', name)].find(
     isLinkToClone,
   );

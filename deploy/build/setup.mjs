@@ -60,7 +60,8 @@ function installPackages() {
     '--no-fund',
     '--loglevel=error',
   ]);
-  // `npm pack` would include this optional addon of ssh2, and npm fails to install a package if it cannot compile it.
+  // `cpu-features`, an optional native addon of ssh2, is deleted so that `npm pack` does not include it. Installing the
+  // packed archive would otherwise fail on hosts that cannot compile the addon.
   rmSync(join(root, 'node_modules', 'cpu-features'), { recursive: true, force: true });
   writeFileSync(stamp, lockHash);
 }

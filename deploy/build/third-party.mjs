@@ -39,7 +39,10 @@ export function sbomOf({ name, version }, packages) {
   };
 }
 
-/** Most of the licences require that their text and copyright notice accompany every copy of the code. */
+/**
+ * Returns the licence texts of the packages as one document. Most of the licences require that their text and copyright
+ * notice accompany every copy of the code.
+ */
 export function noticesOf(root, packages) {
   const sections = packages.map(({ folder, manifest }) => {
     const texts = readdirSync(join(root, folder), { withFileTypes: true })

@@ -42,7 +42,10 @@ const kinds: Readonly<Record<CachedCall, Kind>> = {
  * The maximum number of entries; the least recently read one is evicted. Each refreshing entry holds a blocking query.
  */
 export const cacheEntriesMax = 10_000;
-/** Requests with a longer key are not cached, so that the number of entries also bounds their size (characters). */
+/**
+ * The maximum length of a cache key, in characters. Requests with a longer key are not cached, which limits the memory
+ * that the keys use.
+ */
 const keyLengthMax = 2048;
 /** An entry is evicted if it has not been read for this long, in ms. */
 export const cacheUnusedMs = 72 * 3_600_000;
@@ -139,7 +142,7 @@ export class AgentCache implements CachedCaller {
       ? await this.#readAuthorized(key, method, request, control, signal)
       : await this.#readEntry(this.#entryOf(key, method, request, null), request, control, signal);
     this.#options.metrics.count(['cache', method, result.hit ? 'hit' : 'miss']);
-    // The key contains the method, so the entry's reply has the matching type.
+    // The reply has the type of this method's reply, because the method name is part of the cache key.
     return { ...result, reply: result.reply };
   }
 
@@ -209,7 +212,8 @@ export class AgentCache implements CachedCaller {
   }
 
   /**
-   * Resolves the token and evicts its entry if the permissions changed. Equal permissions resolve to the same object.
+   * Resolves the token again and evicts the cache entry if the token's permissions have changed. The permissions are
+   * compared by identity, because the resolver returns the same object while they are unchanged.
    */
   async #revalidate(key: string, token: string): Promise<Permissions> {
     const rights = (await this.#options.resolveToken?.(token).catch((): Permissions => 'unresolved')) ?? null;

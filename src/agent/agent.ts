@@ -140,7 +140,7 @@ export class Agent implements AgentApi {
       Member: this.#membership.self,
       Stats: yield* this.#collectStats(),
       Meta: this.#hooks.nodeMeta(),
-      // The gRPC port is configured, but this agent cannot configure any proxy version.
+      // `SupportedProxies` is empty, because this agent cannot configure any proxy even if the gRPC port is set.
       ...(this.#info.grpcEnabled ? { xDS: { SupportedProxies: {} } } : {}),
     };
   }

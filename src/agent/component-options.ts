@@ -193,7 +193,10 @@ export function isSecondaryServer(config: Config): boolean {
   return config.server.enabled && config.primaryDatacenter !== config.datacenter;
 }
 
-/** Returns the configured tagged addresses, overridden by `lan`, `wan` and their IPv4 and IPv6 variants. */
+/**
+ * Returns the node's tagged addresses. The advertise addresses provide `lan`, `wan` and their IPv4 and IPv6 variants,
+ * and replace configured entries with the same names.
+ */
 export function taggedAddresses(config: Config, address: string): Readonly<Record<string, string>> {
   const { tagged, advertiseIpv4, advertiseIpv6, advertiseWan, advertiseWanIpv4 } = config.addresses;
   const wan = advertiseWan ?? address;

@@ -78,7 +78,8 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
     if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };
     const code = await new RunningAgent(loaded, read, io, onStarted).run();
-    // After an exception, components can still be writing, so the lock is kept until the process exits.
+    // The lock is released only after a normal exit. After an exception, components may still be writing to the data
+    // directory, so the lock is held until the process ends.
     lock?.release();
     return code;
   } catch (error) {
@@ -193,8 +194,8 @@ class RunningAgent {
       reload: () => this.#lifecycle.reload(components),
       leave: async () => {
         signals.leave();
-        // The HTTP response waits until the leave has been announced. The HTTP server sends the response before it
-        // closes.
+        // The handler of the leave request waits until the leave has been announced to the cluster. The client still
+        // gets its response, because the HTTP server finishes open requests before it closes.
         await this.#lifecycle.waitForLeave();
       },
     });

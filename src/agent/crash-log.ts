@@ -14,7 +14,8 @@ export function logCrashes(source: Pick<EventEmitter, 'on' | 'off'>, logger: Log
       ...(error instanceof Error ? { stack: error.stack } : {}),
     });
   };
-  // The monitor event does not change the exit code or the stack trace on stderr. It also covers unhandled rejections.
+  // Unlike `uncaughtException`, this event leaves the exit code and the stack trace on stderr unchanged. Node.js also
+  // emits it for unhandled rejections.
   source.on('uncaughtExceptionMonitor', log);
   return () => {
     source.off('uncaughtExceptionMonitor', log);

@@ -26,7 +26,10 @@ export function requireLogLevel(loaded: LoadedConfig): void {
 export class CurrentConfig {
   readonly #read: () => Iterator<void, LoadedConfig>;
   readonly #startupSettings: LoadedConfig['restartSettings'];
-  /** Resolves when the latest read has finished. Reads are serialized, so that the last request wins. */
+  /**
+   * Resolves when the latest read of the configuration has finished. Reads run one after another, so that the most
+   * recent reload is applied last.
+   */
   #reading: Promise<void> = Promise.resolve();
   #config: Config;
   #tlsFiles: TlsFiles;

@@ -20,7 +20,10 @@ export class FailedItems {
     else await this.#attempt(key, send);
   }
 
-  /** Returns the items that this round has postponed, and forgets those that no longer need to be sent. */
+  /**
+   * Returns the send functions of the items that this round has postponed. A failed item that did not come up in this
+   * round no longer needs to be sent and is removed from the list.
+   */
   retries(): readonly Send[] {
     const retries: Send[] = [];
     for (const key of this.#keys) {

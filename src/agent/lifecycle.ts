@@ -1,6 +1,6 @@
 /**
- * Starts, reloads and stops the agent's components in order. It is created first, because components can request an
- * exit.
+ * Starts, reloads and stops the agent's components in order. The lifecycle is created before the components, because
+ * they need it to request an exit.
  */
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -114,7 +114,7 @@ export class AgentLifecycle {
   /** Starts all components, waits for an exit request and stops them. @returns the exit code */
   async run(components: Components): Promise<number> {
     try {
-      // Unreachable servers can block a start-up step, and a signal must not wait for it.
+      // The race lets a signal stop the agent while a start-up step is still waiting for unreachable servers.
       await Promise.race([this.#start(components), this.#exited]);
     } catch (error) {
       if (!this.#stopping) {
@@ -130,7 +130,8 @@ export class AgentLifecycle {
       this.#print('==> Portolan agent running!');
       void this.#printUsageHint(components.registrators);
       for (const join of components.joins) join.start();
-      // The agent can serve its own host before it has joined a cluster, so a system boot must not wait for the join.
+      // Readiness is reported without waiting for `retry_join`, so that a system boot is not delayed. The agent can
+      // serve its own host before it has joined a cluster.
       await components.ready();
     }
 
@@ -141,8 +142,8 @@ export class AgentLifecycle {
   }
 
   /**
-   * Starts the registrators. If the engine was too busy to report the host address at start-up, the method first waits
-   * for it.
+   * Starts the registrators. If the Docker daemon was too busy to report the host address at start-up, the method first
+   * waits for that address.
    */
   async #registerContainers({ addresses, reachabilityWarning, membership, registrators }: Components): Promise<void> {
     const onChange = (): void => {
@@ -173,7 +174,8 @@ export class AgentLifecycle {
     const logger = this.#logger;
     const steps: readonly (() => Promise<void> | void)[] = [
       () => tokens.load(),
-      // Certificate problems are reported first, because an invalid certificate can block the next step.
+      // Certificate problems are reported first, because `role.prepare` can wait indefinitely if a certificate is
+      // invalid.
       () => components.certificates.check(),
       () => role.prepare(),
       async () => {
@@ -266,7 +268,7 @@ export class AgentLifecycle {
     const nextHttp = this.#httpOptions(next);
     const activateDns = await dns.prepareReload(dnsOptions(next));
     for (const warning of warnings) this.#logger.warn(warning);
-    // This is the last step that can fail.
+    // This is the last step of the reload that can fail, so the other settings are applied only after it.
     await registry.replaceFileDefinitions(next.services, next.checks, fileRulesOf(next));
     const metaChanged = JSON.stringify(next.nodeMeta) !== JSON.stringify(this.#settings.config.nodeMeta);
     this.#settings.apply(read);

@@ -1,7 +1,7 @@
 /**
- * Builds the node metadata from the configured entries and those that agents add themselves. Consul versions after 1.8
- * add `consul-version`, which the web UI shows and the leader writes for the nodes that it discovers. An agent that
- * omitted the entry would delete it again. With 1.8 servers it is omitted, like 1.8 agents do.
+ * Builds the node metadata from the configured entries and the built-in ones. Consul leaders of version 1.9 and later
+ * write `consul-version` into each node's metadata for the web UI. With such servers the agent includes the entry too,
+ * because its sync would otherwise delete it. With Consul 1.8 servers the agent omits it, as Consul 1.8 agents do.
  */
 import { parseConsulServer } from '../gossip/index.ts';
 import type { Member } from '../model/index.ts';

@@ -79,7 +79,8 @@ export class Watches {
         logger.error('Failed to parse watch', { type: definition.type, error });
         continue;
       }
-      // An edited event watch continues after the events that its previous version has delivered.
+      // An edited event watch inherits the IDs of the events that its previous version delivered, so that it does not
+      // deliver them again.
       const predecessors = previous.filter((old) => old.stop.signal.aborted && old.definition.name === definition.name);
       const deliveredEvents = new Set(predecessors.flatMap((old) => [...old.deliveredEvents]));
       const watch = { definition, stop: new AbortController(), deliveredEvents };

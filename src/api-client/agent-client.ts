@@ -251,7 +251,7 @@ export class AgentClient {
       return {
         status: response.statusCode ?? 0,
         headers: response.headers,
-        // The consumer of the body receives its errors. The empty callback prevents them from being thrown twice.
+        // The pipeline's callback is empty, because the caller receives any error when it reads the body.
         body: gzipped
           ? process
               .getBuiltinModule('node:stream')

@@ -87,7 +87,7 @@ export function resolveClientOptions(env: NodeJS.ProcessEnv, flags: ClientFlags 
     address,
     unix,
     token,
-    // An empty file is not an error, because Consul accepts it and clusters without ACLs need no token.
+    // An empty token file causes only a warning, because Consul accepts it and clusters without ACLs need no token.
     ...(tokenFile !== undefined &&
       token === '' && { warning: `the token file ${tokenFile} is empty, so requests are sent without an ACL token` }),
     auth: clientEnv(env, 'HTTP_AUTH'),

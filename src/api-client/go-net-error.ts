@@ -37,7 +37,7 @@ export function goNetError(error: unknown): string {
   const found = error as NodeNetError;
   const { code = '', syscall, address, port, hostname } = found.errors?.[0] ?? found;
   const message = found.errors?.[0]?.message ?? found.message;
-  // OpenSSL received plain text instead of a TLS record.
+  // OpenSSL reports these errors when the server responds with plain HTTP instead of TLS.
   if (/wrong version number|packet length too long/i.test(message)) {
     return 'http: server gave HTTP response to HTTPS client';
   }

@@ -10,7 +10,10 @@ import { ownershipOf, type RegisteredService, type RegistrationBackend } from '.
 import { type AgentClient, UnexpectedResponseError } from './agent-client.ts';
 import { asBackendError, RegistrationRejectedError } from './registration-backend.ts';
 
-/** The size of the engine's hash in the flags, in bytes. JSON clients can read 48 bits without rounding. */
+/**
+ * The size of the Docker engine ID's hash that is stored in a key's KV flags, in bytes. JSON clients can read a 48-bit
+ * number without rounding.
+ */
 const flagsBytes = 6;
 
 interface KvPair {
@@ -22,8 +25,8 @@ interface KvPair {
 
 export interface KvBackend extends RegistrationBackend {
   /**
-   * Deletes the keys that belong to no registered service, if they carry this engine's flags or `isLeftover` accepts
-   * their service ID.
+   * Deletes this host's keys that belong to no registered service. A key is this host's if its KV flags match the
+   * engine, or if it has no flags and `isLeftover` returns true for its service ID.
    * @returns The deleted keys.
    */
   removeStaleKeys(engineId: string, isLeftover: (serviceId: string) => boolean, signal: AbortSignal): Promise<string[]>;
@@ -96,7 +99,7 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
       services.delete(serviceId);
     },
 
-    // The key-value store has no health status.
+    // This method does nothing, because the key-value store has no health status.
     async setCheckStatus() {},
 
     async removeStaleKeys(engineId, isLeftover, signal) {

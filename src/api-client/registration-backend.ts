@@ -22,7 +22,7 @@ const registrationTimeoutMs = 10_000;
  */
 const gatewayStatuses: ReadonlySet<number> = new Set([502, 503, 504]);
 
-/** The maximum number of filter terms. With more terms, the whole list is requested. */
+/** The maximum number of terms in a `filter` expression. With more terms, the request is sent without a filter. */
 const filterTermsMax = 8;
 
 /** The agent rejected the request. The message is the agent's response body. */
@@ -102,8 +102,8 @@ export function createHttpBackend(client: AgentClient): RegistrationBackend {
 
     async register(definition: ServiceDefinition, signal, others) {
       const maintenance = others?.previousId === undefined ? undefined : await maintenanceOf(others.previousId, signal);
-      // The API can delete only all of a service's other checks. If some must be kept, the rest are removed
-      // individually.
+      // `replace-existing-checks` deletes every check that the registration does not contain. If some of those checks
+      // must be kept, the option is omitted and the unwanted checks are removed individually.
       const replacesAll = others === undefined || others.keep.length === 0;
       await put('/v1/agent/service/register', signal, {
         query: replacesAll ? { 'replace-existing-checks': 'true' } : {},

@@ -90,7 +90,8 @@ export class RemoteExecution {
         await sleep(clock, renewMs, signal);
         await this.#agent.ok('PUT', `/v1/session/renew/${this.session}`, { signal });
       } catch {
-        // An expired session is detected when results stop arriving. Any other error is transient or leads to expiry.
+        // A failed renewal is ignored. If the session expires as a result, the caller notices that results stop
+        // arriving.
       }
     }
   }
@@ -139,7 +140,7 @@ export class RemoteExecution {
     });
     if (status !== 200 && status !== 404) throw new UnexpectedResponseError(status, body.toString('utf8'));
     const keys = (status === 404 ? [] : (parseGoJson(body) as readonly string[])).filter((key) => !this.#seen.has(key));
-    // Keys are listed alphabetically, but a command's output must precede its exit code.
+    // The keys are reordered, because the alphabetical listing would put a command's exit code before its output.
     keys.sort((a, b) => readOrder(a) - readOrder(b));
     for (const key of keys) {
       signal.throwIfAborted();

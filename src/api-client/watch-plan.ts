@@ -177,7 +177,7 @@ export async function runWatch(
       continue;
     }
     if (signal.aborted) return;
-    // The index goes backwards if the servers' state was reset.
+    // If the index went backwards, the servers' state was reset, so the next query is sent without an index.
     index = BigInt(result.index || 0) < BigInt(index || 0) ? '' : result.index;
     let { data } = result;
     if (plan.isEventList) {

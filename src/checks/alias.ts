@@ -1,8 +1,10 @@
 /**
  * An alias check mirrors the health of another service. It evaluates that service's checks and the node-level checks of
- * its node: the first critical check wins, otherwise the last warning. It is evaluated on every change and once a
- * minute. An alias ignores itself, and a node-level alias ignores all node-level aliases. In Consul, such a check sees
- * its own initial critical status and never recovers.
+ * its node, and reports the first critical check, or else the last warning. It is evaluated on every change and once a
+ * minute.
+ *
+ * An alias check excludes itself from the evaluation, and a node-level alias excludes all node-level aliases. Consul
+ * does not, so such a check sees its own initial critical status there and never recovers.
  */
 import type { Clock, Timer } from '../interfaces/index.ts';
 import type { CheckStatus, HealthCheck } from '../model/index.ts';

@@ -26,8 +26,9 @@ import { Thresholds } from './thresholds.ts';
 import { TtlCheck } from './ttl.ts';
 
 /**
- * The limit of concurrent runs for each check type. A Docker exec takes three requests, one process and about 50 ms of
- * engine time. 64 runs keep an engine busy, so the checks of 200 containers that start together are queued.
+ * The limit of concurrent runs for each check type. Further runs are queued, for example when 200 containers start
+ * together. 64 Docker checks are enough to keep a Docker daemon busy, because each takes three requests, one process
+ * and about 50 ms of daemon time.
  */
 export const runsMaxPerType = 64;
 
@@ -189,7 +190,8 @@ class CheckManager implements Checks {
       const { ttlExpiresAtMs, output: lastOutput } = initial;
       const restored = ttlExpiresAtMs === undefined ? {} : { expiresAtWallMs: ttlExpiresAtMs };
       const ttlMs = definition.ttlMs ?? 0;
-      // The first report for a newly started container usually means only that it is not ready yet.
+      // For a newly started container, an initial critical report is not logged, because it usually means only that the
+      // container is not ready yet.
       let isEarly = initial.runsEagerly === true;
       const onReport = (status: CheckStatus, output: string): void => {
         report(status, output, isEarly);

@@ -83,8 +83,8 @@ export class IntervalCheck {
     });
     if (run === undefined) return;
     await run.settled;
-    // The wait needs no timeout if the check was removed, because no run follows and the agent's shutdown has its own
-    // timeout.
+    // The next run waits a limited time for this run's cleanup. A removed check has no next run and waits without a
+    // limit, because the agent's shutdown has its own timeout.
     await (signal.aborted ? run.finished : waitAtMost(clock, cleanupWaitMsMax, run.finished));
     metrics.sample(['checks', 'run'], clock.monotonicMs() - run.startMs, [{ name: 'type', value: type }]);
   }

@@ -17,7 +17,10 @@ export class StatusLog {
     this.#last = last;
   }
 
-  /** @param isEarly the program may not be listening yet, so an initial failure is not logged. */
+  /**
+   * Logs the status if it has changed.
+   * @param isEarly whether the checked program may still be starting. An initial failure is then not logged.
+   */
   record(status: CheckStatus, output: string, isEarly: boolean): void {
     const before = this.#last;
     if (status === before || (isEarly && before === undefined && status === 'critical')) return;

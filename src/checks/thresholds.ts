@@ -1,8 +1,8 @@
 /**
  * Applies the success and failure thresholds of a check. A result changes the status only after enough consecutive
- * results of the same kind, where passing and warning count as success. Both counters start full, so the first result
- * counts at once, unless the status was restored after a restart. A failing check can be in warning before it becomes
- * critical.
+ * results of the same kind, where passing and warning count as success. The first result of a new check applies at
+ * once, but the thresholds do apply to a status that was restored after a restart. With a lower warning threshold, a
+ * failing check has the status warning before it becomes critical.
  */
 import type { CheckStatus } from '../model/index.ts';
 

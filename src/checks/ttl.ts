@@ -36,7 +36,7 @@ export class TtlCheck {
     this.#onStatus = options.onStatus;
     this.#lastOutput = options.lastOutput.startsWith(expired) ? '' : options.lastOutput;
     const leftMs = options.expiresAtWallMs === undefined ? 0 : options.expiresAtWallMs - options.clock.wallMs();
-    // A jump of the wall clock must not extend the time beyond the TTL.
+    // The remaining time is capped at the TTL, in case the wall clock has jumped backwards since the expiry was saved.
     this.#arm(leftMs > 0 ? Math.min(leftMs, this.#ttlMs) : this.#ttlMs);
   }
 

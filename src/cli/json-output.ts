@@ -8,7 +8,7 @@ export function writeJson(io: CliIo, value: unknown): void {
 
 /** Formats `value` as JSON with a custom indentation and without a trailing newline. */
 export function indentedJson(value: unknown, indent: string): string {
-  // Newlines in JSON strings are escaped, so leading spaces are always indentation.
+  // The pattern matches only indentation and never string content, because newlines in JSON strings are escaped.
   return encodeGoJson(value, { pretty: true })
     .trimEnd()
     .replaceAll(/^ +/gm, (blanks) => indent.repeat(blanks.length / 4));

@@ -17,7 +17,10 @@ const sigpipeExitCode = 141;
 const longRunMs = 1_000;
 /** The time that a started agent needs to inspect its containers and serve its first requests, in ms. */
 const warmUpMs = 1_000;
-/** An agent whose startup takes longer than this, in ms, is assumed to be waiting for other agents. */
+/**
+ * The maximum length of an agent's startup phase, in ms. After it, the code cache is saved and GC tuning begins even if
+ * the agent has not started, because it is probably waiting for other agents.
+ */
 const startLimitMs = 30_000;
 /** The maximum delay of a Node.js timer, in ms. */
 const timerDelayMsMax = 2 ** 31 - 1;
@@ -48,8 +51,8 @@ export function createEntryPoint(commandsAtHand: readonly Command[]): RunProcess
 async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () => void): Promise<void> {
   // Without a listener, SIGUSR1 makes Node.js open its debugger port, on which any local user can run code.
   process.on('SIGUSR1', () => undefined);
-  // This listener is registered first, so that both the agent's log and the crash report of Node.js show source file
-  // names.
+  // This listener maps the stack trace from bundle positions to source files. It is registered first, so that both the
+  // agent's log and the crash report of Node.js show the mapped trace.
   process.on('uncaughtExceptionMonitor', (error: unknown) => {
     if (error instanceof Error && error.stack !== undefined) error.stack = withSourcePositions(error.stack);
   });
@@ -104,7 +107,8 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
       isTTY: stdout.isTTY,
       terminal: stdout.isTTY ? processTerminal() : undefined,
       onSignal(callback, signals = ['SIGINT', 'SIGTERM']) {
-        // A write to a closed socket also raises SIGPIPE, so the signal itself remains ignored.
+        // No listener is installed for SIGPIPE, because a write to a closed socket raises it too. Instead, a failed
+        // write to stdout or stderr invokes the callback.
         const handled = signals.filter((signal) => signal !== 'SIGPIPE');
         for (const signal of handled) process.on(signal, callback);
         if (signals.includes('SIGPIPE')) onWriteError = () => callback('SIGPIPE');
@@ -118,8 +122,8 @@ async function runProcess(commandsAtHand: readonly Command[], keepCompiled: () =
       async runAgent(agentArgv, io) {
         finishStartupAfter(startLimitMs);
         const { runAgent } = await import('../agent/index.ts');
-        // The agent's timers are unreferenced, and it may wait for servers long before one of its sockets keeps the
-        // process alive.
+        // This interval keeps the process alive. The agent's own timers are unreferenced, and it may wait a long time
+        // for servers before it has an open socket.
         setInterval(() => undefined, timerDelayMsMax);
         errorOutput = openLogOutput(process.stderr);
         const agentIo = { stdout: openLog(), stderr: errorOutput, env: io.env, isTTY: io.isTTY };

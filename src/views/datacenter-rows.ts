@@ -40,8 +40,8 @@ function replicationStatus({ Primary, Copies }: DatacenterView, primary: string 
   if (Copies === null) return 'replication status unknown';
   if (Copies.length === 0) return 'not replicating';
   const behind = Copies.filter(({ Error }) => Error !== '');
-  // Consul servers report only one kind of replicated data, and its status is only as recent as their last replication
-  // round.
+  // If the servers report only one kind of replicated data, as Consul servers do, the text names that kind and the time
+  // of the last success, because the status may have changed since that replication round.
   const [only] = Copies.length === 1 ? Copies : [];
   const subject = only === undefined ? '' : `${only.What} `;
   if (behind.length === 0) {
@@ -52,7 +52,7 @@ function replicationStatus({ Primary, Copies }: DatacenterView, primary: string 
   const what =
     behind.length === Copies.length && subject === '' ? 'all data' : formatList(behind.map(({ What }) => What));
   const times = behind.map(({ LastSuccess }) => Date.parse(LastSuccess)).filter((ms) => ms > 0);
-  // A newly elected leader has no time of the last successful replication.
+  // The text omits the time if the last successful replication is unknown, as it is on a newly elected leader.
   return times.length < behind.length
     ? `${what} may be stale`
     : `${what} last synced ${formatTime(Math.min(...times), nowMs)}`;

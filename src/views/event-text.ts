@@ -1,7 +1,7 @@
 /** Formats a host's timeline events as text. */
 import type { TimelineEvent } from '../model/index.ts';
 
-/** Events within this time before a check changed state may be related to the change, in ms. */
+/** The time window before a check's status change in which other events are listed as possible causes, in ms. */
 const beforeMs = 60_000;
 /** The maximum number of preceding events that are listed. */
 const beforeMax = 2;

@@ -118,7 +118,8 @@ export function hostView(input: {
       };
     });
   const groups = [...byContainer, ...withoutContainer].filter(({ own }) => own.length > 0);
-  // The rows of a container stay together and are sorted by their worst state.
+  // Containers are sorted by the worst state among their rows, then newest first. The rows of a container stay
+  // together.
   const sorted = groups
     .map((group) => ({ ...group, worst: worstOf(group.own.map(({ state }) => state)) }))
     .sort((a, b) => bySeverity(a.worst, b.worst) || b.startedMs - a.startedMs);

@@ -4,8 +4,8 @@ import type { AgentProblem } from '../model/index.ts';
 export type DisplayedProblem = Omit<AgentProblem, 'since'>;
 
 /**
- * The problem that is shown if the problem list cannot be read and `/v1/status/leader`, which needs no token, reports
- * no leader.
+ * The fallback problem for an agent whose problem list cannot be read. It is shown if `/v1/status/leader`, which needs
+ * no token, reports no leader.
  */
 export const leaderlessProblem: DisplayedProblem = {
   code: 'no_leader',

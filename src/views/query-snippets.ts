@@ -15,18 +15,22 @@ export interface QueryTarget {
   readonly datacenter?: string;
 }
 
-/** Returns undefined if DNS is disabled or the name is not a valid DNS label. */
+/**
+ * Returns a `dig` command for the service's SRV records, or undefined if DNS is disabled or the name is not a valid DNS
+ * label.
+ */
 export function digCommand(name: string, { host, dnsPort, domain, datacenter }: QueryTarget): string | undefined {
   if (dnsPort === 0 || !/^[\w-]+$/.test(name)) return undefined;
   const place = datacenter === undefined ? '' : `.${datacenter}`;
   const port = dnsPort === 53 ? '' : ` -p ${dnsPort}`;
-  // A URL encloses an IPv6 address in brackets, but dig does not accept them.
+  // The brackets that a URL puts around an IPv6 address are removed, because dig does not accept them.
   return `dig @${host.replace(/^\[|\]$/g, '')}${port} ${name}.service${place}.${domain} SRV`;
 }
 
 export function curlCommand(name: string, { http, datacenter }: QueryTarget): string {
   const place = datacenter === undefined ? '' : `&dc=${datacenter}`;
-  // `encodeURIComponent` leaves single quotes unescaped, and one would end the shell's quoted string.
+  // Single quotes are percent-encoded too, because `encodeURIComponent` leaves them and one would end the shell's
+  // quoted string.
   const path = encodeURIComponent(name).replaceAll("'", '%27');
   return `curl '${http}/v1/health/service/${path}?passing${place}'`;
 }

@@ -90,7 +90,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   const probeDeps = { ...probes, logger };
   const discover: Discover = (entry) => resolveJoinAddresses(entry, probeDeps);
   const streams = new TcpNetwork();
-  /** The membership is created after the role, which needs a reference to it. */
+  /** Holds the membership once it exists. The role needs a reference to the membership but is created before it. */
   const created: { membership?: Membership } = {};
   const { role, certificates }: OpenedRole = await openRole(context, {
     tokens,
@@ -308,8 +308,8 @@ function createRetryJoins(
   discover: Discover,
 ): readonly RetryJoin[] {
   const isIsolated = {
-    // A server without a leader joins again, because it may lack the new addresses of servers that have moved. A client
-    // joins again only if it knows no server, because thousands of joins would slow down the servers' recovery.
+    // A server repeats `retry_join` while it has no leader, because the other servers may have new addresses. A client
+    // repeats it only if it knows no server, because thousands of joins would slow down the servers' recovery.
     LAN: () => (settings.config.server.enabled ? !role.hasLeader() : knownServers.count === 0),
     WAN: () => knownServers.hasLostOtherDatacenters,
   };

@@ -52,7 +52,7 @@ export class CoordinateReports {
     this.#logger = dependencies.logger;
   }
 
-  /** The first update is sent after a full interval. */
+  /** Starts the periodic coordinate updates. The first update is sent after a full interval. */
   start(): void {
     const intervalMs = Math.max(coordinateIntervalMinMs, (this.#memberCount() / coordinateReportsPerSecond) * 1000);
     this.#timer = this.#clock.after(intervalMs * (1 + this.#random.next()), () => {

@@ -59,7 +59,7 @@ export interface PoolIdentity {
 export type PoolHooks = Pick<SerfOptions, 'validateMerge' | 'validateMember' | 'onEvent' | 'onNameConflict'>;
 
 /**
- * Creates this agent's member of a pool. No port is bound before its `start` is called.
+ * Creates the Serf instance for the LAN or WAN pool. The instance binds no port until its `start` method is called.
  * @throws Error if the keyring file is unreadable or contains no keys.
  */
 export async function createGossipPool(

@@ -96,7 +96,10 @@ export class Membership {
     this.#logger = deps.logger;
   }
 
-  /** No port is bound before {@link Membership.start}. @throws Error if a keyring file is unusable. */
+  /**
+   * Creates the gossip pools. Their ports are not bound until {@link Membership.start} is called.
+   * @throws Error if a keyring file is unusable.
+   */
   static async create(
     config: Config,
     identity: MembershipIdentity,
@@ -216,7 +219,7 @@ export class Membership {
     }
     const name = wan ? 'WAN' : 'LAN';
     this.#logger.info(`(${name}) joining`, { [`${name.toLowerCase()}_addresses`]: addresses });
-    // Events from before the join are ignored, because they would otherwise fire twice.
+    // The argument `true` makes Serf ignore user events from before the join, which would otherwise fire twice.
     const result = await pool.join(addresses, true);
     if (result.joined > 0) {
       if (!wan) this.#nodeIdGuard.joined();
@@ -253,7 +256,10 @@ export class Membership {
     }
   }
 
-  /** Leaves the WAN pool first, because an agent belongs to its datacenter as long as it is in the LAN pool. */
+  /**
+   * Leaves both gossip pools. The WAN pool is left first, so that an agent that has already left its datacenter (the
+   * LAN pool) is never still a WAN member.
+   */
   async leave(): Promise<void> {
     this.#flood?.cancel();
     await this.wan?.leave();

@@ -9,7 +9,10 @@ import { isAclDenial } from '../security/acl.ts';
 
 /** The interval between catalog lookups during a conflict, in ms. */
 const lookupIntervalMs = 3_000;
-/** The former address of an agent is normally marked as failed within this time, in ms. */
+/**
+ * The delay before a name conflict is reported, in ms. If the agent has only changed its address, gossip normally marks
+ * the former address as failed within this time, which ends the conflict.
+ */
 const moveGraceMs = 15_000;
 
 export interface NameConflictGuardOptions {
@@ -78,8 +81,8 @@ export class NameConflictGuard {
       const isAlive = HealthChecks.some(({ CheckID, Status }) => CheckID === serfHealthCheckId && Status === 'passing');
       return isAlive ? 'taken' : 'available';
     } catch (error) {
-      // An ACL denial counts as available: the rejected token cannot overwrite the node, and anti-entropy must run to
-      // report the denial.
+      // After an ACL denial, the name is treated as available so that anti-entropy resumes and reports the denial. This
+      // is safe, because the rejected token cannot overwrite the other node.
       return error instanceof Error && isAclDenial(error) ? 'available' : 'unknown';
     }
   }

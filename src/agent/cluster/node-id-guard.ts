@@ -51,7 +51,10 @@ export class NodeIdGuard {
     return this.#owners.get(id);
   }
 
-  /** Reports a problem if one of these members, which gossip is about to validate, has this agent's ID. */
+  /**
+   * Reports a problem if another live member has this agent's node ID. It is called with the members of a cluster that
+   * gossip is about to merge with.
+   */
   inspect(members: readonly Member[]): void {
     const { nodeName, nodeId, problems } = this.#options;
     const other = members.find(
@@ -78,8 +81,8 @@ export class NodeIdGuard {
   }
 
   /**
-   * Schedules the removal of the duplicate ID problem. The problem stays while there is no leader, because a rejected
-   * agent that does not retry its join sees no further conflict.
+   * Schedules the removal of the duplicate ID problem. The removal is postponed while this agent has no leader: it may
+   * have been rejected by the cluster, and it would not detect the conflict again unless it retries its join.
    */
   #scheduleExpiry(): void {
     const { clock, problems, hasLeader } = this.#options;

@@ -31,7 +31,7 @@ export function createOutgoingRpc(
   const { tls, server } = config;
   const dial = createRpcDialer({
     network: deps.streams,
-    // Configured certificates alone do not enable TLS for outgoing connections.
+    // Outgoing connections use TLS only with `verify_outgoing` or auto-encrypt, even if certificates are configured.
     tls:
       tls.verifyOutgoing || auto !== undefined
         ? {

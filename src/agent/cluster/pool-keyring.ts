@@ -26,7 +26,10 @@ export interface KeyringOptions {
 }
 
 const keyringPaths = { lan: 'serf/local.keyring', wan: 'serf/remote.keyring' } as const;
-/** Returns the path of the marker file that exists until another member has been reached with the key. */
+/**
+ * Returns the path of the marker file for an unconfirmed key. The file is deleted when gossip first reaches another
+ * member with that key.
+ */
 const markerPathOf = (keyringPath: string): string => `${keyringPath}.untried`;
 const unconfirmedMarkerText =
   'The key in this keyring comes from the configuration and has not been used to join another agent yet.\n';
@@ -60,7 +63,8 @@ export async function openPoolKeyring(options: KeyringOptions): Promise<PoolKeyr
   });
   const initialize = async (key: Uint8Array): Promise<PoolKeyring> => {
     const keyring = new Keyring([key]);
-    // The marker is written first, because a key without the marker counts as confirmed.
+    // The marker file is written before the keyring. After a crash between the two writes, a keyring without the marker
+    // would wrongly count as confirmed.
     await files?.write(unconfirmedMarkerPath, unconfirmedMarkerText, { sync: true });
     await write(keyring.keys);
     isUnconfirmed = true;
@@ -104,7 +108,7 @@ async function isConfirmedByOtherPool(keyring: Keyring, { pool, files }: Keyring
   try {
     return parseKeyringFile(stored).some((key) => keyring.has(key));
   } catch {
-    // A damaged keyring file is reported when the other pool opens it.
+    // The parse error is ignored here, because the other pool reports it when it opens its keyring file.
     return false;
   }
 }

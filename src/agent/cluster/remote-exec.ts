@@ -11,7 +11,10 @@ import type { NamedCaller, UserEvent } from '../../model/index.ts';
 
 export const remoteExecEvent = '_rexec';
 
-/** As in Consul, output is written in chunks of this many bytes, or after this idle time in ms. */
+/**
+ * As in Consul, command output is written to the KV store when 4096 bytes are buffered or after 500 ms without new
+ * output.
+ */
 const outputBytes = 4096;
 const outputIdleMs = 500;
 /** The maximum buffered output, in bytes. Above it, the agent stops reading, which blocks the command's writes. */
@@ -19,7 +22,7 @@ const outputWaitingBytesMax = 256 * 1024;
 /** The limit of a command's output, in bytes. The servers keep all of it in memory until the job ends. */
 const outputTotalBytesMax = 128 * 1024 * 1024;
 const outputLimitNotice = `The command was killed because its output exceeds ${outputTotalBytesMax / 2 ** 20} MiB.`;
-/** A command that still runs after a day is considered hung, in ms. */
+/** The timeout after which a command is killed (one day), in ms. */
 const runTimeoutMs = 24 * 3600 * 1000;
 /** The limit of concurrent commands. Further requests are rejected and get no acknowledgement. */
 const runsMax = 32;
@@ -135,7 +138,7 @@ export class RemoteExec {
           backpressure: () => output.drained(),
         })
         .finally(() => output.end());
-      // The rejection is handled below, after the output has been written.
+      // The empty handler prevents an unhandled rejection. `running` is awaited below, after the output is written.
       running.catch(() => undefined);
       for (let chunk = await output.next(); chunk !== undefined; chunk = await output.next()) {
         if (!(await folder.writeOutput(chunk))) ended.abort(new Error('the session of the command has ended'));
@@ -145,7 +148,7 @@ export class RemoteExec {
       logger.debug('failed to start remote exec', { error: startError });
       return failedExitCode;
     } finally {
-      // After any failure, the command must not keep running with its output unreported.
+      // The command is killed if it is still running after a failure, because its output would no longer be stored.
       ended.abort(new Error('failed to store the output of the command'));
       output.end();
       await script?.remove();

@@ -7,8 +7,8 @@ import type { JoinResult } from '../../gossip/index.ts';
 import { type Clock, type Logger, sleep } from '../../interfaces/index.ts';
 
 /**
- * The bounds of the interval at which a joined agent checks whether it must join again, in ms. Within them, the retry
- * interval is used.
+ * The minimum and maximum interval at which a joined agent checks whether it has lost its servers, in ms. The
+ * configured retry interval is clamped to this range.
  */
 const isolationCheckMsMin = 1_000;
 const isolationCheckMsMax = 5_000;
@@ -31,7 +31,7 @@ export interface RetryJoinOptions {
   readonly logger: Logger;
 }
 
-/** Runs in the background until `stop` is called. */
+/** Runs the join attempts for one gossip pool in the background until `stop` is called. */
 export class RetryJoin {
   readonly #options: RetryJoinOptions;
   readonly #stop = new AbortController();

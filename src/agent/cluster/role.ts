@@ -28,7 +28,8 @@ export interface ClusterRole {
    */
   aclGeneration(): number | undefined;
   /**
-   * Returns the PEM roots to trust in addition to the configured CAs: the mesh roots, if they sign client certificates.
+   * Returns the root certificates (PEM) that TLS trusts in addition to the configured CAs. These are the roots of the
+   * mesh CA if it signs agent certificates for auto-encrypt.
    */
   trustedRoots(): readonly string[];
   /** Returns the `consul` section of `info`, and on a server also the `raft` section. */

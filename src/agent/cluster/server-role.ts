@@ -176,7 +176,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
     serverHealthIntervalMs: config.server.healthIntervalMs,
     acl: { ...aclOptions(config), remote: remoteAclSettings(config) },
     ...(options.files === undefined ? {} : { files: options.files }),
-    // Errors use Go's wording, because that is what users search for.
+    // HTTP errors are converted to Go's wording, because users search for the messages that Consul prints.
     http: (request) =>
       options.http(request).catch((error: unknown) => {
         throw new Error(goNetError(error), { cause: error });
@@ -262,7 +262,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
         log.onFirstUserWrite(() => warnOfInMemoryState(config, logger));
     },
     prepareLeave: () => {
-      // Raft problems are no longer reported, because a leaving server is expected to lose contact with the leader.
+      // Reporting of Raft problems stops here, because a leaving server is expected to lose contact with the leader.
       backing.problems?.stop();
       return server.prepareLeave();
     },

@@ -13,7 +13,7 @@ export class WanMap implements Wan {
   readonly #datacenter: string;
   readonly #random: Random;
 
-  /** @param pool is called on each use, because the pool is created after the users of this map. */
+  /** @param options.pool returns the WAN pool. It is a function because the pool is created after this map. */
   constructor(options: {
     readonly pool: () => Serf | undefined;
     readonly datacenter: string;

@@ -4,7 +4,10 @@ import { type Clock, sleep } from '../../interfaces/index.ts';
 import type { HealthCheck, NamedCaller } from '../../model/index.ts';
 import type { LocalState } from './local-state.ts';
 
-/** The delay after a failed query, in ms. The servers may be electing a leader, and no caller is waiting. */
+/**
+ * The delay after a failed query, in ms. It is long because the servers may be electing a leader and no request is
+ * waiting for the result.
+ */
 const retryMs = 5_000;
 /** The delay after a response without changes, in ms. */
 const idlePauseMs = 1_000;
@@ -35,7 +38,7 @@ export function createAliasSource(dependencies: {
         const checks = await caller.call('Health.NodeChecks', { ...request, MinQueryIndex: index }, signal);
         const services = await caller.call('Catalog.NodeServices', request, signal);
         const hasChanged = checks.Index !== index;
-        // The index can go backwards after a snapshot restore.
+        // If the index went backwards, as it can after a snapshot restore, the next query starts again from 0.
         index = checks.Index < index ? 0 : checks.Index;
         onView(
           services.NodeServices === null

@@ -44,11 +44,15 @@ const retryMs = 3_000;
 const retryMsMax = 15_000;
 /** The maximum random delay after the set of servers changes, so that the agents do not all sync at once, in ms. */
 const serversChangedMs = 3_000;
-/** How long a registration waits for its sync, so that the client can read its own write, in ms. */
+/**
+ * The maximum time that a registration request waits for its sync to the servers, in ms. The wait lets the client find
+ * its registration in the catalog immediately afterwards.
+ */
 const syncWaitMs = 2_000;
 /**
- * The limit of concurrent service or check RPCs. Servers batch concurrent writes into one disk write. The limit is half
- * of the streams that a connection keeps open, which leaves streams for other calls.
+ * The limit of concurrent RPCs for services and checks. Concurrency is faster because servers batch concurrent writes
+ * into one disk write. The limit is half of the streams that a connection keeps open, which leaves streams for other
+ * calls.
  */
 const concurrentCallsMax = 16;
 /** The cluster size above which the jitter of full syncs is scaled up. The factor grows by one for each doubling. */
@@ -89,9 +93,9 @@ export class AntiEntropy {
   readonly #memberCount: () => number;
   readonly #isLimited: () => boolean;
   #nodeInfoInSync = false;
-  /** Counts changes of the node's info. */
+  /** Counts changes of the node's metadata and addresses, so that a sync can detect a change during its RPC. */
   #nodeVersion = 0;
-  /** Whether a partial sync is pending. The next field is the same for a full sync. */
+  /** Whether a partial sync is pending. `#fullDue` records whether a full sync is pending. */
   #changesDue = false;
   #fullDue = false;
   #running: Promise<void> | undefined;
@@ -123,7 +127,10 @@ export class AntiEntropy {
     readonly acl?: SyncTokens;
     /** Returns the size of the LAN pool. */
     readonly memberCount: () => number;
-    /** Whether RPCs are rate-limited. Concurrent syncs would then use up the budget of API clients. */
+    /**
+     * Returns whether RPCs are rate-limited. Items are then synced one at a time, so that the sync does not use up the
+     * rate limit that API clients share.
+     */
     readonly isLimited?: () => boolean;
   }) {
     this.#state = dependencies.state;
@@ -136,11 +143,14 @@ export class AntiEntropy {
     this.#acl = dependencies.acl;
     this.#memberCount = dependencies.memberCount;
     this.#isLimited = dependencies.isLimited ?? (() => false);
-    // Each call in flight adds a listener, and Node.js warns above ten.
+    // Each RPC in flight adds an abort listener to this signal, so the limit is raised. Node.js warns above ten.
     setMaxListeners(2 * concurrentCallsMax, this.#stopped.signal);
   }
 
-  /** Begins with a full sync, so that entries that the servers still have from a previous run are not sent again. */
+  /**
+   * Starts anti-entropy with a full sync, so that entries that the servers still have from a previous run are not sent
+   * again.
+   */
   start(): void {
     this.#started = true;
     this.#fullDue = true;
@@ -159,13 +169,16 @@ export class AntiEntropy {
    */
   async sendAndCompare(): Promise<void> {
     await this.syncChanges();
-    // A failure has already scheduled the full sync.
+    // If sending failed, the failure handler has already scheduled a full sync.
     if (this.#failures > 0) return;
     this.#fullDue = true;
     await this.#run();
   }
 
-  /** No sync starts while paused, as during a reload. Resuming runs the pending work. Pauses can be nested. */
+  /**
+   * Prevents new syncs from starting, for example during a reload. `resume` runs the pending work. Pauses can be
+   * nested.
+   */
   pause(): void {
     this.#paused++;
   }
@@ -235,7 +248,8 @@ export class AntiEntropy {
 
   /** Runs rounds until no work is pending. Never rejects. */
   async #rounds(): Promise<void> {
-    // A service and its checks are set in the same tick. Starting after that tick sends them together.
+    // The first round waits for one microtask, so that a service and its checks, which are set in the same tick, are
+    // sent together.
     await Promise.resolve();
     while (!this.#idle) {
       const full = this.#fullDue;
@@ -257,7 +271,8 @@ export class AntiEntropy {
         if (this.#stopped.signal.aborted) break;
         const what = full ? 'failed to sync remote state' : 'failed to sync changes';
         this.#logger.named('anti_entropy').error(what, { error });
-        // If the agent token has been deleted, the servers also reject the catalog read of a full sync.
+        // An ACL denial here is reported as a blocked node update. It occurs when the agent token has been deleted,
+        // because the servers then reject the catalog read of a full sync.
         if (error instanceof CallError && isAclDenial(error)) this.#reportBlocked('node', error, '');
         this.#failures++;
         this.#schedule();
@@ -303,7 +318,7 @@ export class AntiEntropy {
       sameValue(remoteNode.TaggedAddresses, node.TaggedAddresses) &&
       sameValue(remoteNode.Meta, node.Meta);
     if (this.#nodeInfoInSync) this.#logger.trace('Node info in sync');
-    // Local changes made in the meantime differ from the servers' response, so they are sent too.
+    // The comparison uses the current local state, so changes made during the RPCs above are also marked for sending.
     await this.#compareServices(services.NodeServices.Services ?? []);
     await this.#compareChecks(checks.HealthChecks);
   }
@@ -319,7 +334,8 @@ export class AntiEntropy {
     await forEachSliced(this.#clock, remote, (service) => {
       const local = state.services.get(service.ID);
       if (!local) {
-        // The leader manages the `consul` service.
+        // The `consul` service is never removed, because the leader registers it and the local state does not contain
+        // it.
         if (service.ID !== consulServiceId) queueRemoval(state.removedServices, service.ID);
         return;
       }
@@ -370,7 +386,10 @@ export class AntiEntropy {
     });
   }
 
-  /** @throws on a server failure. Rejected items are logged and left for the next full sync. */
+  /**
+   * Sends all pending changes to the servers. Rejected items are logged and left for the next full sync.
+   * @throws if a server fails or is unreachable.
+   */
   async #sendChanges(): Promise<void> {
     const state = this.#state;
     // The node is sent first and with the agent token, because other tokens may lack permission to write it.
@@ -412,7 +431,8 @@ export class AntiEntropy {
    */
   async #sendEach<T>(items: Iterable<T>, send: (item: T) => Promise<void>): Promise<void> {
     const remaining = [...items].values();
-    // An in-process server responds within the same tick, so many changes would otherwise block the event loop.
+    // The pacer yields to the event loop periodically. An in-process server responds without I/O, so sending many
+    // changes would otherwise block the loop.
     const paced = pacer(this.#clock);
     let failure: unknown;
     const worker = async (): Promise<void> => {
@@ -450,7 +470,8 @@ export class AntiEntropy {
     const token = this.#tokenOf(local);
     const rejection = await this.#attempt(() => this.#register({ Service: service, Checks: checks }, token));
     state.markServiceInSync(id, service);
-    // The catalog may hold an earlier version of an invalid service, so its checks are still sent on their own.
+    // If the service was rejected as invalid, its checks stay unsynced and are sent separately later, because the
+    // catalog may hold an earlier version of the service.
     if (rejection === undefined || isAclDenial(rejection)) {
       for (const check of checks) state.markCheckInSync(check.CheckID, check);
     }
@@ -468,7 +489,8 @@ export class AntiEntropy {
     const local = state.checks.get(id);
     if (!local || local.inSync) return;
     const { check } = local;
-    // The service was registered after this round sent the services. The next round sends both.
+    // A check is skipped while its service is unsynced, which happens if the service was registered during this round.
+    // The next round sends both.
     if (state.services.get(check.ServiceID)?.inSync === false) return;
     const token = this.#tokenOf(local);
     // The check is sent without its service, because the service's tags may have been overridden in the catalog.
@@ -488,7 +510,8 @@ export class AntiEntropy {
     const send = async (id: string, removal: Removal): Promise<void> => {
       if (removal.isRejected || removals.get(id) !== removal) return;
       removal.isRejected = !(await this.#deregister(kind, id, removal));
-      // The removal is obsolete if the item was registered again in the meantime.
+      // The queue entry is deleted only if it is still the same. The item may have been registered again during the
+      // RPC.
       if (!removal.isRejected && removals.get(id) === removal) removals.delete(id);
     };
     await this.#sendEach(removals, ([id, removal]) =>
@@ -565,7 +588,7 @@ export class AntiEntropy {
   #logSynced(key: string, text: string, fields: Fields, origin?: Origin): void {
     this.#loggedRejections.delete(key);
     this.#blocked.resolved(key);
-    // The registrator already logs a line for each container.
+    // Items from the registrator are logged at trace level, because the registrator already logs each container.
     if (origin === 'registrator') this.#logger.trace(text, fields);
     else this.#logger.info(text, fields);
   }
@@ -657,7 +680,7 @@ function isEmpty(value: unknown): boolean {
 }
 
 function sameService(a: NodeService, b: NodeService): boolean {
-  // Servers do not store whether a service was registered as a sidecar.
+  // The sidecar flag is excluded from the comparison, because the servers do not store it.
   const strip = (service: NodeService): object => ({
     ...withoutIndexes(service),
     LocallyRegisteredAsSidecar: undefined,

@@ -47,8 +47,8 @@ export class BlockedRegistrations {
   }
 
   /**
-   * Clears the items that the full sync did not reject again. It retried every difference, so they are in sync or no
-   * longer exist.
+   * Clears the problems of the items that the full sync did not reject again. A full sync retries every difference, so
+   * these items are in sync or no longer exist.
    */
   endFullSync(): void {
     for (const [item, isStillBlocked] of this.#blocked) if (!isStillBlocked) this.resolved(item);

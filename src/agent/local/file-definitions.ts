@@ -44,7 +44,7 @@ export function fileRulesOf({ enableLocalScriptChecks, ports }: Config): FileRul
 export interface FileContext extends FileRules {
   /** The services that are registered now, from any origin. */
   readonly registered: ReadonlyMap<string, LocalService>;
-  /** Whether a sidecar keeps its assigned port, as it does in a reload but not in a restart. */
+  /** Whether a sidecar keeps its automatically assigned port. This is true for a reload and false for a restart. */
   readonly keepsPorts: boolean;
   /** Returns whether a check may refer to this service although it is neither registered nor defined in a file. */
   readonly isExpected: (serviceId: string) => boolean;
@@ -131,7 +131,8 @@ function* collectRemainingServices(
   registered: FileContext['registered'],
   fileIds: FilePlan['serviceIds'],
 ): Generator<void, { readonly ids: ShardedSet<string>; readonly ports: ReadonlySet<number> }> {
-  // Removing a service also removes its sidecar, even one that the API registered.
+  // The sidecars of removed file services are excluded, because removing a service also removes its sidecar, even a
+  // sidecar that the API registered.
   const removedSidecars = new ShardedSet<string>();
   for (const [id, { origin }] of registered) {
     if (origin === 'file' && !fileIds.has(id)) removedSidecars.add(sidecarIdOf(id));

@@ -15,8 +15,8 @@ export interface LocalStateOptions {
 }
 
 /**
- * The source of a registration. Registrations from `file` are read from the configuration again, and the others are
- * persisted.
+ * The source of a registration. After a restart, registrations from `file` are read from the configuration again, and
+ * the others are restored from the data directory.
  */
 export type Origin = 'file' | 'api' | 'registrator';
 
@@ -69,7 +69,9 @@ export class LocalState {
   readonly #checksOfService = new Map<string, Set<string>>();
   /** The number of services on each port. */
   readonly #ports = new Map<number, number>();
-  /** The IDs of the services and checks with unsynced changes, followed by the removals that have not been synced. */
+  /**
+   * The pending work for anti-entropy. The two sets hold the IDs of changed items, and the two maps hold removed items.
+   */
   readonly dirtyServices = new Set<string>();
   readonly dirtyChecks = new Set<string>();
   readonly removedServices = new Map<string, Removal>();
@@ -352,7 +354,7 @@ export class LocalState {
   }
 }
 
-/** Whether a reload has read an unchanged definition, which requires no notification. */
+/** Returns whether a reload has read the same file definition as before, so that the update can be skipped. */
 function isUnchangedFileDefinition<T extends { readonly origin: Origin }>(known: T | undefined, entry: T): boolean {
   if (known?.origin !== 'file') return false;
   return Object.entries(entry).every(([field, value]) => isDeepStrictEqual(known[field as keyof T], value));

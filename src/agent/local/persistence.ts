@@ -52,7 +52,9 @@ export interface PersistedCheckState {
   readonly expiresAtMs: number | undefined;
 }
 
-/** A registration or removal has taken effect, but it was not persisted and a restart would undo it. */
+/**
+ * Thrown when a registration or removal has taken effect but could not be saved to disk, so a restart would undo it.
+ */
 export class PersistenceError extends Error {
   constructor(what: string, cause: unknown) {
     super(
@@ -125,9 +127,10 @@ export class Persistence {
     await this.#remove(`checks/${fileName(id)}`);
   }
 
-  /** A write failure is logged and otherwise ignored. */
+  /** Saves the last result of a check. A write failure is logged and otherwise ignored. */
   async saveCheckState(id: string, state: PersistedCheckState): Promise<void> {
-    // Checks without a TTL store 0. Consul reads only the states of TTL checks and treats 1970 as expired.
+    // A check without a TTL stores the expiry time 0. Consul can still use the directory: it reads only the states of
+    // TTL checks and treats time 0 as expired.
     const Expires = Math.floor((state.expiresAtMs ?? 0) / 1000);
     const path = `checks/state/${fileName(id)}`;
     const document = encodeGoJson({ CheckID: id, Output: state.output, Status: state.status, Expires });
@@ -420,7 +423,7 @@ function checkDefinitionOf(document: Readonly<Record<string, unknown>>): CheckDe
     if (document[key]) definition[field] = Number(document[key]) / nanosecondsPerMs;
   }
   for (const [key, field] of Object.entries(others)) if (document[key]) definition[field] = document[key];
-  // The default is true, so an explicit false must be kept.
+  // The loop above skips false values. `H2PingUseTLS` defaults to true, so an explicit false is copied here.
   if (document['H2PingUseTLS'] === false) definition.h2pingUseTls = false;
   return definition as CheckDefinition;
 }

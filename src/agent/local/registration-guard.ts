@@ -95,7 +95,8 @@ export class RegistrationGuard {
     for (const { check, definition } of changes.checks ?? []) {
       const aliasServiceId = definition.aliasNode ? '' : (definition.aliasService ?? '');
       yield { kind: 'set-check', node, checkId: check.CheckID, serviceId: check.ServiceID, aliasServiceId };
-      // This check can deregister its service when it stays critical, which also removes the service's sidecar.
+      // A check with `deregister_critical_service_after` can remove its service and the service's sidecar, so the
+      // caller also needs permission to delete the sidecar.
       const sidecarId = sidecarIdOf(check.ServiceID);
       if ((definition.deregisterCriticalServiceAfterMs ?? 0) > 0 && this.#state.isSidecar(sidecarId)) {
         yield { kind: 'delete-service', node, serviceId: sidecarId };

@@ -13,7 +13,10 @@ export interface RegistrationWarning {
 
 const portMax = 65_535;
 
-/** @param before the replaced service with the same ID. */
+/**
+ * Returns the warnings for a service, except those that already applied to its previous registration.
+ * @param before the replaced service with the same ID.
+ */
 export function registrationWarnings(
   service: NodeService,
   before: NodeService | undefined,

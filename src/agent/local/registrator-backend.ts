@@ -57,7 +57,8 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
         origin: 'registrator',
         keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
       });
-      // The checks move in the same tick, so the new service is never visible without them.
+      // The checks of the previous service ID are moved to the new service in the same tick as its registration, so
+      // that the new service is never visible without them.
       const { id = '' } = definition;
       const moving =
         others?.previousId !== undefined && state.services.has(id) ? moveChecks(others.previousId, id) : [];

@@ -205,7 +205,8 @@ export class Registry {
     const dropped = [...state.checkIdsOf(service.ID)].filter(
       (id) => isDropped(id) && !checks.some(({ check }) => check.CheckID === id),
     );
-    // The registrator logs its own warnings about containers and labels. A sidecar would repeat those of its service.
+    // Warnings are skipped for containers, because the registrator logs its own, and for sidecars, because they would
+    // repeat the warnings of their service.
     if (origin !== 'registrator' && service.LocallyRegisteredAsSidecar !== true) {
       for (const { message, fields } of registrationWarnings(service, state.services.get(service.ID)?.service)) {
         this.#logger.warn(message, fields);
@@ -234,7 +235,8 @@ export class Registry {
     const fromRegistrator = origin === 'registrator' ? ({ fromRegistrator: true } as const) : {};
     await Promise.all([
       persistence.saveCheck({ check, definition, token, ...fromRegistrator }),
-      // Without a saved state, the check would be critical after a restart.
+      // The initial status of a new check is saved too, because a check without a saved state is critical after a
+      // restart.
       isNew && definition.status !== undefined && definition.status !== 'critical' ? this.#saveState(id) : undefined,
     ]);
   }
@@ -316,7 +318,7 @@ export class Registry {
       const maintenance = { ...check, Node: this.#options.nodeName, Status: 'critical' };
       this.#state.setCheck({ check: maintenance, definition, token, origin });
     }
-    // The remaining states belong to checks that no longer exist.
+    // The saved results that no check has claimed are deleted, because their checks no longer exist.
     for (const id of this.#restoredStates?.keys() ?? []) await persistence.removeCheckState(id);
     this.#restoredStates = new Map();
   }
@@ -359,7 +361,7 @@ export class Registry {
     await this.#persistAndSync(origin, this.#saveCheck(registration, isNew, token, origin));
   }
 
-  /** @returns false when it is unknown. */
+  /** Removes a check. @returns false if no check has this ID. */
   async deregisterCheck(id: string, authorizer: Authorizer | null = null): Promise<boolean> {
     this.#guard.admit({ changedCheckIds: [id] }, 'api', authorizer);
     const known = this.#removeCheck(id);
@@ -451,7 +453,7 @@ export class Registry {
       ModifyIndex: 0,
     };
     this.#guard.admit({ checks: [{ check, definition: {} }] }, 'api', about.authorizer);
-    // If the mode is unchanged, the reason is not updated either.
+    // A request for the current maintenance state does nothing, even if it gives a different reason.
     if (this.#state.checks.has(id) === enable) return;
     if (!enable) {
       await this.deregisterCheck(id);
@@ -508,7 +510,8 @@ export class Registry {
     try {
       const keptChecks = new ShardedSet<string | undefined>();
       await forEachSliced(this.#clock, checks, ({ id, name }) => keptChecks.add(id || name));
-      // These steps do no I/O, so thousands of definitions would otherwise block the event loop.
+      // The pacer yields to the event loop periodically. These steps do no I/O, so thousands of definitions would
+      // otherwise block the loop.
       const paced = pacer(this.#clock);
       for (const [id, { origin }] of this.#state.services) {
         if (origin === 'file' && !keptServices.has(id)) await tolerateDiskError(this.deregisterService(id));
@@ -557,9 +560,9 @@ export class Registry {
   }
 
   /**
-   * Re-registering a check updates its definition and keeps its last result, even across a restart. Otherwise a dead
-   * instance would count as healthy until the next run. Only the registrator overrides the status, because it reports
-   * the engine's current state.
+   * Stores a check and starts it. A check that is registered again keeps its last result, even across a restart,
+   * because a dead instance could otherwise count as healthy until the next run. Only the registrator can override the
+   * status, because it reports the container's current state.
    */
   #setCheck({ check, definition }: CheckRegistration, token: string, origin: Origin): void {
     const id = check.CheckID;
@@ -569,7 +572,7 @@ export class Registry {
     const Status = forcedStatus || (previous?.Status ?? restored?.status ?? check.Status);
     const Output = previous?.Output ?? restored?.output ?? check.Output;
     this.#state.setCheck({ check: { ...check, Status, Output }, definition, token, origin });
-    // A container that has just started should become discoverable as soon as it responds.
+    // Checks of a container's service run eagerly, so that a new container becomes discoverable as soon as it responds.
     const isAwaited = isContainerService(this.#state.services.get(check.ServiceID)?.service);
     this.#checks.add(id, definition, {
       status: Status,

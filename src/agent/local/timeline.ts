@@ -123,7 +123,7 @@ const kinds: ReadonlyMap<string, 'started' | 'stopping' | 'ended'> = new Map([
   ['died', 'ended'],
 ]);
 
-/** Compose renames a container that it replaces: `3f2a…_shop-web-1` was `shop-web-1`. */
+/** Removes the ID prefix that Compose adds to a container that it replaces: `3f2a…_shop-web-1` becomes `shop-web-1`. */
 function nameOf(name: string): string {
   return name.replace(/^[\da-f]{12}_/, '');
 }

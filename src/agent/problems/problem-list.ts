@@ -8,7 +8,10 @@ import { problemKinds } from './kinds.ts';
  * the loss of the leader.
  */
 const problemsPerCodeMax = 32;
-/** The maximum length of a cause or remedy, in characters. Causes quote errors from other programs. */
+/**
+ * The maximum length of a problem's cause or remedy, in characters. The limit is needed because a cause can quote an
+ * arbitrarily long error from another program.
+ */
 const textLengthMax = 1000;
 
 interface Entry {
@@ -35,9 +38,7 @@ export class ProblemList implements ProblemReporter {
     return entries.filter(({ grace }) => grace === undefined).map(({ problem }) => problem);
   }
 
-  /**
-   * Adds or updates a problem. If its code has reached the limit, a new problem is dropped until it is raised again.
-   */
+  /** Adds or updates a problem. A new problem is ignored if the list already holds the maximum number with its code. */
   raise({ code, subject = '', cause, remedy, graceMs = 0 }: ProblemReport): void {
     const bySubject = this.#entries.get(code)!;
     const texts = { cause: truncate(cause), remedy: truncate(remedy) };

@@ -118,7 +118,8 @@ export class AutoEncrypt {
         await sleep(clock, checkIntervalMs, signal);
         const { fromMs, toMs } = this.#validity;
         const nowMs = clock.wallMs();
-        // An expired or not yet valid certificate cannot authenticate its own renewal, because the servers reject it.
+        // If the certificate is expired or not yet valid, the servers would reject a renewal request that uses it. The
+        // agent therefore requests a new one without a client certificate, as at start-up.
         if (nowMs >= toMs || isIssuedInFuture(fromMs, nowMs)) {
           await this.obtain();
           continue;

@@ -24,7 +24,7 @@ export interface CertificateMonitorOptions {
 
 export class CertificateMonitor {
   readonly #options: CertificateMonitorOptions;
-  /** The inputs of `#certificates`. They are parsed again only when they change. */
+  /** The PEM data from which `#certificates` was parsed. It is parsed again only when it changes. */
   #parsed: { readonly files: TlsFiles; readonly signed: AutoEncryptIdentity | undefined } | undefined;
   #certificates: readonly CertificateValidity[] = [];
   #reported: readonly ProblemReport[] = [];

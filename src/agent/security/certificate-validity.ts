@@ -41,7 +41,8 @@ export function readValidity(source: CertificateSource, nowMs: number): readonly
   const [authority] = (issuers.length > 0 ? issuers : authorities)
     .map((cert) => validityOf(cert, 'ca', source.caSetting))
     .sort((a, b) => Number(a.notBeforeMs > nowMs) - Number(b.notBeforeMs > nowMs) || b.notAfterMs - a.notAfterMs);
-  // The chain is only as valid as its most limited certificate, which may be an intermediate one.
+  // The certificate that limits the chain's validity is reported: one that is not yet valid, or else the one that
+  // expires first. It may be an intermediate certificate.
   const [own] = chain
     .map((cert) => validityOf(cert, 'agent', source.certSetting))
     .sort((a, b) => Number(b.notBeforeMs > nowMs) - Number(a.notBeforeMs > nowMs) || a.notAfterMs - b.notAfterMs);
@@ -78,7 +79,10 @@ export function validityProblem(validity: CertificateValidity, nowMs: number): P
   };
 }
 
-/** Skips malformed blocks, which the TLS library ignores or has already rejected. */
+/**
+ * Parses the certificates in a PEM text. Malformed blocks are skipped, because the TLS library ignores them or has
+ * already rejected them.
+ */
 export function parseCertificates(pem: string): readonly X509Certificate[] {
   return (pem.match(pemBlock) ?? []).flatMap((block) => {
     try {
@@ -90,7 +94,7 @@ export function parseCertificates(pem: string): readonly X509Certificate[] {
 }
 
 function validityOf(cert: X509Certificate, role: CertificateValidity['role'], setting: string): CertificateValidity {
-  // The subject is undefined if the certificate has only alternative names.
+  // The alternative names are used instead if the certificate has no subject.
   const subject = (cert.subject as string | undefined) ?? cert.subjectAltName ?? '';
   const name = /^CN=(.*)$/m.exec(subject)?.[1] ?? subject.replaceAll('\n', ', ');
   return { role, setting, name, notBeforeMs: Date.parse(cert.validFrom), notAfterMs: Date.parse(cert.validTo) };

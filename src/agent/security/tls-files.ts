@@ -93,8 +93,8 @@ function problemOf(setting: 'ca_file' | 'cert_file' | 'key_file', path: string, 
 function read(setting: string, path: string): string {
   try {
     const bytes = readFileSync(path);
-    // An ASN.1 sequence indicates a binary file, which is how Windows exports certificates.
-    // Latin-1 needs no warning, because it can only occur in the comments around the PEM blocks.
+    // A file that starts with an ASN.1 sequence is binary (DER), as Windows exports it, and is rejected below. The
+    // decoder's Latin-1 warning is ignored, because such characters can occur only in comments around the PEM blocks.
     if (bytes[0] !== 0x30 || bytes[1]! < 0x80) return decodeText(bytes, () => undefined);
   } catch (error) {
     throw new ConfigError(`${setting}: ${error instanceof TextError ? `${path}: ` : ''}${(error as Error).message}`);

@@ -12,7 +12,10 @@ export type AgentTokenSet = Readonly<Record<AgentTokenName, string>>;
 
 const fileName = 'acl-tokens.json';
 
-/** Compares digests, so the duration reveals neither a matching prefix nor the length of the secret. */
+/**
+ * Compares two secrets by their SHA-256 digests, so that the comparison time reveals neither a matching prefix nor the
+ * length of the secret.
+ */
 function isSameSecret(a: string, b: string): boolean {
   const digest = (text: string): Buffer => createHash('sha256').update(text).digest();
   return timingSafeEqual(digest(a), digest(b));

@@ -24,7 +24,8 @@ export function startupErrorHint(error: unknown, { ports }: Pick<Config, 'ports'
       return `port ${port} is in use, possibly by another agent: stop that process, or choose another port with ${flag}`;
     }
     if (error.message.includes('permission denied') && port < firstUnprivilegedPort) {
-      // Docker's --cap-add has no effect on a process that is not root, so containers need other advice.
+      // The hint suggests a sysctl for containers, because Docker's --cap-add has no effect on a process that is not
+      // root.
       return `ports below ${firstUnprivilegedPort} require root or CAP_NET_BIND_SERVICE: grant the capability (for a container on the host network, run "sysctl -w net.ipv4.ip_unprivileged_port_start=${port}" on the host instead), or choose another port with ${flag}`;
     }
   }

@@ -48,7 +48,10 @@ export async function resolveNodeId(
   return id;
 }
 
-/** Hashes the UUID like Consul, because machines from one batch have very similar UUIDs. */
+/**
+ * Derives a node ID from the machine UUID. As in Consul, the UUID is hashed, because machines from one production batch
+ * have very similar UUIDs.
+ */
 function hashHostId(hostId: string): string {
   const digits = createHash('sha512').update(hostId).digest('hex');
   return [

@@ -17,7 +17,10 @@ export class ReachabilityWarning {
     this.#logger = logger;
   }
 
-  /** Gossip calls this synchronously, so it must be cheap and must not throw. */
+  /**
+   * Checks the addresses of members that have joined. Gossip calls this synchronously, so it must be cheap and must not
+   * throw.
+   */
   membersChanged({ type, members }: MemberEvent): void {
     if (type === 'member-join') this.checkMembers(members.map(({ Addr }) => Addr));
   }

@@ -1,4 +1,6 @@
-/** Builds the last start-up line, which names the UI URL and the command that list the services of this host. */
+/**
+ * Builds the last start-up line, which tells the user how to list this host's services in the web UI and with the CLI.
+ */
 import type { Config } from '../../config/index.ts';
 import { httpListeners } from '../component-options.ts';
 

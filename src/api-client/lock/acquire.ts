@@ -8,7 +8,7 @@ import type { AgentClient } from '../agent-client.ts';
 import { lockProtocol, type Protocol, semaphoreProtocol } from './protocols.ts';
 import { lockDelayMs, requestTimeoutMs, Session } from './session.ts';
 
-/** The maximum wait of a contender's blocking query, in ms. */
+/** The maximum wait of a blocking query while another client holds the lock, in ms. */
 const contenderWaitMs = 15_000;
 /** The maximum wait of the holder's blocking query, in ms. It is short because each response extends the lease. */
 const holderWaitMs = 1000;
@@ -16,7 +16,10 @@ const holderWaitMs = 1000;
 const holderTimeoutMs = 5000;
 /** The delay before a retry after a failed query of the holder, or during a lock delay, in ms. */
 const retryMs = 1000;
-/** The lease ends this long before the lock delay, in ms, to allow for late timers and clock drift. */
+/**
+ * The safety margin by which the lease is shorter than the lock delay, in ms. It allows for late timers and clock
+ * drift.
+ */
 const leaseMarginMs = 1000;
 const leaseMs = lockDelayMs - leaseMarginMs;
 
@@ -78,8 +81,8 @@ export async function acquireLock(
   } finally {
     timer?.cancel();
     if (heldAtMs === undefined) {
-      // A write without a response may have acquired the lock. It is released, so that other clients need not wait for
-      // the lock delay.
+      // A write whose response was lost may still have acquired the lock. The lock is released before the session is
+      // destroyed, so that other clients need not wait for the lock delay.
       if (protocol.hasWritten()) await protocol.release().catch(() => undefined);
       await session.destroy();
     }
@@ -88,6 +91,7 @@ export async function acquireLock(
 }
 
 /**
+ * Tries to acquire the lock until an attempt succeeds.
  * @param waitSignal Cancels only the waits for other holders.
  * @returns the start time of the successful attempt, or undefined if `signal` is aborted.
  */
@@ -107,7 +111,8 @@ async function contend(
       timeoutMs: requestTimeoutMs + (index === '0' ? 0 : contenderWaitMs),
       signal: index === '0' ? signal : waitSignal,
     });
-    // A slow attempt has used up too much of the lease, so the loop confirms the lock with another attempt.
+    // The lease counts from the start of the attempt. After a slow attempt too little of it remains, so the loop
+    // confirms the lock with another attempt.
     if (state.held && !signal.aborted && clock.monotonicMs() - startMs < holderTimeoutMs) return startMs;
     index = state.held ? '0' : state.index;
     if (state.shouldDelay) await sleep(clock, retryMs, waitSignal);

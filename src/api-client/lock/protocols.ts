@@ -136,9 +136,9 @@ export function semaphoreProtocol(client: AgentClient, prefix: string, limit: nu
   const acquireContenderKey = (owner: string): Promise<boolean> =>
     writeKey(client, 'PUT', folder + owner, { acquire: session, flags: semaphoreFlags });
   /**
-   * Returns the holders whose session has expired but whose process may still be running. The servers apply the lock
-   * delay to a holder's contender key and not to its semaphore slot, so the function tries to acquire that key to find
-   * out whether the delay has passed.
+   * Returns the holders whose session has expired but whose lock delay has not, so their process may still be running.
+   * The servers apply the lock delay only to the key that each contender creates under its session ID. The function
+   * therefore tries to acquire that key, which fails until the delay has passed.
    */
   const inLockDelay = async (expired: readonly string[]): Promise<string[]> => {
     const delayed: string[] = [];

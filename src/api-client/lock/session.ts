@@ -46,7 +46,7 @@ export class Session {
     return session;
   }
 
-  /** Never rejects, because the session also expires by itself. */
+  /** Destroys the session. A failed request is ignored, because the session then expires after its TTL. */
   async destroy(): Promise<void> {
     this.#stop.abort();
     await this.#client
@@ -57,7 +57,7 @@ export class Session {
   async #renew(clock: Clock): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      // Failures need no handling here: the holder relies only on its consistent reads of the lock.
+      // A failed renewal is ignored. If the session expires, the holder detects the loss in its next read of the lock.
       await sleep(clock, renewMs, signal)
         .then(() => this.#client.ok('PUT', `/v1/session/renew/${this.id}`, { signal, timeoutMs: renewMs }))
         .catch(() => undefined);

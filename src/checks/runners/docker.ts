@@ -65,7 +65,7 @@ export function dockerRunner(options: DockerRunnerOptions): CheckRunner {
   };
 
   return {
-    // The grace period is long enough for the daemon probe to time out before the run's deadline.
+    // The extra time lets `explainDelay` finish its probe of the daemon before the run is reported as timed out.
     graceMs: engineGraceMs + 2 * probeTimeoutMs,
     async run(report, signal) {
       if (engines.length === 0) {
@@ -90,7 +90,8 @@ async function findEngine(engines: readonly DockerEngine[], ref: string, signal:
   if (engines.length === 1) return engines[0]!;
   const lookUp = (engine: DockerEngine): Promise<DockerEngine> =>
     engine.inspectContainer(ref, signal).then(() => engine);
-  // A full ID is unique across engines, so an unreachable engine does not delay the others.
+  // A full container ID is unique across engines, so all engines are queried in parallel and an unreachable one causes
+  // no delay.
   if (/^[0-9a-f]{64}$/.test(ref)) {
     try {
       return await Promise.any(engines.map(lookUp));

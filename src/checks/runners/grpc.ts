@@ -32,7 +32,10 @@ const codeNames = [
 ] as const;
 /** `HealthCheckResponse.ServingStatus.SERVING`. */
 const serving = 1;
-/** The library always sends an SNI name, and Node.js rejects an IP address as that name. */
+/**
+ * The SNI name for a target that is an IP address. The gRPC library always sends an SNI name, and Node.js rejects an IP
+ * address there.
+ */
 const placeholderServerName = 'localhost';
 /**
  * The maximum response size, in bytes. A health response has 2 bytes, and the rest allows for fields of later versions.
@@ -125,8 +128,9 @@ export function grpcRunner(options: {
 }
 
 /**
- * `client.close()` closes a connection only gracefully, so a hung target would leak one socket per run. The library
- * exposes its sockets only to the connector of the credentials, which is why package.json pins its version.
+ * Records the sockets of a gRPC client so that they can be destroyed. `client.close()` closes a connection only
+ * gracefully, so a hung target would leak one socket per run. The function overrides an internal method of the
+ * credentials, because the library exposes its sockets nowhere else. package.json therefore pins the library's version.
  * @returns a function that destroys the sockets, including those that connect later.
  */
 function trackSockets(credentials: ChannelCredentials): () => void {
@@ -136,7 +140,7 @@ function trackSockets(credentials: ChannelCredentials): () => void {
   credentials._createSecureConnector = (...args) => {
     const connector = createConnector(...args);
     const connect = connector.connect.bind(connector);
-    // The library destroys the socket when `connect` rejects.
+    // A socket that connects after the check has ended is rejected, which makes the library destroy it.
     connector.connect = (socket) => {
       if (isClosed) return Promise.reject(new Error('the check has ended'));
       sockets.push(socket);

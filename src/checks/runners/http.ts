@@ -177,7 +177,7 @@ async function readTail(response: IncomingMessage, tail: TailBuffer): Promise<vo
   if (response.destroyed) return;
   const zipped = response.headers['content-encoding'] === 'gzip';
   const body: Readable = zipped ? response.pipe(createGunzip()) : response;
-  // `pipe` does not forward errors of the source.
+  // An error of the response is passed to the gunzip stream explicitly, because `pipe` does not forward errors.
   if (zipped) response.once('error', (error) => body.destroy(error));
   try {
     for await (const chunk of body as AsyncIterable<Buffer>) {
@@ -185,6 +185,6 @@ async function readTail(response: IncomingMessage, tail: TailBuffer): Promise<vo
       if (tail.bytesTotal >= bodyBytesMax) return;
     }
   } catch {
-    // The bytes received so far are the output.
+    // A read error is ignored, and the bytes received so far become the check's output.
   }
 }

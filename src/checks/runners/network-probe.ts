@@ -46,7 +46,7 @@ export function runProbe(
     } catch (error) {
       finish({ status: 'critical', output: (error as Error).message });
     }
-    // The probe may have finished synchronously.
+    // If the probe finished synchronously, `finish` ran before `close` was assigned, so the cleanup runs here.
     if (isFinished) close();
   });
 }

@@ -20,7 +20,7 @@ export function scriptRunner(options: {
         timeoutMs,
         outputBytesMax,
         signal,
-        // The status is reported at once, but the next run waits until the process has exited.
+        // A timeout is reported at once, but the next run waits until the killed process has exited.
         onTimeout: (output) => {
           reported = true;
           const text = Buffer.from(output).toString('utf8');

@@ -51,7 +51,8 @@ export function openHttp2Session(
     session,
     close() {
       session.destroy();
-      // The session only half-closes its socket, which then stays open while a handshake is pending.
+      // The socket is destroyed too, because the session only half-closes it, which leaves it open during a pending
+      // handshake.
       socket?.destroy();
     },
   };

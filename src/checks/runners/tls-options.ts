@@ -10,7 +10,9 @@ export interface CheckTls {
   readonly roots?: () => readonly string[] | undefined;
 }
 
-/** Loading all system CAs takes about 20 ms, so the contexts are shared by all checks. */
+/**
+ * A cache of TLS contexts that all checks share, because loading the system CAs for a new context takes about 20 ms.
+ */
 const contexts = new WeakMap<CheckTls, Map<boolean, SecureContext>>();
 
 /** @param skipVerify disables verification. As in Consul, old TLS versions and ciphers are then accepted too. */

@@ -48,7 +48,8 @@ export function udpRunner(options: {
           };
           socket.on('error', fail);
           socket.once('message', () => end(passing));
-          // Only a connected socket receives ICMP "port unreachable" errors.
+          // The datagram is sent from a connected socket, because only such a socket receives ICMP "port unreachable"
+          // errors.
           socket.once('connect', () => {
             isSent = true;
             socket.send('');
@@ -56,7 +57,7 @@ export function udpRunner(options: {
           try {
             socket.connect(address.port, ip);
           } catch (invalid) {
-            // Node.js rejects port 0 with an exception.
+            // `connect` throws synchronously for port 0, which is reported as a failed check.
             fail(invalid as Error);
           }
         });

@@ -55,7 +55,7 @@ export function startChild(
   child.once('exit', () => (tree.root = undefined));
   child.stdout?.on('data', (chunk: Buffer) => io.stdout.write(chunk));
   child.stderr?.on('data', (chunk: Buffer) => io.stderr.write(chunk));
-  // The child may exit without reading its input.
+  // Write errors on stdin are ignored, because the child may exit without reading its input.
   child.stdin?.on('error', () => undefined);
   child.stdin?.end(input);
   const ended = new Promise<string | undefined>((resolve, reject) => {

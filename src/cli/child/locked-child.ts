@@ -48,7 +48,7 @@ export async function runLockedChild(options: LockedChildOptions): Promise<Locke
   };
   const terminate = (message: string): void => {
     if (finished.signal.aborted || killTimer !== undefined) return;
-    // A stopped process handles SIGTERM only after SIGCONT.
+    // SIGCONT is sent too, because a suspended process handles SIGTERM only after it has been resumed.
     tree.kill('SIGTERM', 'SIGCONT');
     killTimer = clock.after(Math.max(0, Math.min(killGraceMs, held.leaseLeftMs())), killRepeatedly);
     logVerbose(message);
@@ -89,7 +89,8 @@ export async function runLockedChild(options: LockedChildOptions): Promise<Locke
   killTimer?.cancel();
   heartbeatTimer?.cancel();
   watchdog.stop();
-  // If this process was suspended, the watchdog may have killed the child before the loss of the lock is reported.
+  // The lock counts as lost if the lease has almost ended. While this process was suspended, the watchdog may have
+  // killed the child before `held.lost` could resolve.
   if (held.leaseLeftMs() < killGraceMs) lostReason ??= 'the lock was not confirmed in time';
   return { failure: wasTerminated ? undefined : failure, lostReason };
 }

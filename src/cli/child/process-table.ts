@@ -30,7 +30,8 @@ export function environmentIncludes(pid: number, text: string): boolean {
 function fromProc(): ProcessEntry[] {
   let names: string[];
   try {
-    // The IDs in the /proc of another PID namespace would identify unrelated processes.
+    // If /proc belongs to another PID namespace, no processes are listed, because its PIDs would identify unrelated
+    // processes.
     if (readlinkSync('/proc/self') !== String(process.pid)) return [];
     names = readdirSync('/proc');
   } catch {
@@ -41,11 +42,13 @@ function fromProc(): ProcessEntry[] {
     .flatMap((name) => {
       const pid = Number(name);
       const stat = readProcFile(pid, 'stat');
-      // The fields of proc_pid_stat(5) after the command name, which can contain any character.
+      // The fields of proc_pid_stat(5) are split after the last ")", because the command name before it can contain any
+      // character.
       const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
       const [state, parent, , session] = fields;
       const [threads, , started = ''] = fields.slice(17);
-      // A process whose main thread has exited is shown as a zombie while its other threads run.
+      // Zombies are skipped unless they have several threads. Such a process is still running although its main thread
+      // has exited.
       if (stat === '' || (state === 'Z' && Number(threads) <= 1)) return [];
       return { pid, parent: Number(parent), session: Number(session), started };
     });

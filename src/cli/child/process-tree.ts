@@ -40,7 +40,7 @@ export class ProcessTree {
           (entry.session === session && environmentIncludes(entry.pid, this.marker)),
       ),
     );
-    // The iteration also visits the members that it adds.
+    // This loop finds all descendants, because iterating over a Set also visits the entries that are added meanwhile.
     for (const { pid } of members) for (const entry of processes) if (entry.parent === pid) members.add(entry);
     // Once a signal has been sent, processes in other sessions are remembered too, because their parent may exit before
     // them.
@@ -50,7 +50,10 @@ export class ProcessTree {
     return this.root === undefined || pids.includes(this.root) ? pids : [this.root, ...pids];
   }
 
-  /** Returns whether all members have exited. One scan can miss a process that forks and exits during it. */
+  /**
+   * Returns whether all processes of the tree have exited. It scans twice, because one scan can miss a process that
+   * forks and exits during it.
+   */
   isEmpty(): boolean {
     return this.scan().length === 0 && this.scan().length === 0;
   }
@@ -62,7 +65,7 @@ export class ProcessTree {
       try {
         for (const signal of signals) process.kill(pid, signal);
       } catch {
-        // The process has exited or belongs to another user.
+        // The error is ignored, because it means that the process has exited or belongs to another user.
       }
     }
   }

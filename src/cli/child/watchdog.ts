@@ -61,7 +61,8 @@ export function startWatchdog(tree: ProcessTree, onError: (error: Error) => void
   });
   shell.on('error', onError);
   shell.unref();
-  // A write fails only if the watchdog was killed, and then this process still supervises the tree.
+  // Write errors are ignored. They occur only if the watchdog was killed, and this process then still supervises the
+  // tree.
   shell.stdin.on('error', () => undefined);
   return {
     setDeadline: (delayMs) => void shell.stdin.write(`${Math.max(0, Math.floor(delayMs / 1000))} ${tree.root ?? ''}\n`),

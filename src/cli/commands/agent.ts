@@ -107,7 +107,10 @@ const definition = {
 };
 const help = (): string => formatHelp(definition, mostUsed);
 
-/** The agent parses its flags itself, because they are part of its configuration. */
+/**
+ * The `agent` command. It passes its arguments on unparsed, because the agent reads its flags as part of its
+ * configuration.
+ */
 export const agent: Command = {
   name: 'agent',
   summary,

@@ -19,8 +19,8 @@ import { mappingFlags, createRegistratorContext, withAgentScriptChecks } from '.
 /** The exit codes for no difference that clients can see, for differences, and for an unreachable agent or engine. */
 const exitCodes = { same: 0, different: 1, unreachable: 2 } as const;
 /**
- * The delay before differences are confirmed, in ms. One side sees a container start or stop first, which causes
- * transient differences.
+ * The delay before a second comparison confirms the differences, in ms. It filters out the temporary differences that
+ * occur when a container has just started or stopped and the agent's services are not yet updated.
  */
 const settleMs = 1_000;
 /**

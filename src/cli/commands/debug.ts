@@ -229,8 +229,8 @@ async function recordProfiles({ agent, into, intervalMs, signal, warn }: Recordi
     }
   };
   await Promise.all([record('heap.prof', 'heap'), record('goroutine.prof', 'goroutine')]);
-  // A Portolan agent uses one CPU profiler for both of these, so they must not overlap. One second is left for the
-  // responses.
+  // The CPU profile and the trace are recorded one after the other, because a Portolan agent uses one profiler for
+  // both. One second of the interval is reserved for transferring the responses.
   await record('profile.prof', 'profile', Math.floor(intervalMs / 1000) - traceSeconds - 1);
   await record('trace.out', 'trace', traceSeconds);
 }

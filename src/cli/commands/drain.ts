@@ -154,7 +154,7 @@ async function waitForCatalog(
   drained: readonly NodeService[],
   deadlineMs: number,
 ): Promise<readonly HealthEntry[]> {
-  // Service IDs are unique only per node, but container IDs are unique everywhere.
+  // The drained instances are identified by container ID, because service IDs are unique only within one node.
   const containerOf = ({ Meta }: NodeService): string | undefined => ownershipOf({ meta: Meta ?? {} })?.container;
   const containers = new Set(drained.map(containerOf));
   for (;;) {

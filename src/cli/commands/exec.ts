@@ -115,7 +115,10 @@ interface Tally {
   failed: boolean;
 }
 
-/** Reports events until none arrives within the wait time, because nothing signals that all nodes have responded. */
+/**
+ * Reports events until none arrives within the wait time. The timeout is the only end condition, because the number of
+ * nodes that will respond is unknown.
+ */
 async function followResults(
   execution: RemoteExecution,
   clock: SystemClock,
@@ -135,7 +138,8 @@ async function followResults(
     onEvent(event);
     lastEventMs = clock.monotonicMs();
   };
-  // The wait is left to the server, because a local timer could expire while results are still being read.
+  // The remaining time is passed to the blocking query as its wait. A local timer is not used, because it could expire
+  // while results are still being read.
   for (let index = '', leftMs = waitMs; leftMs > 0; leftMs = lastEventMs + idleMs() - clock.monotonicMs()) {
     index = await attempt('Failed to read results', execution.results(index, Math.ceil(leftMs), signal, count));
   }

@@ -40,7 +40,10 @@ export const health = command({
   },
 });
 
-/** Accepts any response below 500. The root path is used because it needs neither a server nor an ACL token. */
+/**
+ * Throws unless the request gets a response with a status below 500. The caller requests the root path, because that
+ * needs neither a server nor an ACL token.
+ */
 async function requireAlive(request: Promise<unknown>): Promise<void> {
   try {
     await request;

@@ -23,7 +23,8 @@ export const kvExport = command({
         `\t{\n\t\t"key": ${encodeGoJsonString(Key)},\n\t\t"flags": ${Flags},\n\t\t"value": "${Value ?? ''}"\n\t}`,
     );
     out(items.length === 0 ? '[]' : `[\n${items.join(',\n')}\n]`);
-    // JSON replaces the invalid bytes of a key with U+FFFD, so the entry is not stored under the exported name.
+    // The export fails for keys that are not valid UTF-8, because the JSON response replaces their invalid bytes with
+    // U+FFFD. Each key with that character is read again to test whether it is the real name.
     for (const { Key, CreateIndex } of (entries ?? []).filter((entry) => entry.Key.includes('\uFFFD'))) {
       const stored = await attempt('Error querying Consul agent', readKv<KvEntry[]>(client(), Key, { stale }));
       if (stored?.[0]?.CreateIndex === CreateIndex) continue;

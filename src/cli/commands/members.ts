@@ -46,7 +46,7 @@ export const members = command({
         isSimpleGet: true,
       }),
     );
-    // A client agent has no WAN pool and returns null.
+    // A null response is treated as an empty list. A client agent returns null for `-wan`, because it has no WAN pool.
     const rows = (listed ?? [])
       .map((member) => {
         const segment = member.Tags.role === 'consul' ? '<all>' : member.Tags.segment || '<default>';
@@ -54,8 +54,8 @@ export const members = command({
       })
       .filter(({ status }) => matchesStatus(status))
       .sort((a, b) => byBytes(a.Tags.segment, b.Tags.segment) || byBytes(a.Name, b.Name));
-    // The LAN pool always contains the agent itself, so an empty list means that ACLs filtered it. Only terminals get
-    // the warning, because scripts expect no output, as from Consul.
+    // An empty LAN member list gets a warning about ACLs, because an unfiltered list always contains the agent itself.
+    // The warning is printed only on a terminal, because scripts expect no output, as from Consul.
     if (io.isTTY && !listed?.length && !values.wan && !values.segment) {
       warn(
         'No members are visible to this token. Pass a token with node:read permission in -token or CONSUL_HTTP_TOKEN.',
@@ -116,8 +116,8 @@ async function statusFilter(pattern: string): Promise<(status: string) => boolea
 }
 
 /**
- * Returns the status of each datacenter, or undefined for a Consul agent, which lacks the endpoint. The command still
- * lists its members.
+ * Returns the status of each datacenter, or undefined if the request fails, as it does on a Consul agent. The member
+ * list is then printed without the status.
  */
 async function statesOf(client: AgentClient): Promise<readonly DatacenterState[] | undefined> {
   // The import is lazy, because this option is rare and the command must start quickly.

@@ -40,7 +40,7 @@ export const ps = command({
     const host = await fetchHost(client()).catch((error: unknown) => {
       throw failed(formatQueryError(error), error);
     });
-    // Programs that display another program's output, such as `watch`, pass their width in COLUMNS.
+    // Without a terminal, the width comes from COLUMNS, which programs such as watch(1) set for the command they run.
     const width = io.terminal?.size().columns ?? (Number(io.env.COLUMNS) || Infinity);
     const renderOptions = { glyphs: glyphsFor(io.env), width, nowMs: Date.now() };
     const http = values['http-addr'];

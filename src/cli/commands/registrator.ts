@@ -127,8 +127,8 @@ export const registrator = command({
         logger,
         metrics: noMetrics,
         onEngineUp: () => context.hostAddress.onEngineConnected(),
-        // The process exits if the engine is down, like gliderlabs/registrator, whose users rely on the container's
-        // restart policy.
+        // If the Docker socket was deleted on the host, the process exits so that the container's restart policy mounts
+        // the new socket. Users of gliderlabs/registrator rely on this behaviour.
         onEngineDown: (error) => {
           if (!hasStaleSocketMount(context.engine)) return;
           fatalError = error;
@@ -181,8 +181,8 @@ function checkTtl(ttl: number, refresh: number): void {
 }
 
 /**
- * Adapts the options to the KV backend. A key has no health status, so a stopping container's keys are deleted. Script
- * checks are accepted, because this backend never runs checks.
+ * Adapts the options to the KV backend. The keys of a stopping container are deleted instead of being marked critical,
+ * because a key has no health status. Script checks are allowed, because this backend never runs any check.
  */
 function forKvBackend(options: RegistratorOptions): RegistratorOptions {
   return { ...options, scriptChecks: true, onStop: options.onStop === 'critical' ? 'deregister' : options.onStop };
@@ -197,7 +197,8 @@ async function removeStaleKeys(
   logger: Logger,
   signal: AbortSignal,
 ): Promise<void> {
-  // Deregistration modes other than `always` keep the services of some exited containers, so their keys are not stale.
+  // The cleanup is skipped in deregistration modes other than `always`, unless `-cleanup` is set, because those modes
+  // keep the keys of some exited containers on purpose.
   if (deregister.kind !== 'always' && !importLeftovers) return;
   const isLeftover = (id: string): boolean => importLeftovers && leftoverContainer(id, hostname) !== undefined;
   while (!signal.aborted) {

@@ -185,7 +185,7 @@ function checkIssuer(issuer: X509Certificate, key: KeyObject, caFile: string, ke
   if (!issuer.checkPrivateKey(key)) {
     throw new CliError(`The key in ${keyFile} does not belong to the CA in ${caFile}. Check -ca and -key.`);
   }
-  // A self-signed X.509 version 1 certificate is a CA without having the extension.
+  // A self-signed certificate is accepted without the CA flag, because X.509 version 1 has no extension to hold it.
   if (!issuer.ca && !issuer.checkIssued(issuer)) throw new CliError(`${caFile} is not a CA certificate. Check -ca.`);
   if (Date.parse(issuer.validTo) < new SystemClock().wallMs()) {
     throw new CliError(`The CA in ${caFile} expired on ${issuer.validTo}. Create a new CA.`);

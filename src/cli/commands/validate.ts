@@ -29,7 +29,8 @@ export const validate = command({
       try {
         warnings = [...warnings, ...requireStartable(loaded.config), ...certificateWarnings(loaded.config, Date.now())];
       } catch (error) {
-        // In the bundle, the agent's chunk has its own copy of ConfigError, so `instanceof` would fail.
+        // The error is recognized by name, because in the bundle the agent's chunk has its own copy of the ConfigError
+        // class and `instanceof` would fail.
         const isConfigError = error instanceof Error && error.name === 'ConfigError';
         throw isConfigError ? withLocation(error as ConfigError, loaded) : error;
       }
@@ -43,7 +44,10 @@ export const validate = command({
   },
 });
 
-/** Reads the files. Without a data directory they are treated as a configuration fragment and are still validated. */
+/**
+ * Reads the configuration files. If they set no data directory, they are validated with a placeholder directory and a
+ * warning is added, because they may be only a part of the configuration.
+ */
 function readFiles(paths: readonly string[], flags: AgentFlags): LoadedConfig {
   try {
     return readConfig(flags, paths);

@@ -1,7 +1,7 @@
 /**
  * Entry points for the commands that users, scripts and health probes run frequently. Each file in this folder is built
- * into a chunk with only its commands, so that less code is compiled or loaded from V8's code cache. The name of a
- * command in these chunks must not be a prefix of another command's name.
+ * into a chunk with only its commands, so that less code is compiled or loaded from V8's code cache. These commands are
+ * matched before the command table is loaded, so the name of one must not be a prefix of another command's name.
  */
 import type { RunProcess } from '../process-main.ts';
 

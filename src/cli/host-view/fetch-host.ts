@@ -87,8 +87,8 @@ function describeEngineError(address: string, message: string): string {
 }
 
 /**
- * Returns the target for example queries. The host is the one that was queried, and the ports come from the agent's
- * debug configuration, in Portolan's or Consul's format.
+ * Returns the host and ports for the example `dig` and `curl` commands. The host comes from the address at which the
+ * CLI reached the agent. The ports come from the agent's `DebugConfig`, in Portolan's or Consul's format.
  */
 function queryTargetOf(endpoint: string, debug: Readonly<Record<string, unknown>>): QueryTarget {
   const setting = (portolanKey: string, consulKey: string): unknown => debug[portolanKey] ?? debug[consulKey];

@@ -1,4 +1,4 @@
-/** The characters that draw a split table, which depend on the terminal's locale. */
+/** The characters for drawing the tables of `ps` and `top`. The terminal's locale decides between Unicode and ASCII. */
 import type { State } from '../../views/index.ts';
 
 export interface Glyphs {
@@ -34,8 +34,8 @@ const asciiGlyphs: Glyphs = {
 };
 
 /**
- * Returns ASCII glyphs for non-UTF-8 locales, which lack the Unicode ones, and for East Asian locales, which draw them
- * two cells wide.
+ * Returns the glyphs for the terminal's locale. ASCII is used for locales that are not UTF-8, and for East Asian
+ * locales, whose terminals draw the Unicode glyphs two cells wide.
  */
 export function glyphsFor(env: NodeJS.ProcessEnv): Glyphs {
   const locale = env.LC_ALL || env.LC_CTYPE || env.LANG || '';

@@ -1,5 +1,6 @@
 /**
- * Renders a host as a split table, with containers on the left and their services on the right. The functions are pure.
+ * Renders the table of `ps` and `top`, with containers left of a vertical divider and their services right of it. The
+ * functions are pure.
  */
 import {
   count,

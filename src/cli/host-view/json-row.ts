@@ -12,7 +12,8 @@ export function toJsonRow(line: HostRow): object {
     service: nameOf(line) || null,
     address: skipped === undefined ? addressOf(line) : null,
     tags: tagsOf(line),
-    // Scripts rely on `passing` for every discoverable service. An empty `checks` list shows that it has no check.
+    // A service without a check is reported as `passing`, because scripts expect that state for every discoverable
+    // service. Its empty `checks` list distinguishes it.
     state: state === 'unchecked' ? 'passing' : stateName(state),
     since: since === undefined ? null : new Date(since).toISOString(),
     reason: skipped?.reason ?? null,

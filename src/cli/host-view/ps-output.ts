@@ -18,7 +18,10 @@ const footerGap = 6;
 const paragraph = (text: string, width: number): Line[] =>
   wrapText(printable(text), Math.min(width, textWidthMax)).map((part) => [styled(part)]);
 
-/** @param flags The connection flags to include in example commands, so that they reach the same agent. */
+/**
+ * Renders the output of `ps` without an argument: a health summary, the table and example commands.
+ * @param flags The connection flags to include in example commands, so that they reach the same agent.
+ */
 export function hostPage(host: Host, renderOptions: RenderOptions, flags: string): readonly Line[] {
   const { view, isRegistering, engineErrors } = host;
   const summary: Line = [styled(`${host.name}: `), ...healthSummary(view, isRegistering, isWide(renderOptions.width))];

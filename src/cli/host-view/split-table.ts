@@ -1,6 +1,6 @@
 /**
- * Renders a list as a split table for the terminal. Each row has right-aligned columns, a status glyph on the divider,
- * and left-aligned columns. The functions are pure.
+ * Renders a list as a split table, which is a table with a vertical divider. Each row has right-aligned columns before
+ * the divider, a status glyph on it, and left-aligned columns after it. The functions are pure.
  */
 import type { State } from '../../views/index.ts';
 import type { Glyphs } from './glyphs.ts';
@@ -65,7 +65,10 @@ export interface SplitTable {
   readonly dividerColumn: number;
 }
 
-/** @param last The text of a footer row, or "" for none. */
+/**
+ * Renders the heading and the rows of a split table.
+ * @param last The text of a footer row, or "" for none.
+ */
 export function drawSplitTable<T>(
   items: readonly T[],
   layout: Columns<T>,

@@ -3,7 +3,7 @@
  * replaces control and bidirectional characters, so that names and check output cannot control the terminal.
  */
 
-/** Only problems are coloured. Other text is dim, bold or plain. */
+/** The style of a span. Only `critical` and `warning` have a colour, so that problems stand out. */
 export type TextStyle = 'critical' | 'warning' | 'dim' | 'strong';
 
 export interface Span {

@@ -275,8 +275,8 @@ export function templateVariables(texts: readonly string[] = []): Readonly<Recor
 }
 
 /**
- * Appends the items of `added` that are not in `before`. Two items are equal if any of `keys` has the same defined
- * value in both.
+ * Returns `before` plus the items of `added` that it does not contain yet. Two items count as the same if they have an
+ * equal, defined value for at least one of `keys`.
  */
 export function mergeBy<T extends object>(
   before: readonly T[] | null | undefined,
@@ -328,7 +328,7 @@ export async function grantsOf(
     Policies: merge.policies ? mergeBy(Policies, policies, ['ID', 'Name']) : policies,
     ServiceIdentities: merge.services ? mergeIdentities(ServiceIdentities, services) : services,
     NodeIdentities: merge.nodes ? mergeIdentities(NodeIdentities, nodes) : nodes,
-    // The field is omitted when it is empty, because older servers reject it.
+    // `TemplatedPolicies` is omitted when it is empty, because older servers reject the field.
     ...mergedTemplates(merge.templates ? (TemplatedPolicies ?? []) : [], templated),
   };
 }

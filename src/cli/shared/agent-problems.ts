@@ -12,7 +12,10 @@ export interface AgentProblems {
   readonly error?: string;
 }
 
-/** Returns no problems if no agent responds, because `doctor` is also used before the first start. */
+/**
+ * Returns the problems of the local agent. The list is empty if no agent responds, because `doctor` is also used before
+ * an agent's first start.
+ */
 export async function fetchAgentProblems(connect: () => AgentClient): Promise<AgentProblems> {
   try {
     return await connect().json<ProblemsView>('GET', '/v1/agent/problems', { timeoutMs });
@@ -28,7 +31,7 @@ async function lacksLeader(agent: AgentClient): Promise<boolean> {
   try {
     return (await agent.json<string>('GET', '/v1/status/leader', { timeoutMs })) === '';
   } catch (error) {
-    // A client responds with status 500 if it cannot reach a server.
+    // Status 500 also counts as having no leader, because a client agent returns it if it cannot reach a server.
     return error instanceof UnexpectedResponseError && error.status === 500;
   }
 }

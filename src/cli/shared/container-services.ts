@@ -23,8 +23,9 @@ export async function listAgentServices(agent: AgentClient): Promise<readonly No
 }
 
 /**
- * Returns the services of a container, given by name or ID, or undefined if the container is unknown. If the agent
- * cannot resolve the name, as with Consul, the container is recognized by the services' metadata and default IDs.
+ * Returns the services of a container, given by name or ID, or undefined if the container is unknown. If the agent has
+ * no registrator endpoint to look up the container, as with Consul, the name is matched against the default service IDs
+ * (`host:container:port`) and the ID against the services' metadata.
  */
 export async function findContainerServices(
   agent: AgentClient,

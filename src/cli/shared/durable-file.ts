@@ -2,7 +2,10 @@
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
-/** The errors of file systems that cannot sync a directory, and of a directory that may be written but not read. */
+/**
+ * The error codes that are ignored when a directory is synced. They mean that the file system cannot sync directories,
+ * or that the directory is writable but not readable.
+ */
 const cannotSyncDirectory = new Set(['EINVAL', 'ENOTSUP', 'EISDIR', 'EACCES', 'EPERM']);
 
 /** Creates or replaces `path` atomically. The content is on disk when the function returns. */

@@ -31,7 +31,7 @@ export function optionalKey(args: readonly string[]): string {
  * only.
  */
 export async function readKv<T>(client: AgentClient, key: string, query: ClientQuery): Promise<T | null> {
-  // A recursive read may have a large response.
+  // A recursive read uses the full HTTP client, because the lightweight GET supports only small responses.
   const simpleGetOption = query.recurse === true ? {} : ({ isSimpleGet: true } as const);
   const { status, body } = await client.request('GET', `/v1/kv/${key}`, { query, ...simpleGetOption });
   if (status === 404) return null;

@@ -38,7 +38,10 @@ import { oneOf } from '../flags.ts';
 
 /** The path at which users of the gliderlabs/registrator image mount the Docker socket. */
 const gliderlabsSocketPath = '/tmp/docker.sock';
-/** This process does not gossip. The port only selects which port mapping of its own container the probes inspect. */
+/**
+ * The default gossip port, which host address detection requires. The standalone registrator does not gossip, so the
+ * value only selects which port mapping of its own container is inspected.
+ */
 const gossipPort = 8301;
 /** The timeout for reading the agent's settings, in ms. The agent serves them from memory. */
 const agentSettingsTimeoutMs = 10_000;
@@ -244,8 +247,8 @@ export async function withAgentScriptChecks(
 }
 
 /**
- * Returns whether the engine's socket is mounted as for gliderlabs/registrator and has been deleted on the host. Only a
- * restart of the container mounts the new socket.
+ * Returns whether the Docker socket is mounted at /tmp/docker.sock, as for gliderlabs/registrator, and has since been
+ * deleted on the host. Only a restart of the container mounts the new socket.
  */
 export function hasStaleSocketMount({ endpoint }: DockerodeEngine): boolean {
   if (endpoint !== `unix://${gliderlabsSocketPath}`) return false;

@@ -50,7 +50,7 @@ export async function verifySnapshot(path: string): Promise<SnapshotMeta> {
   });
   const file = createReadStream(path);
   const archive = file.pipe(createGunzip());
-  // `pipe` does not forward errors.
+  // File read errors are passed to the gunzip stream explicitly, because `pipe` does not forward errors.
   file.on('error', (error) => archive.destroy(new Error(goFileError('read', path, error))));
   let hasReceivedData = false;
   try {

@@ -35,8 +35,8 @@ class BlockingQuery<T> {
   /** Returns the response (undefined for a 404) and the delay before the next query. */
   async fetch(signal: AbortSignal): Promise<{ readonly data: T | undefined; readonly nextMs: number }> {
     const lastIndex = this.#index;
-    // The index is reset before the request, so that the query after a failure does not block. The agent may have
-    // restarted.
+    // The index is reset before the request, so that the next query does not block if this one fails. After a failure
+    // the agent may have restarted with a different index.
     this.#index = 0;
     const { status, headers, body } = await this.#agent.request('GET', this.#path, {
       query: lastIndex === 0 ? {} : { index: lastIndex, wait: `${waitS}s` },

@@ -4,7 +4,8 @@ export class ScreenDiffer {
 
   /** @param lines One line for each row. No line may be wider than the screen. */
   paint(lines: readonly string[]): string {
-    // The row is erased before it is written, because after a full-width line the cursor is still on the last cell.
+    // Each row is erased before it is written. Erasing afterwards would delete the last character of a full-width line,
+    // because the cursor stays on that cell.
     const changed = lines.flatMap((line, row) => {
       return line === this.#shown[row] ? [] : [`\u001b[${row + 1};1H\u001b[K${line}`];
     });

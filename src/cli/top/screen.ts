@@ -122,7 +122,7 @@ function list(
 ): { readonly table: SplitTable; readonly listed: readonly Line[] } {
   const listing = listingOf(state);
   const { indexes, at } = visibleEntries(state, listing);
-  // Rows outside this range cannot be visible.
+  // Only the rows within one screen height of the selection are drawn, because no others can be visible.
   const range = [Math.max(0, at - room), at + room + 1] as const;
   const table = listing.draw(indexes, { glyphs, width, nowMs, range });
   const selected = table.rows.findIndex((row) => row.at === at);
@@ -139,7 +139,7 @@ function list(
 /** Returns the hint that replaces the list while the host has no containers. */
 function emptyHostHint({ host, list }: TopState): readonly Line[] | undefined {
   if (list !== 'host' || host.view.rows.length > 0) return undefined;
-  // The engine error is already shown above and must be fixed first.
+  // No hint is shown while the Docker daemon is unreachable, because that error is already displayed above the list.
   if (host.engineErrors.length > 0) return [];
   return host.isRegistering
     ? [[], [styled('Start a container:')], [], [styled('  docker run -d --name hello -p 8080:80 nginx')]]
@@ -223,7 +223,7 @@ function drawDetailsPane(
 
 /** Truncates `lines` to the available rows and shows how many were omitted. */
 function clipped(lines: readonly Line[], room: number, { glyphs }: ScreenOptions): readonly Line[] {
-  // With a single row, one line of content is more useful than the count.
+  // If only one row is available, it shows content instead of the count of omitted lines.
   if (lines.length <= room || room <= 1) return lines.slice(0, Math.max(0, room));
   const more = lines.length - room + 1;
   return [...lines.slice(0, room - 1), [styled(`${glyphs.ellipsis} ${more} more lines (press enter)`, 'dim')]];
