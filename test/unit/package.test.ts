@@ -16,7 +16,7 @@ const { bin, files, scripts, dependencies, bundleDependencies } = JSON.parse(
   readFileSync(resolve(root, 'package.json'), 'utf8'),
 ) as Package;
 
-test("an install from a git URL runs only the prepare script, which works around npm's behaviour with -g", () => {
+test('an install from a git URL builds through the prepare script, and the package defines no other install hook', () => {
   // Because the package has a `build` script, npm runs `npm install` in its temporary clone before it packs the clone.
   // That step runs install hooks, so the package must define none of these scripts except `build` and `prepare`.
   const preparing = ['build', 'install', 'postinstall', 'preinstall', 'prepack', 'prepare'];

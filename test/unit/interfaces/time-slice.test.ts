@@ -1,8 +1,11 @@
-/** Tests that long work yields based on the clock, and that two long tasks never share a tick. */
+/** Tests that long work yields when its time slice ends, and that two long tasks never run in the same tick. */
 import { expect, test } from 'vitest';
 import { type Clock, runSliced, pacer, sliceMsMax } from '../../../src/interfaces/index.ts';
 
-/** Creates a fake clock and event loop. Time advances only through work, and ticks run only on request. */
+/**
+ * Creates a fake clock and event loop. Time advances only in the steps of `work`, and a tick runs only when the test
+ * calls `turn`.
+ */
 function fakeEventLoop() {
   const waiting: (() => void)[] = [];
   let nowMs = 0;
@@ -54,7 +57,7 @@ test('long work yields to the event loop after each time slice', async () => {
   expect(await done).toBe(3 * sliceMsMax + 1);
 });
 
-test('consecutive tasks in one tick share its budget, but short tasks still complete in it', async () => {
+test('consecutive tasks in one tick share one time slice, but a task without steps still completes synchronously', async () => {
   const { clock, work, waiting, turn } = fakeEventLoop();
   let steps = 0;
   const onStep = (): void => void steps++;

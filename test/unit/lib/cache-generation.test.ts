@@ -31,7 +31,7 @@ test.each([
   expect(generations().map((generation, at) => generation !== before[at])).toEqual(isNew);
 });
 
-test('there is no cache generation for reads that need another server', () => {
+test('a read has no cache generation if this server cannot serve it locally', () => {
   localReads = 'stale';
   expect(generations().map((generation) => generation !== undefined)).toEqual([false, true, true]);
   localReads = 'none';

@@ -9,6 +9,6 @@ test.each([
   ['é世€\ufffd', '"é世€\ufffd"'],
   ['\u00a0\u200b\u2028', String.raw`"\u00a0\u200b\u2028"`],
   ['😀\u{e0001}', String.raw`"😀\U000e0001"`],
-])('%j is written as %s', (text, quoted) => {
+])('goQuote quotes %j as %s', (text, quoted) => {
   expect(goQuote(text)).toBe(quoted);
 });

@@ -8,7 +8,7 @@ test.each([
   ['::1:80', undefined],
   ['host', undefined],
   ['host:99999', undefined],
-])('%s is split into host and port', (text, expected) => {
+])('the text %s is split into host and port, or rejected if it is invalid', (text, expected) => {
   expect(splitHostPort(text)).toEqual(expected);
 });
 
@@ -18,6 +18,6 @@ test.each([
   ['fd00::1:8300', { host: 'fd00::1', port: 8300 }],
   [':8300', undefined],
   ['host', undefined],
-])('the server address %s is split into host and port', (text, expected) => {
+])('the server address %s is split into host and port, or rejected if it is invalid', (text, expected) => {
   expect(splitServerAddress(text)).toEqual(expected);
 });

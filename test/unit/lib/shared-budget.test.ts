@@ -12,7 +12,7 @@ function budgetOf(bytesMax: number) {
   return { reserve, evicted };
 }
 
-test('the client that holds the most loses its oldest reservation', () => {
+test('when the budget is exceeded, the oldest reservation of the client with the most bytes is evicted', () => {
   const { reserve, evicted } = budgetOf(100);
   reserve('small', 'oldest of all', 10);
   reserve('large', 'first', 45);

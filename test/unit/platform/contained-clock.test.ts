@@ -18,7 +18,7 @@ test('an exception in a timer is logged, and later timers fire', async () => {
   expect(lines).toEqual([expect.stringMatching(/^ERROR A timer failed.*EMFILE/), 'later']);
 });
 
-test('metrics intervals continue when the collector and a listener throw', async () => {
+test('metrics intervals continue when the collector throws', async () => {
   const virtual = new VirtualClock();
   const { logger, lines } = recordingLogger();
   const system = createMetrics({ clock: containedClock(virtual, logger), logger, hostName: null, collect: fail });

@@ -84,7 +84,7 @@ describe('the process runner', () => {
     expect((await runner.run(['sh', '-c', script], { ...limits, timeoutMs: 500 })).timedOut).toBe(true);
   });
 
-  test('an abort kills the group and rejects with the reason', async () => {
+  test('an aborted run rejects with the abort reason', async () => {
     const abort = new AbortController();
     const running = runner.run(['sleep', '1000'], { ...limits, signal: abort.signal });
     abort.abort(new Error('agent stops'));

@@ -2,11 +2,11 @@ import { expect, test, vi } from 'vitest';
 import { SystemClock } from '../../../src/platform/system-clock.ts';
 import { SystemRandom } from '../../../src/platform/system-random.ts';
 
-test('a timer never fires before its time, however short', async () => {
+test('a timer never fires early, however short its delay is', async () => {
   const clock = new SystemClock();
   for (const delayMs of [0, 0.4, 1.5, 3.2]) {
     const startMs = clock.monotonicMs();
-    // The clock does not keep the process alive; the test does.
+    // The timers of the clock do not keep the process alive, so this interval does.
     const alive = setInterval(() => undefined, 1000);
     await new Promise<void>((resolve) => void clock.after(delayMs, resolve));
     clearInterval(alive);
@@ -14,7 +14,7 @@ test('a timer never fires before its time, however short', async () => {
   }
 });
 
-test('a delay above 2^31 ms does not fire at once, and a cancelled timer never does', async () => {
+test('a timer with a delay above 2^31 ms does not fire at once, and a cancelled timer never fires', async () => {
   const clock = new SystemClock();
   let fired = 0;
   const timers = [clock.after(2 ** 32, () => fired++), clock.after(0, () => fired++)];
@@ -24,7 +24,7 @@ test('a delay above 2^31 ms does not fire at once, and a cancelled timer never d
   timers[0]!.cancel();
 });
 
-test('long delays are rounded up to a few shared values', () => {
+test('long timer delays are rounded up to a multiple of 250 ms', () => {
   const set = vi.spyOn(globalThis, 'setTimeout');
   try {
     const clock = new SystemClock();

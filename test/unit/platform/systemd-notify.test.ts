@@ -33,7 +33,7 @@ test('systemd-notify receives the socket and --ready', async () => {
   expect(readFileSync(out, 'utf8')).toBe('/run/n --ready\n');
 });
 
-test('nothing is started without NOTIFY_SOCKET', async () => {
+test('systemd-notify is not run if NOTIFY_SOCKET is empty', async () => {
   expect(await notify({ NOTIFY_SOCKET: '' }, '/missing')).toBe('');
 });
 

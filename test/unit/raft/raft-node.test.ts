@@ -189,7 +189,7 @@ describe('a single server', () => {
     });
   });
 
-  test("a single server restores an archive at the index after the archive's", async () => {
+  test("a single server restores an archive as a snapshot whose index is the archive's index plus one", async () => {
     const cluster = await bootstrapped('a');
     await cluster.write('old');
     const node = cluster.nodes.get('a')!;
@@ -256,7 +256,7 @@ describe('three servers', () => {
     expect(cluster.machines.get(id)!.applied).toEqual(['without']);
   });
 
-  test('three servers depose a partitioned leader, whose pending requests fail with leadership-lost', async () => {
+  test('a partitioned leader steps down, and its pending requests fail with leadership-lost', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === leader)![0];
@@ -274,7 +274,7 @@ describe('three servers', () => {
     for (const machine of cluster.machines.values()) expect(machine.applied).toEqual(['kept']);
   });
 
-  test('three servers transfer leadership', async () => {
+  test('the leader transfers leadership to a named server and rejects an unknown one', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const target = [...cluster.nodes].find(([, node]) => node !== leader)![0];
@@ -289,7 +289,7 @@ describe('three servers', () => {
     );
   });
 
-  test('three servers yield to the event loop while they install a restored state, so that heartbeats continue', async () => {
+  test('a follower yields to the event loop while it installs a restored state, so that heartbeats continue', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     await cluster.write('first');
     const follower = cluster.machines.get([...cluster.nodes].find(([, node]) => !node.isLeader)![0])!;
@@ -310,7 +310,7 @@ describe('three servers', () => {
     expect(Math.max(...bytesPerSlice)).toBeLessThanOrEqual(16 * 1024);
   });
 
-  test('three servers send a snapshot to a follower that lags too far', async () => {
+  test('the leader sends a snapshot to a follower whose missing entries have been compacted', async () => {
     const cluster = new Cluster();
     for (const id of ['a', 'b', 'c']) await cluster.start(id, 5);
     await cluster.settle(cluster.nodes.get('a')!.bootstrap(members('a', 'b', 'c')));
@@ -375,7 +375,7 @@ describe('membership changes', () => {
     expect(leader.configuration.configuration).toEqual(members('a', 'b', 'c'));
   });
 
-  test('membership changes make a removed leader step down once its removal is committed', async () => {
+  test('a leader that removes itself steps down once the removal is committed', async () => {
     const cluster = await bootstrapped('a', 'b', 'c');
     const leader = await cluster.leader();
     const id = [...cluster.nodes].find(([, node]) => node === leader)![0];

@@ -49,7 +49,7 @@ describe('a vote', () => {
     ['is granted in the current term if the server has not voted yet', {}, { Term: 5 }, true, false],
     ['is denied to a second candidate in the same term', voted, {}, false, false],
     [
-      'is not repeated for the same address, which another server may have now',
+      'is denied to the same address a second time in one term, because another server may now have that address',
       voted,
       { Candidate: 'c:8300' },
       false,
@@ -94,22 +94,22 @@ describe('a vote', () => {
 });
 
 test.each([
-  ['one server', [7], 1, 0, 7],
-  ['two of three', [7, 5, 0], 1, 0, 5],
-  ['two of four are not enough', [9, 9, 2, 1], 1, 0, 2],
-  ['three of five', [9, 8, 7, 1, 1], 1, 0, 7],
+  ['a single server commits its own last entry', [7], 1, 0, 7],
+  ['two of three servers commit an entry', [7, 5, 0], 1, 0, 5],
+  ['two of four servers do not commit an entry', [9, 9, 2, 1], 1, 0, 2],
+  ['three of five servers commit an entry', [9, 8, 7, 1, 1], 1, 0, 7],
   ['an entry of an old term is not committed', [7, 5, 0], 6, 4, 4],
   ['the first entry of the current term is committed', [7, 6, 0], 6, 4, 6],
   ['the index never decreases', [3, 2, 1], 1, 9, 9],
-  ['there are no voters', [], 1, 3, 3],
+  ['the index is unchanged without voters', [], 1, 3, 3],
 ])('the commit index follows the quorum rule: %s', (_, matches, ownTermStart, current, expected) => {
   expect(commitIndexFor(matches, ownTermStart, current)).toBe(expected);
 });
 
 test.each([
   ['a single voter holds it', [], true, { held: true, checkInMs: 500 }],
-  ['it is held if one of two other voters responds', [100, 900], true, { held: true, checkInMs: 400 }],
-  ['it is lost if no other voter responds', [600, 900], true, { held: false, checkInMs: 500 }],
+  ['it is held if one of two other voters responded recently', [100, 900], true, { held: true, checkInMs: 400 }],
+  ['it is lost if no other voter responded recently', [600, 900], true, { held: false, checkInMs: 500 }],
   ['it is checked at most every 10 ms', [499, 900], true, { held: true, checkInMs: 10 }],
   ['a non-voting leader needs both voters', [100, 900], false, { held: false, checkInMs: 400 }],
 ])('the leader lease follows the quorum rule: %s', (_, ages, selfVotes, expected) => {
@@ -205,7 +205,7 @@ test('log terms stay correct after truncation and compaction', () => {
 });
 
 describe('durability tracking', () => {
-  test('durability tracking releases an item only after its write and all earlier writes', () => {
+  test('durability tracking releases a deferred item only after its write and all earlier writes have completed', () => {
     const durability = new Durability<string>(3);
     const first = durability.issue();
     const second = durability.issueAppend(5);

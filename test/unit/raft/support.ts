@@ -11,7 +11,7 @@ export const quietLogger: Logger = {
   named: () => quietLogger,
 };
 
-/** Records the text of every command. Its snapshot is the JSON list of them. */
+/** A state machine that records the text of every command. Its snapshot is the JSON list of these texts. */
 export class ListMachine implements StateMachine {
   applied: string[] = [];
 

@@ -10,6 +10,6 @@ test.each([
   [{ a: undefined }, { b: undefined }, false],
   [{ a: null }, { a: {} }, false],
   [[], {}, false],
-])('whether %o and %o are equal is %s', (a, b, expected) => {
+])('the deep equality of %o and %o is %s', (a, b, expected) => {
   expect(runSync(deepEqualSliced(a, b))).toBe(expected);
 });

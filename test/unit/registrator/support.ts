@@ -109,7 +109,9 @@ export function optionsOf(given: Partial<RegistratorOptions> = {}): RegistratorO
   });
 }
 
-/** Maps a container spec to services. `more.owner` is the owner of its network. */
+/**
+ * Maps a container spec to services. `more.owner` is the container whose network it uses with `--network container:`.
+ */
 export function map(
   spec: ContainerSpec,
   given: Partial<RegistratorOptions> = {},

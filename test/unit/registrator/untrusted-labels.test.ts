@@ -8,24 +8,24 @@ import { type ContainerSpec, map } from './support.ts';
 const publish = { '80': ['8080'] };
 
 describe('limits', () => {
-  test('a declared range is truncated at the service limit', () => {
+  test('a port range in SERVICE_PORT is truncated at the limit of 4096 services', () => {
     const { services, notes } = map({ mode: 'host', labels: { SERVICE_PORT: '1-65535' } });
     expect(services).toHaveLength(4_096);
     expect(notes).toEqual([expect.stringContaining('at most 4096 services')]);
   });
 
-  test('a published port is registered although more ports are exposed than are read', () => {
+  test('a published port is registered even if the exposed ports exceed the limit of 32768', () => {
     const { services, notes } = map({ exposeAsWritten: ['1-65535'], publish: { '60000': ['8080'] } });
     expect(services.map(({ port }) => port)).toEqual(['60000/tcp']);
     expect(notes).toEqual([expect.stringContaining('at most 32768 ports')]);
   });
 
-  test('large labels count once for each service', () => {
+  test('a large label counts towards the size limit once for each service that it applies to', () => {
     const labels = { SERVICE_PORT: '1-4000', SERVICE_TAGS: `a=${'x'.repeat(60_000)}` };
     expect(map({ mode: 'host', labels }).notes).toEqual([expect.stringContaining('characters of service definitions')]);
   });
 
-  test("the label templates of a container share one budget, and the operator's templates have a separate budget", () => {
+  test("the label templates of a container share one step budget, and the operator's templates have a separate budget", () => {
     const loop = `{{range split "" "${'x'.repeat(100)}"}}`;
     const labels = Object.fromEntries(
       Array.from({ length: 20 }, (_, index) => [
@@ -86,7 +86,7 @@ describe('secrets', () => {
     expect(isSecretValue(value)).toBe(expected);
   });
 
-  test('passwords and queries are removed from a text', () => {
+  test('passwords and query strings are hidden in the URLs of a text', () => {
     expect(withoutUrlSecrets('"http://u:p@h/a?k=v" and /b?c; right?')).toBe(
       '"http://u:<hidden>@h/a?<hidden>" and /b?<hidden> right?',
     );
@@ -120,13 +120,13 @@ describe('check targets', () => {
     expect(targetOf(isolated(address))).toBeUndefined();
   });
 
-  test('a port that is bound to another address or is not published does not allow loopback', () => {
+  test('a check may not connect to loopback if the port is bound to another address or is not published', () => {
     expect(targetOf({ publish: { '80': ['192.0.2.1:8500'] }, labels: loopback })).toBeUndefined();
     const internal = { SERVICE_INTERNAL: 'true', SERVICE_PORT: '8500' };
     expect(targetOf({ labels: internal }, { checkTarget: 'loopback' })).toBeUndefined();
   });
 
-  test("the container's own ports and other hosts are checked", () => {
+  test("a check may connect to another host, and to loopback for the container's own ports or with -loopback", () => {
     expect(targetOf({ publish }, { checkTarget: 'loopback' })).toBe('127.0.0.1:8080');
     expect(targetOf({ publish: { '80': ['127.0.0.1:8080'] } }, { loopback: true })).toBe('127.0.0.1:8080');
     expect(targetOf({ mode: 'host', expose: ['80'], labels: loopback })).toBe('127.0.0.1:80');

@@ -10,7 +10,7 @@ interface PendingCall {
   fail(error: Error): Promise<void>;
 }
 
-/** Creates a SharedReads and records the calls that reach the server. */
+/** Creates a ReadCoalescer and records the calls that reach the server. */
 function setUp(): {
   readonly sent: PendingCall[];
   readonly read: (key?: string, signal?: AbortSignal) => Promise<unknown>;

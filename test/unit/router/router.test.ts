@@ -143,7 +143,7 @@ describe('server selection', () => {
     expect(names()[0]).toBe('s2');
   });
 
-  test('a new server is announced once, and an address change replaces its connection', async () => {
+  test('onServerUp is called for a new server or a changed address, and an address change drops the old connection', async () => {
     let ups = 0;
     const { router, forgotten } = setUp({ s1: responds }, { onServerUp: () => ups++ });
     expect(ups).toBe(1);
@@ -163,7 +163,7 @@ describe('server selection', () => {
   });
 });
 
-test('a Portolan server’s error about a forwarded call is passed on without a prefix', async () => {
+test('a Portolan server’s error about a forwarded call is returned without the "rpc error making call" prefix', async () => {
   const rejectsWith = (behind?: 'lost') => () =>
     Promise.reject(new RpcError('server', 'main did not answer', { behind }));
   for (const [behaviour, message] of [
@@ -222,11 +222,14 @@ describe('retries', () => {
       failure: fails('server', 'rpc error making call: EOF'),
       tries: 1,
     },
-  ] as const)('the router sends $what $tries time(s)', async ({ method, request, failure, tries }) => {
-    const { clock, router, calls } = setUp({ s1: failure, s2: responds });
-    await settle(clock, router.caller.call(method, request));
-    expect(calls.filter((call) => call.includes('KVS'))).toHaveLength(tries);
-  });
+  ] as const)(
+    'the router makes the expected number of attempts for $what: $tries',
+    async ({ method, request, failure, tries }) => {
+      const { clock, router, calls } = setUp({ s1: failure, s2: responds });
+      await settle(clock, router.caller.call(method, request));
+      expect(calls.filter((call) => call.includes('KVS'))).toHaveLength(tries);
+    },
+  );
 
   test('calls are retried with delays for the hold time while there is no leader', async () => {
     const leaderless = fails('server', 'No cluster leader');
@@ -235,7 +238,7 @@ describe('retries', () => {
     expect(value).toBe('CallError: rpc error making call: No cluster leader');
     expect(afterMs).toBeGreaterThanOrEqual(holdMs);
     expect(afterMs).toBeLessThan(holdMs + 1_000);
-    // The attempts are 0 to 437 ms apart.
+    // The attempts are 0 to 437 ms apart, so more than 16 fit into the hold time of 7 s.
     expect(calls.length).toBeGreaterThan(16);
     expect(counts.get('client.rpc.failed')).toBe(calls.length);
     expect(counts.get('client.rpc')).toBe(calls.length);
@@ -264,7 +267,7 @@ describe('retries', () => {
     expect((await settle(clock, router.caller.call('KVS.Apply', write))).value).toBe('answer');
   });
 
-  test('a held call succeeds when a leader is elected', async () => {
+  test('a call that is being retried for lack of a leader succeeds when a leader is elected', async () => {
     const { clock, router, behaviour } = setUp({ s1: fails('server', 'No cluster leader') });
     clock.after(3_000, () => behaviour.set('s1', responds));
     const { value, afterMs } = await settle(clock, router.caller.call('KVS.Apply', write));
@@ -305,7 +308,7 @@ describe('an unresponsive server', () => {
     expect(calls.filter((call) => call === 's1 Status.Ping')).toHaveLength(1);
   });
 
-  test('an unresponsive server is kept if the ping succeeds, and is never pinged for a blocking query', async () => {
+  test('a server with a slow call is kept if it responds to a ping, and a blocking query never triggers the ping', async () => {
     const slow: Behaviour = (method, request, signal) =>
       method === 'Status.Ping' ? Promise.resolve(null) : hangs(method, request, signal);
     const { clock, router, calls, names } = setUp({ s1: slow, s2: responds });
@@ -336,7 +339,7 @@ describe('a cancelled call', () => {
     }
   });
 
-  test('a cancelled call fails when the agent stops, and so do later calls', async () => {
+  test('a pending call fails when the agent stops, and so do later calls', async () => {
     const { clock, router } = setUp({ s1: fails('server', 'No cluster leader') });
     const call = router.caller.call('KVS.Get', read);
     await clock.advance(10);
@@ -390,7 +393,7 @@ describe('periodic rebalancing', () => {
   );
 });
 
-test('the list contains each current server once after any sequence of operations', () => {
+test('the server list contains each current server once after any sequence of operations', () => {
   const step = fc.record({
     act: fc.constantFrom('add', 'remove', 'failed', 'shuffle'),
     who: fc.integer({ max: 6, min: 1 }),
@@ -433,7 +436,7 @@ describe('the RPC rate limit', () => {
   });
 
   test.each([3, 7, 0.7])(
-    'the RPC rate limit with a burst of 1 allows every call below the rate %d',
+    'the RPC rate limit with a burst of 1 allows every call that stays below the rate of %d per second',
     async (rpcRate) => {
       const clock = new VirtualClock();
       const limit = new RateLimit(clock, () => ({ rpcRate, rpcMaxBurst: 1 }));

@@ -7,7 +7,11 @@ import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 const leader = '10.0.0.1:8300';
 
-/** @param initial the leader that each server reports, or the error of a request to it. */
+/**
+ * Starts a server monitor with fake servers.
+ * @param initial maps each server name to the leader address that it reports, or to the error that a request to it
+ * fails with.
+ */
 function startMonitor(initial: Readonly<Record<string, string | Error>>, memberCount = 4) {
   const world = { responses: initial, calls: [] as string[] };
   const clock = new VirtualClock();
@@ -31,7 +35,7 @@ function startMonitor(initial: Readonly<Record<string, string | Error>>, memberC
 }
 
 describe('the server monitor of a client', () => {
-  test('the server monitor of a client queries only the preferred server while it has a leader, and less often in a large cluster', async () => {
+  test('a client polls only its preferred server while that server reports a leader, and polls less often in a large cluster', async () => {
     const [small, large] = [4, 5_000].map((members) => startMonitor({ s1: leader, s2: leader }, members));
     await Promise.all([small!.clock.advance(59_000), large!.clock.advance(59_000)]);
     expect(small!.world.calls).toEqual(Array.from({ length: 12 }, () => 's1'));
@@ -54,7 +58,7 @@ describe('the server monitor of a client', () => {
     expect(problems.current).toEqual([]);
   });
 
-  test('the server monitor of a client reports one diagnosis at a time, without a gap when it changes', async () => {
+  test('the server monitor of a client reports one problem at a time, and replaces it without a gap when the cause changes', async () => {
     const refused = new Error('connection refused');
     const { world, clock, problems } = startMonitor({ s1: '', s2: refused });
     await clock.advance(10_000);

@@ -114,7 +114,7 @@ describe('a call', () => {
     [new Error('x', { cause: new RpcError('connect', 'refused') }), 'connect'],
     [new RpcError('server', 'passed on', { behind: 'away' }), 'away'],
     [new Error('Permission denied'), undefined],
-  ])('a call reports the error kind of a forwarded call: %s', async (error, behind) => {
+  ])('an error response carries the kind of failure of a call that the server forwarded: %s', async (error, behind) => {
     const { client, settle } = setUp({ handler: () => Promise.reject(error) });
     const failed = outcome(client.call(server, 'Status.Leader', { Datacenter: 'dc1' }));
     await settle();
@@ -292,7 +292,7 @@ describe('the pool', () => {
     peer.close();
     wires[0]!.settle();
     await clock.advance(0);
-    // The last calls were still queued, so they move to a new connection instead of failing.
+    // Only the 256 calls that had a stream fail. The other 44 were still queued, so they move to a new connection.
     expect(later.filter(({ error }) => error !== undefined)).toHaveLength(256);
     accept(1);
     wires[1]!.settle();
@@ -446,7 +446,7 @@ describe('the server', () => {
 
 const runs = Number(process.env['PORTOLAN_FUZZ'] ?? 150);
 
-test('a server survives corrupted input and serves the next client', async () => {
+test('a server serves the next client after a connection has sent corrupted input', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.constantFrom('00', '04'),

@@ -58,7 +58,7 @@ function setUpServer(handler: () => Promise<unknown> = () => Promise.resolve({ D
 }
 
 describe('a server', () => {
-  test('a server limits the unfinished requests of all clients together', () => {
+  test('a server limits the total memory of unfinished requests across all clients', () => {
     const { from, lines } = setUpServer();
     const chunk = Buffer.alloc(60 * MiB);
     const clients = Array.from({ length: 5 }, (_, at) => from(`10.6.6.${at}`));
@@ -87,7 +87,7 @@ describe('a server', () => {
     expect(clientEnd.peer.closed).toBe(true);
   });
 
-  test('a server limits the partial requests of one client and keeps serving others', () => {
+  test("a server limits the memory of one client's unfinished requests and keeps serving other clients", () => {
     const { from, lines } = setUpServer();
     const chunk = Buffer.alloc(60 * MiB);
     const hostile = Array.from({ length: 5 }, () => from('10.6.6.6'));
@@ -114,7 +114,7 @@ describe('a server', () => {
     expect([other.near.closed, again.near.closed]).toEqual([false, false]);
   });
 
-  test('a server limits the responses that a client does not read', async () => {
+  test('a server limits the memory of responses that a client does not read', async () => {
     const response = { Data: new Uint8Array(100 * MiB) };
     const { from, lines } = setUpServer(() => Promise.resolve(response));
     const hostile = Array.from({ length: 3 }, () => from('10.6.6.6'));
@@ -230,7 +230,7 @@ describe('a client', () => {
 });
 
 describe('a session', () => {
-  test('a session discards data after the end of a stream', () => {
+  test('a yamux session discards data that arrives after the end of a stream', () => {
     const { a, b, settle } = streamPair();
     const received: Recorder[] = [];
     void new YamuxSession(b, {

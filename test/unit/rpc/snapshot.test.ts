@@ -92,7 +92,7 @@ describe('between a Portolan client and server', () => {
     expect(received?.length).toBe(archive.length * 2);
   });
 
-  test('a rejection reaches the client although the archive is not read', async () => {
+  test('a rejected restore reports its error to the client although the server does not read the archive', async () => {
     const { a, b, clock, settle } = connect();
     const deny: SnapshotHandler = async () => {
       throw new Error('Permission denied');
@@ -106,7 +106,7 @@ describe('between a Portolan client and server', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('an error in the middle of the archive reaches the client', async () => {
+  test('an error that the server throws while it reads the archive reaches the client', async () => {
     const { a, b, clock, settle } = connect();
     const half: SnapshotHandler = async (_, sent) => {
       for await (const chunk of sent) throw new Error(`cannot read ${chunk.length > 0}`);
@@ -152,14 +152,17 @@ describe('between a Portolan client and server', () => {
     expect(aborted.clock.pendingTimers).toBe(0);
   });
 
-  test.each(['ff', 'c1', 'db7fffffff', 'a0'])('the malformed request %s only closes the connection', async (hex) => {
-    const { a, b, clock, settle } = connect();
-    const { logger, lines } = recordingLogger();
-    void serveSnapshot(b, async () => ({ reply: {} }), { clock, logger });
-    record(a);
-    a.write(Buffer.from(hex, 'hex'));
-    await settle();
-    expect(b.closed).toBe(true);
-    expect(lines.join()).toContain('a snapshot connection failed');
-  });
+  test.each(['ff', 'c1', 'db7fffffff', 'a0'])(
+    'the malformed request %s is logged and closes the connection',
+    async (hex) => {
+      const { a, b, clock, settle } = connect();
+      const { logger, lines } = recordingLogger();
+      void serveSnapshot(b, async () => ({ reply: {} }), { clock, logger });
+      record(a);
+      a.write(Buffer.from(hex, 'hex'));
+      await settle();
+      expect(b.closed).toBe(true);
+      expect(lines.join()).toContain('a snapshot connection failed');
+    },
+  );
 });

@@ -86,7 +86,7 @@ const fin = 4;
 const rst = 8;
 
 describe('a stream', () => {
-  test('a stream is announced with its first byte and not before', () => {
+  test('a stream sends its SYN frame with its first data and not before', () => {
     const { session, frames, wire } = raw('client');
     const stream = session.open();
     wire.settle();
@@ -181,7 +181,7 @@ describe('a stream', () => {
     expect(frames()).toEqual(['window 2 1 0']);
   });
 
-  test('a stream ignores a frame with its ID that started before it was opened', () => {
+  test('a stream ignores a frame with its ID if the frame began to arrive before the stream was opened', () => {
     const { session, send, frames } = raw('client');
     const early = frame('data', fin, 1, Buffer.alloc(262_144, 'x'));
     send(early.subarray(0, 100));
@@ -209,13 +209,13 @@ describe('a stream', () => {
 });
 
 describe('the session', () => {
-  test('the session acknowledges every stream, even one whose request ends with it', () => {
+  test('the session acknowledges a stream even if its first frame has both SYN and FIN', () => {
     const { send, frames } = raw();
     send(frame('data', syn | fin, 1, Buffer.from('x')));
     expect(frames()).toEqual(['window 2 1 0']);
   });
 
-  test('the session serves a stream while another is silent, and survives streams that end unused', () => {
+  test('the session serves a stream while another sends nothing, and stays open when unused streams end', () => {
     const { send, accepted, closed } = raw();
     send(frame('window', syn, 1, 0), frame('data', syn, 3, Buffer.from('x')));
     expect(accepted[1]!.seen.bytes.toString()).toBe('x');
@@ -264,8 +264,8 @@ describe('the session', () => {
     ['an unknown version', ['010200000000000000000001']],
     ['an unknown type', ['000400000000000000000000']],
     ['a stream opened twice', [frame('window', syn, 1, 0), frame('window', syn, 1, 0)]],
-    ['a stream was closed twice', [frame('window', syn, 1, 0), frame('window', fin, 1, 0), frame('window', fin, 1, 0)]],
-    ['the receive window is exceeded', [frame('window', syn, 1, 0), frame('data', 0, 1, 262_145)]],
+    ['a stream closed twice', [frame('window', syn, 1, 0), frame('window', fin, 1, 0), frame('window', fin, 1, 0)]],
+    ['data that exceeds the receive window', [frame('window', syn, 1, 0), frame('data', 0, 1, 262_145)]],
     [
       'a window overflow',
       [frame('window', syn, 1, 0), frame('window', 0, 1, 0xffff_ffff), frame('window', 0, 1, 0xffff_ffff)],
@@ -292,7 +292,7 @@ describe('the session', () => {
     expect(closed()).toBeUndefined();
   });
 
-  test('the session resets streams beyond its limit and streams that a server opens', () => {
+  test('the session resets streams beyond its limit, and a client resets any stream that the server opens', () => {
     const server = raw();
     for (let i = 0; i < 2049; i++) server.send(frame('window', syn, i * 2 + 1, 0));
     expect(server.session.streamCount).toBe(2048);
@@ -382,7 +382,7 @@ describe('sessions recorded from a Consul server', () => {
 const runs = Number(process.env['PORTOLAN_FUZZ'] ?? 300);
 
 describe('with arbitrary input', () => {
-  test('the result does not depend on chunk boundaries', () => {
+  test('the data received on each stream does not depend on chunk boundaries', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(3), fc.uint8Array({ minLength: 1, maxLength: 5000 })), { maxLength: 12 }),
@@ -407,7 +407,7 @@ describe('with arbitrary input', () => {
     );
   });
 
-  test('invalid frames at worst close the session', () => {
+  test('random frames cause no exception, and leave no streams or timers once the session has closed', () => {
     const valid = fc.tuple(
       fc.constantFrom(0, 1, 2, 3),
       fc.nat(15),

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { boundedKey } from '../../../src/server/index.ts';
 
-test('long texts get short keys that are stable and distinct', () => {
+test('boundedKey maps long texts to short keys that are stable and distinct', () => {
   const long = 'x'.repeat(100_000);
   expect(boundedKey('short')).toBe('short');
   expect(boundedKey(long).length).toBeLessThan(300);

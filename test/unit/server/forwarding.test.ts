@@ -299,13 +299,16 @@ describe('a leader', () => {
 describe('another datacenter', () => {
   const server = (name: string): RpcServerAddress => ({ name, datacenter: 'dc2', address: '192.0.2.1', port: 8300 });
 
-  test.each(['', 'dc9'])('a datacenter named %j has no route', async (Datacenter) => {
-    await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
-    wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
-    await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
-  });
+  test.each(['', 'dc9'])(
+    'a call to the unknown datacenter %j fails with "No path to datacenter"',
+    async (Datacenter) => {
+      await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
+      wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
+      await expect(get({ Datacenter })).rejects.toThrow(new CallError('No path to datacenter'));
+    },
+  );
 
-  test('another datacenter is unreachable if it has no live servers', async () => {
+  test('a call to another datacenter fails if that datacenter has no live servers', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [], coordinates: () => [] };
     await expect(get({ Datacenter: 'dc2' })).rejects.toThrow('Remote DC has no server currently reachable');
   });
@@ -324,7 +327,7 @@ describe('another datacenter', () => {
     expect(calls).toHaveLength(3);
   });
 
-  test('another datacenter fails the call if a ping times out, but is awaited if it is only slow', async () => {
+  test('a call to another datacenter fails if a ping of its server times out, and keeps waiting if the ping succeeds', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a')], coordinates: () => [] };
     const silence = (signal: AbortSignal | undefined): Promise<never> =>
       new Promise((_, reject) =>
@@ -340,7 +343,7 @@ describe('another datacenter', () => {
     expect(await timed(get({ Datacenter: 'dc2' }))).toEqual({ said: 'late', tookMs: 30_000 });
   });
 
-  test('another datacenter does not receive local tokens', async () => {
+  test('a local token is removed from a call to another datacenter', async () => {
     wan = { datacenters: () => ['dc1', 'dc2'], serversOf: () => [server('a')], coordinates: () => [] };
     localTokens.add('local');
     await get({ Datacenter: 'dc2', Token: 'local' });

@@ -112,7 +112,7 @@ describe('token resolution for agents', () => {
     );
   });
 
-  test('batch reads require acl:read', async () => {
+  test('batch reads return the requested tokens, policies and roles, and require acl:read', async () => {
     const AccessorIDs = [token.AccessorID, '99999999-0000-4000-8000-000000000000'];
     const all = await rpc(single, 'ACL.TokenBatchRead', { Token: master, AccessorIDs });
     expect(all).toMatchObject({ Tokens: [{ SecretID: token.SecretID }], Redacted: false, Removed: true });

@@ -46,7 +46,10 @@ const selfId = '01000000-0000-4000-8000-000000000001';
 let clock: VirtualClock;
 let store: StateStore;
 let server: Server;
-/** The value that the injected Random returns. It scales the maximum jitter of one sixteenth. */
+/**
+ * The value that the injected Random returns. It sets the jitter of a blocking query, which is at most 1/16 of the wait
+ * time.
+ */
 let randomValue = 0;
 
 async function startServer(): Promise<void> {
@@ -96,7 +99,7 @@ describe('error messages', () => {
     ['Catalog.Register', { ...dc, Node: 'x', Address: 'a', ID: 'nope' }, 'Bad node ID: uuid string is wrong length'],
     ...[
       ['11111111_1111-1111-1111-111111111111', 'uuid is improperly formatted'],
-      // The length is counted in bytes.
+      // This ID has 35 characters but 36 bytes, so it passes the length check.
       ['1111111é-1111-1111-1111-11111111111', 'uuid is improperly formatted'],
       ['11111111-1111-1111-1111-11111111111g', "encoding/hex: invalid byte: U+0067 'g'"],
       ['1111111\n-1111-1111-1111-111111111111', 'encoding/hex: invalid byte: U+000A'],
@@ -158,7 +161,7 @@ describe('error messages', () => {
   });
 });
 
-/** The metadata that a Consul leader writes. */
+/** The metadata that a Consul leader writes for the `consul` service of a server. */
 const serverMeta = {
   non_voter: 'false',
   raft_version: '3',
@@ -223,7 +226,8 @@ describe('the leader’s catalog write for a member', () => {
         ...(server === undefined ? {} : { server }),
       });
       expect(command?.type).toBe(status === 'left' ? 'Deregister' : 'Register');
-      // `SkipNodeUpdate` intentionally differs from Consul. See the next test.
+      // `SkipNodeUpdate` is not compared. It intentionally differs from Consul, so that the leader does not overwrite
+      // the agent's registration (see the next test).
       const { SkipNodeUpdate: _, ...request } = command!.request as RegisterRequest;
       expect(payload).toMatchObject(withoutEmpty(request) as object);
     },
@@ -264,7 +268,7 @@ describe('the leader’s catalog write for a member', () => {
   });
 });
 
-/** Removes empty objects, which the recording lists field by field. */
+/** Removes empty objects before the comparison, because the recording spells out their zero-valued fields. */
 function withoutEmpty(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(
@@ -382,7 +386,7 @@ describe('filtered results', () => {
     expect(await nodesOf(request)).toEqual(expected);
   });
 
-  test('filtered results are the identical array while the state is unchanged', async () => {
+  test('a repeated filtered query returns the same array object until its result changes', async () => {
     const request = { ...dc, ServiceName: 'web', TagFilter: true, ServiceTags: ['blue'] };
     const first = (await call('Health.ServiceNodes', request)).Nodes;
     await put('k', '1');
@@ -391,7 +395,7 @@ describe('filtered results', () => {
     expect((await call('Health.ServiceNodes', request)).Nodes).not.toBe(first);
   });
 
-  test('filtered results are supported by all other list methods', async () => {
+  test('the other catalog, health and node dump methods also apply filters', async () => {
     const meta = { ...dc, NodeMetaFilters: { r: '1' } };
     expect((await call('Catalog.ListNodes', meta)).Nodes.map((node) => node.Node)).toEqual(['a']);
     expect([...(await call('Catalog.ListServices', meta)).Services]).toEqual([['web', ['Blue', 'x']]]);
@@ -415,7 +419,7 @@ describe('filtered results', () => {
     expect((await call('Catalog.NodeServiceList', filtered)).NodeServices.Services).toEqual([]);
   });
 
-  test('filtered results are null with index 1 for an unknown node', async () => {
+  test('the services of an unknown node are null with index 1', async () => {
     expect(await call('Catalog.NodeServices', { ...dc, Node: 'zz' })).toMatchObject({ Index: 1, NodeServices: null });
     expect((await call('Catalog.NodeServiceList', { ...dc, Node: 'zz' })).NodeServices).toEqual({
       Node: null,
@@ -423,7 +427,7 @@ describe('filtered results', () => {
     });
   });
 
-  test('filtered results are sorted by distance where coordinates are known', async () => {
+  test('instances are sorted by distance once their coordinates are known', async () => {
     const Source = { Datacenter: 'dc1', Node: 'self' };
     expect(await nodesOf({ Source })).toEqual(['a', 'b']);
     await register({ Node: '0', Service: service({ Service: 'web' }) });

@@ -1,4 +1,4 @@
-/** Large reads must run in time slices and still return a consistent view. */
+/** The number of records in each test, which is large enough that a read needs several time slices. */
 import { describe, expect, test } from 'vitest';
 import type { CallName } from '../../../src/model/index.ts';
 import { BusyClock } from '../../helpers/busy-clock.ts';
@@ -75,7 +75,7 @@ test('a blocking query on a large result returns on a change or at its timeout',
   const { Index } = await call('Health.ServiceNodes', query);
   const woken = call('Health.ServiceNodes', { ...query, MinQueryIndex: Index });
   const timedOut = call('Health.ServiceNodes', { ...query, MinQueryIndex: Index + 10 * many, MaxQueryTime: 1e9 });
-  // This many changes cause the list to be rebuilt in time slices.
+  // Deregistering half of the nodes makes the server rebuild the cached list in time slices.
   for (let at = 0; at < many / 2; at++) await call('Catalog.Deregister', { Node: `n${at}` });
   expect((await woken).Nodes.length).toBeLessThan(many);
   await clock.advance(2000);
@@ -84,7 +84,7 @@ test('a blocking query on a large result returns on a change or at its timeout',
 
 describe('large reads of one node or of keys', () => {
   const Node = 'n';
-  /** The number of clock reads per time slice. */
+  /** The number of steps that fit into one time slice. Each step reads the clock once. */
   const stepsPerSlice = 500;
   const rack = { rack: '1' };
 

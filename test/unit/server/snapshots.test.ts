@@ -20,7 +20,10 @@ beforeEach(async () => {
   runZeroDelayTimers(single.clock);
 });
 
-/** Runs zero-delay timers for real. A restore yields between time slices, and nothing else advances the clock here. */
+/**
+ * Runs zero-delay timers on the real event loop. A restore uses them to yield between time slices, and would hang
+ * because these tests do not advance the clock meanwhile.
+ */
 function runZeroDelayTimers(clock: VirtualClock): void {
   const after = clock.after.bind(clock);
   clock.after = (delayMs, callback) => {
@@ -57,7 +60,7 @@ describe('a standalone server', () => {
     expect(content.meta.Configuration.Servers).toMatchObject([{ Address: '127.0.0.1:8300' }]);
   });
 
-  test('a standalone server restores an archive with a greater index and accepts writes afterwards', async () => {
+  test('a standalone server restores an archive, keeps its index increasing and accepts writes afterwards', async () => {
     await put('before');
     const archive = await saved();
     await put('after');

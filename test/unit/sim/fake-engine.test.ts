@@ -69,7 +69,7 @@ describe('events', () => {
     );
   });
 
-  test('events are filtered by type and by the word before the colon', async () => {
+  test('events are filtered by type and by action, ignoring the part of the action after a colon', async () => {
     const subscription = subscribe({ types: ['container'], events: ['start', 'health_status'] });
     await clock.advance(0);
     const id = engine.run({ name: 'web', healthcheck: { Test: ['CMD', 'true'] } });
@@ -79,7 +79,7 @@ describe('events', () => {
     expect(subscription.actions).toEqual(['start', 'health_status: healthy']);
   });
 
-  test('since replays events from that exact time and then continues with live events', async () => {
+  test('the since option replays events from that exact time and then continues with live events', async () => {
     const first = subscribe();
     await clock.advance(0);
     const id = engine.run({ name: 'web' });
@@ -105,7 +105,7 @@ describe('events', () => {
     expect((await engine.listContainers({ all: false })).map(({ Id }) => Id)).toEqual([noisy]);
   });
 
-  test('an invalid since fails with status 500, as on a real engine', async () => {
+  test('an invalid since option fails with status 500, as on a real engine', async () => {
     const subscription = subscribe({ since: '10m' });
     await clock.advance(0);
     expect(subscription.ended.reason).toMatchObject({ statusCode: 500 });

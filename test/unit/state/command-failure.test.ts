@@ -1,4 +1,4 @@
-// Tests which commands are rejected up front, which fail after the commit, and which stop the server.
+// Tests which commands are rejected before they are proposed, which fail after the commit, and which stop the server.
 import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import {
@@ -86,7 +86,7 @@ describe('a committed command', () => {
     return applyEntry(store, 'Txn', { Ops });
   }
 
-  test('a committed command that exposes a bug is rolled back', () => {
+  test('a committed command that throws an unexpected TypeError is rolled back', () => {
     const store = new StateStore();
     expect(applyThrowing(store, new TypeError('bug'))).toBeInstanceOf(CommandFaultError);
     expect(store.kvGet('k')).toEqual({ index: 1, result: null });
@@ -95,9 +95,12 @@ describe('a committed command', () => {
   test.each([
     new RangeError('Maximum call stack size exceeded'),
     Object.assign(new Error('Cannot create a string'), { code: 'ERR_STRING_TOO_LONG' }),
-  ])('a committed command stops the server with %s, because other servers may apply it', (error) => {
-    expect(() => applyThrowing(new StateStore(), error)).toThrow(error);
-  });
+  ])(
+    'a committed command that throws %s stops the server, because other servers may apply it successfully',
+    (error) => {
+      expect(() => applyThrowing(new StateStore(), error)).toThrow(error);
+    },
+  );
 });
 
 describe('snapshots', () => {
@@ -148,7 +151,7 @@ describe('unusual names', () => {
     );
   });
 
-  test('deleting a node keeps the sessions of a node whose name extends it with NUL', () => {
+  test('deleting the node "a" keeps the sessions of a node whose name is "a", NUL and "b"', () => {
     const store = new StateStore();
     for (const Node of ['a', 'a\0b']) register(store, { Node });
     applyEntry(store, 'Session', { Op: 'create', Session: { ID: uuid, Node: 'a\0b' } });
@@ -174,8 +177,8 @@ describe('discovery chains', () => {
 
   test.each([
     ['nested too deeply', 257, ['a'], /nests more than 256 splitters/],
-    ['doubling at each level', 40, ['a', 'b'], /expands to more than 250000 splits/],
-  ])('splitters that are %s exceed a limit', (_, levels, names, text) => {
+    ['doubled at each level', 40, ['a', 'b'], /expands to more than 250000 splits/],
+  ])('splitters that are %s are rejected', (_, levels, names, text) => {
     const store = new StateStore();
     write(store, { Kind: 'proxy-defaults', Name: 'global', Config: { protocol: 'http' } });
     const splitter = (Name: string, next: number) =>
@@ -184,7 +187,7 @@ describe('discovery chains', () => {
         Name,
         Splits: names.map((one) => ({ Service: one + next, Weight: 100 / names.length })),
       }) as const;
-    // From the top down, each write compiles only two levels.
+    // The splitters are written from the top down, so each write compiles only two levels and stays within the limits.
     for (let level = 1; level < levels; level++)
       for (const one of names) write(store, splitter(one + level, level + 1));
     expect(() => write(store, splitter('top', 1))).toThrow(CallError);

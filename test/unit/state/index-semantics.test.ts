@@ -134,7 +134,7 @@ describe('recorded index changes', () => {
     "the indexes match Consul's after step %i: %s",
     (_, __, step) => {
       const logged = step.index_changes['last'];
-      // A request that the endpoint rejects never reaches the log.
+      // A step without a new last index was rejected by the endpoint before it reached the log, so it is not applied.
       if (logged !== undefined) {
         let outcome: unknown;
         try {
@@ -145,7 +145,7 @@ describe('recorded index changes', () => {
           if (!(error instanceof CallError)) throw error;
           outcome = error.message;
         }
-        // Records have more fields than their JSON form.
+        // The store's records have more fields than the recorded JSON response, so objects are compared partially.
         if (typeof step.response === 'object') expect(outcome).toMatchObject(step.response!);
         else expect(outcome).toBe(step.response);
       }

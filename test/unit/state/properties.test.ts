@@ -1,4 +1,5 @@
-// Compares random commands with a simple model: results, index changes, watcher notifications and object identity.
+// Applies random commands to the store and to a simple model, and compares results, index changes, watcher
+// notifications and object identity.
 import {
   type Arbitrary,
   array,
@@ -22,7 +23,10 @@ const serviceNames = ['web', 'api'];
 const statuses = ['passing', 'critical'];
 const keys = ['', 'a', 'a/b', 'a/b/c', 'ab', 'b', '\u00ff'];
 
-/** A service's ID determines its name and a check's ID its service, so no write moves a row between lists. */
+/**
+ * A random write. Each service ID always has the same name and each check ID the same service, so no write moves a row
+ * from one service's list to another.
+ */
 type Op =
   | { readonly op: 'node'; readonly node: string; readonly meta: string }
   | { readonly op: 'service'; readonly node: string; readonly name: string; readonly port: number }
@@ -77,7 +81,7 @@ function commandOf(op: Op, store: StateStore, model: Model): Command {
       return { type: 'Register', request: { ...dc, Node: op.node, Address: '', SkipNodeUpdate: true, Check } };
     }
     case 'broken': {
-      // Everything before the last check is valid and must be rolled back.
+      // Only the last check is invalid, so the store must roll back the node, the service and the first check.
       const Checks = [
         check({ Node: op.node, CheckID: 'c-', Status: 'warning' }),
         check({ Node: op.node, CheckID: 'bad', ServiceID: 'nowhere' }),
@@ -183,13 +187,13 @@ const queries: Readonly<Record<string, Query>> = {
     ]),
   ),
 };
-/** Queries whose result keeps its identity while it is unchanged. */
+/** Matches the queries that return the same result object as long as the result is unchanged. */
 const keepsIdentity = /^(catalog|health|key|nodes$|any$|passing$|checks)/;
 /**
  * Matches the queries whose index changes only when their watchers are notified, as long as the result is not empty.
  */
 const precise = /^(catalog|health|nodes$)/;
-/** Queries whose index drops to 1 when their subject is deleted. */
+/** Matches the queries whose index drops to 1 when the queried node is deleted. */
 const mayDecrease = /^node /;
 
 function expectResults(store: StateStore, model: Model): void {
@@ -247,8 +251,8 @@ test('results match a simple model, watchers get no missed or spurious notificat
         expectResults(store, model);
         for (const [name, query] of Object.entries(queries)) {
           const now = query(store);
-          // Deleting a tree leaves one tombstone, which a longer prefix does not see. That prefix may then use an older
-          // tombstone, so its index decreases, as it does in Consul.
+          // Deleting a tree leaves one tombstone at the deleted prefix. A query for a longer prefix does not see it and
+          // may use an older tombstone, so its index can decrease, as in Consul. Such queries are skipped.
           const deeper = /^(?:prefix|names) (.*)$/.exec(name)?.[1];
           if (op.op === 'delete-tree' && deeper?.startsWith(op.key) === true && deeper !== op.key) continue;
           const then = before.get(name)!;

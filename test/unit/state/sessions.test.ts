@@ -82,7 +82,7 @@ describe('creating a session', () => {
       { ServiceChecks: [{ ID: 'nope', Namespace: '' }] },
       "Missing check 'nope' registration",
     ],
-    ['an unknown check in the old form', { Checks: ['nope'] }, "Missing check 'nope' registration"],
+    ['an unknown check in the legacy Checks field', { Checks: ['nope'] }, "Missing check 'nope' registration"],
     ['a critical check', { NodeChecks: ['node-check', 'BAD'] }, "Check 'BAD' is in critical state"],
   ])('creating a session with %s is rejected', (_, session, problem) => {
     expect(() => create(session)).toThrow(new CallError(problem));
@@ -121,7 +121,7 @@ describe('the end of a session', () => {
     kvs('lock', 'b', one);
     kvs('lock', 'a', one);
     const [session] = store.session(one).result!;
-    // The commands spell the names in a different case, which must not matter.
+    // The commands spell the node and check names in a different case than the session, which must not matter.
     apply(command);
     expect(ids()).toEqual([]);
     expect([entry('a')?.Session, entry('a')?.LockIndex, entry('a')?.ModifyIndex]).toEqual(['', 1, store.lastIndex]);
@@ -193,7 +193,7 @@ describe('a lock', () => {
     create({ ID: two });
   });
 
-  test('a lock is acquired, held, released and acquired by another session', () => {
+  test('only the session that holds a lock can update or release it, and another session can acquire it afterwards', () => {
     const seen: unknown[] = [];
     const note = (outcome: unknown): unknown =>
       seen.push([outcome, entry('k')?.LockIndex, entry('k')?.Session, String(entry('k')?.Value)]);
@@ -422,7 +422,7 @@ test('locks match a simple model and never outlive their session, and a failed c
       });
       const model: Model = { nodes: new Map(), sessions: new Map(), kv: new Map() };
       for (const op of ops) {
-        // The leader never assigns an ID twice.
+        // The leader never reuses the ID of a live session, so such an operation is skipped.
         if (op.op === 'create' && model.sessions.has(op.id)) continue;
         const expected = applyToModel(op, model);
         const run = (): unknown => state.apply(state.lastIndex + 1, commandOf(op));
@@ -445,7 +445,8 @@ test('a transaction has the same effect as its operations in sequence, or no eff
       for (const ops of txns) {
         const asTxn = ops.map(txnOpOf);
         if (asTxn.some((op) => op === undefined)) {
-          // Session and deregistration operations are applied as separate commands.
+          // A group with a session or deregistration operation has no transaction form here, so it is applied as
+          // separate commands.
           for (const op of ops) {
             if (op.op === 'create' && model.sessions.has(op.id)) continue;
             if (applyToModel(op, model) !== undefined) state.apply(state.lastIndex + 1, commandOf(op));

@@ -96,7 +96,7 @@ describe('a Consul snapshot', () => {
     for (const size of [1, 7, 4096]) expect(written(restored(everyType, size)).equals(whole)).toBe(true);
   });
 
-  test('a Consul snapshot serves queries from its restored rows', () => {
+  test('the store serves queries from the rows of a restored Consul snapshot', () => {
     const store = restored(everyType);
     expect(store.nodes().result.map(({ Node }) => Node)).toContain('s11');
     expect(store.connectNodes('web').result.map(({ ServiceKind }) => ServiceKind)).toContain('connect-proxy');
@@ -224,8 +224,9 @@ describe('a restore', () => {
     expect(restore.finish().lastIndex).toBe(indexRows.length);
   });
 
-  test('a restore uses buffers that are not much larger than their content', () => {
-    // Off-heap allocations trigger a full garbage collection, which takes a second with a large state.
+  test('writing a snapshot uses buffers that are not much larger than their content', () => {
+    // Oversized buffers matter because off-heap allocations trigger a full garbage collection, which takes a second
+    // with a large state.
     const indexRows = Array.from({ length: 20_000 }, (_, at) => ({ Key: `service.s${at}`, Value: at + 1 }));
     const [, ...chunks] = writeSnapshot({ ...new StateStore().snapshot(), indexRows, highestRow: indexRows.length });
     chunks.pop();

@@ -7,9 +7,9 @@ test.each([
   '/v1/kv/a/./b',
   '/v1/kv/a//b',
   '/v1/kv/a%2F%2e%2E%2Fb',
-])('the UI does not request %s', (path) => expect(isCanonicalPath(path)).toBe(false));
+])('the path %s is not canonical, so the UI does not request it', (path) => expect(isCanonicalPath(path)).toBe(false));
 
 test.each(['/v1/kv/?keys&separator=/', '/v1/kv/a/', '/v1/kv/.env/a..b/...', '/v1/kv/a/%252e%252e', '/v1/kv/a?x=/../'])(
-  'the UI requests %s',
+  'the path %s is canonical, so the UI may request it',
   (path) => expect(isCanonicalPath(path)).toBe(true),
 );

@@ -47,7 +47,7 @@ test.each<[string, DatacenterView, object]>([
   }
 });
 
-test('stale data is reported with the time of its oldest part', () => {
+test('stale data is reported with the oldest sync time among its data types', () => {
   const parts = [copy('roles', lost), copy('tokens', lost, '2026-03-01T11:00:00Z'), copy('x')];
   const time = formatTime(Date.parse('2026-03-01T11:00:00Z'), nowMs);
   expect(datacenterRows([main, branch(...parts)], nowMs)[1]!.copy).toBe(`roles and tokens last synced ${time}`);

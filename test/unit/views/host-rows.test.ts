@@ -33,7 +33,7 @@ const unpublished = {
   meant: false,
 };
 
-test("problems are sorted first, then the newest, and a container's ports stay together", () => {
+test("host rows list problems first and then the newest containers, and keep a container's ports together", () => {
   const view = hostView({
     containers: [
       container('old', { services: [service('old')] }),
@@ -75,7 +75,7 @@ test('snippets use Compose or docker run syntax to match the container', () => {
   const composed = container('x-shop-1', { compose: { project: 'x', service: 'shop' } });
   const label = { what: 'label', name: 'SERVICE_CHECK_HTTP', value: 'yes' } as const;
   expect(snippetOf(label, plain)).toBe('--label SERVICE_CHECK_HTTP=yes');
-  // Without quotes, YAML would parse the value as a boolean.
+  // The value must be quoted, because YAML would otherwise parse `yes` as a boolean.
   expect(snippetOf(label, composed)).toBe('services:\n  shop:\n    labels:\n      SERVICE_CHECK_HTTP: "yes"');
   expect(snippetOf({ ...label, value: "a b'c" }, plain)).toBe(String.raw`--label 'SERVICE_CHECK_HTTP=a b'\''c'`);
   const port = { what: 'port', name: '80/tcp', value: '8080' } as const;

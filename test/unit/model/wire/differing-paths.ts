@@ -1,4 +1,4 @@
-// Compares decoded msgpack by path.
+// Compares two decoded msgpack values and reports the field paths at which they differ.
 
 /** Yields the paths at which two values differ. With `sparse`, fields that only `b` has are ignored. */
 export function* differingPaths(a: unknown, b: unknown, path = '', sparse = false): Generator<string> {

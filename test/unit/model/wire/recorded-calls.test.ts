@@ -40,14 +40,15 @@ const recorded = readdirSync(folder)
     return vectors.map((vector, i) => ({
       ...vector,
       title: `${file} #${i} ${vector.method} ${vector.note ?? ''}`,
-      // The recording's test client omitted fields that it did not need, which Consul never does.
+      // These requests came from a test client that omits unneeded fields, so the comparison ignores fields that only
+      // the re-encoded request has.
       sparse: file === 'errors.json' || /own test client/.test(vector.note ?? ''),
     }));
   })
   .filter(({ method, request_body_hex: hex }) => method !== undefined && hex !== undefined);
 
 describe('recorded calls', () => {
-  test('recorded calls exist in the fixtures, and every method has a shape', () => {
+  test('the fixtures contain more than 250 recorded calls, and each recorded method has a wire shape', () => {
     expect(recorded.length).toBeGreaterThan(250);
     expect(recorded.map(({ method }) => method!).filter((method) => !shapes.has(method))).toEqual([]);
   });

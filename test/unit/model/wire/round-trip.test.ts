@@ -76,7 +76,7 @@ describe('every shape', () => {
 
   const none = ['ConfigEntry.Apply', 'ConfigEntry.Delete'];
   test.each(Object.keys(shapes).filter((method) => !none.includes(method)))(
-    '%s decodes nil to its zero value',
+    'the request and reply shapes of %s decode nil to their zero values',
     (method) => {
       const { request, reply } = shapes[method]!;
       for (const shape of [request, reply]) {

@@ -59,7 +59,7 @@ const json = (response: ServerResponse, status: number, body: unknown): void => 
 };
 
 describe('requests', () => {
-  test('requests negotiate the API version once and use the engine’s if it is older', async () => {
+  test('concurrent requests negotiate the API version once, and use the engine’s version if it is older than the client’s', async () => {
     handleRequest = (_request, response) => json(response, 200, []);
     const docker = engine();
     await Promise.all([docker.listContainers({ all: true }), docker.listContainers({ all: false })]);
@@ -70,7 +70,7 @@ describe('requests', () => {
     ]);
   });
 
-  test('requests work through a proxy that allows only /_ping and versioned paths, and name a request that it denies', async () => {
+  test('requests work through a proxy that allows only /_ping and versioned paths, and the error names a denied request', async () => {
     server.removeAllListeners('request').on('request', ({ url = '' }: IncomingMessage, response: ServerResponse) => {
       if (url === '/_ping') response.writeHead(200, { 'Api-Version': '1.54' }).end('OK');
       else if (url === '/v1.54/version') json(response, 200, { ApiVersion: '1.54', MinAPIVersion: '1.52' });
@@ -82,13 +82,13 @@ describe('requests', () => {
     await expect(docker.info()).rejects.toThrow('denied GET /info with status 403; allow this request');
   });
 
-  test('requests escape the ID', async () => {
+  test('the container ID is URL-encoded in the request path', async () => {
     handleRequest = (_request, response) => json(response, 200, { Id: 'x' });
     await engine().inspectContainer('a/b c');
     expect(requests).toContain('GET /v1.41/containers/a%2Fb%20c/json');
   });
 
-  test('requests turn an error response into an EngineError with its status and message', async () => {
+  test('an error response becomes an EngineError with its status and message', async () => {
     handleRequest = (_request, response) => json(response, 404, { message: 'No such container: x' });
     await expect(engine().inspectContainer('x')).rejects.toEqual(new EngineError('No such container: x', 404));
     handleRequest = (_request, response) => response.writeHead(500).end('plain text');
@@ -113,7 +113,7 @@ describe('requests', () => {
     });
   });
 
-  test('requests fail by their timeout if the connection breaks during the response', async () => {
+  test('a request fails no later than its timeout if the connection breaks during the response', async () => {
     handleRequest = (_request, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('{"half');
       setImmediate(() => response.destroy());
@@ -129,7 +129,7 @@ describe('requests', () => {
     expect(error).toBeInstanceOf(EngineError);
   });
 
-  test('requests reject with the reason of an abort', async () => {
+  test('an aborted request rejects with the abort reason', async () => {
     handleRequest = () => undefined;
     const abort = new AbortController();
     const running = engine().info(abort.signal);
@@ -138,7 +138,7 @@ describe('requests', () => {
   });
 });
 
-test('concurrent execs in 30 containers all run, and no request formats the open connections', async () => {
+test('concurrent execs in 30 containers all succeed, and no request calls util.inspect on an open socket', async () => {
   let formatted = 0;
   const count = (): string => {
     formatted++;

@@ -31,7 +31,7 @@ describe('the engine endpoint', () => {
     expect(engineEndpoint(env)).toMatchObject(expected);
   });
 
-  test('tests do not use the default engine, which has the developer’s containers', () => {
+  test('the test environment does not select the default engine, which runs the developer’s containers', () => {
     expect(engineEndpoint(process.env)).not.toEqual(engineEndpoint({}));
   });
 
@@ -39,7 +39,7 @@ describe('the engine endpoint', () => {
     expect(engineEndpoint({ DOCKER_HOST: 'tcp://h' }, 'unix:///x')).toMatchObject({ socketPath: '/x' });
   });
 
-  test('TLS uses the files in DOCKER_CERT_PATH and names a missing one', () => {
+  test('TLS uses the files in DOCKER_CERT_PATH, and the error names a missing file', () => {
     const dir = mkdtempSync(join(tmpdir(), 'portolan-certs-'));
     try {
       const env = { DOCKER_HOST: 'tcp://h', DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: dir };
@@ -117,7 +117,7 @@ describe('the engine endpoint', () => {
     });
   });
 
-  test('an unusable address is rejected with Consul’s message or a hint', () => {
+  test('an unusable DOCKER_HOST is rejected with Consul’s message or with the supported formats', () => {
     expect(() => engineEndpoint({ DOCKER_HOST: '/var/run/docker.sock' })).toThrow(
       'unable to parse docker host `/var/run/docker.sock`',
     );

@@ -21,11 +21,11 @@ describe('the event stream', () => {
     );
   });
 
-  test('the event stream keeps all 19 digits of timeNano, also when a label imitates it', () => {
+  test('the event stream keeps all 19 digits of timeNano, even if a label contains the text "timeNano"', () => {
     expect(parseEvent(line('1795168321901857301', 'x"timeNano":5'))?.timeNano).toBe('1795168321901857301');
   });
 
-  test('the event stream falls back to seconds without timeNano', () => {
+  test('the event stream derives timeNano from the time in seconds if the field is missing', () => {
     const text = '{"Type":"container","Action":"die","Actor":{"ID":"a"},"time":5}';
     expect(parseEvent(text)).toMatchObject({ timeNano: '5000000000', Actor: { Attributes: {} } });
   });

@@ -1,5 +1,5 @@
-// Tests the order of the steps that kill a command, against a scripted engine. test/engine/docker-check.test.ts
-// verifies on a real engine that each method kills the command.
+// Tests the order of the steps that kill a timed-out command, against a mock engine. test/engine/docker-check.test.ts
+// verifies on a real engine that each kill method works.
 import { PassThrough } from 'node:stream';
 import * as fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
@@ -107,7 +107,7 @@ describe('a timed-out command', () => {
     expect(counters.get('docker.exec.orphan')).toBe(1);
   });
 
-  test('a timed-out command that could not be killed is killed once, before the next run in its container', async () => {
+  test('a failed kill of a timed-out command is retried once, before the next command in the same container', async () => {
     killer = { errorStatus: 409 };
     const first = exec.run('web', options);
     await clock.advance(10_000);

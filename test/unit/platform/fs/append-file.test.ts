@@ -41,7 +41,7 @@ describe.each<[string, () => { readonly file: AppendFile; readonly content: () =
     expect(content()).toBe(`${Array.from({ length: 200 }, (_, i) => `${i}\n`).join('')}end\n`);
   });
 
-  test('the file holds the replacement and the later appends', async () => {
+  test('after replace, the file holds only the new content and the later appends', async () => {
     const { file, content } = open();
     file.append('old\n');
     await file.sync();

@@ -11,13 +11,13 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(root, { recursive: true }));
 
-/** Leaves stale sockets, like a killed process. */
+/** Creates socket files without a listener, as a killed agent leaves them. */
 function leaveStaleSockets(...names: string[]): void {
   const script = `for (const name of process.argv.slice(1)) net.createServer().listen(name); process.kill(process.pid, 9)`;
   spawnSync(process.execPath, ['-e', script, ...names], { cwd: root });
 }
 
-test('exactly one of many simultaneous attempts wins, and it deletes the stale sockets', async () => {
+test('exactly one of many simultaneous lock attempts succeeds, and it deletes the stale sockets', async () => {
   leaveStaleSockets('agent-0123456789abcdef.lock', 'agent-fedcba9876543210.bind');
   expect(readdirSync(root)).toHaveLength(2);
   for (let round = 0; round < 10; round++) {

@@ -35,7 +35,7 @@ describe('the data directory', () => {
   test('the data directory keeps the old file and leaves no temporary file when a write fails', async () => {
     const files = await openDataDirectory(root);
     await files.write('services/a', 'old', { sync: true });
-    // A file cannot be renamed over a non-empty directory.
+    // Makes the next write fail, because a file cannot be renamed over a non-empty directory.
     mkdirSync(join(root, 'services/b/c'), { recursive: true });
     await expect(files.write('services/b', 'new', { sync: true })).rejects.toThrow();
     expect(readdirSync(join(root, 'services'))).toEqual(['a', 'b']);

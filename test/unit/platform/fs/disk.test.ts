@@ -92,7 +92,7 @@ describe('a crash', () => {
     return found;
   }
 
-  test('a crash preserves a synced name and content', async () => {
+  test('a file survives a crash if both its content and its directory were synced', async () => {
     const synced = async (disk: Disk): Promise<void> => {
       const file = await disk.open('file', { create: true });
       await file.write(bytes('content'), 0);
@@ -120,7 +120,7 @@ describe('a crash', () => {
     expect(found.size).toBe(4);
   });
 
-  test('a crash prevents further operations from finishing', async () => {
+  test('an operation that starts after a crash never finishes', async () => {
     const disk = faulty();
     const mounted = disk.mount();
     const file = await mounted.open('file', { create: true });

@@ -55,7 +55,8 @@ function directory(): string {
 }
 
 describe('the text format', () => {
-  // Lines of golden/cli/agent-client-lifecycle.txt, agent-bad-service.txt, agent-retry-max.txt and agent-server-sigint.txt.
+  // The expected lines come from golden/cli/agent-client-lifecycle.txt, agent-bad-service.txt, agent-retry-max.txt and
+  // agent-server-sigint.txt.
   const lines: [string, LogLevel, string, string, LogFields?][] = [
     [
       '    2026-11-20T10:14:02.104Z [INFO]  agent.client.serf.lan: serf: EventMemberJoin: cl 127.0.0.2\n',
@@ -221,7 +222,7 @@ describe('the level', () => {
     expect(written).toEqual(['    2026-11-20T10:14:02.104Z [DEBUG] agent.http: after\n']);
   });
 
-  test('the level prevents a disabled call from reading its fields', () => {
+  test('a call below the log level does not read its fields', () => {
     const { logger } = open({ level: 'warn' });
     const fields = Object.defineProperty({}, 'expensive', {
       enumerable: true,
@@ -251,7 +252,7 @@ describe('colour', () => {
 });
 
 describe('a monitor client', () => {
-  test('a monitor client gets lines below the level of stdout, without indentation, in its requested format', () => {
+  test('a monitor client receives unindented lines in its requested level and format, even below the level of stdout', () => {
     const { logger, written, subscribe, runDeferred } = open({ level: 'error' });
     const text: string[] = [];
     const json: string[] = [];
@@ -386,7 +387,7 @@ describe('the log file', () => {
     expect(readdirSync(path).filter((name) => name.startsWith('other-1-'))).toHaveLength(1);
   });
 
-  test('the log file fails with a suggested fix if its directory does not exist', () => {
+  test('opening the log file fails with a suggested fix if its directory does not exist', () => {
     const path = join(directory(), 'missing');
     expect(() => open({ file: { path: `${path}/` } })).toThrow(
       new RegExp(`log_file: cannot open .*ENOENT.*Create the directory ${path}`),

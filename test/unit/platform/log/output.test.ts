@@ -4,7 +4,7 @@ import { logBufferBytesMax, LogOutput } from '../../../../src/platform/log/outpu
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** A descriptor that accepts `room` bytes and then fails with `code`. */
+/** Creates a LogOutput on a fake file descriptor that accepts `room` bytes and then fails with `code`. */
 function open(code: string, room: number) {
   const device = { text: '', room };
   const output = new LogOutput((bytes) => {

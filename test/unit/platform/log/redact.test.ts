@@ -36,14 +36,26 @@ describe('redaction', () => {
     ['a token in a URL whatever its case', 'x', { url: '/v1/agent/monitor?Token=s3cret' }],
     ['a password in a URL', 'x', { error: 'Post "https://user:s3cret@127.0.0.1/": refused' }],
     ['a password that contains @', 'x', { url: 'http://me@example.com:a@s3cret@127.0.0.1/' }],
-    ['the key of a join string', 'joining', { lan_addresses: ['provider=aws secret_access_key=s3cret tag_key=a'] }],
-    ['a quoted key of a join string', 'joining', { lan_addresses: ['provider=aws secret_access_key="my s3cret"'] }],
-    ['the key of a join string in a path', 'x', { url: '/v1/agent/join/provider=aws%20secret_access_key%3Ds3cret' }],
+    [
+      'the secret key of a cloud auto-join string',
+      'joining',
+      { lan_addresses: ['provider=aws secret_access_key=s3cret tag_key=a'] },
+    ],
+    [
+      'the quoted secret key of a cloud auto-join string',
+      'joining',
+      { lan_addresses: ['provider=aws secret_access_key="my s3cret"'] },
+    ],
+    [
+      'the secret key of a cloud auto-join string in a URL path',
+      'x',
+      { url: '/v1/agent/join/provider=aws%20secret_access_key%3Ds3cret' },
+    ],
     ['a token in the path of the legacy ACL API', 'x', { url: '/v1/acl/info/s3cret' }],
     ['a token on a command line', 'x', { script: 'consul kv get --token=s3cret -http-addr=x a' }],
     ['a token after its flag', 'x', { script: 'consul kv get -token s3cret-0001 a' }],
-    ['a header', 'x', { script: "curl -H 'X-Consul-Token: s3cret' http://127.0.0.1" }],
-    ['an Authorization header', 'x', { error: new Error('refused (Authorization: Bearer s3cret)') }],
+    ['a token in an X-Consul-Token header', 'x', { script: "curl -H 'X-Consul-Token: s3cret' http://127.0.0.1" }],
+    ['a token in an Authorization header', 'x', { error: new Error('refused (Authorization: Bearer s3cret)') }],
     ['a token in a record', 'x', { request: { Name: 'a', Token: 's3cret' } }],
     ['a token in a quoted body', 'cannot read {"SecretID": "s3cret"}', undefined],
   ])('a log line never contains %s', (_, message, fields) => {
@@ -71,7 +83,7 @@ test('a secret that is cut by the length limit is still hidden', () => {
   expect(open().write(`${padding} http://u:s3cret${'y'.repeat(100)}@host`)).not.toContain('s3cret');
 });
 
-// With a quadratic pattern, each of these inputs takes minutes and exceeds the test timeout.
+// If a redaction pattern took quadratic time, each of these inputs would take minutes and exceed the test timeout.
 test.each(['token', 'a', '-', ' -token', ' ', '\\', '"secret', 'secret', '://a:', ':', 'authorization ', 'token="'])(
   'redaction of a megabyte of %j finishes',
   (unit) => {

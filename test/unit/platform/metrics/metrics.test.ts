@@ -65,7 +65,7 @@ describe('an interval', () => {
     });
   });
 
-  test('a metrics interval is passed to the listeners when it ends', () => {
+  test('a metrics interval is passed to the subscribed listeners when it ends', () => {
     const { clock, metrics, onInterval } = open();
     const ended: string[] = [];
     const leave = onInterval(({ Counters }) => void ended.push(Counters.map(({ Name }) => Name).join()));
@@ -114,7 +114,7 @@ describe('an interval', () => {
     expect(Counters.find(({ Labels }) => Labels['n'] === '0')).toMatchObject({ Sum: 2 });
   });
 
-  test('a metrics interval has the gauges that collect sets at its end', () => {
+  test('the collect callback updates the gauges at the end of each metrics interval', () => {
     let value = 0;
     const { clock, snapshot } = open({ collect: (metrics) => metrics.gauge(['runtime', 'x'], ++value) });
     expect(snapshot().Gauges).toMatchObject([{ Value: 1 }]);
@@ -124,7 +124,7 @@ describe('an interval', () => {
     expect(snapshot().Gauges).toMatchObject([{ Value: 3 }]);
   });
 
-  test('a metrics interval no longer ends after stop', () => {
+  test('the collect callback is no longer called after stop', () => {
     let calls = 0;
     const { clock, stop } = open({ collect: () => void calls++ });
     stop();
@@ -202,7 +202,7 @@ describe('Prometheus text', () => {
     );
   });
 
-  test('the Prometheus exporter has help texts with any prefix and host name, including for names with variable parts', () => {
+  test('the Prometheus exporter finds the help text of a metric with any prefix, host name or variable name part', () => {
     const { metrics, prometheus } = open({
       prometheusRetentionMs: 60_000,
       prefix: 'a.b',
@@ -220,7 +220,7 @@ describe('Prometheus text', () => {
     ]);
   });
 
-  test('quantiles of an idle summary are NaN', () => {
+  test('the quantiles of a summary without recent samples are NaN', () => {
     const { clock, metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.sample(['s'], 5);
     clock.advanceSync(10_001);
@@ -245,7 +245,7 @@ describe('Prometheus text', () => {
     expect(prometheus()).toBe('# HELP consul_q consul_q\n# TYPE consul_q counter\nconsul_q{service="here"} 1\n');
   });
 
-  test('the Prometheus exporter escapes label values and cleans names', () => {
+  test('the Prometheus exporter escapes label values and replaces invalid characters in names', () => {
     const { metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.count(['q'], 1, [{ name: 'a-b', value: 'x"y\\z\nw' }]);
     expect(prometheus()).toContain('consul_q{a_b="x\\"y\\\\z\\nw"} 1\n');
@@ -253,7 +253,7 @@ describe('Prometheus text', () => {
     expect(prometheusName(['9lives'])).toBe('_9lives');
   });
 
-  test('the Prometheus exporter writes infinities as Prometheus reads them', () => {
+  test('the Prometheus exporter writes infinities as +Inf and -Inf', () => {
     const { metrics, prometheus } = open({ prometheusRetentionMs: 60_000 });
     metrics.gauge(['up'], Number.POSITIVE_INFINITY);
     metrics.gauge(['down'], Number.NEGATIVE_INFINITY);
@@ -337,7 +337,7 @@ describe('runtime metrics', () => {
     expect(gauges.get('consul.runtime.sys_bytes')).toBeGreaterThan(gauges.get('consul.runtime.alloc_bytes')!);
     expect(gauges.has('consul.runtime.num_goroutines')).toBe(true);
     expect([...gauges.values()].filter((value) => !Number.isFinite(value))).toEqual([]);
-    // The pattern is from golden/http/metrics-prometheus.json.
+    // The expected pattern is copied from golden/http/metrics-prometheus.json.
     expect(prometheus()).toMatch(/# TYPE consul_runtime_alloc_bytes gauge\nconsul_runtime_alloc_bytes [0-9.e+]+\n/);
     expect(prometheus()).toMatch(/\nprocess_resident_memory_bytes \d+\n/);
     runtime.stop();

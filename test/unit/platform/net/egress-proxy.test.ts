@@ -1,4 +1,4 @@
-// Uses a CONNECT proxy and a server whose name only the proxy can resolve.
+// Tests outgoing requests with a CONNECT proxy and a server whose name only the proxy can resolve.
 import { createServer as createProxy, type Server } from 'node:http';
 import { createServer } from 'node:https';
 import { type AddressInfo, connect } from 'node:net';

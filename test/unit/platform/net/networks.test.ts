@@ -106,7 +106,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     client.close();
   });
 
-  test('packets keep their bytes when the sender reuses its buffer', async () => {
+  test('received packets keep their own bytes when a later packet arrives', async () => {
     const { datagrams, until, settle } = makeWorld();
     const seen: Uint8Array[] = [];
     const server = await settle(datagrams.bind(anyPort, (packet) => seen.push(packet)));
@@ -121,7 +121,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     server.close();
   });
 
-  test('packets need a port that is not yet bound, and close frees it', async () => {
+  test('binding fails on a port that is in use, and close frees the port', async () => {
     const { datagrams, settle } = makeWorld();
     const first = await settle(datagrams.bind(anyPort, () => {}));
     await expect(settle(datagrams.bind(first.local, () => {}))).rejects.toThrow('address already in use');
@@ -145,7 +145,7 @@ describe.each(worlds)('%s packets', (_, makeWorld) => {
     expect(() => socket.send(new Uint8Array(3), socket.local)).not.toThrow();
   });
 
-  test('packets cannot be received on a non-local address', async () => {
+  test('binding fails on a non-local address', async () => {
     const { datagrams, settle } = makeWorld();
     await expect(settle(datagrams.bind({ address: '192.0.2.1', port: 0 }, () => {}))).rejects.toThrow(
       'cannot assign requested address',
@@ -244,7 +244,7 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     await world.until(() => seenHere.closed !== undefined);
     expect(seenHere.closed).toBeNull();
     await world.until(() => seenThere.ended);
-    // The other end detects the full close only when it writes.
+    // The other end detects the full close only when it writes, so it writes until it is closed.
     while (seenThere.closed === undefined) {
       there.write(Buffer.from('anyone?'));
       await world.tick();
@@ -263,14 +263,14 @@ describe.each(worlds)('%s streams', (_, makeWorld) => {
     );
   });
 
-  test('streams stop connecting on abort', async () => {
+  test('connecting with an aborted signal rejects with the abort reason', async () => {
     const world = makeWorld();
     const reason = new Error('changed my mind');
     const options = { timeoutMs, signal: AbortSignal.abort(reason) };
     await expect(world.settle(world.streams.connect({ address, port: 9 }, options))).rejects.toBe(reason);
   });
 
-  test('streams cannot listen on a port that is in use', async () => {
+  test('listening fails on a port that is in use', async () => {
     const world = makeWorld();
     const listener = await world.settle(world.streams.listen(anyPort, () => {}));
     await expect(world.settle(world.streams.listen(listener.local, () => {}))).rejects.toThrow('already in use');

@@ -60,7 +60,7 @@ function fulfilled(result: PromiseSettledResult<TlsStream>): TlsStream {
 
 test('data flows in both directions, and each direction closes independently', async () => {
   const ends = await connectPair({ serverName: 'server.dc1.consul' }).catch(() => undefined);
-  // The test certificates have only a common name, so name verification can fail.
+  // The test certificates have only a common name, so name verification can fail. The test then connects without it.
   const { client, server } = ends?.client.status === 'fulfilled' ? ends : await connectPair({});
   const [a, b] = [fulfilled(client), fulfilled(server)];
   const [seenA, seenB] = [record(a), record(b)];
@@ -102,7 +102,7 @@ test('unread data is not lost when both directions have ended', async () => {
     b.write(large);
     b.end();
     await waitUntil('the end of the first direction', () => seenB.ended);
-    // A large write cannot finish until the reader starts.
+    // A large write cannot finish until the reader starts, so the test waits for the close only after the small write.
     await waitUntil('the writer to close', () => size > 10_000 || seenB.closed !== undefined);
     const seenA = record(a);
     await waitUntil('the close', () => seenA.closed !== undefined);
@@ -110,7 +110,7 @@ test('unread data is not lost when both directions have ended', async () => {
   }
 });
 
-test('a half-close of the underlying connection ends the peer’s input, and its response still arrives', async () => {
+test('a TCP half-close without close_notify ends the server’s input, and the client still receives the response', async () => {
   const { client, server } = await connectPair({ sendCloseNotify: false });
   const [a, b] = [fulfilled(client), fulfilled(server)];
   const [seenA, seenB] = [record(a), record(b)];

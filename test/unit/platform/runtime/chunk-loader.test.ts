@@ -8,7 +8,7 @@ import { wrapChunk } from '../../../helpers/bundle-chunk.ts';
 let folder: string;
 
 beforeEach(() => {
-  // The code cache would otherwise be saved later, into a directory that has been removed.
+  // Fake timers and the mock of `process.once` stop the code cache from being saved later, into a removed directory.
   vi.useFakeTimers();
   vi.spyOn(process, 'once').mockReturnValue(process);
   folder = mkdtempSync(join(tmpdir(), 'portolan-parts-'));

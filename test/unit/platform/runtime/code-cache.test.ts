@@ -44,25 +44,28 @@ describe('compiled code', () => {
   test.each([
     ['small', ''],
     ['large', ' '.repeat(200_000)],
-  ])('compiled code of a %s source is rejected for another source or chunk, or if it is corrupt', (_size, rest) => {
-    const source = Buffer.from(`(function answer() { return 42; })${rest}`);
-    const made = code();
-    cache.write('agent-AA.cjs', source, () => made);
-    expect(cache.read('agent-AA.cjs', source)).toEqual(made);
-    expect(cache.read('agent-AA.cjs', Buffer.from(source.toString().replace('42', '43')))).toBeUndefined();
-    expect(cache.read('agent-AB.cjs', source)).toBeUndefined();
-    const [file] = files();
-    const kept = readFileSync(file!);
-    for (const damaged of [
-      Buffer.alloc(0),
-      kept.subarray(0, 32),
-      kept.subarray(0, -1),
-      flipped(kept, kept.length >> 1),
-    ]) {
-      writeFileSync(file!, damaged);
-      expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
-    }
-  });
+  ])(
+    'compiled code of a %s source is rejected if the source or the chunk name differs, or if the file is corrupt',
+    (_size, rest) => {
+      const source = Buffer.from(`(function answer() { return 42; })${rest}`);
+      const made = code();
+      cache.write('agent-AA.cjs', source, () => made);
+      expect(cache.read('agent-AA.cjs', source)).toEqual(made);
+      expect(cache.read('agent-AA.cjs', Buffer.from(source.toString().replace('42', '43')))).toBeUndefined();
+      expect(cache.read('agent-AB.cjs', source)).toBeUndefined();
+      const [file] = files();
+      const kept = readFileSync(file!);
+      for (const damaged of [
+        Buffer.alloc(0),
+        kept.subarray(0, 32),
+        kept.subarray(0, -1),
+        flipped(kept, kept.length >> 1),
+      ]) {
+        writeFileSync(file!, damaged);
+        expect(cache.read('agent-AA.cjs', source)).toBeUndefined();
+      }
+    },
+  );
 
   test('compiled code is rejected if other users could have written it', () => {
     cache.write('agent-AA.cjs', source, code);
@@ -107,7 +110,7 @@ describe('compiled code', () => {
   });
 });
 
-test('a chunk runs once, has its file name, loads other chunks and is cached after start-up', () => {
+test('a chunk runs once, receives its path as __filename, can load other chunks and is cached after start-up', () => {
   writeFileSync(
     join(program, 'one-1.cjs'),
     wrapChunk('exports.two = portolanLoadPart("two-2.cjs"); exports.file = __filename;'),

@@ -23,7 +23,7 @@ function observe(policy: HeapPolicy, share: number, times: number): string {
   return policy.modeWith(0);
 }
 
-test('the heap stays small until there is load', () => {
+test('the GC mode stays small until the load is high for several consecutive samples', () => {
   const policy = new HeapPolicy();
   expect(observe(policy, idle, 100)).toBe('small');
   expect(observe(policy, between, 100)).toBe('small');
@@ -32,7 +32,7 @@ test('the heap stays small until there is load', () => {
   expect(observe(policy, busyUtilization, busySamples)).toBe('fast');
 });
 
-test('the heap becomes small again only after a sustained idle period', () => {
+test('the GC mode changes from fast to small only after a sustained idle period', () => {
   const policy = new HeapPolicy();
   observe(policy, 1, busySamples);
   expect(observe(policy, idle, idleSamples - 1)).toBe('fast');
@@ -74,7 +74,7 @@ test('buffers count towards the heap limit in fast mode, if V8 supports it', () 
   expect(flagsOf('fast', 20)).not.toContain(counted);
 });
 
-test('repeated major GCs end low-memory mode at once', () => {
+test('two major GCs in quick succession end low-memory mode at once', () => {
   const policy = new HeapPolicy();
   observe(policy, idle, 100);
   policy.recordMajorGc(0);
@@ -96,7 +96,10 @@ test.each([
   expect(isGcTuningEnabled(version, { PORTOLAN_GC_TUNING: setting })).toBe(expected);
 });
 
-/** On other versions the agent sets no flags, so what V8 does with them does not matter. */
+/**
+ * Whether GC tuning supports this Node.js version. On other versions the agent sets no V8 flags, so the tests of those
+ * flags are skipped.
+ */
 const isTuned = isGcTuningEnabled(process.versions.node, {});
 
 test.runIf(isTuned)('V8 stops growing the young generation when the flag is set at run time', () => {
@@ -146,7 +149,7 @@ describe('at run time', () => {
     });
   });
 
-  test('the goal of short pauses never enables low-memory mode', () => {
+  test('GC tuning with the goal "short pauses" never enables low-memory mode', () => {
     vi.clearAllTimers();
     setFlags.mockClear();
     startGcTuning('short pauses');
@@ -155,7 +158,7 @@ describe('at run time', () => {
     expect(flags.filter((flag) => flag.endsWith('optimize-for-size'))).toEqual(['--no-optimize-for-size']);
   });
 
-  test('the growth percentage stays constant while a fast heap grows', () => {
+  test('the heap growth percentage is set only once in fast mode, however large the heap becomes', () => {
     vi.clearAllTimers();
     setFlags.mockClear();
     const statistics = v8.getHeapStatistics();
@@ -169,7 +172,7 @@ describe('at run time', () => {
     expect(flags.filter((flag) => flag.startsWith('--heap-growing-percent'))).toEqual(['--heap-growing-percent=100']);
   });
 
-  test('the mode is evaluated on each collection, not only on each sample', () => {
+  test('the GC mode is re-evaluated after each garbage collection, not only on the sampling timer', () => {
     const statistics = v8.getHeapStatistics();
     const heapStatistics = vi.spyOn(v8, 'getHeapStatistics');
     const after = (usedBytes: number): string | undefined => {

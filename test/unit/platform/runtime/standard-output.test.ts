@@ -30,7 +30,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-test('short output to a pipe bypasses the stream, and further output uses it in order', async () => {
+test('short output is written directly to a pipe, and long output and everything after it go through the stream in order', async () => {
   const path = join(folder, 'pipe');
   execFileSync('mkfifo', [path]);
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -60,12 +60,12 @@ test('output to a file never uses the stream, and its errors are reported', () =
   expect(streamed).toEqual([]);
 });
 
-test('a full pipe does not block, because the stream takes the rest', async () => {
+test('a write to a full pipe does not block, because it falls back to the stream', async () => {
   const path = join(folder, 'pipe');
   execFileSync('mkfifo', [path]);
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const full = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
-  // Fills the pipe.
+  // The loop below fills the pipe, so that the first write of `filler` finds it full.
   const filler = new StandardOutput(full, openStream, onFileError);
   while (streamed.length === 0) new StandardOutput(full, openStream, onFileError).write('x'.repeat(4_096));
   streamed = [];
@@ -77,7 +77,7 @@ test('a full pipe does not block, because the stream takes the rest', async () =
   closeSync(reader);
 });
 
-test('a closed pipe is left for the stream to report', () => {
+test('a write to a closed pipe falls back to the stream, which reports the error', () => {
   const path = join(folder, 'pipe');
   execFileSync('mkfifo', [path]);
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -91,7 +91,7 @@ test('a closed pipe is left for the stream to report', () => {
 test.each([
   { device: '/dev/null', expected: [] },
   { device: '/dev/zero', expected: ['short'] },
-])('/dev/null is the only device that bypasses the stream: $device', ({ device, expected }) => {
+])('output bypasses the stream for /dev/null and for no other device: $device', ({ device, expected }) => {
   const descriptor = openSync(device, 'w');
   new StandardOutput(descriptor, openStream, onFileError).write('short');
   closeSync(descriptor);

@@ -129,7 +129,7 @@ describe('requests', () => {
     expect(lastLogs).toEqual([0, 1, 2]);
   });
 
-  test('requests for votes do not wait behind entries', async () => {
+  test('vote requests do not wait for pending AppendEntries requests', async () => {
     const { client, settle } = connected((request) =>
       request.rpc === 'requestVote' ? Promise.resolve(voted) : new Promise(() => {}),
     );
@@ -240,7 +240,7 @@ describe('a snapshot', () => {
     expect(dialled.map(({ closed }) => closed)).toEqual([true]);
   });
 
-  test('a snapshot that is not read is discarded, so that the next request can be parsed', async () => {
+  test('a snapshot body that the handler does not read is discarded, so that the next request can be parsed', async () => {
     const { server } = connected(() => Promise.resolve(installed));
     const pair = streamPair();
     const { a, b } = pair;

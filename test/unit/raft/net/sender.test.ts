@@ -4,7 +4,7 @@ import type { LogStore, RaftRequest, RaftResponse, SnapshotStore } from '../../.
 import { Sender } from '../../../../src/raft/net/sender.ts';
 import { command, disconnectedTransport, quietLogger } from '../support.ts';
 
-test('a run of large entries is limited to a request size that a follower accepts', async () => {
+test('a batch of large entries is limited to a request size that a follower accepts', async () => {
   const Data = Buffer.alloc(20 * 1024 * 1024);
   const log: Pick<LogStore, 'read'> = { read: async (from) => [{ ...command(from), Data }] };
   const sent: (number | undefined)[] = [];

@@ -81,7 +81,7 @@ describe('requests', () => {
   test.each(known.filter(({ outcome }) => outcome !== undefined).map((v) => [v.name, v] as const))(
     'requests that Consul cannot decode are rejected: %s',
     (_, { rpc_type, request_hex }) => {
-      // Portolan supports pre-vote, although Consul 1.8 does not.
+      // Type 4 is a pre-vote request, which Consul 1.8 rejects but Portolan supports, so it is skipped.
       if (rpc_type === 4) return;
       const [, request] = splitValues(hex(request_hex));
       expect(() => decodeRequest(rpcOfType(rpc_type)!, request!)).toThrow();

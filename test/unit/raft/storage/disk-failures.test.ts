@@ -61,7 +61,7 @@ test('data whose sync failed is written again before it is acknowledged', async 
   }
 });
 
-test('an entry that a restart finds only in the cache of the kernel is made durable', async () => {
+test('an entry that a restarted process finds only in the page cache is made durable', async () => {
   for (const seed of seeds) {
     newDisk(seed);
     const { log } = await open();
@@ -77,7 +77,7 @@ test('an entry that a restart finds only in the cache of the kernel is made dura
   }
 });
 
-test('a log whose new segment could not be written opens on the full disk', async () => {
+test('the log can be reopened and read on a full disk after a new segment could not be written', async () => {
   const { log } = await open();
   await log.append([entry(1), entry(2)]);
   disk.fault = 'full';

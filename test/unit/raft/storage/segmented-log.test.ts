@@ -149,7 +149,7 @@ describe.each([
   test('compaction deletes whole segments, and reading them throws LogCompactedError', async () => {
     const disk = makeDisk();
     const log = await open(disk);
-    // Append one entry per write, because segments rotate only between writes.
+    // Append one entry per write to get several segments, because segments rotate only between writes.
     for (const entry of entries(1, 60)) await log.append([entry]);
     await log.compactThrough(40);
     expect(log.firstIndex).toBeGreaterThan(1);
@@ -353,7 +353,7 @@ describe('corruption', () => {
   });
 });
 
-test('after a disk failure, all later appends are rejected', async () => {
+test('after a failed write, a log without a disk monitor rejects all later appends', async () => {
   const disk = faultyDisk().mount();
   let full = false;
   const log = await open({

@@ -134,7 +134,7 @@ describe('snapshots on the disk', () => {
     return await sink.commit();
   }
 
-  test('snapshots on the disk are read back, newest first, and two are kept', async () => {
+  test('snapshots on the disk survive a crash and are listed newest first, and only the newest two are kept', async () => {
     const disk = faulty();
     const store = await open(disk);
     for (const index of [10, 30, 20]) await write(store, index, `state ${index}`);
@@ -214,7 +214,7 @@ describe('archives', () => {
     await expect(readArchive(streamOf(Buffer.alloc(1024)))).rejects.toThrow('file missing for "meta.json"');
   });
 
-  test('archives require a state of the size in meta.json', async () => {
+  test('writing an archive fails if the state does not have the size given in meta.json', async () => {
     await expect(collect(writeArchive(meta, streamOf(Buffer.from('short')), 0))).rejects.toThrow('has 5 bytes');
   });
 });

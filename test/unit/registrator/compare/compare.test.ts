@@ -35,7 +35,7 @@ function compared(
   return compare({ settings, containers }, new Map(registered.map((each) => [each.id, each])));
 }
 
-/** Formats each difference as `what: registered -> portolan`, followed by its settings. */
+/** Formats each difference as `what: registered -> portolan`, followed by the settings that would avoid it. */
 const formatDifferences = ({ differences }: Comparison): string[][] =>
   differences.map(({ what, registered, portolan, set }) => [
     `${what}: ${registered || 'none'} -> ${portolan || 'none'}`,
@@ -185,7 +185,7 @@ describe('single differences', () => {
     ],
   ];
   test.each(cases.map(([title, ...rest]) => ({ title, rest })))(
-    'one difference is reported with the settings that avoid it: $title',
+    'the difference is reported with the settings that avoid it: $title',
     ({ rest }) => {
       const [spec, registered, expected, options] = rest;
       const result = compared([spec], [registeredService('reghost:web1:80', 'web', 8080, registered)], options);
@@ -228,10 +228,13 @@ describe('services that exist on only one side', () => {
     ['another protocol of the port', [{ ...web, publish: { 80: ['8080'], '80/udp': ['8080'] } }], { name: 'web-80' }],
     ['another replica', [web, twin], {}],
     ['a loopback address', [web], { address: '127.0.1.1' }],
-  ])('no setting that would remove the registered service is suggested for %s', (_, specs, registered) => {
-    const { differences } = compared(specs, [registeredService('reghost:web1:80', 'web', 8080, registered)]);
-    expect(differences).toMatchObject([{ because: expect.stringMatching(/\w/), set: [] }]);
-  });
+  ])(
+    'a difference caused by %s suggests no setting, because the setting would also remove the registered service',
+    (_, specs, registered) => {
+      const { differences } = compared(specs, [registeredService('reghost:web1:80', 'web', 8080, registered)]);
+      expect(differences).toMatchObject([{ because: expect.stringMatching(/\w/), set: [] }]);
+    },
+  );
 
   test('-cleanup is not suggested if it would also remove the service of a running container', () => {
     const { differences } = compared(
@@ -310,7 +313,7 @@ describe('causes', () => {
     ]);
   });
 
-  test('a duplicate from a recreated registrator is reported', () => {
+  test('a duplicate service that was registered under an earlier host name is reported', () => {
     const result = compared(
       [web],
       [registeredService('reghost:web1:80', 'web', 8080), registeredService('3f2a:web1:80', 'web', 8080)],

@@ -41,10 +41,25 @@ describe('an engine with a TCP endpoint', () => {
 
   test.each([
     ['on another host is registered at that host', '192.0.2.7', {}, '192.0.2.7'],
-    ['behind a proxy in one of its containers is local', '172.17.0.2', {}, hostAddress],
+    [
+      "behind a proxy in one of its containers is registered at the agent's host address",
+      '172.17.0.2',
+      {},
+      hostAddress,
+    ],
     ['uses the configured IP if it is the first engine', '192.0.2.7', { ip: '192.0.2.1' }, '192.0.2.1'],
-    ['ignores the IP of the first engine', '192.0.2.7', { ip: '192.0.2.1', isAdditionalEngine: true }, '192.0.2.7'],
-    ["is local if it runs the agent's container", '192.0.2.7', { ownContainerIds: [idOf('agent')] }, hostAddress],
+    [
+      'ignores the configured IP if it is an additional engine',
+      '192.0.2.7',
+      { ip: '192.0.2.1', isAdditionalEngine: true },
+      '192.0.2.7',
+    ],
+    [
+      "is registered at the agent's host address if it runs the agent's container",
+      '192.0.2.7',
+      { ownContainerIds: [idOf('agent')] },
+      hostAddress,
+    ],
   ])('an engine with a TCP endpoint %s', async (_, address, options, expected) => {
     expect(await endpoints([web, inspectOf({ name: 'agent' })], options, at(address))).toEqual([
       `one ${expected}:8080`,
@@ -76,7 +91,7 @@ describe("the agent's container", () => {
   });
 });
 
-test("Podman's ID does not depend on the ID that it generates for each request", async () => {
+test('the engine ID of Podman depends on its storage directory, not on the random ID in each info response', async () => {
   const identify = async (ID: string, DockerRootDir: string): Promise<string> => {
     const version = async (): Promise<object> => ({ Components: [{ Name: 'Podman Engine' }] });
     return (await dryRun([], {}, { version, info: async () => ({ ID, Name: 'box', DockerRootDir }) })).settings.engine
@@ -89,9 +104,12 @@ test("Podman's ID does not depend on the ID that it generates for each request",
 test.each([
   ['passed in this run', '2026-11-21T09:01:00Z', [0, 1], 'healthy'],
   ['passed only in an earlier run', '2026-11-21T08:00:00Z', [0], 'starting'],
-  ['has failed three times since', '2026-11-21T09:01:00Z', [0, 1, 1, 1], 'starting'],
-])('the status of a reset HEALTHCHECK is derived from its log if it %s', async (_, Start, exitCodes, expected) => {
-  const Health = { Status: 'starting', Log: exitCodes.map((ExitCode) => ({ Start, ExitCode })) };
-  const { containers } = await dryRun([{ ...web, State: { ...web.State, Health } }]);
-  expect(containers[0]?.inspect.State?.Health?.Status).toBe(expected);
-});
+  ['passed and then failed three times', '2026-11-21T09:01:00Z', [0, 1, 1, 1], 'starting'],
+])(
+  'a HEALTHCHECK whose status was reset to starting gets its status from its log if it %s',
+  async (_, Start, exitCodes, expected) => {
+    const Health = { Status: 'starting', Log: exitCodes.map((ExitCode) => ({ Start, ExitCode })) };
+    const { containers } = await dryRun([{ ...web, State: { ...web.State, Health } }]);
+    expect(containers[0]?.inspect.State?.Health?.Status).toBe(expected);
+  },
+);

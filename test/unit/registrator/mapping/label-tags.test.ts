@@ -6,24 +6,24 @@ const options = { tagsFromLabels: ['traefik.', 'team'] };
 const portLabel = (service: string): string => `traefik.http.services.${service}.loadbalancer.server.port`;
 const tagsOf = (spec: ContainerSpec): unknown[] => map(spec, options).services.map(({ definition }) => definition.tags);
 
-test('labels with a configured prefix become tags, and their commas stay', () => {
+test('labels with a configured prefix become tags, and their values are not split at commas', () => {
   const labels = { SERVICE_TAGS: 'v1', 'traefik.http.routers.a.entrypoints': 'web,websecure', team: 'a, b', x: 'y' };
   expect(tagsOf({ publish: { 80: ['8080'] }, labels })).toEqual([
     ['v1', 'team=a, b', 'traefik.http.routers.a.entrypoints=web,websecure'],
   ]);
 });
 
-test('if no label prefix is configured, the explanation names the setting', () => {
+test('if no label prefix is configured, labels do not become tags and the explanation names tags_from_labels', () => {
   const [service] = map({ publish: { 80: ['8080'] }, labels: { 'traefik.enable': 'true' } }).services;
   expect(service!.definition.tags).toEqual([]);
   expect(service!.decisions.find(({ what }) => what === 'tags')!.because).toContain('tags_from_labels');
 });
 
-test('an empty prefix is rejected', () => {
+test('an empty prefix in tags_from_labels is rejected', () => {
   expect(validateRegistratorOptions(optionsOf({ tagsFromLabels: [''] }))).toEqual([expect.stringContaining('empty')]);
 });
 
-test('no label is copied if there are too many', () => {
+test('no label is copied to the tags if more than 512 labels match', () => {
   const labels = Object.fromEntries(Array.from({ length: 513 }, (_, index) => [`traefik.${index}`, 'x']));
   expect(map({ publish: { 80: ['8080'] }, labels }, options)).toMatchObject({
     services: [{ definition: { tags: [] } }],
@@ -47,9 +47,13 @@ describe('Traefik labels', () => {
   });
 
   test.each([
-    ['that is already a host port', { [portLabel('a')]: '8080' }, '8080'],
-    ['of a container address', { [portLabel('a')]: '80', SERVICE_INTERNAL: 'true' }, '80'],
-  ])('Traefik labels keep a port %s', (_title, labels, port) => {
+    ['is already a host port', { [portLabel('a')]: '8080' }, '8080'],
+    [
+      'belongs to a service that is registered at its container address',
+      { [portLabel('a')]: '80', SERVICE_INTERNAL: 'true' },
+      '80',
+    ],
+  ])('a Traefik port label is not rewritten if the port %s', (_title, labels, port) => {
     expect(tagsOf({ publish, labels })).toEqual([[`${portLabel('a')}=${port}`], []]);
   });
 

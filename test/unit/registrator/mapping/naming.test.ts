@@ -25,14 +25,14 @@ function meta(spec: ContainerSpec, options: Partial<RegistratorOptions> = {}): R
 }
 
 describe('reading the variables', () => {
-  test('SERVICE_Name works, service_name does not', () => {
+  test('the SERVICE_ prefix is case-sensitive, and the rest of a variable name is not', () => {
     expect(names({ publish, env: ['SERVICE_Name=a'] })).toEqual(['a']);
     expect(names({ publish, env: ['service_name=a'] })).toEqual(['one']);
   });
-  test('entries are split at the first =, entries without = are skipped', () => {
+  test('environment entries are split at the first =, and entries without = are skipped', () => {
     expect(names({ publish, env: ['SERVICE_NAME=a=b', 'SERVICE_NAME'] })).toEqual(['a=b']);
   });
-  test.each(['080', '+80'])('the variable %s never matches port 80', (port) => {
+  test.each(['080', '+80'])('the port number %s in a variable name does not match port 80', (port) => {
     expect(names({ publish, env: [`SERVICE_${port}_NAME=a`] })).toEqual(['one']);
   });
   test('a port-specific variable overrides a general variable in any order', () => {
@@ -51,35 +51,35 @@ describe('reading the variables', () => {
     const spec = { publish: { '53/tcp': ['53'], '53/udp': ['53'] }, env: ['SERVICE_53_NAME=dns'] };
     expect(names(spec)).toEqual(['dns', 'dns']);
   });
-  test('an empty NAME counts as unset', () => {
+  test('an empty SERVICE_NAME counts as unset', () => {
     expect(names({ publish, env: ['SERVICE_NAME='] })).toEqual(['one']);
   });
-  test('ID replaces the whole ID, including the :udp suffix', () => {
+  test('SERVICE_ID replaces the whole service ID, including the :udp suffix', () => {
     expect(ids({ publish: { '53/udp': ['53'] }, env: ['SERVICE_ID=x'] })).toEqual(['x']);
   });
-  test('a general ID goes to the lowest port, and the other port gets its default ID and a note', () => {
+  test('with two ports, SERVICE_ID applies to the lowest, and the other keeps its default ID with a note', () => {
     const mapping = map({ publish: both, env: ['SERVICE_ID=x'] });
     expect(mapping.services.map(({ id }) => id)).toEqual(['x', 'reghost:w1:443']);
     expect(mapping.notes[0]).toContain('SERVICE_443_ID');
   });
-  test('port-specific TAGS replace the general TAGS', () => {
+  test('SERVICE_<port>_TAGS replaces SERVICE_TAGS for that port', () => {
     const { services } = map({ publish: both, env: ['SERVICE_TAGS=a,b', 'SERVICE_80_TAGS=c'] });
     expect(services.map(({ definition }) => definition.tags)).toEqual([['c'], ['a', 'b']]);
   });
-  test.each(['1', 'true', 'false', '0'])('IGNORE=%s skips the port', (value) => {
+  test.each(['1', 'true', 'false', '0'])('SERVICE_IGNORE=%s skips the port', (value) => {
     const mapping = map({ publish, env: [`SERVICE_IGNORE=${value}`] });
     expect(mapping.services).toEqual([]);
     expect(mapping.skipped[0]?.reason).toBe('ignored by env SERVICE_IGNORE');
     expect(mapping.notes.length).toBe(value === 'false' || value === '0' ? 1 : 0);
   });
-  test('an empty IGNORE does not skip the port or become metadata', () => {
+  test('an empty SERVICE_IGNORE does not skip the port or become metadata', () => {
     expect(names({ publish, env: ['SERVICE_IGNORE='] })).toEqual(['one']);
     expect(meta({ publish, env: ['SERVICE_IGNORE='] })).toEqual({});
   });
   test('any other variable becomes metadata with a lower-case key, and its value may contain =', () => {
     expect(meta({ publish, env: ['SERVICE_REGION=us2', 'SERVICE_80_Eq=a=b'] })).toEqual({ region: 'us2', eq: 'a=b' });
   });
-  test('CHECK_* is not copied to Meta', () => {
+  test('SERVICE_CHECK_* variables do not become metadata', () => {
     expect(meta({ publish, env: ['SERVICE_CHECK_HTTP=/', 'SERVICE_CHECK_INTERVAL=1s'] })).toEqual({});
   });
 });
@@ -123,7 +123,7 @@ describe('name and ID', () => {
   test.each(images)('the default name of %s is %s', (image, expected) => {
     expect(names({ publish, image })).toEqual([expected]);
   });
-  test('an image id resolves to the repository tag', () => {
+  test("a container started from an image ID is named after the image's repository tag", () => {
     const { services } = map({ publish, image: 'sha256:4e16' }, {}, { imageTags: ['team/app:v2'] });
     expect(services[0]?.definition.name).toBe('app');
   });
@@ -171,18 +171,18 @@ describe('tags', () => {
   ])('the tag list %s is split as expected', (text, expected) => {
     expect(splitTags(text)).toEqual(expected);
   });
-  test('tags are ordered as service tags, -tags and udp, each in written order', () => {
+  test('the service tags come first, then the -tags values, then udp, each in written order', () => {
     const { services } = map({ publish: { '53/udp': ['53'] }, env: ['SERVICE_TAGS=b,a'] }, { tags: 'z,y' });
     expect(services[0]?.definition.tags).toEqual(['b', 'a', 'z', 'y', 'udp']);
   });
-  test('-tags is a template', () => {
+  test('the value of -tags is rendered as a template', () => {
     const { services } = map({ publish }, { tags: 'x,{{.Name}},{{strSlice .ID 0 12}}' });
     expect(services[0]?.definition.tags).toEqual(['x', '/w1', idOf('w1').slice(0, 12)]);
   });
 });
 
 describe('features that gliderlabs/registrator lacks', () => {
-  test('dotted labels support the same keys and parse booleans', () => {
+  test('portolan.* labels support the same keys as SERVICE_* variables, and parse booleans', () => {
     expect(names({ publish, labels: { 'portolan.name': 'a' } })).toEqual(['a']);
     expect(names({ publish, labels: { 'portolan.80.name': 'p', 'portolan.name': 'a' } })).toEqual(['p']);
     expect(names({ publish, labels: { 'disco.name': 'a' } }, { namespace: 'disco' })).toEqual(['a']);
@@ -327,7 +327,7 @@ describe('label selectors', () => {
 });
 
 describe('ownership', () => {
-  test('the ownership metadata names the engine, container and port, and its digest covers the whole definition', () => {
+  test('the ownership metadata names the engine, container and port, and its digest changes when a check changes', () => {
     const digest = (env: string[]): string => {
       const owner = ownershipOf({ meta: map({ publish, env }).services[0]!.definition.meta! })!;
       expect(owner).toMatchObject({ engine: 'ENGINE', container: idOf('w1'), port: '80/tcp' });

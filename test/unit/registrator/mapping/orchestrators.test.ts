@@ -26,7 +26,7 @@ test.each<[Record<string, string>, number]>([
   [{ SERVICE_REGISTER: 'true' }, 1],
   [{ SERVICE_80_NAME: 'cache' }, 1],
   [{ SERVICE_NAME: 'cache', SERVICE_REGISTER: 'false' }, 0],
-])('a container of Nomad with the labels %j has %d services', (labels, services) => {
+])('a container that Nomad started with the labels %j has %d services', (labels, services) => {
   const mapping = map({ publish, labels: { 'com.hashicorp.nomad.alloc_id': 'a1', ...labels } });
   expect(mapping.services).toHaveLength(services);
   expect(mapping.skipped).toHaveLength(1 - services);
@@ -46,14 +46,14 @@ describe('the labels of a swarm service', () => {
     expect(definition).toMatchObject({ name: 'shop', tags: ['b'] });
   });
 
-  test('the labels of a swarm service still apply while the manager rejects requests', async () => {
+  test('the last known labels of a swarm service still apply while the service cannot be inspected', async () => {
     const responses: ServiceInspect[] = [service];
     const swarm = new SwarmServices(() => Promise.resolve(responses.shift()));
     await serviceOf(swarm, task());
     expect((await serviceOf(swarm, task())).definition.name).toBe('shop');
   });
 
-  test('the labels of a swarm service are unavailable on a worker, which the explanation states', async () => {
+  test('on a swarm worker, the explanation states that only a manager can read the labels of a swarm service', async () => {
     const { decisions } = await serviceOf(new SwarmServices(() => Promise.resolve(undefined)), task());
     expect(decisions[0]).toMatchObject({ value: 'one', because: expect.stringContaining('only a swarm manager') });
   });

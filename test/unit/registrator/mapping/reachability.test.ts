@@ -1,4 +1,5 @@
-// Tests how a network's driver and settings determine the registered address. The documents follow Docker 28.
+// Tests how a network's driver and settings determine the registered address. The inspect responses use the format of
+// Docker 28.
 import { describe, expect, test } from 'vitest';
 import type { ContainerInspect, NetworkInspect } from '../../../../src/interfaces/index.ts';
 import { type ContainerFacts, mapContainer, type Mapping, settingsOf } from '../../../../src/registrator/index.ts';
@@ -66,7 +67,7 @@ describe('the network for SERVICE_INTERNAL', () => {
     ['has the highest gateway priority', { databases: 0, front: 100 }, {}, 'front'],
     ['is not one with a negative gateway priority', { databases: -1, front: 0 }, {}, 'front'],
     ['is not internal', { 'aa-db': 0, front: 0 }, {}, 'front'],
-    ['is the network mode if priorities are equal', { front: 5, databases: 5 }, {}, 'front'],
+    ['is the network named in NetworkMode if priorities are equal', { front: 5, databases: 5 }, {}, 'front'],
     ['is the one that SERVICE_NETWORK names', { 'aa-db': 0, front: 100 }, { SERVICE_NETWORK: 'aa-db' }, 'aa-db'],
   ])('the network for SERVICE_INTERNAL %s', (_title, priorities, labels, expected) => {
     const mode = Object.keys(priorities)[0]!;
@@ -86,14 +87,14 @@ describe("a container on another container's network", () => {
     return { ...owner, State: { ...owner.State, StartedAt: '2026-11-21T09:05:00Z' } };
   };
 
-  test("a container on another container's network is not registered after the owner has restarted", () => {
+  test("a container on another container's network is not registered after that other container has restarted", () => {
     expect(mapFacts({ inspect, owner: restarted({ publish: { 80: ['8002'] } }) })).toMatchObject({
       services: [],
       skipped: [{ reason: expect.stringContaining('lost its network'), hint: 'restart it: docker restart w1' }],
     });
   });
 
-  test("a container on another container's network stays registered if the restarted owner uses the host network", () => {
+  test("a container on another container's network stays registered if that restarted container uses the host network", () => {
     expect(endpointsOf(mapFacts({ inspect, owner: restarted({ mode: 'host' }) }))).toEqual([`one ${hostAddress}:80`]);
   });
 });

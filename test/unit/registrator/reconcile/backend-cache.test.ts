@@ -17,7 +17,7 @@ const registered: RegisteredService = {
 };
 
 describe('the backend cache', () => {
-  test('a list response does not overwrite writes that were made during the request', async () => {
+  test('a list response does not overwrite cached writes that were made while the list request was in flight', async () => {
     const cache = new BackendCache();
     await cache.refresh(async () => {
       cache.registered(definition);
@@ -32,7 +32,7 @@ describe('the backend cache', () => {
     expect(cache.ownedBy(idOf('w1'), engines)).toEqual([]);
   });
 
-  test('a registration without a response counts as owned but not as up to date', () => {
+  test('a registration whose response was lost counts as owned but not as up to date', () => {
     const cache = new BackendCache();
     cache.recordUncertain(definition);
     expect(cache.isUpToDate(service!)).toBe(false);
@@ -46,7 +46,7 @@ describe('the backend cache', () => {
     ['tags', { tags: ['x'] }],
     ['meta', { meta: { ...registered.meta, extra: '1' } }],
     ['digest', { meta: { ...registered.meta, 'portolan-digest': 'x' } }],
-  ])('a changed %s needs a write', async (_, change) => {
+  ])('a service is not up to date if the backend has a different %s', async (_, change) => {
     const cache = new BackendCache();
     await cache.refresh(async () => new Map([[registered.id, registered]]));
     expect(cache.isUpToDate(service!)).toBe(true);

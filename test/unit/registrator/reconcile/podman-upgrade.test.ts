@@ -1,4 +1,5 @@
-// Tests the first start on Podman after a version that marked its services with a random engine ID.
+// Tests the first start on Podman after an upgrade from a Portolan version that stored a random engine ID in its
+// services.
 import { expect, test } from 'vitest';
 import { createRegistrator, type RegistratorOptions } from '../../../../src/registrator/index.ts';
 import { FakeEngine } from '../../../helpers/sim/fake-engine.ts';
@@ -13,24 +14,27 @@ test.each([
   { container: 'removed', engine: 'Podman Engine', options: { isOnlyEngine: true }, remaining: 0 },
   { container: 'removed', engine: 'Podman Engine', options: {}, remaining: 1 },
   { container: 'removed', engine: 'Engine', options: { isOnlyEngine: true }, remaining: 1 },
-])('a $container container on $engine with $options leaves $remaining services', async (row) => {
-  const clock = new VirtualClock();
-  const engine = new FakeEngine({ clock });
-  engine.version = () => Promise.resolve({ Components: [{ Name: row.engine }] });
-  const backend = new FakeBackend(clock);
-  const runRegistrator = async (options: Partial<RegistratorOptions>): Promise<void> => {
-    const deps = { engine, backend, clock, random: new SeededRandom(1), logger: silentLogger, metrics: noMetrics };
-    const registrator = createRegistrator({ ...deps, options: optionsOf(options) });
-    registrator.start();
-    await clock.advance(1_000);
-    await registrator.stop('leave-services');
-  };
-  const id = engine.run({ name: 'web', published: { '80/tcp': [{ HostIp: '', HostPort: '8000' }] } });
-  await runRegistrator({ engineId: randomId });
-  expect(backend.services.size).toBe(1);
+])(
+  'after the upgrade, a $container container on $engine with $options leaves $remaining services registered',
+  async (row) => {
+    const clock = new VirtualClock();
+    const engine = new FakeEngine({ clock });
+    engine.version = () => Promise.resolve({ Components: [{ Name: row.engine }] });
+    const backend = new FakeBackend(clock);
+    const runRegistrator = async (options: Partial<RegistratorOptions>): Promise<void> => {
+      const deps = { engine, backend, clock, random: new SeededRandom(1), logger: silentLogger, metrics: noMetrics };
+      const registrator = createRegistrator({ ...deps, options: optionsOf(options) });
+      registrator.start();
+      await clock.advance(1_000);
+      await registrator.stop('leave-services');
+    };
+    const id = engine.run({ name: 'web', published: { '80/tcp': [{ HostIp: '', HostPort: '8000' }] } });
+    await runRegistrator({ engineId: randomId });
+    expect(backend.services.size).toBe(1);
 
-  engine.stop(id);
-  if (row.container === 'removed') engine.remove(id);
-  await runRegistrator(row.options);
-  expect(backend.services.size).toBe(row.remaining);
-});
+    engine.stop(id);
+    if (row.container === 'removed') engine.remove(id);
+    await runRegistrator(row.options);
+    expect(backend.services.size).toBe(row.remaining);
+  },
+);

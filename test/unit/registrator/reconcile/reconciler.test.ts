@@ -135,7 +135,7 @@ describe('events', () => {
     await h.settle();
     expect(h.ids).toEqual([web]);
   });
-  test('restarts by a user are not a restart loop, and one such restart ends a loop', async () => {
+  test('manual restarts do not count as a restart loop, and a manual restart clears a detected loop', async () => {
     const h = await host();
     const id = h.run('web');
     for (let i = 0; i < 8; i++) {
@@ -155,7 +155,7 @@ describe('events', () => {
     await h.settle();
     expect([h.ids, h.check(web, 'container')]).toEqual([[web], undefined]);
   });
-  test('kill -s HUP changes nothing', async () => {
+  test('a SIGHUP sent to a container does not deregister its service', async () => {
     const h = await host({ onStop: 'deregister' });
     const id = h.run('web');
     await h.settle();
@@ -181,7 +181,7 @@ describe('events', () => {
       expect(h.check(web, 'container')).toBeUndefined();
     },
   );
-  test('a stop signal drains the service even while the engine blocks inspect requests', async () => {
+  test('a stop signal makes the service critical at once, even while the engine blocks inspect requests', async () => {
     const h = await host();
     const id = h.run('web');
     await h.settle();
@@ -191,7 +191,7 @@ describe('events', () => {
     expect(h.check(web, 'container')?.status).toBe('critical');
     await h.settle(5_000);
   });
-  test('a stop signal that arrives before the first inspection applies', async () => {
+  test('a stop signal makes the service critical even if it arrives before the first inspect response', async () => {
     const h = await host();
     h.engine.latencyMs = 50;
     const id = h.run('web');
@@ -200,7 +200,7 @@ describe('events', () => {
     await h.settle(500);
     expect(h.check(web, 'container')?.status).toBe('critical');
   });
-  test('a container that restarts while no registrator runs is no longer stopping', async () => {
+  test('the "stopping" check is removed if the container was restarted while no registrator was running', async () => {
     const h = await host();
     const id = h.run('web');
     await h.settle();
@@ -213,10 +213,10 @@ describe('events', () => {
     expect([h.ids, h.check(web, 'container')]).toEqual([[web], undefined]);
   });
   test.each([
-    ['stop', (h: Host, id: string) => h.engine.stop(id)],
-    ['rm -f', (h: Host, id: string) => h.engine.remove(id)],
-    ['crash, exit 3', (h: Host, id: string) => h.engine.die(id, 3)],
-    ['out of memory', (h: Host, id: string) => h.engine.oom(id)],
+    ['docker stop', (h: Host, id: string) => h.engine.stop(id)],
+    ['docker rm -f', (h: Host, id: string) => h.engine.remove(id)],
+    ['a crash with exit code 3', (h: Host, id: string) => h.engine.die(id, 3)],
+    ['an OOM kill', (h: Host, id: string) => h.engine.oom(id)],
   ])('the service is removed after %s', async (_, act) => {
     const h = await host();
     const id = h.run('web');
@@ -302,7 +302,7 @@ describe('deregister modes', () => {
   ])('whether exit code %i counts as a failure is %s', (code, failure) => {
     expect(isFailure(code)).toBe(failure);
   });
-  test('on-success: a failure keeps the service through cleanup, until the container is removed', async () => {
+  test('on-success: the service of a failed container survives the periodic cleanup until the container is removed', async () => {
     const h = await host({ deregister: { kind: 'on-success' } });
     const id = h.run('web');
     const good = h.run('good');
@@ -326,7 +326,7 @@ describe('deregister modes', () => {
     expect(h.ids).toEqual([web]);
     expect(h.backend.log.filter((line) => line.startsWith('deregister'))).toEqual([]);
   });
-  test('on-success: a running container with the same ID replaces a kept service', async () => {
+  test('on-success: a new container takes over the service ID of a failed container', async () => {
     const h = await host({ deregister: { kind: 'on-success' } });
     h.engine.die(h.run('web'), 3);
     await h.settle();
@@ -345,7 +345,7 @@ describe('deregister modes', () => {
     await h.settle(60_000);
     expect(h.ids).toEqual([]);
   });
-  test('never: nothing is removed', async () => {
+  test('never: a registered service stays after its container is removed', async () => {
     const h = await host({ deregister: { kind: 'never' } });
     h.engine.remove(h.run('web'));
     await h.settle(200_000);
@@ -435,7 +435,7 @@ describe('deregister modes', () => {
       expect(deregistrations(h)).toEqual([]);
       expect(h.check(web, 'container')).toMatchObject({ status: 'critical' });
     });
-    test('services that look healthy become critical while the looping container waits to restart', async () => {
+    test('a service that was passing before the agent restarted becomes critical while its looping container waits to restart', async () => {
       const h = new Host();
       const first = h.boot();
       const id = h.run('web');
@@ -534,7 +534,7 @@ describe('cleanup by ownership', () => {
     expect(h.ids).toEqual(['custom-1', 'otherhost:gone:80', 'reghost:web:80']);
     expect(h.backend.services.get(web)?.name).toBe('busybox');
   });
-  test('a running container reveals an earlier engine ID, whose stale services are then removed', async () => {
+  test("stale services of an earlier engine ID are removed if a running container's service has that engine ID", async () => {
     const h = new Host();
     const before = h.boot({ engineId: 'A' });
     h.run('web');
@@ -587,7 +587,7 @@ describe('cleanup by ownership', () => {
     await h.settle(200_000);
     expect(h.ids).toEqual([web]);
   });
-  test('if two containers share a SERVICE_ID, the first keeps it until it stops and the second then takes over', async () => {
+  test('if two containers share a SERVICE_ID, the first keeps it until it stops, and the second then takes over', async () => {
     const h = await host();
     const labels = { SERVICE_ID: 'one' };
     const a = h.run('a', { labels });
@@ -616,7 +616,7 @@ describe('outages', () => {
     await h.settle(60_000);
     expect(h.ids).toEqual([web]);
   });
-  test('an engine that opens the event stream but rejects the list is retried with backoff', async () => {
+  test('an engine that opens the event stream but rejects the container list request is retried with backoff', async () => {
     const h = new Host();
     for (let i = 0; i < 1_000; i++) h.engine.failNext('list', new EngineError('forbidden', 403));
     h.boot();
@@ -751,7 +751,7 @@ describe('HEALTHCHECK mirror updates', () => {
 });
 
 describe('existing check state', () => {
-  test('a TTL check keeps its timer during reconciliation and its status when the service changes', async () => {
+  test('a service with a TTL check is not registered again by reconciliation, and a later update does not reset the check status', async () => {
     const h = await host();
     const id = h.run('web', { labels: { SERVICE_CHECK_TTL: '1h', SERVICE_CHECK_INITIAL_STATUS: 'passing' } });
     await h.settle(300_000);
@@ -770,7 +770,7 @@ describe('facts that the inspect response lacks', () => {
     h.engine.networks.set('hidden', { Driver: 'bridge', Internal: true });
     h.engine.networks.set('lan', { Driver: 'macvlan' });
     const inspect = h.engine.inspectContainer.bind(h.engine);
-    // Engines before version 29 list no ports on such networks.
+    // Engines before version 29 list no ports for containers on internal or macvlan networks, so the mock removes them.
     h.engine.inspectContainer = async (id, signal) => {
       const found = await inspect(id, signal);
       return { ...found, NetworkSettings: { ...found.NetworkSettings, Ports: {} } };
@@ -818,7 +818,7 @@ describe('explain and status', () => {
     expect(JSON.parse(JSON.stringify(explanation))).toEqual(explanation);
     await expect(h.registrator.explain('nope')).rejects.toThrow('No such container');
   });
-  test('a crash loop is explained as in the catalog: registered and critical, with the reason', async () => {
+  test('explain shows a container in a restart loop as registered, with the loop as the reason', async () => {
     const h = await host();
     const id = h.run('web');
     for (let i = 0; i < 6; i++) {
@@ -840,7 +840,7 @@ describe('explain and status', () => {
       expect(JSON.stringify(container?.services[0]?.decisions)).toContain('restart loop: 5 starts');
     }
   });
-  test('services that are kept after their container is removed are explained', async () => {
+  test('explain lists services that are kept after their container was removed', async () => {
     const h = await host({ deregister: { kind: 'keep-critical', keepMs: 60_000 } });
     h.engine.remove(h.run('web'));
     const id = h.run('web');
@@ -862,7 +862,7 @@ describe('explain and status', () => {
     expect((await explained).containers).toHaveLength(21);
     expect(h.engine.requestCount('inspect')).toBe(before);
   });
-  test('the index increases only when the status or an explanation changes', async () => {
+  test("the registrator's change index increases when a container or the backend changes, and not while it is idle", async () => {
     const h = await host();
     const { registrator } = h;
     const { signal } = new AbortController();
@@ -893,7 +893,7 @@ describe('explain and status', () => {
     ending.abort(new Error('gone home'));
     await expect(waiting).rejects.toThrow('gone home');
   });
-  test('memory does not grow with containers that come and go', async () => {
+  test('the status holds no containers, services or problems after 100 containers were started and removed', async () => {
     const h = await host();
     for (let i = 0; i < 100; i++) {
       const id = h.run(`box-${i}`);

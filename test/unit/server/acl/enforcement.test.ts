@@ -84,7 +84,7 @@ describe('ACL enforcement', () => {
     expect(await read('')).toEqual([]);
   });
 
-  test('filtered methods reject an unknown token, and public methods ignore it', async () => {
+  test('methods that filter by ACL reject an unknown token, and public methods ignore it', async () => {
     const single = await started();
     await expect(single.call('Catalog.ListNodes', { Token: 'nobody' })).rejects.toThrow('ACL not found');
     await expect(single.call('Status.Leader', { Token: 'nobody' })).resolves.toBe('127.0.0.1:8300');
@@ -105,7 +105,7 @@ describe('ACL enforcement', () => {
     );
   });
 
-  test('a binding rule may select unmapped claims, and bind names are lower-cased', async () => {
+  test("a binding rule's selector may refer to unmapped claims, and bind names are lower-cased", async () => {
     const single = await started();
     const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
     const pem = publicKey.export({ type: 'spki', format: 'pem' }).toString();
@@ -187,7 +187,7 @@ describe('ACL enforcement', () => {
     ['', false],
     ['key_prefix "a/" { policy = "write" }', true],
     ['key_prefix "a/" { policy = "write" } key "a/x" { policy = "read" }', false],
-  ])('a recursive delete with the rules %j is allowed: %s', async (rules, expected) => {
+  ])('with the rules %j, the permission for a recursive delete is %s', async (rules, expected) => {
     const single = await started();
     const { SecretID } = await tokenFor(single, rules);
     const deletion = single.call('KVS.Apply', { Token: SecretID, Op: 'delete-tree', DirEnt: { Key: 'a/' } });

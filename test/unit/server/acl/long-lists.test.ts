@@ -1,5 +1,5 @@
-// Listing, replicating and snapshotting 100,000 tokens must not block the event loop. These tests count steps instead
-// of measuring time.
+// Listing, replicating and snapshotting 100,000 tokens must not block the event loop. These tests count the records
+// processed between clock reads instead of measuring time.
 import { beforeEach, expect, test, vi } from 'vitest';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
 import { type ACLToken, emptyRole, emptyToken } from '../../../../src/model/index.ts';
@@ -49,7 +49,7 @@ test('reading all tokens returns a point-in-time view without copying them into 
 
 const listAll = { ...allTokens, Datacenter: 'dc1', Token: master };
 
-test('listing tokens checks its time budget frequently', async () => {
+test('listing tokens reads the clock at least every 256 tokens, so that it can yield in time', async () => {
   const { store, clock, server } = single;
   let sinceClockRead = 0;
   let most = 0;
@@ -75,7 +75,7 @@ test('listing tokens checks its time budget frequently', async () => {
   expect(most).toBeLessThanOrEqual(tokensPerSliceMax);
 });
 
-test('the links of a listed token are resolved lazily', async () => {
+test('listing tokens again does not look up the policy names of every token', async () => {
   const { store, server } = single;
   const lookups = vi.spyOn(store.acl, 'policyRecord');
   const { Tokens } = await server.caller.call('ACL.TokenList', listAll);
@@ -95,7 +95,7 @@ test('a policy list reuses the stored records and omits the rules when encoded',
   expect(policy).not.toHaveProperty('Rules');
 });
 
-test('listing roles checks its time budget between policy name lookups', async () => {
+test('listing roles reads the clock at least every 256 policy lookups, so that it can yield in time', async () => {
   const { store, clock, server } = single;
   const random = new SeededRandom(8);
   const policy = '00000000-0000-0000-0000-000000000001';

@@ -11,7 +11,7 @@ const node = (Node: string, ...services: string[]) =>
     Checks: services.map((ServiceName) => ({ Node, ServiceName })),
   }) as unknown as NodeInfo;
 
-test('a node dump is filtered per node without caching each node’s lists', () => {
+test('filtering a node dump hides denied nodes and services, and caches only the outer list', () => {
   const names = (['node', 'service'] as const).map(
     (resource) => ({ resource, match: 'exact', name: 'secret', access: 'deny' }) as const,
   );

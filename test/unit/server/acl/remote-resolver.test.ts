@@ -126,7 +126,7 @@ describe('permissions', () => {
     expect(calls).toHaveLength(6);
   });
 
-  test('permissions of tokens that share a policy use the same cached policy', async () => {
+  test('tokens that share a policy fetch it only once', async () => {
     const { may, calls, tokens } = setUp();
     tokens.set('other', { ...emptyToken, SecretID: 'other', Policies: [link('p1')] });
     await may('key:read', 'a');
@@ -202,15 +202,18 @@ describe('while no server responds', () => {
     { downPolicy: 'async-cache', known: true, unknown: false },
     { downPolicy: 'deny', known: false, unknown: false },
     { downPolicy: 'allow', known: true, unknown: true },
-  ] as const)('$downPolicy: a cached token is allowed: $known, an uncached token is allowed: $unknown', async (row) => {
-    const { clock, may, trouble: fault, lines } = setUp({ downPolicy: row.downPolicy });
-    await may('key:read', 'a');
-    fault.error = down;
-    await clock.advance(31_000);
-    expect(await may('key:read', 'a')).toBe(row.known);
-    expect(await may('key:read', 'z', 'never seen')).toBe(row.unknown);
-    expect(lines.some((line) => line.startsWith('ERROR Error resolving token'))).toBe(true);
-  });
+  ] as const)(
+    'with the down policy $downPolicy, access is $known for a cached token and $unknown for an uncached token',
+    async (row) => {
+      const { clock, may, trouble: fault, lines } = setUp({ downPolicy: row.downPolicy });
+      await may('key:read', 'a');
+      fault.error = down;
+      await clock.advance(31_000);
+      expect(await may('key:read', 'a')).toBe(row.known);
+      expect(await may('key:read', 'z', 'never seen')).toBe(row.unknown);
+      expect(lines.some((line) => line.startsWith('ERROR Error resolving token'))).toBe(true);
+    },
+  );
 
   test('the default policy applies to an uncached token', async () => {
     const { may, trouble: fault } = setUp({ defaultPolicy: 'allow' });
@@ -218,7 +221,7 @@ describe('while no server responds', () => {
     expect(await may('key:write', 'a')).toBe(true);
   });
 
-  test('expired cache entries are extended, so that not every call sends a request', async () => {
+  test('an expired cache entry is extended after a failed refresh, so that the next call sends no request', async () => {
     const { clock, may, trouble: fault, calls } = setUp();
     await may('key:read', 'a');
     fault.error = down;

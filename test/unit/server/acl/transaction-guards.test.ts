@@ -1,4 +1,5 @@
-// These operations can be sent over RPC only: the HTTP API has no intention operations and drops a service's kind.
+// Tests the ACL checks of transaction operations that only RPC clients can send. The HTTP API has no intention
+// operations and drops a service's kind.
 import { expect, test } from 'vitest';
 import { emptyPolicy, emptyService, emptyToken, type TxnOp } from '../../../../src/model/index.ts';
 import { singleServer } from '../single-server.ts';
@@ -30,7 +31,7 @@ test('a proxy in a transaction needs write access to its destination', async () 
   expect(await call('Txn.Apply', { Token, Ops: [proxyOf('web')] })).toMatchObject({ Errors: null });
 });
 
-test('an intention in a transaction needs write access to all intentions and is never a read', async () => {
+test('an intention operation in a transaction needs write access to all intentions, and Txn.Read rejects it', async () => {
   const { call, Token } = await start();
   const Intention = { ID: masterToken, SourceName: 'web', DestinationName: 'db', Action: 'allow' };
   const Ops: TxnOp[] = [{ Intention: { Datacenter: 'dc1', Op: 'create', Intention } }];

@@ -285,7 +285,10 @@ test('an agent caches a certificate for most of its lifetime', async () => {
 
 describe('a certificate that is not yet valid', () => {
   const dayMs = 24 * 3_600_000;
-  /** @param lagMs how far the agent's clock is behind the server's. */
+  /**
+   * Creates an agent's certificate cache and returns a function that gets a certificate from it.
+   * @param lagMs how far the agent's clock is behind the server's.
+   */
   function newAgent(lagMs: number) {
     const { clock, server } = single;
     const leaves = new LeafCertificates({

@@ -30,7 +30,7 @@ const rootsOf = async (datacenter: Datacenter) => await datacenter.call('Connect
 const waitForRoot = async (datacenter = branch): Promise<void> => {
   const { ActiveRootID } = await rootsOf(primary);
   await waitUntil('the primary’s root to be replicated', async () => {
-    // Failed and rate-limited rounds wait on the virtual clock.
+    // After a failed or rate-limited attempt, replication waits on the virtual clock, so the test must advance it.
     await all.clock.advance(1_000);
     return (await rootsOf(datacenter)).ActiveRootID === ActiveRootID;
   });

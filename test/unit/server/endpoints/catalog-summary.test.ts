@@ -54,7 +54,7 @@ describe('the summary of a datacenter', () => {
   });
 });
 
-test('the dump lists each instance once if a service name has two spellings', async () => {
+test('the service dump lists each instance once if two service names differ only in case', async () => {
   await put('a', 'web', 'web-1');
   await put('b', 'Web', 'web-2');
   const { Nodes } = await single.call('Internal.ServiceDump', {});

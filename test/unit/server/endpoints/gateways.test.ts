@@ -49,7 +49,7 @@ describe('services behind a gateway', () => {
     ]);
   });
 
-  test('services behind a gateway wake a blocking query when a new service matches the wildcard', async () => {
+  test("a blocking query for a gateway's services returns when a new service matches the wildcard", async () => {
     await terminating({ Name: '*' });
     const { Index } = await single.call('Catalog.GatewayServices', { ServiceName: 'out' });
     const waiting = single.call('Catalog.GatewayServices', { ServiceName: 'out', MinQueryIndex: Index });

@@ -1,4 +1,5 @@
-// Tests the encoded RPC requests of agents newer than Consul 1.8, and the responses that they rely on.
+// Tests Health.ServiceNodes with the encoded requests of agents newer than Consul 1.8, which rely on the server to
+// filter by health.
 import { beforeEach, describe, expect, test } from 'vitest';
 import {
   decodeMsgpack,
@@ -19,7 +20,7 @@ beforeEach(async () => {
   await single.server.start();
 });
 
-/** All fields that such an agent sends. Older agents omit the last three. */
+/** The fields that an agent newer than Consul 1.8 sends, without HealthFilterType. Older agents omit the last three. */
 const healthRequest: Readonly<Record<string, MsgpackValue>> = {
   Datacenter: 'dc1',
   NodeMetaFilters: null,

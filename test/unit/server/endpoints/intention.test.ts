@@ -146,7 +146,7 @@ describe('reading intentions', () => {
     ['web', 'db', true],
     ['api', 'db', false],
     ['web', 'cache', false],
-  ])('whether %s may connect to %s is %s', async (source, destination, may) => {
+  ])('the intention check for a connection from %s to %s returns %s', async (source, destination, may) => {
     expect(await allowed(source, destination)).toBe(may);
   });
 

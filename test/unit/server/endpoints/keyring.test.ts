@@ -8,7 +8,7 @@ describe('without gossip encryption', () => {
   const operate = async (more: Partial<KeyringRequest> = {}) =>
     (await singleServer().call('Internal.KeyringOperation', { ...list, ...more })).Responses;
 
-  test('every pool reports an empty keyring', async () => {
+  test('every gossip pool reports an empty keyring', async () => {
     const problem = 'Keyring is empty (encryption not enabled)';
     expect(await operate()).toMatchObject([
       { WAN: true, Messages: { 'self.dc1': problem }, Error: '1/1 nodes reported failure' },
@@ -26,9 +26,12 @@ describe('without gossip encryption', () => {
     }
   });
 
-  test.each([{ Forwarded: true }, { LocalOnly: true }])('only the LAN pool is queried with %j', async (more) => {
-    expect((await operate(more)).map(({ WAN }) => WAN)).toEqual([false]);
-  });
+  test.each([{ Forwarded: true }, { LocalOnly: true }])(
+    'only the LAN pool is queried if the request has %j',
+    async (more) => {
+      expect((await operate(more)).map(({ WAN }) => WAN)).toEqual([false]);
+    },
+  );
 
   test('a forwarded request without a datacenter is accepted, as Consul sends it', async () => {
     expect(await operate({ Forwarded: true, Datacenter: '' })).toMatchObject([{ WAN: false, Datacenter: 'dc1' }]);
@@ -96,7 +99,10 @@ describe('other datacenters', () => {
     expect(requests.every(({ Forwarded }) => Forwarded)).toBe(true);
   });
 
-  test.each([{ Forwarded: true }, { LocalOnly: true }])('other datacenters are not queried with %j', async (more) => {
-    expect((await responses(more)).map(({ Datacenter }) => Datacenter)).toEqual(['dc1']);
-  });
+  test.each([{ Forwarded: true }, { LocalOnly: true }])(
+    'other datacenters are not queried if the request has %j',
+    async (more) => {
+      expect((await responses(more)).map(({ Datacenter }) => Datacenter)).toEqual(['dc1']);
+    },
+  );
 });

@@ -24,13 +24,13 @@ describe('the Raft configuration of a standalone server', () => {
     ['Address', 'address "192.0.2.1:8300" was not found in the Raft configuration', '192.0.2.1:8300'],
     ['ID', 'need at least one voter in configuration', id],
     ['Address', 'need at least one voter in configuration', address],
-  ] as const)('removal by %s is rejected: %s', async (by, message, value) => {
+  ] as const)('removing a Raft peer by %s is rejected: %s', async (by, message, value) => {
     const method = by === 'ID' ? 'Operator.RaftRemovePeerByID' : 'Operator.RaftRemovePeerByAddress';
     await expect(single.call(method, { [by]: value })).rejects.toThrow(new RegExp(`^${message}`));
   });
 });
 
-test('leadership is transferred to the given server, or to the log’s choice if none is given', async () => {
+test('leadership is transferred to the given server, or to a server that Raft chooses if none is given', async () => {
   await expect(single.call('Operator.TransferLeader', {})).rejects.toThrow(
     'cannot find peer to transfer leadership to',
   );

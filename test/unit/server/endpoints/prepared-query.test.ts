@@ -211,7 +211,7 @@ describe('PreparedQuery.Apply', () => {
   });
 });
 
-test('a template is executed and explained by its name', async () => {
+test('a template is executed and explained by a name that starts with its prefix', async () => {
   await create({
     Name: 'tpl-',
     Template: { Type: namePrefixMatch },
@@ -287,7 +287,7 @@ describe('failover', () => {
   const never = new Promise<never>(() => undefined);
   const has = (Datacenter: string): PreparedQueryExecuteReply => ({ ...empty, Datacenter, Nodes: [{} as never] });
 
-  test('an unresponsive datacenter delays the next by only one second', async () => {
+  test('an unresponsive datacenter delays the query to the next datacenter by only one second', async () => {
     const { clock, signals, reply } = slow({ gone: never, dark: never, well: Promise.resolve(has('well')) });
     await clock.advance(1_999);
     expect(signals).toHaveLength(2);

@@ -122,7 +122,7 @@ describe('a session with a TTL', () => {
       clock,
       log: new MemoryLog({ store, address: 'x', clock, metrics: silentMetrics }),
     });
-    // A server that is not yet the leader starts no timer.
+    // A server that is not yet the leader starts no timer, so this renewal has no effect.
     await next.call('Session.Renew', { SessionID: ID });
     await next.server.start();
     await clock.advance(19_999);
@@ -131,7 +131,7 @@ describe('a session with a TTL', () => {
     expect(store.session(ID).result).toBe(null);
   });
 
-  test('a session with a TTL is destroyed with up to six attempts if the log rejects the command', async () => {
+  test('the leader makes six attempts with backoff to destroy an expired session if the log rejects the command', async () => {
     const clock = new VirtualClock();
     const store = new StateStore();
     const inner = new MemoryLog({ store, address: 'x', clock, metrics: silentMetrics });

@@ -77,19 +77,19 @@ describe('transaction errors', () => {
     [chk('cas', 'n', 'c', { ModifyIndex: 1 }), 'failed to set check "c" on node "n", index is stale'],
     [chk('delete-cas', 'n', 'x', { ModifyIndex: 0 }), 'failed to delete check "x" on node "n", index is stale'],
     [{}, 'no operation specified'],
-  ])('the operations %j fail with the expected error', async (op, text) => {
+  ])('a transaction with the operation %j fails with the expected error and changes nothing', async (op, text) => {
     const before = JSON.stringify(single.store.nodeDump());
     expect(await errorsOf(kv('set', 'other'), op)).toEqual([`1: ${text}`]);
     expect(single.store.kvGet('other').result).toBe(null);
     expect(JSON.stringify(single.store.nodeDump())).toBe(before);
   });
 
-  test('all errors of the first failing stage are reported', async () => {
+  test('a transaction reports all validation errors, or all execution errors if validation passes', async () => {
     expect(await errorsOf(kv('get', 'x'), kv('set', 'y'), kv('cas', 'k', { ModifyIndex: 1 }))).toEqual([
       `0: key "x" doesn't exist`,
       '2: failed to set key "k", index is stale',
     ]);
-    // A validation error prevents the remaining operations from being evaluated.
+    // A validation error rejects the transaction before it reaches the log, so the failing `get` is not reported.
     const { lastIndex } = single.store;
     expect(await errorsOf(kv('get', 'x'), kv('set', ''))).toEqual(['1: Must provide key']);
     expect(single.store.lastIndex).toBe(lastIndex);
@@ -167,7 +167,7 @@ describe('results', () => {
     ]);
   });
 
-  test('deletions cascade to sessions and their locks', async () => {
+  test('deleting a check, service and node in a transaction ends the dependent session and releases its locks', async () => {
     const ID = await single.call('Session.Apply', { Op: 'create', Session: { Node: 'n', NodeChecks: ['c'] } });
     await txn(kv('lock', 'held', { Session: ID }));
     expect(
@@ -203,7 +203,7 @@ describe('Txn.Read', () => {
     expect(single.store.lastIndex).toBe(lastIndex);
   });
 
-  test('Txn.Read collects errors as a write does', async () => {
+  test('Txn.Read reports failed operations in Errors, as Txn.Apply does', async () => {
     expect(await single.call('Txn.Read', { Ops: [kv('get', 'x'), kv('get', 'k')] })).toMatchObject({
       Results: null,
       Errors: [{ OpIndex: 0, What: `key "x" doesn't exist` }],

@@ -152,7 +152,7 @@ describe('health', () => {
     expect(await healthOf(2)).toMatchObject({ Healthy: false, StableSince: since + 2 * healthIntervalMs });
   });
 
-  test('server health is polled at a shorter interval only while it changes', async () => {
+  test('server health is polled less often than a short configured interval while it does not change', async () => {
     let polls = 0;
     const usual = fetchStats;
     fetchStats = (name) => {

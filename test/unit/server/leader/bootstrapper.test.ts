@@ -59,7 +59,7 @@ test('a server without bootstrap_expect waits to be added', async () => {
 });
 
 describe('three expected servers', () => {
-  test('three expected servers bootstrap once, when all have joined', async () => {
+  test('a server that expects three servers bootstraps once, when all have joined', async () => {
     const on = bootstrapper();
     for (const number of [1, 2]) lan.update(member(number));
     await attempt(on);
@@ -70,7 +70,7 @@ describe('three expected servers', () => {
     expect(configured).toEqual([{ Servers: [voter(1), voter(2), voter(3)] }]);
   });
 
-  test('three expected servers do not count non-voters, failed servers or servers of other datacenters', async () => {
+  test('non-voters, failed servers and servers of other datacenters do not count towards bootstrap_expect', async () => {
     for (const number of [1, 2]) lan.update(member(number));
     lan.update(member(3, { nonVoter: true }));
     lan.update({ ...member(4), Status: memberStatus.failed });
@@ -84,16 +84,16 @@ describe('three expected servers', () => {
   });
 
   test.each([
-    ['expects another number', { bootstrapExpect: 5 }],
+    ['has a different bootstrap_expect', { bootstrapExpect: 5 }],
     ['is in bootstrap mode', { bootstrap: true, bootstrapExpect: 0 }],
-  ])('three expected servers wait while one of them %s', async (_, more) => {
+  ])('a server does not bootstrap while another server %s', async (_, more) => {
     for (const number of [1, 2]) lan.update(member(number));
     lan.update(member(3, more));
     await attempt(bootstrapper());
     expect(configured).toEqual([]);
   });
 
-  test('three expected servers do not bootstrap if one of them already has peers', async () => {
+  test('a server does not bootstrap if another server already has Raft peers', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
     peersOf = async (name) => (name === 's2' ? ['10.0.0.9:8300'] : []);
     const on = bootstrapper();
@@ -103,7 +103,7 @@ describe('three expected servers', () => {
     expect(configured).toEqual([]);
   });
 
-  test('three expected servers do not bootstrap if another server’s configuration entry has arrived', async () => {
+  test('a server does not bootstrap if it receives a log entry while it asks the others for their peers', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
     peersOf = async () => {
       log.lastIndex = 1;
@@ -113,7 +113,7 @@ describe('three expected servers', () => {
     expect(configured).toEqual([]);
   });
 
-  test('three expected servers try an unresponsive server six times and then continue', async () => {
+  test('a server asks an unresponsive server for its peers six times, and then bootstraps anyway', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
     const attemptTimesMs: number[] = [];
     peersOf = async (name) => {
@@ -126,7 +126,7 @@ describe('three expected servers', () => {
     expect(configured).toHaveLength(1);
   });
 
-  test('three expected servers stop retrying when the server stops', async () => {
+  test('a server that is stopped no longer retries its peer requests and does not bootstrap', async () => {
     for (const number of [1, 2, 3]) lan.update(member(number));
     peersOf = () => Promise.reject(new Error('connection refused'));
     const on = bootstrapper();

@@ -10,7 +10,7 @@ let events: string[];
 let isLeader: boolean;
 let isLeaseHeld: boolean;
 let lead: (now: boolean) => void;
-/** The behaviour of the fake log and duties. */
+/** The replaceable implementations behind the fake Raft log and the fake leader duties. */
 let behaviour: {
   barrier: () => Promise<void>;
   establish: () => Promise<void>;
@@ -76,7 +76,7 @@ function takeEvents(): string {
   return events.splice(0).join(' ');
 }
 
-test('a server that never leads runs no duties', async () => {
+test('a server that never becomes the leader runs no leader duties', async () => {
   await leadership.start();
   leadership.enqueue('m');
   await clock.advance(2 * reconcileIntervalMs);

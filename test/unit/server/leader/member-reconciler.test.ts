@@ -64,7 +64,7 @@ async function reconcile(member: Member, isReaped = false): Promise<void> {
 const statusOf = (node: string) => store.nodeCheck(node, 'serfHealth')?.Status;
 
 describe('the catalog', () => {
-  test('the catalog contains a client as long as it is a member', async () => {
+  test('the catalog shows a client as passing while it is alive and as critical after it fails, and drops it when it has left', async () => {
     await reconcile(clientMember(1));
     expect(store.node('c1')).toMatchObject({ Address: '10.0.1.1' });
     expect(statusOf('c1')).toBe('passing');
@@ -128,7 +128,7 @@ describe('the catalog', () => {
       expect(store.nodes().result).toHaveLength(many);
     });
 
-    test('a catalog with many nodes is reconciled in time slices if the nodes are members', async () => {
+    test('many gossip members are reconciled with the catalog in time slices', async () => {
       const members = Array.from({ length: many }, (_, at) => clientMember(at));
       await reconciler.reconcileAll(() => members, never);
       const before = clock.yields;
@@ -136,7 +136,7 @@ describe('the catalog', () => {
       expect(clock.yields - before).toBeGreaterThan(3);
     });
 
-    test('a catalog with many nodes keeps a node that rejoins during the reconciliation', async () => {
+    test('a node that rejoins during a full reconciliation stays in the catalog', async () => {
       await reconcile(clientMember(1));
       await reconcile(clientMember(2));
       const memberLists = [[], [clientMember(1)]];
@@ -145,7 +145,7 @@ describe('the catalog', () => {
     });
   });
 
-  test('a catalog with many nodes is updated for the other members if one member fails', async () => {
+  test('a full reconciliation continues with the other members if one member cannot be registered', async () => {
     await reconcile(serverMember(2));
     const invalidMember: Member = {
       ...clientMember(7),
@@ -207,18 +207,18 @@ describe('the Raft configuration', () => {
     expect(actions).toEqual([]);
   });
 
-  test('the Raft configuration does not add a server of another cluster', async () => {
+  test('a server of another cluster is not added to the Raft configuration', async () => {
     await reconcile(serverMember(8));
     expect(actions).toEqual([]);
   });
 
-  test('the Raft configuration does not add a second server in bootstrap mode', async () => {
+  test('a second server in bootstrap mode is not added to the Raft configuration', async () => {
     await reconcile(serverMember(1, { bootstrap: true }));
     await reconcile(serverMember(4, { bootstrap: true }));
     expect(actions).toEqual([]);
   });
 
-  test('the Raft configuration keeps the leader’s own entry in a small cluster', async () => {
+  test('in a two-server cluster, the leader does not replace the Raft entry that has its address and an earlier ID', async () => {
     servers = [configured(1, { ID: 'earlier' }), configured(2)];
     await reconcile(serverMember(1));
     expect(actions).toEqual([]);
@@ -235,7 +235,7 @@ describe('the Raft configuration', () => {
     expect(actions).toEqual(expected);
   });
 
-  test('the Raft configuration removes a server that remains only in the catalog', async () => {
+  test('a server that is in the catalog but no longer in the gossip pool is removed from the catalog and from Raft', async () => {
     await reconcile(serverMember(2));
     lan.remove('s2');
     await reconciler.reconcileAll(() => [serverMember(1)], never);

@@ -36,11 +36,14 @@ async function check(leader: string | Error, peers: readonly string[] = []): Pro
   return events.splice(0);
 }
 
-test.each(['', own, follower])('a server that timed out is added when it reports the leader "%s"', async (leader) => {
-  expect(await check(new RpcError('timeout', 'i/o deadline reached'))).toEqual([]);
-  expect(await check(leader)).toEqual(['add s9']);
-  expect(await check(leader)).toEqual([]);
-});
+test.each(['', own, follower])(
+  'a server whose leader request timed out is added to Raft once it reports the leader "%s"',
+  async (leader) => {
+    expect(await check(new RpcError('timeout', 'i/o deadline reached'))).toEqual([]);
+    expect(await check(leader)).toEqual(['add s9']);
+    expect(await check(leader)).toEqual([]);
+  },
+);
 
 test('a server of another cluster is reported, and is not added until its data has been deleted', async () => {
   expect(await check(outsider, [outsider])).toEqual(['raise s9']);

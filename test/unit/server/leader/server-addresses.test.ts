@@ -1,4 +1,4 @@
-// Tests the addresses to which Raft sends its requests while servers move.
+// Tests the addresses to which Raft sends its requests while servers change their IP addresses.
 import { expect, test } from 'vitest';
 import { portolanRevision } from '../../../../src/gossip/index.ts';
 import { type Member, memberStatus } from '../../../../src/model/index.ts';

@@ -3,7 +3,7 @@ import { MemoryLog } from '../../../../src/server/index.ts';
 import { StateStore } from '../../../../src/state/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';
 
-test('the in-memory log calls back once, on the first write that users expect to persist', async () => {
+test('onFirstUserWrite fires once, for an ACL policy write but not for a node registration', async () => {
   const metrics = { count() {}, gauge() {}, sample() {} };
   const log = new MemoryLog({ store: new StateStore(), address: '127.0.0.1:8300', clock: new VirtualClock(), metrics });
   let callbacks = 0;

@@ -141,7 +141,7 @@ describe('the leader’s log', () => {
     expect(Buffer.from(valueOf('k')!).toString()).toBe('19');
   });
 
-  test('the leader’s log saves a snapshot of acknowledged writes, even twice in a row', async () => {
+  test('the leader’s log saves a snapshot with the right size and configuration, even twice in a row', async () => {
     await put('k', Buffer.from('v'));
     const first = await runToCompletion(log.save());
     const second = await runToCompletion(log.save());

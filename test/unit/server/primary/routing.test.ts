@@ -45,7 +45,7 @@ describe('global data is written in the primary datacenter', () => {
     ['ACL.TokenList', allTokens],
   ])('%s is forwarded to the primary', async (method, request, connectEnabled = false) => {
     const branch = await secondary({ connectEnabled });
-    // The primary may deny the call. Only the routing matters here.
+    // The primary may deny the call. The error is ignored, because only the routing matters here.
     await branch.call(method, request as CallRequest<typeof method>).catch(() => undefined);
     expect(primary.received).toContain(method);
   });

@@ -24,7 +24,7 @@ test.each([
   expect(describeReplicationError(new CallError(message), { datacenter: 'main', replicationToken: 'a' })).toBe(reason);
 });
 
-test('the error reports a missing token instead of missing permissions', () => {
+test('a permission error is reported as a missing replication token if none is configured', () => {
   const reason = describeReplicationError(new CallError('Permission denied'), {
     datacenter: 'main',
     replicationToken: '',

@@ -263,7 +263,7 @@ describe('tokens that are created again while the link is down', () => {
 });
 
 describe('protection against deletion', () => {
-  test('replicated records are not deleted when a rule of the replication token denies single services', async () => {
+  test('replicated records are not deleted when a rule of the replication token denies individual services', async () => {
     await setEntry({ Kind: 'service-defaults', Name: 'db', Protocol: 'tcp' });
     await createIntention('web', 'db');
     await all.clock.advance(5 * second);
@@ -300,7 +300,7 @@ describe('protection against deletion', () => {
     expect(counts()).toEqual(before);
     expect(problemText()).toContain('main has never stored the ACL policies that this datacenter has');
 
-    // The operator sets up the primary again instead of restoring it.
+    // The operator sets up the primary again instead of restoring it, so the secondary may now delete the old records.
     await setPolicy('q', 'node_prefix "" { policy = "read" }');
     await setToken({});
     await createIntention('a', 'b');
@@ -319,7 +319,7 @@ describe('protection against deletion', () => {
     await change('web');
     const policy = await setPolicy('narrow', 'acl = "write" operator = "write"');
     replicationToken = (await setToken({ Policies: [{ ID: policy.ID, Name: '' }] })).SecretID;
-    // The pending blocking query still uses the previous token.
+    // The pending blocking query still uses the previous token, so only the second change is read with the new one.
     await change('api');
     await change('cli');
     await all.clock.advance(200 * second);

@@ -84,7 +84,7 @@ test('the backoff ends when the primary responds again', async () => {
   expect(rounds.length).toBe(failed + 2);
 });
 
-test('a waiting replicator counts as up to date while probes of the primary succeed', async () => {
+test('a replicator in a blocking query counts as up to date while health probes of the primary succeed', async () => {
   const statusAges = () =>
     runner.states.map(({ LastSuccess, Error }) => [(clock.wallMs() - Date.parse(LastSuccess)) / second, Error]);
   replicate = (after, signal) => (after === 0 ? Promise.resolve(1) : sleep(clock, 300 * second, signal).then(() => 1));
@@ -99,13 +99,13 @@ test('a waiting replicator counts as up to date while probes of the primary succ
   probe = () => Promise.resolve();
   await clock.advance(4 * second);
   expect(statusAges()[0]![1]).toBe('');
-  // A successful probe does not confirm a replicator that is failing.
+  // While the replicator itself fails, a successful probe does not advance its LastSuccess.
   replicate = () => Promise.reject(new Error('no route'));
   await clock.advance(3900 * second);
   expect(statusAges()[0]![0]).toBeGreaterThan(3600);
 });
 
-test('a new token is tried without waiting for the backoff', async () => {
+test('a changed replication token is tried without waiting for the backoff', async () => {
   replicate = (after, signal) =>
     token === 'right' ? sleep(clock, 300 * second, signal).then(() => after + 1) : Promise.reject(new Error('refused'));
   runner.start();

@@ -33,7 +33,7 @@ const recorded = ['log-entries', 'leader-catalog-writes']
   .filter((entry) => entry.log_type === commandEntry);
 
 describe('commands in the log', () => {
-  test('commands in the log are covered by recordings of nearly every type', () => {
+  test('the recordings cover more than 20 command types', () => {
     expect(new Set(recorded.map((entry) => entry.message_type)).size).toBeGreaterThan(20);
   });
 
@@ -42,7 +42,8 @@ describe('commands in the log', () => {
     expect(command).not.toBeNull();
     const again = encodeCommand(command!);
     if (hex(again) === data) return;
-    // Maps with user-defined keys have a random order, and an empty value is decoded as nil.
+    // The bytes can differ because maps with user-defined keys have a random order and an empty value is decoded as
+    // nil, so the decoded values are compared instead.
     expect(hex(again).slice(0, 2)).toBe(data!.slice(0, 2));
     const differences = [...differingPaths(decodeMsgpack(unhex(data!).subarray(1)), decodeMsgpack(again.subarray(1)))];
     expect(differences.filter((path) => !path.endsWith('Value'))).toEqual([]);
@@ -63,7 +64,7 @@ describe('commands in the log', () => {
     ],
     ['bin for a string', '0181a44e6f6465c40161', /Deregister: .*Node/],
     ['an unknown config entry kind', '16a4a3786162', /invalid config entry kind: xab/],
-  ])('%s stops the server', (_, data, text) => {
+  ])('decoding %s throws UnknownCommandError, which stops the server', (_, data, text) => {
     expect(() => decodeCommand(unhex(data))).toThrow(UnknownCommandError);
     expect(() => decodeCommand(unhex(data))).toThrow(text);
   });
@@ -132,7 +133,7 @@ describe('chunked commands', () => {
     ['a sequence beyond the count', '080110031803'],
     ['an unterminated varint', '08ffffffffffffffffffff'],
     ['a field of an unknown type', '0d00000000'],
-  ])('extensions with %s are rejected', (_, extensions) => {
+  ])('chunk metadata with %s is rejected', (_, extensions) => {
     expect(() => new ChunkAssembler().add(term, Buffer.from('x'), unhex(extensions))).toThrow(ChunkError);
   });
 });

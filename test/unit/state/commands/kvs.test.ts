@@ -113,11 +113,11 @@ describe('lists', () => {
 
 test('the index of a prefix reflects deletions until their tombstones are reaped', () => {
   const store = new StateStore();
-  kvs(store, 'set', { Key: 'p/1' }); // 1
-  kvs(store, 'set', { Key: 'p/2' }); // 2
-  kvs(store, 'delete', { Key: 'p/2' }); // 3
-  kvs(store, 'set', { Key: 'q' }); // 4
-  kvs(store, 'delete-tree', { Key: 'q' }); // 5
+  kvs(store, 'set', { Key: 'p/1' }); // Index 1
+  kvs(store, 'set', { Key: 'p/2' }); // Index 2
+  kvs(store, 'delete', { Key: 'p/2' }); // Index 3
+  kvs(store, 'set', { Key: 'q' }); // Index 4
+  kvs(store, 'delete-tree', { Key: 'q' }); // Index 5
   expect(store.kvList('p/').index).toBe(3);
   expect(store.tombstones().map((tombstone) => tombstone.Key)).toEqual(['p/2', 'q']);
   const reap = (ReapIndex: number) =>

@@ -20,7 +20,7 @@ describe('node identity', () => {
     ['passing', false],
     ['warning', false],
     ['critical', true],
-  ])('whether a node name whose owner has serfHealth %s can be taken over is %s', (Status, taken) => {
+  ])("if the current node's serfHealth is %s, whether a new node ID can take over its name is %s", (Status, taken) => {
     const store = new StateStore();
     const created = register(store, {
       Node: 'N',
@@ -72,7 +72,7 @@ describe('node identity', () => {
     expect(store.nodeServices(idA).result?.node.Node).toBe('Forms-1');
   });
 
-  test("the store returns a point-in-time map of a node's services by ID in its original case", () => {
+  test("the map of a node's services is keyed by their IDs in the original case, and later writes do not change it", () => {
     const store = new StateStore();
     const ids = (map: Iterable<readonly [string, unknown]>): string[] => [...map].map(([id]) => id);
     for (const ID of ['b', 'a', 'C', 'd']) register(store, { Node: 'N', Service: service({ Service: 's', ID }) });
@@ -159,7 +159,7 @@ describe('change detection', () => {
     const second = register(store, { Node: 'N', Check: check({ Node: 'N', CheckID: 'c', ...given }) });
     const checks = store.nodeChecks('N');
     expect(checks.result[0]?.ModifyIndex).toBe(changes ? second : first);
-    // The table's index rises even for an identical check.
+    // The index of the checks table rises even if the check is identical, so both cases expect the second index.
     expect(checks.index).toBe(second);
   });
 });
@@ -177,7 +177,7 @@ describe('a check', () => {
     ]);
   });
 
-  test('a check that is invalid rolls back the whole registration', () => {
+  test('an invalid check rolls back the whole registration', () => {
     const store = new StateStore();
     const before = register(store, { Node: 'N', Service: service({ Service: 'web' }) });
     const health = store.serviceHealth('web').result;
@@ -199,7 +199,7 @@ describe('a check', () => {
   });
 });
 
-test('results and rows keep their identity until they change', () => {
+test('query results and their rows remain the same objects until they change', () => {
   const store = new StateStore();
   for (const node of ['a', 'b']) {
     register(store, { Node: node, Service: service({ Service: 'web' }) });

@@ -1,4 +1,7 @@
-/** A cached list must equal its map however it was built, and must keep its identity until something changes. */
+/**
+ * A row of the test map. The cached list of these rows must equal the map, and must stay the same array until something
+ * changes.
+ */
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ListCache, longListMin } from '../../../../src/state/storage/list-cache.ts';
@@ -59,7 +62,7 @@ test('one change to a long list rebuilds only that row', () => {
   expect(made()).toBe(before + 1);
 });
 
-test('a few changes to a long list are applied in a separate step before the read', () => {
+test('prebuild applies a few changes to a long list, so that the next read builds no rows', () => {
   const { map, listing, put, made } = createCache(longListMin);
   expect(listing.rows).toHaveLength(longListMin);
   put(7, 1);
@@ -87,7 +90,7 @@ test('many changes to a long list are merged in steps that all waiting readers s
   expect(listing.rows).not.toBe(rows);
 });
 
-test('the contents of large rows are built in steps before the rows', () => {
+test('the prebuild callback prepares the contents of large rows in steps', () => {
   const parts = new OrderedMap<readonly Row[]>();
   let made = 0;
   const listing = new ListCache<readonly Row[], { readonly key: string }>(parts, {
@@ -112,7 +115,8 @@ test('the contents of large rows are built in steps before the rows', () => {
     for (const _ of listing.prebuild()!);
     expect(listing.rows).toHaveLength(many);
     expect(made).toBe(many * longListMin);
-    // A short list revisits all rows, and a long list only the changed ones.
+    // After one change, the prebuild callback runs for all rows of a short list, but only for the changed row of a long
+    // list.
     made = 0;
     put(1);
     for (const _ of listing.prebuild()!);
@@ -132,7 +136,7 @@ test('a list that is built in steps includes the changes made between the steps'
         let step = 0;
         for (const _ of listing.prebuild()!) {
           for (const [key, value] of at.get(step) ?? []) put(key, value);
-          // A synchronous read does not wait for the build.
+          // A synchronous read in the middle of the build must already return the complete list.
           if (isRead && step === longListMin) expect(listing.rows).toEqual(map.values());
           step++;
         }

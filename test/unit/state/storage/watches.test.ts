@@ -56,7 +56,7 @@ describe('KV watchers', () => {
     [watchKeys.kv('a/B'), false],
     [watchKeys.kvPrefix('a/b/'), false],
     [watchKeys.kvPrefix('b'), false],
-  ])('the watch key %s is notified by a write to a/b: %s', (key, woken) => {
+  ])('whether a write to a/b notifies the watch key %s is %s', (key, woken) => {
     const store = new StateStore();
     let called = false;
     store.watch([key], () => (called = true));

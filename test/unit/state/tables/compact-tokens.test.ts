@@ -1,4 +1,4 @@
-// Stored tokens must keep all their data and use few objects.
+// Tests that the compact form of stored tokens keeps all their data and uses few objects.
 import { expect, test } from 'vitest';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';
 import { type ACLLink, type ACLToken, emptyToken } from '../../../../src/model/index.ts';
@@ -30,7 +30,7 @@ test('every field of a stored token is kept', () => {
     CreateIndex: 2,
     ModifyIndex: 3,
   };
-  // A decoded token has every field of the wire format.
+  // The token is encoded and decoded first, so that it has every field of the wire format.
   for (const token of [full, emptyToken]) {
     const read = decodeShape(aclToken, encodeShape(aclToken, token));
     expect(read).toStrictEqual(token);
@@ -38,7 +38,7 @@ test('every field of a stored token is kept', () => {
   }
 });
 
-test('tokens share links only if the links are equal', () => {
+test('compaction keeps the policy links of each token, even if other tokens have similar links', () => {
   const compact = new CompactTokens();
   const all = [links('a'), links('b', 'a'), links('c', 'a'), [{ ID: 'a', Name: 'named' }], links('a'), [], null];
   expect(all.map((Policies) => compact.of({ ...emptyToken, Policies }).Policies)).toEqual(all);

@@ -77,19 +77,19 @@ describe('writing', () => {
 describe('rejected writes', () => {
   test.each<[string, readonly Entry[], Entry, string]>([
     [
-      'a splitter over tcp',
+      'a splitter for a tcp service',
       [],
       splitter('web', { Weight: 100 }),
       'discovery chain "web" uses a protocol "tcp" that does not permit advanced routing or splitting behavior',
     ],
     [
-      'protocols that differ within a chain',
+      'a splitter between services with different protocols',
       [defaults('web', 'http'), defaults('api', 'grpc')],
       splitter('web', { Weight: 50, Service: 'api' }, { Weight: 50 }),
       'discovery chain "web" uses inconsistent protocols; service "web" has "http" which is not "grpc"',
     ],
     [
-      'a subset that does not exist',
+      'a splitter to a subset that does not exist',
       [defaults('web', 'http')],
       splitter('web', { Weight: 100, ServiceSubset: 'v9' }),
       'service "web" does not have a subset named "v9"',
@@ -107,7 +107,7 @@ describe('rejected writes', () => {
       'detected circular reference: [splitter:b.default -> splitter:a.default -> splitter:b.default]',
     ],
     [
-      'subsets of an external service',
+      'a resolver with subsets for an external service',
       [defaults('web', 'tcp', { ExternalSNI: 's' })],
       resolver('web', { Subsets: { v1: {} } }),
       'service "web" has an external SNI set; cannot define subsets for external services',
@@ -123,7 +123,7 @@ describe('rejected writes', () => {
       'service "web" has protocol "tcp", which does not match defined listener protocol "http"',
     ],
     [
-      'two gateways with the same name',
+      'a gateway with the name of a gateway of another kind',
       [{ Kind: 'terminating-gateway', Name: 'gw' }],
       { Kind: 'ingress-gateway', Name: 'gw' },
       'cannot create a "ingress-gateway" config entry with name "gw", ' +

@@ -41,8 +41,8 @@ describe('coordinateDistance', () => {
   test('coordinateDistance is symmetric and never negative', () => {
     fc.assert(
       fc.property(coordinate, coordinate, (a, b) => {
-        // If the adjustments cancel the distance up to a rounding error, the order of the sum decides whether they
-        // apply.
+        // Skips pairs whose adjusted distance is almost zero. Rounding then decides whether the adjustments are
+        // ignored, so the result can depend on the argument order.
         const bare = coordinateDistance({ ...a, Adjustment: 0 }, { ...b, Adjustment: 0 });
         fc.pre(Math.abs(bare + a.Adjustment + b.Adjustment) > 1e-9);
         expect(coordinateDistance(a, b)).toBeCloseTo(coordinateDistance(b, a), 12);

@@ -1,4 +1,5 @@
-// Intentions are indexed by precedence and by source and destination, so writes and lists need no scan or sort.
+// Tests that intentions are indexed by precedence and by source and destination, so that writes and lists need no scan
+// or sort.
 import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { type Intention, intentionPrecedence, type IntentionRequest } from '../../../../src/model/index.ts';
@@ -27,7 +28,7 @@ function apply(store: StateStore, requests: readonly IntentionRequest[]): boolea
   return (Errors?.length ?? 0) === 0;
 }
 
-test('the list stays sorted through writes, rejections and rollbacks', () => {
+test('the intention list stays sorted through writes, rejections and rollbacks', () => {
   const name = fc.constantFrom('*', 'a', 'A', 'a-b', 'ab', 'b');
   const number = fc.nat(7);
   const request = fc.oneof(
@@ -64,7 +65,7 @@ test('the list stays sorted through writes, rejections and rollbacks', () => {
   );
 });
 
-test('a write does not list the other intentions', () => {
+test('writing an intention does not scan the other intentions', () => {
   const store = new StateStore();
   const lists = vi.spyOn(OrderedMap.prototype, 'values');
   for (let number = 0; number < 100; number++) apply(store, [write(number, 'web', `service-${number}`)]);

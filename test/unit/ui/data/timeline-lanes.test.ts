@@ -11,7 +11,7 @@ const registered = (container: string, service: string, index: number): Timeline
   serviceId: `host:${container || service}:80`,
 });
 
-test('services with the same name are labelled with their containers', () => {
+test('timeline lanes of services with the same name are labelled with their container names', () => {
   const events = [registered('shop', 'nginx', 1), registered('docs', 'nginx', 2), registered('db-1', 'db', 3)];
   expect(lanesOf(events, []).map(({ label }) => label)).toEqual(['shop', 'docs', 'db']);
   const byHand = lanesOf([...events, registered('', 'nginx', 4)], []);

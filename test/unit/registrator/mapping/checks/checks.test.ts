@@ -95,7 +95,7 @@ describe('checks', () => {
   test('an IPv6 address in a check is enclosed in brackets', () => {
     expect(checks(['TCP=1'], { ip: '2001:db8::1' })[0]?.tcp).toBe('[2001:db8::1]:8080');
   });
-  test('if script checks are disabled, a warning check and a note explain why the check does not run', () => {
+  test('if script checks are disabled, a warning check and a note explain why the script check does not run', () => {
     const mapping = mapped(['SCRIPT=true']);
     expect(mapping.services[0]?.managed).toEqual([
       { checkId: `${id}:note`, status: 'warning', output: expect.stringContaining('enable_script_checks') },
@@ -104,7 +104,7 @@ describe('checks', () => {
     expect(mapping.notes[0]).toContain('enable_script_checks');
   });
   test.each(['INTERVAL=bogus', 'TIMEOUT=5', 'INITIAL_STATUS=up', 'HEADERS=nope'])(
-    'an invalid %s replaces the check with a critical note and keeps the service',
+    'an invalid %s replaces the check with a critical check that reports the error, and the service is kept',
     (bad) => {
       const mapping = mapped(['HTTP=/', bad]);
       expect(mapping.services[0]?.definition.checks).toMatchObject([{ id: `${id}:note`, status: 'critical' }]);
@@ -128,7 +128,7 @@ describe('the HEALTHCHECK mirror', () => {
     expect(mirror({ health: 'healthy' }, { healthcheck: false })).toBeUndefined();
     expect(mirror({ health: 'healthy', env: ['SERVICE_CHECK_HEALTH=false'] })).toBeUndefined();
   });
-  test('the HEALTHCHECK mirror reports a long wait for the first probe and how to keep the service discoverable meanwhile', () => {
+  test('the HEALTHCHECK mirror reports a long wait for the first probe, and suggests settings that keep the service discoverable until then', () => {
     const slow: ContainerSpec = { health: 'starting', healthIntervalMs: 300_000 };
     expect(mirror(slow)).toContain(
       'first run is 5m0s after the container starts. SERVICE_CHECK_HEALTH_STARTING=passing',
@@ -209,7 +209,7 @@ describe('labels that resemble registrator keys', () => {
     ],
     ['SERVICE_8080_NAME=x', 'env SERVICE_8080_NAME: 8080 is the host port; use the container port 80'],
     ['SERVICE_443_NAME=x', 'env SERVICE_443_NAME: the container has no port 443, only 80/tcp'],
-  ])('%s gets a note and keeps its effect', (entry, note) => {
+  ])('the suspicious variable %s causes a note that suggests the correction', (entry, note) => {
     expect(notes(entry)).toEqual([note]);
   });
   test.each([
@@ -270,12 +270,12 @@ describe('features that gliderlabs/registrator lacks', () => {
     expect(checks(['HTTP=/', 'HEADERS={"A":["1","2"]}'])[0]?.header).toEqual({ A: ['1', '2'] });
     expect(checks(['TCP=false', 'GRPC=0'])).toEqual([]);
   });
-  test('UDP ports get TCP checks only from a port-specific variable', () => {
+  test('a UDP port gets a TCP check only from a port-specific variable', () => {
     const udp: ContainerSpec = { publish: { '53/udp': ['53'] } };
     expect(checks(['TCP=1'], {}, udp)).toEqual([]);
     expect(map({ ...udp, env: ['SERVICE_53_CHECK_TCP=1'] }).services[0]?.definition.checks).toHaveLength(1);
   });
-  test('a general check applies only to ports of its protocol', () => {
+  test('a TCP or UDP check without a port in its name applies only to ports of that protocol', () => {
     const dns: ContainerSpec = { publish: { '53/udp': ['53'], '53/tcp': ['53'] } };
     const { services } = map({ ...dns, env: ['SERVICE_CHECK_TCP=1', 'SERVICE_CHECK_UDP=1'] });
     const targets = services.map(({ definition }) => definition.checks?.map(({ tcp, udp }) => ({ tcp, udp })));

@@ -32,24 +32,21 @@ describe('a host or port in the value of a check label', () => {
     ['localhost:80/health', '/health'],
     ['localhost/health', '/health'],
     [':80', '/'],
-  ])('a host or port in the value of a check label is ignored with a note in SERVICE_CHECK_HTTP=%s', (value, path) => {
+  ])('the host and port in SERVICE_CHECK_HTTP=%s are ignored with a note', (value, path) => {
     const { services, notes } = map({ publish, labels: { SERVICE_CHECK_HTTP: value } });
     expect(services[0]!.definition.checks![0]!.http).toBe(`http://${hostAddress}:8080${path}`);
     expect(notes).toEqual([expect.stringContaining('takes a path')]);
   });
 
   test.each(['health', '/to?url=http://a.test:80/', 'v1/a:1'])(
-    'a host or port in the value of a check label is not found in the path %s',
+    'the plain path %s in SERVICE_CHECK_HTTP is not mistaken for a host or port',
     (value) => {
       expect(map({ publish, labels: { SERVICE_CHECK_HTTP: value } }).notes).toEqual([]);
     },
   );
 
-  test.each(['5432', 'localhost:5432'])(
-    'a host or port in the value of a check label causes a note in SERVICE_CHECK_TCP=%s',
-    (value) => {
-      const { notes } = map({ publish, labels: { SERVICE_CHECK_TCP: value } });
-      expect(notes).toEqual([expect.stringContaining('the address in the value is ignored')]);
-    },
-  );
+  test.each(['5432', 'localhost:5432'])('the address in SERVICE_CHECK_TCP=%s is ignored with a note', (value) => {
+    const { notes } = map({ publish, labels: { SERVICE_CHECK_TCP: value } });
+    expect(notes).toEqual([expect.stringContaining('the address in the value is ignored')]);
+  });
 });

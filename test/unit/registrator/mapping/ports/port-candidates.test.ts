@@ -43,7 +43,7 @@ describe('which ports become services', () => {
       ids: ['reghost:w1:80', 'reghost:w1:80:9002'],
     },
     {
-      title: 'port range -p 7000-7003:7000-7003: four services range-7000 ... range-7003',
+      title: 'the range -p 7000-7003:7000-7003 becomes four services with suffixed names',
       spec: {
         image: 'acme/range',
         publish: Object.fromEntries([7000, 7001, 7002, 7003].map((port) => [String(port), [String(port)]])),
@@ -51,7 +51,7 @@ describe('which ports become services', () => {
       expected: [7000, 7001, 7002, 7003].map((port) => `range-${port} ${hostAddress}:${port}`),
     },
     {
-      title: '53/tcp and 53/udp: same name udp-53, IDs ...:53 and ...:53:udp, tag udp on the second',
+      title: '53/tcp and 53/udp share a name, and the UDP service has a :udp ID suffix and a udp tag',
       spec: { image: 'acme/udp', publish: { '53/tcp': ['53'], '53/udp': ['53'] } },
       expected: [`udp-53 ${hostAddress}:53`, `udp-53 ${hostAddress}:53`],
       ids: ['reghost:w1:53', 'reghost:w1:53:udp'],
@@ -63,34 +63,34 @@ describe('which ports become services', () => {
       expected: [`two-80 ${hostAddress}:32768`, `two-443 ${hostAddress}:32769`],
     },
     {
-      title: 'host network, image EXPOSEs ports: registered with port = exposed number',
+      title: 'on the host network, the exposed ports are registered with their own numbers',
       spec: { ...two, mode: 'host' },
       expected: [`two-80 ${hostAddress}:80`, `two-443 ${hostAddress}:443`],
     },
     {
-      title: 'host network, -p 8443:443: port 443 is registered',
+      title: 'on the host network, -p 8443:443 registers port 443',
       spec: { mode: 'host', publish: { '443': ['8443'] } },
       expected: [`one ${hostAddress}:443`],
     },
-    { title: 'host network, no EXPOSE, no -p: ignored', spec: { mode: 'host' }, expected: [] },
+    { title: 'on the host network, a container without EXPOSE or -p is skipped', spec: { mode: 'host' }, expected: [] },
     {
       title: 'network none with EXPOSE 80 is skipped, while gliderlabs/registrator registers an empty address',
       spec: { mode: 'none', expose: ['80'] },
       expected: [],
     },
     {
-      title: "container:<other>, own EXPOSE 80: the owner's published port",
+      title: "with --network container:, an exposed port uses the other container's host port",
       spec: { mode: 'container:abc', expose: ['80'] },
       owner: { name: 'owner', publish: { '80': ['8080'] } },
       expected: [`one ${hostAddress}:8080`],
     },
     {
-      title: 'swarm ingress-mode task: ignored without -internal',
+      title: 'a swarm task in ingress mode is skipped without -internal',
       spec: { expose: ['80'], mode: 'ingress', networks: { ingress: '10.0.0.5' }, runtime: { '80/tcp': null } },
       expected: [],
     },
     {
-      title: 'swarm host-mode task works normally',
+      title: 'a swarm task in host mode is registered at its published port',
       spec: { publish: { '80': ['8086'] } },
       expected: [`one ${hostAddress}:8086`],
     },
@@ -237,7 +237,7 @@ describe('address and port by network mode', () => {
       internal: '172.17.0.2:80',
     },
     {
-      title: 'n1 + n2 connected (the network mode names n2, never random)',
+      title: 'n1 + n2 connected (-internal uses n2, which NetworkMode names)',
       spec: { mode: 'n2', networks: { n1: '172.18.0.2', n2: '172.19.0.2' }, publish: { '80': ['8083'] } },
       plain: host(8083),
       ip: '1.2.3.4:8083',
@@ -258,7 +258,7 @@ describe('address and port by network mode', () => {
       internal: null,
     },
     {
-      title: "container: of a bridge container (the owner's publishing)",
+      title: "network shared with a bridge container (uses that container's published port)",
       spec: { mode: 'container:abc', expose: ['80'] },
       owner: { name: 'owner', publish: { '80': ['8080'] } },
       plain: host(8080),
@@ -266,7 +266,7 @@ describe('address and port by network mode', () => {
       internal: '172.17.0.2:80',
     },
     {
-      title: 'container: of a user-network container',
+      title: 'network shared with a container on a user network',
       spec: { mode: 'container:abc', expose: ['80'] },
       owner: { name: 'owner', mode: 'n1', publish: { '80': ['8080'] } },
       plain: host(8080),
@@ -354,7 +354,7 @@ describe('address selection', () => {
     expect(at(['SERVICE_NETWORK=missing'])).toBe('10.0.0.1');
   });
 
-  test('SERVICE_INTERNAL overrides the flag both ways', () => {
+  test('SERVICE_INTERNAL overrides -internal, whether it is true or false', () => {
     const publish = { '80': ['8080'] };
     expect(endpointsOf(map({ publish, env: ['SERVICE_INTERNAL=true'] }))).toEqual(['one 172.17.0.2:80']);
     expect(endpointsOf(map({ publish, env: ['SERVICE_INTERNAL=false'] }, { internal: true }))).toEqual([
@@ -362,7 +362,7 @@ describe('address selection', () => {
     ]);
   });
 
-  test('a container waits for its network owner', () => {
+  test('a container is skipped while the container whose network it uses is missing or stopped', () => {
     const spec: ContainerSpec = { mode: 'container:abc', expose: ['80'] };
     expect(map(spec).skipped[0]?.reason).toContain('container abc, which was not found');
     expect(map(spec, {}, { owner: { name: 'o', running: false } }).skipped[0]?.reason).toContain('is not running');
@@ -393,7 +393,7 @@ describe('address selection', () => {
     });
   });
 
-  test('on Podman, a port that is missing from the runtime map does not imply a LAN address', () => {
+  test('on Podman, a port missing from NetworkSettings.Ports is not taken as a sign of a macvlan network, and an empty host IP means all addresses', () => {
     const spec: ContainerSpec = { mode: 'n1', expose: ['80'], runtime: {} };
     expect(map(spec, {}, { podman: true }).services).toEqual([]);
     const podmanWild: ContainerSpec = { expose: ['80'], runtime: { '80/tcp': [{ HostIp: '', HostPort: '8080' }] } };
@@ -421,7 +421,7 @@ describe('port notations', () => {
     ['70000', []],
     ['7002-7000', []],
     ['x', []],
-  ])('the port notation %s gives the expected services', (text, ports) => {
+  ])('the port notation %s is parsed to the expected TCP ports', (text, ports) => {
     expect(parsePorts(text).map(({ port }) => port)).toEqual(ports);
     expect(parsePorts(text).every(({ protocol }) => protocol === 'tcp')).toBe(true);
   });
@@ -447,11 +447,11 @@ describe('port notations', () => {
     expect(endpointsOf(map(spec, { internal: true }))).toEqual(['only 172.17.0.2:5432']);
   });
 
-  test('expose and EXPOSE of the same port are one service on the host network', () => {
+  test("a port listed in both Compose expose and the image's EXPOSE is one service on the host network", () => {
     expect(endpointsOf(map(compose(['8080', '8080/tcp'], {}, { mode: 'host' })))).toEqual([`only ${hostAddress}:8080`]);
   });
 
-  test('a range is expanded even though the engine reports it as port 0', () => {
+  test('an exposed port range is expanded even though the engine reports it as port 0', () => {
     expect(endpointsOf(map(compose(['7000-7002'], { '0/tcp': null }), { internal: true }))).toEqual([
       'only-7000 172.17.0.2:7000',
       'only-7001 172.17.0.2:7001',
@@ -472,7 +472,7 @@ describe('port notations', () => {
     expect(map({ ...spec, env }, { internal: true }).services).toHaveLength(1);
   });
 
-  test('with -p on the host network, only that port is registered, and its name keeps the suffix', () => {
+  test('with -p on the host network, only the published port is registered, and its name keeps the port suffix', () => {
     const spec: ContainerSpec = {
       mode: 'host',
       expose: ['8080'],
@@ -520,7 +520,7 @@ describe('SERVICE_PORT', () => {
     expect(skipped?.hint).not.toContain('-p');
   });
 
-  test('an unpublished port is skipped', () => {
+  test('a port that SERVICE_PORT names is skipped if it is not published', () => {
     const { services, skipped } = map({ env: ['SERVICE_PORT=9100', 'SERVICE_REGISTER=true'] });
     expect(services).toEqual([]);
     expect(skipped).toMatchObject([{ port: '9100/tcp', reason: 'not published on the host' }]);
@@ -547,13 +547,13 @@ describe('SERVICE_PORT', () => {
     expect(endpointsOf(map(named))).toEqual([`tls ${hostAddress}:443`, `one-8080 ${hostAddress}:8080`]);
   });
 
-  test('a label selects one of several exposed ports, but an environment variable does not', () => {
+  test('SERVICE_PORT selects one of several exposed ports as a label, but not as an environment variable', () => {
     const spec: ContainerSpec = { mode: 'host', expose: ['80', '443'] };
     expect(endpointsOf(map({ ...spec, labels: { SERVICE_PORT: '443' } }))).toEqual([`one-443 ${hostAddress}:443`]);
     expect(endpointsOf(map({ ...spec, env: ['SERVICE_PORT=443'] }))).toHaveLength(2);
   });
 
-  test('with -internal or a shared network, a label overrides EXPOSE and an environment variable does not', () => {
+  test('with -internal or a shared network, SERVICE_PORT overrides EXPOSE as a label, but not as an environment variable', () => {
     const joined: ContainerSpec = { mode: 'container:vpn', expose: ['9200'] };
     for (const [spec, options, at] of [
       [{ expose: ['80'] }, { internal: true }, ['one 172.17.0.2:9100', 'one 172.17.0.2:80']],
@@ -600,13 +600,16 @@ describe('only reachable addresses are registered', () => {
     },
   );
 
-  test.each(['macvlan', 'ipvlan', 'weave'])('%s gives the container an address on the LAN', (Driver) => {
-    expect(endpointsOf(map(spec, {}, network({ Driver })))).toEqual(['one 172.18.0.2:5432']);
-    expect(endpointsOf(map(spec, {}, { ...network({ Driver }), podman: true }))).toEqual(['one 172.18.0.2:5432']);
-    expect(endpointsOf(map({ ...spec, expose: [], env: ['SERVICE_PORT=53/udp'] }, {}, network({ Driver })))).toEqual([
-      'one 172.18.0.2:53',
-    ]);
-  });
+  test.each(['macvlan', 'ipvlan', 'weave'])(
+    'a container on a network with the driver %s is registered at its own address',
+    (Driver) => {
+      expect(endpointsOf(map(spec, {}, network({ Driver })))).toEqual(['one 172.18.0.2:5432']);
+      expect(endpointsOf(map(spec, {}, { ...network({ Driver }), podman: true }))).toEqual(['one 172.18.0.2:5432']);
+      expect(endpointsOf(map({ ...spec, expose: [], env: ['SERVICE_PORT=53/udp'] }, {}, network({ Driver })))).toEqual([
+        'one 172.18.0.2:53',
+      ]);
+    },
+  );
 
   test('a LAN network is preferred to an internal network', () => {
     const networks = new Map([
@@ -617,7 +620,7 @@ describe('only reachable addresses are registered', () => {
     expect(endpointsOf(map(both, {}, { networks }))).toEqual(['one 10.99.0.77:5432']);
   });
 
-  test('an unknown host address skips the port with a reason and a hint', () => {
+  test('a port is skipped with a reason and a hint if the host address is unknown', () => {
     const missing = { reason: 'this agent is in a container, and nobody says where its host is', hint: 'set HOST_IP' };
     const hostAddress = (): HostAddress => ({ source: 'none', missing });
     for (const each of [{ publish: { '80': ['8080'] } }, { mode: 'host', expose: ['80'] }]) {
@@ -665,7 +668,7 @@ describe('orchestrators', () => {
     expect(endpointsOf(map({ ...task, expose: [], runtime: {} }, {}, { mesh }))).toEqual([`one ${hostAddress}:8090`]);
   });
 
-  test('a swarm worker gets a hint about routing mesh ports', () => {
+  test('on a swarm worker, a skipped port has a hint to use mode=host or a manager', () => {
     expect(map(task).skipped[0]?.hint).toBe('publish it with mode=host, or run the registrator on a manager');
     expect(map(task, {}, { mesh: [] }).skipped[0]?.reason).toBe('not published on the host');
   });
@@ -675,7 +678,7 @@ describe('orchestrators', () => {
     'com.amazonaws.ecs.container-name': name,
   });
 
-  test("ECS Service Connect uses the ports that the container's pause container publishes", () => {
+  test('an ECS Service Connect container is registered with the ports that its pause container publishes', () => {
     const pause: ContainerSpec = {
       name: 'pause',
       image: 'amazon/amazon-ecs-pause:0.1.0',
@@ -690,7 +693,7 @@ describe('orchestrators', () => {
     expect(map(connect, {}, { owner: pause }).skipped).toMatchObject([{ meant: true }]);
   });
 
-  test("ECS awsvpc uses the task's address, or reports an ECS-specific reason", () => {
+  test("an ECS awsvpc container is registered at the task's address, or skipped with an ECS-specific reason if that is unknown", () => {
     const pause: ContainerSpec = { name: 'pause', mode: 'none', labels: ecs('~internal~ecs~pause') };
     const web: ContainerSpec = { mode: 'container:pause', labels: ecs('web'), expose: ['80'] };
     expect(map(web, {}, { owner: pause }).skipped).toMatchObject([

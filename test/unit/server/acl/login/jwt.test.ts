@@ -55,13 +55,13 @@ describe('a login with a JWT', () => {
     });
   });
 
-  test('a login with a JWT gives selectors only the claims that are present, and bind names every mapped claim', async () => {
+  test('selectors see only the claims that the JWT contains, and bind names get an empty string for a missing claim', async () => {
     expect(validator.variables).toEqual(['value.app', 'value.deep']);
     const { app: _, groups: __, ...rest } = validClaims;
     for (const claims of [rest, { ...rest, app: null, groups: null }]) {
       const identity = await validator.validate(es256(claims), nowMs);
       expect(identity.variables).toEqual({ 'value.app': '', 'value.deep': '' });
-      // Nomad uses such selectors to distinguish services from tasks.
+      // Nomad tests for the presence of a claim with such selectors to distinguish services from tasks.
       const matches = (selector: string): boolean => compileFilter(selector, validator.fields)(identity.selectable);
       expect(['"app" in value', '"app" not in value', 'value.app == ""', 'list is empty'].map(matches)).toEqual([
         false,
@@ -231,7 +231,7 @@ describe('keys from a JWKS URL', () => {
     await expect(validator.validate(es256(validClaims, { kid: 'r' }), nowMs)).rejects.toThrow(unverified);
   });
 
-  test('keys from a JWKS URL cause a specific error if they are too weak', async () => {
+  test('a login fails with a specific error if the RSA key from the JWKS URL is shorter than 2048 bits', async () => {
     const weak = generateKeyPairSync('rsa', { modulusLength: 1024 });
     const { issuer, validator } = setUp();
     issuer.keysAt(url, ['w', weak.publicKey]);
@@ -381,11 +381,11 @@ describe('an OpenID provider', () => {
     await expect(setUp().validator.validate(bearer, nowMs)).rejects.toThrow(text);
   });
 
-  test('an OpenID provider may set an audience even if no audiences are bound', async () => {
+  test('a token of an OpenID provider may have an audience even if BoundAudiences is empty', async () => {
     expect(await setUp({ BoundAudiences: [] }).validator.validate(rs256(providerClaims), nowMs)).toBeDefined();
   });
 
-  test('an OpenID provider may use the configured algorithms', async () => {
+  test('a token of an OpenID provider may use any algorithm in JWTSupportedAlgs', async () => {
     const { validator } = setUp({ JWTSupportedAlgs: ['ES256'] });
     expect(await validator.validate(es256(providerClaims), nowMs)).toBeDefined();
   });

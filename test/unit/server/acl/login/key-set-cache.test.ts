@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { KeySetCache, type ResponseHeaders } from '../../../../../src/server/acl/login/key-set-cache.ts';
 import { VirtualClock } from '../../../../helpers/sim/virtual-clock.ts';
 
-/** Creates a key cache whose fake keys are the sequence number of the request that fetched them. */
+/** Creates a key cache with a fake issuer. Instead of keys, each request returns its own sequence number. */
 function setUp(headers: ResponseHeaders = {}) {
   const clock = new VirtualClock();
   const issuer = { requests: 0, isDown: false };
@@ -33,7 +33,7 @@ test.each([
   expect(await cache.current()).toBe(2);
 });
 
-test('expired keys are used for an hour while requests fail', async () => {
+test('expired keys are used for one more hour while refresh requests fail', async () => {
   const { clock, issuer, cache } = setUp();
   await cache.current();
   issuer.isDown = true;

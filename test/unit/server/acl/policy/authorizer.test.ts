@@ -68,7 +68,7 @@ describe('an authorizer', () => {
     },
   );
 
-  test('for unnamed resources, write includes read and deny overrides the default policy', () => {
+  test('for resources without names, such as acl and operator, write includes read and deny overrides the default policy', () => {
     expect(authorizerFor('deny', 'acl = "write"').maySingle('acl:read')).toBe(true);
     expect(authorizerFor('deny', 'acl = "read"').maySingle('acl:write')).toBe(false);
     expect(authorizerFor('allow', 'operator = "deny"').maySingle('operator:read')).toBe(false);
@@ -117,7 +117,7 @@ describe('an authorizer', () => {
     ['key_prefix "a/" { policy = "write" } key_prefix "a/x" { policy = "read" }', 'a/', false],
     ['key_prefix "a/" { policy = "write" } key "a/x" { policy = "write" }', 'a/', true],
     ['key "a/" { policy = "write" }', 'a/', false],
-  ])('with the rules %s, a recursive delete of %s is allowed: %s', (text, prefix, expected) => {
+  ])('with the rules %s, the permission for a recursive delete of %s is %s', (text, prefix, expected) => {
     expect(authorizerFor('deny', text).mayWriteKeysUnder(prefix)).toBe(expected);
   });
 

@@ -8,7 +8,7 @@ import {
 } from '../../../../../src/server/acl/policy/rules.ts';
 
 describe('the policy language', () => {
-  test('the rule parser reads exact names, prefixes and single resources from HCL', () => {
+  test('the rule parser reads exact rules, prefix rules and resources without names from HCL', () => {
     const text = `
       acl = "read"
       operator = "write"
@@ -45,7 +45,7 @@ describe('the policy language', () => {
     ]);
   });
 
-  test('JSON may have trailing commas', () => {
+  test('JSON rules may have trailing commas', () => {
     expect(parseRules('{"operator": "read", "key": {"a": {"policy": "read",},},}').names).toHaveLength(1);
   });
 
@@ -70,7 +70,7 @@ describe('the policy language', () => {
     expect(() => parseRules('\ufeffoperator = "read"')).toThrow(/byte-order mark/);
   });
 
-  test('key names are byte strings', () => {
+  test('a key name in a rule is stored as its UTF-8 bytes, one character per byte', () => {
     expect(parseRules('key "ü" { policy = "read" }').names[0]?.name).toBe('\u00c3\u00bc');
   });
 
