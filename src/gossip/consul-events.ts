@@ -3,7 +3,10 @@ import { userEventPrefix } from '../model/index.ts';
 
 /** The name prefix of all Consul events. */
 const consulPrefix = 'consul:';
-/** A new leader sends its node name in this event. Servers then reconcile their members and agents run a full sync. */
+/**
+ * The event in which a new leader announces its node name. When it arrives, servers reconcile their members and agents
+ * run a full anti-entropy sync.
+ */
 export const newLeaderEvent = 'consul:new-leader';
 
 /** `unknown` is an unrecognized event with Consul's prefix. `foreign` is an event without that prefix. */

@@ -24,7 +24,8 @@ export function validateLanMerge(local: LanIdentity, members: readonly Member[])
   for (const member of members) {
     const { Name, Tags } = member;
     const id = Tags['id'] ?? '';
-    // The ID of a failed member is free, because its agent may have restarted under another name.
+    // Members that have failed or left are not checked for ID conflicts, because their agent may have restarted with
+    // the same ID under another name.
     if (id !== '' && member.Status !== memberStatus.left && member.Status !== memberStatus.failed) {
       if (id === local.nodeId && Name !== local.nodeName) {
         return `Member '${Name}' has conflicting node ID '${id}' with this agent's ID`;

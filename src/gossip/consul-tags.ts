@@ -19,7 +19,10 @@ export interface ClientTagOptions {
   readonly datacenter: string;
   /** The node ID, which is a UUID. */
   readonly nodeId: string;
-  /** The version without a leading `v`. The revision below is the start of the commit hash, or "" if there is none. */
+  /**
+   * The agent's version, without a leading `v`. The `revision` field is the start of the commit hash, or "" if there is
+   * none.
+   */
   readonly version: string;
   readonly revision: string;
   readonly aclMode: AclMode;
@@ -50,7 +53,10 @@ export function consulClientTags(options: ClientTagOptions): Tags {
   return { role: clientRole, ...commonTags(options) };
 }
 
-/** @param pool The `wan_join_port` tag is set only in the LAN pool. */
+/**
+ * Returns the Serf tags of a server.
+ * @param pool The pool that receives the tags. The `wan_join_port` tag is set only in the LAN pool.
+ */
 export function consulServerTags(options: ServerTagOptions, pool: 'lan' | 'wan'): Tags {
   // `bootstrap_expect = 1` is equivalent to `bootstrap`.
   const bootstrap = options.bootstrap || options.bootstrapExpect === 1;

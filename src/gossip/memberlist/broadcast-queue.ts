@@ -78,7 +78,8 @@ export class BroadcastQueue {
     let free = limit;
     for (const tier of this.#tiers) {
       for (let at = firstFitting(tier, 0, free - overhead); at < tier.length;) {
-        // The following entries are no longer than this one, so they usually fit too and are removed in one splice.
+        // The tier is sorted longest first, so the following entries usually fit too. The loop collects all consecutive
+        // entries that fit and removes them in one splice.
         let end = at;
         for (; end < tier.length && tier[end]!.message.length + overhead <= free; end++) {
           const entry = tier[end]!;

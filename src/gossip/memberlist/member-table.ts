@@ -116,8 +116,8 @@ export class MemberTable {
     record.position = this.#all.length;
     this.#all.push(record);
     if (record.isPresent) this.#present++;
-    // A new member gets a random position in the probe order. Otherwise the whole pool would probe members that joined
-    // together at the same time.
+    // A new member gets a random position in the probe order. If it were appended, all nodes would probe a group of
+    // newly joined members at the same time.
     const at = this.#integer(this.#round.length + 1);
     this.#round.push(record);
     const last = this.#round.length - 1;
@@ -134,7 +134,8 @@ export class MemberTable {
   /** Returns up to `count` distinct records that satisfy `accept`, in random order. */
   choose(count: number, accept: (record: MemberRecord) => boolean): MemberRecord[] {
     const chosen: MemberRecord[] = [];
-    // A partial shuffle takes few steps when most records match and still finds all matches when few do.
+    // This loop shuffles only until it has `count` matches. It takes few steps if most records match, and it still
+    // finds every match if few do.
     for (let at = 0; at < this.#all.length && chosen.length < count; at++) {
       const other = at + this.#integer(this.#all.length - at);
       const record = this.#all[other]!;

@@ -230,7 +230,8 @@ class MemberlistNode implements Memberlist {
           await this.#exchangeState(target, true);
           joined++;
         } catch (error) {
-          // The port is omitted on purpose. The underlying error includes it where it matters.
+          // The prefix omits the port on purpose, because the underlying error message includes the port when it is
+          // relevant.
           errors.push(`Failed to join ${target.address}: ${(error as Error).message}`);
         }
       }
@@ -279,8 +280,6 @@ class MemberlistNode implements Memberlist {
   async sendReliable(to: Endpoint, message: Uint8Array): Promise<void> {
     await this.#streams.send(to, encodeStreamUser(message));
   }
-
-  // Startup
 
   async #bind(): Promise<void> {
     const { bind, streams, datagrams } = this.#options;
@@ -332,8 +331,6 @@ class MemberlistNode implements Memberlist {
       queue(() => settle(undefined));
     });
   }
-
-  // Incoming packets
 
   #onPacket(packet: Uint8Array, from: Endpoint): void {
     if (this.#isShutDown) return;
@@ -406,8 +403,6 @@ class MemberlistNode implements Memberlist {
     }
   }
 
-  // Outgoing packets
-
   /** Sends one message and piggybacks as much gossip as fits. */
   #sendDirect(to: Endpoint, message: Uint8Array): void {
     this.#send(to, [message, ...this.#takeBroadcasts(message.length + compoundPartBytes)], false);
@@ -449,8 +444,6 @@ class MemberlistNode implements Memberlist {
       this.#send({ address: member.address, port: member.port }, messages, member.protocol.max >= featureVersion.crc);
     }
   }
-
-  // Streams
 
   #serveStream(
     request: StreamMessage,
@@ -507,7 +500,7 @@ class MemberlistNode implements Memberlist {
     const reply = await this.#streams.exchange(to, this.#pushPull.localState(isJoin));
     if (this.#isShutDown) throw new Error('memberlist: shut down');
     if (reply.type !== 'pushPull') throw new Error(`received invalid msgType (${reply.type})`);
-    // The peer's reply has its own join flag, which is overridden by the flag of this node's request.
+    // The reply has its own join flag, but this node's request decides whether the merge is treated as a join.
     this.#pushPull.merge({ ...reply, join: isJoin });
   }
 

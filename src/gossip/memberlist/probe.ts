@@ -154,7 +154,8 @@ export class Prober {
       this.#deps.sendDirect(endpoint, message);
       return;
     }
-    // Lifeguard's buddy system: the ping carries the suspect message, so the target can refute it along with its ack.
+    // The target is already suspected, so the suspect message is sent with the ping. The target can then refute it
+    // together with its ack (Lifeguard's buddy system).
     const accusation = encodeMessage(messageType.suspect, suspect, {
       Incarnation: target.incarnation,
       Node: target.name,

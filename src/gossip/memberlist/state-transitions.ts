@@ -27,14 +27,20 @@ import { sameVersions, versionBytesLength, versionsOf } from './wire/versions.ts
 const nameBytesMax = 512;
 /** The maximum number of records. The largest known pools have fewer than half as many members. */
 const recordsMax = 65_536;
-/** The highest incarnation. It cannot be refuted, so messages that use it for the local node are ignored. */
+/**
+ * The highest incarnation number. A refutation needs a higher number, so the local node ignores accusations that use
+ * this one.
+ */
 const incarnationMax = 0xffff_ffff;
-/** The broadcast queue holds at most one message per member. */
+/**
+ * The length limit of the broadcast queue. It equals the record limit because the queue holds at most one message per
+ * member.
+ */
 const broadcastsMax = recordsMax;
 
 /**
- * The maximum number of alive messages that are sent directly to accusers per gossip interval. It exceeds the normal
- * need but prevents traffic amplification.
+ * The maximum number of alive messages per gossip interval that this node sends directly to members that reported it as
+ * suspect or dead. Normal operation needs fewer, and the limit prevents traffic amplification.
  */
 const directRefutationsMax = 8;
 
@@ -199,8 +205,8 @@ export class StateTransitions {
       this.#refuteDirectly(message.From);
       return;
     }
-    // A higher incarnation means that this node missed a refutation of the earlier suspicion, so a new suspicion
-    // starts.
+    // If the member is already suspected at a lower incarnation, this node missed its refutation. The old suspicion is
+    // cancelled and a new one starts.
     this.#endSuspicion(record);
     this.#metrics.count(['memberlist', 'msg', 'suspect']);
     this.#broadcastSuspect(message);
@@ -263,8 +269,8 @@ export class StateTransitions {
 
   /** Adds a member that is not in the table yet. */
   #addNew(reported: MemberlistMember): void {
-    // An alive message must exceed the known incarnation, which is 0 for an unknown member, so incarnation 0 is
-    // ignored.
+    // An alive message with incarnation 0 is ignored. It must exceed the stored incarnation, which counts as 0 for an
+    // unknown member.
     if (reported.incarnation === 0 || !this.#addressAllowed(reported)) return;
     if (this.table.size >= recordsMax) {
       this.#metrics.count(['memberlist', 'records', 'dropped']);
@@ -287,9 +293,9 @@ export class StateTransitions {
   }
 
   /**
-   * Sends an alive message directly to an accuser. Gossip may miss the one member that is waiting for the refutation,
-   * and memberlist does not respond to outdated accusations. Without this message, the accuser would consider this node
-   * failed until the next push/pull.
+   * Sends an alive message directly to the member that reported this node as suspect or dead (the accuser). Gossip may
+   * not deliver the refutation to that member, and memberlist does not respond to outdated accusations. Without this
+   * message, the accuser would consider this node failed until the next push/pull.
    */
   #refuteDirectly(name: string): void {
     const accuser = this.table.get(name);
@@ -301,7 +307,7 @@ export class StateTransitions {
     this.#sendToAccuser(accuser.member, encodeMessage(messageType.alive, alive, aliveOf(this.self.member)));
   }
 
-  /** Raises the local incarnation above the one in the accusation and broadcasts it. */
+  /** Refutes a message that misreports this node's state by broadcasting an alive message with a higher incarnation. */
   #refute(accusedIncarnation: number, statement: string): void {
     if (accusedIncarnation >= incarnationMax) {
       this.#logger.warn('cannot refute a message about this node: its incarnation number is at the maximum', {
@@ -405,7 +411,7 @@ export class StateTransitions {
       name: message.Node,
       address: sameAddress ? known.address : addressTextOf(addressBytes),
       addressBytes: sameAddress ? known.addressBytes : addressBytes,
-      // Port 0 means the port that the whole pool uses.
+      // If the message has port 0, the member is assumed to use the same port as the local node.
       port: message.Port === 0 ? (this.#self?.member.port ?? 0) : message.Port,
       meta,
       state: 'alive',

@@ -24,7 +24,8 @@ export function suspicionTimes(
   n: number,
 ): SuspicionTimes {
   const { suspicionMultiplier, suspicionMaxMultiplier, probeIntervalMs } = profile;
-  // The suspected member and its first accuser cannot confirm the suspicion, which leaves `n - 2` members.
+  // Only `n - 2` members can confirm a suspicion, because the suspected member and its first accuser do not count. If
+  // that is too few, no confirmations are expected (`k` is 0).
   const k = n - 2 < suspicionMultiplier - 2 ? 0 : suspicionMultiplier - 2;
   const minMs = suspicionMinMs(suspicionMultiplier, n, probeIntervalMs);
   return { minMs, maxMs: suspicionMaxMultiplier * minMs, k };

@@ -49,14 +49,14 @@ export class Ticker {
   #fire(): void {
     this.#timer = undefined;
     if (!this.#task.isNeeded()) return;
-    // The timer is set first because the tick may stop the ticker.
+    // The next timer is set before the task runs, so that the task can cancel it by calling `stop`.
     this.#timer = this.#clock.after(this.#task.intervalMs(), () => this.#fire());
     this.#task.tick();
   }
 }
 
 export interface TickerTask {
-  /** Called before each interval. As in memberlist, 0 or less disables the task. */
+  /** Returns the length of the next interval, in ms. As in memberlist, 0 or less disables the task. */
   readonly intervalMs: () => number;
   /** If this returns false, the ticker pauses until `wake` is called. */
   readonly isNeeded: () => boolean;

@@ -27,7 +27,7 @@ export interface VersionRange {
 /** An immutable snapshot of a member. Each change creates a new object. */
 export interface MemberlistMember {
   readonly name: string;
-  /** IP address as text, IPv4-mapped forms shown as IPv4. */
+  /** The IP address as text. An IPv4-mapped IPv6 address is shown as IPv4. */
   readonly address: string;
   /** The wire form of the address, 4 or 16 bytes. Peers compare these bytes, so they must never be normalised. */
   readonly addressBytes: Uint8Array;
@@ -40,7 +40,7 @@ export interface MemberlistMember {
   readonly incarnation: number;
 }
 
-/** Limit of a member's meta on the wire, bytes. */
+/** The maximum size of a member's metadata on the wire, in bytes. */
 export const metaBytesMax = 512;
 
 /**
@@ -89,7 +89,7 @@ export interface MemberlistOptions {
   readonly bind: Endpoint;
   /** The address advertised to peers. It defaults to the bind address and is required if that is a wildcard. */
   readonly advertise?: Endpoint;
-  /** The timing settings, usually based on `lanProfile`, `wanProfile` or `localProfile`. */
+  /** The timing settings, usually based on `lanProfile` or `wanProfile`. */
   readonly profile: MemberlistProfile;
   /**
    * The delegate's protocol versions (min, max, current). The default is 0, 0, 0. Serf agents use 2, 5, 5 and Consul
@@ -113,8 +113,8 @@ export interface MemberlistOptions {
   /** Looks up a host name for `join`; without it only IP addresses can be joined. */
   readonly resolve?: (host: string) => Promise<readonly string[]>;
   /**
-   * Members that are initially alive and are not broadcast. Simulations of large pools use this: thousands of nodes
-   * share these objects and skip the initial gossip.
+   * Members that start in the table as alive, without a broadcast. Simulations of large pools use this option so that
+   * thousands of nodes share the same member objects and skip the initial gossip.
    */
   readonly knownMembers?: readonly MemberlistMember[];
   readonly clock: Clock;

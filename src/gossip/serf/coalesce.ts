@@ -15,7 +15,10 @@ export class EventCoalescer {
   readonly #clock: Clock;
   readonly #deliver: (event: SerfEvent) => void;
   readonly #members = new Map<string, { readonly type: MemberEventType; readonly member: Member }>();
-  /** The last event type delivered for each member, used to suppress flapping. */
+  /**
+   * The last event type delivered for each member. If a member ends a batch in that same state, for example after it
+   * fails and rejoins, no event is delivered.
+   */
   readonly #delivered = new Map<string, MemberEventType>();
   readonly #userEvents = new Map<string, UserEventMessage[]>();
   #quantum: Timer | undefined;
@@ -60,7 +63,10 @@ export class EventCoalescer {
     for (const event of userEvents) this.#deliver(event);
   }
 
-  /** Events with the same name and Lamport time are distinct, so all of them are kept. */
+  /**
+   * Keeps only the user events with the highest Lamport time for each name. Several different events can share that
+   * time, and all of them are kept.
+   */
   #keepNewest(event: UserEventMessage): void {
     const kept = this.#userEvents.get(event.name);
     const newest = kept?.[0]?.lTime ?? 0;

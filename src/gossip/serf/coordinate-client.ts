@@ -18,11 +18,11 @@ const adjustmentWindow = 20;
 const heightMin = unmeasuredCoordinate.Height;
 /** The number of round-trip times kept per node. Their median filters out single outliers. */
 const latencyFilterSize = 3;
-/** The distance from the origin at which gravity is one second. Gravity grows quadratically with distance. */
+/** Scales the force that pulls a coordinate toward the origin. The force is `(distance / gravityRho)²` seconds. */
 const gravityRho = 150;
 /** Values below this many seconds are treated as zero. */
 const zeroThreshold = 1e-6;
-/** Longer round-trip times are rejected. In seconds. */
+/** The longest accepted round-trip time, in seconds. */
 const roundTripSecondsMax = 10;
 
 /** Returns whether the coordinate is finite and has the expected number of dimensions. */

@@ -11,8 +11,8 @@ import type { Intent, MemberTable } from './member-table.ts';
 import { encodeMessage, joinIntent, leaveIntent, messageType } from './messages.ts';
 
 /**
- * The maximum number of members that a leaving node notifies directly. This covers every member of a small pool. In a
- * large pool, a busy node sends at least this many packets per second anyway.
+ * The maximum number of members to which a leaving node sends its leave intent directly. In a small pool, this reaches
+ * every member. In a large pool, the burst is harmless because a busy node already sends this many packets per second.
  */
 const directLeaveRecipientsMax = 64;
 
@@ -110,7 +110,10 @@ export class Intents {
     return effect === 'spread';
   }
 
-  /** Also sends the intent directly, because gossip occasionally misses a member (1 in 70 in a pool of nine). */
+  /**
+   * Sends this node's leave intent directly to other members, because gossip alone occasionally misses a member (1 in
+   * 70 in a pool of nine).
+   */
   #sendDirectly(message: Uint8Array): void {
     const { name } = this.#memberlist.localMember;
     const others = this.#memberlist.randomMembers(

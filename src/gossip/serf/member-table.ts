@@ -14,9 +14,10 @@ import { decodeTags } from './tags.ts';
 /** How long an intent for an unknown node is buffered, in ms. */
 const intentTtlMs = 5 * 60_000;
 /**
- * A member that is still reachable after this many ms in the leaving state is shown as alive again. A real leave takes
- * seconds, so such a member was force-removed by an intent that it ignored as old and therefore never refutes. Serf
- * would show it as leaving forever. The change affects only the local member list.
+ * The time after which a member that is marked as leaving but is still reachable is shown as alive again, in ms. A real
+ * leave takes seconds. A longer one means that another node force-removed the member, and the member discarded that
+ * intent as too old instead of refuting it. Serf would show such a member as leaving forever. The reset affects only
+ * the local member list.
  */
 const leavingMsMax = 60_000;
 /** The maximum number of buffered intents. Further intents are dropped and arrive again with the next push/pull. */
@@ -167,8 +168,8 @@ export class MemberTable {
       if (Status === memberStatus.leaving) this.#setStatus(entry, memberStatus.alive);
       return 'spread';
     }
-    // A leave intent for this node, which is not leaving, predates a restart or is a forced removal, so the node
-    // refutes it.
+    // This node refutes a leave intent for itself unless it is really leaving. Such an intent was sent before a restart
+    // or comes from a forced removal.
     if (intent.node === this.#self && !this.#isLeaving()) return 'refute';
     entry.statusTime = intent.lTime;
     if (Status === memberStatus.alive) {
@@ -217,7 +218,7 @@ export class MemberTable {
     }
     this.#clock.after(this.#pruneDelayMs, () => {
       const { Name, Status } = entry.member;
-      // The member may have refuted the intent in the meantime.
+      // The status is checked again, because the member may have refuted the leave intent during the delay.
       const isDeparting = Status === memberStatus.leaving || Status === memberStatus.left;
       if (isDeparting && this.#entries.get(Name) === entry) this.#erase(entry);
     });

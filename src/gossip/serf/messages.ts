@@ -62,7 +62,7 @@ export const query = shapes.struct({
 });
 export type QueryMessage = ShapeOf<typeof query>;
 
-/** The type byte of a query filter. The shapes of the filter bodies follow. */
+/** The values of a query filter's first byte. `nodesFilter` and `tagFilter` describe the bytes after it. */
 export const filterType = { nodes: 0, tag: 1 } as const;
 export const nodesFilter = shapes.fullList(shapes.str);
 export const tagFilter = shapes.struct({ Tag: shapes.str, Expr: shapes.str });

@@ -11,7 +11,10 @@ import type { QueryHandle, QueryResponse, ReceivedQuery } from './queries.ts';
 
 export const conflictQuery = '_serf_conflict';
 
-/** Responds with the local record of the disputed node. The disputed node itself does not respond. */
+/**
+ * Responds to a name conflict query with this node's record of the member that has the disputed name. A node does not
+ * respond to a query about its own name.
+ */
 export function handleConflictQuery(received: ReceivedQuery, self: string, table: MemberTable): void {
   const name = Buffer.from(received.payload).toString('utf8');
   if (name === self) return;

@@ -51,14 +51,14 @@ const mergeStatus = {
 } as const;
 
 export interface SerfOptions {
-  /** Unique in the pool. */
+  /** The node name, which must be unique in the pool. */
   readonly nodeName: string;
   readonly tags: Tags;
   /** The UDP and TCP listen address. Port 0 selects a free port. */
   readonly bind: Endpoint;
   /** The address advertised to peers. It is required if the bind address is a wildcard. */
   readonly advertise?: Endpoint;
-  /** Timing of memberlist. */
+  /** The timing settings of memberlist. */
   readonly profile: MemberlistProfile;
   /** The limits and timeouts of the pool. The default is {@link serfSettings}. */
   readonly settings?: SerfSettings;
@@ -89,7 +89,7 @@ export interface SerfOptions {
   readonly coordinates?: boolean;
   /** Whether to coalesce member events and coalescable user events. The default is false. */
   readonly coalesces?: boolean;
-  /** Called synchronously and must not block. */
+  /** Receives each member event, user event and query. It is called synchronously and must not block. */
   readonly onEvent: (event: SerfEvent) => void;
   /** Called with the IP address of another node that claims this node's name. */
   readonly onNameConflict?: (address: string) => void;
@@ -183,7 +183,9 @@ class SerfNode implements Serf {
   #tags: Tags;
   #meta: Uint8Array;
   #state: SerfState = 'alive';
-  /** Whether a join that ignores old events is in progress. */
+  /**
+   * Whether a join with `ignoreOldEvents` is in progress. Such a join skips the user events that were sent before it.
+   */
   #ignoresOldEvents = false;
   #isResolvingName = false;
   /** Serializes joins, because each join has its own `ignoreOldEvents` setting. */
@@ -409,8 +411,6 @@ class SerfNode implements Serf {
     return this.#pings?.coordinateOf(name);
   }
 
-  // The memberlist delegate
-
   #delegate(): Partial<MemberlistDelegate> {
     const { validateMerge, validateMember } = this.#options;
     const pings = this.#pings;
@@ -560,8 +560,6 @@ class SerfNode implements Serf {
     }
   }
 
-  // Member events and queries
-
   #onMember(type: MemberEventType, member: Member): void {
     if (type === 'member-join') this.#snapshot?.memberAlive(member.Name, hostPort(member.Addr, member.Port));
     else if (type === 'member-leave' || type === 'member-failed') this.#snapshot?.memberNotAlive(member.Name);
@@ -597,8 +595,6 @@ class SerfNode implements Serf {
   get #propagationMs(): number {
     return this.#options.profile.gossipIntervalMs * Math.ceil(Math.log2(this.#memberlist.numAlive + 1));
   }
-
-  // Background tasks
 
   /** @returns The members recorded in the snapshot. */
   async #openSnapshot(): Promise<ReadonlyMap<string, string>> {

@@ -8,7 +8,10 @@ import type { AppendFile, Clock, Logger, Timer } from '../../interfaces/index.ts
 
 /** The interval at which the member clock is recorded, in ms. */
 const clockIntervalMs = 500;
-/** The file is compacted when it exceeds both a fixed size and a size per alive member. */
+/**
+ * The file is compacted when it is larger than `compactBytesMin` and also larger than `compactBytesPerMember` times the
+ * number of alive members.
+ */
 const compactBytesMin = 128 * 1024;
 const compactBytesPerMember = 256;
 
@@ -26,7 +29,7 @@ export interface SnapshotState {
 export function replaySnapshot(text: string, options: { readonly rejoinAfterLeave: boolean }): SnapshotState {
   const alive = new Map<string, string>();
   const times = { clock: 0, 'event-clock': 0, 'query-clock': 0 };
-  // A last line without a newline was being written when the process died.
+  // A last line without a newline is skipped, because the process died while writing it.
   for (const line of text.slice(0, text.lastIndexOf('\n') + 1).split('\n')) {
     const [, key = '', value = ''] = /^([a-z-]+)(?:: (.*))?$/.exec(line) ?? [];
     switch (key) {

@@ -6,7 +6,7 @@ import { decodeLzw, encodeLzw } from '../../../codec/index.ts';
 import { crc32 } from '../../../lib/index.ts';
 import { compress, decodeBody, encodeMessage, messageType } from './messages.ts';
 
-/** Bytes of an empty compound message. */
+/** The size of a compound message's header (type and part count), in bytes. */
 export const compoundHeaderBytes = 2;
 /** The overhead of each part of a compound message, in bytes. */
 export const compoundPartBytes = 2;
@@ -20,7 +20,7 @@ export const labelBytesMax = 255;
 
 const lzwAlgorithm = 0;
 
-/** A framing layer is malformed. */
+/** The error for a malformed compound, checksum, compression or label layer. */
 export class FramingError extends Error {
   constructor(message: string) {
     super(message);
@@ -99,7 +99,7 @@ export function expandMessage(body: Uint8Array, limit: number): Uint8Array {
   return decodeLzw(Buf, limit);
 }
 
-/** The label header; empty for no label. */
+/** Returns the header that carries the pool label, or no bytes if the label is empty. */
 export function labelHeader(label: Uint8Array): Uint8Array {
   return label.length === 0 ? label : Buffer.concat([Uint8Array.of(messageType.label, label.length), label]);
 }

@@ -45,7 +45,8 @@ export interface Security {
  * Returns the number of bytes available for broadcasts in a packet that already holds `directBytes`, which may be 0.
  */
 export function packetBudget(packetBytesMax: number, security: Security, directBytes: number): number {
-  // Like memberlist, reserve the overhead whenever a keyring exists, even if outgoing packets are not encrypted.
+  // As in memberlist, space for the encryption overhead is reserved whenever a keyring exists, even if outgoing packets
+  // are not encrypted.
   const encryption = security.keyring === undefined ? 0 : encryptionOverhead;
   return packetBytesMax - compoundHeaderBytes - encryption - labelHeader(security.label).length - directBytes;
 }

@@ -96,7 +96,10 @@ function frameHeader(plainBytes: number): Uint8Array {
 export class StreamMessageReader {
   readonly #security: Security;
   #labelPending: boolean;
-  /** Unparsed bytes: first the start of the stream, then an encrypted frame. */
+  /**
+   * The received bytes that are not parsed yet. They hold the label and message type first, and later the encrypted
+   * frame, if there is one.
+   */
   #head = new Chunks();
   /**
    * The length of the encrypted frame with its header. It is undefined until the header arrives, and for a plaintext

@@ -6,8 +6,8 @@ import type { MemberlistMember, VersionRange } from '../types.ts';
 export const localProtocol: VersionRange = { min: 1, max: 5, current: 2 };
 
 /**
- * The protocol version that introduced each feature. Features depend on the peer's maximum version, because every peer
- * reports 2 as its current version.
+ * The protocol version that introduced each feature. A feature is used if the peer's maximum version is at least this
+ * value. The peer's current version is not compared, because it is always 2.
  */
 export const featureVersion = { streamPing: 3, nack: 4, crc: 5 } as const;
 
@@ -16,7 +16,7 @@ export const featureVersion = { streamPing: 3, nack: 4, crc: 5 } as const;
  */
 export const versionBytesLength = 6;
 
-/** @param bytes exactly {@link versionBytesLength}. */
+/** Parses the memberlist and delegate version ranges from exactly {@link versionBytesLength} bytes. */
 export function versionsOf(bytes: Uint8Array): { readonly protocol: VersionRange; readonly delegate: VersionRange } {
   const range = (at: number): VersionRange => ({ min: bytes[at]!, max: bytes[at + 1]!, current: bytes[at + 2]! });
   return { protocol: range(0), delegate: range(3) };
