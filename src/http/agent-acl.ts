@@ -33,7 +33,7 @@ const agentWrite: Guard = (api, authorizer) => {
 const changesService: Guard = (api, authorizer, { name }) => {
   if (name === '') return;
   const service = api.agent.services().get(name);
-  // Matches Consul, which prints the ID and its namespace as a Go struct.
+  // The error text matches Consul's, which prints the service ID and its namespace as a Go struct.
   if (service === undefined) throw new HttpError(500, `Unknown service {${JSON.stringify(name)} {}}`);
   requireService(authorizer, service.Service);
 };
@@ -41,8 +41,8 @@ const changesCheck: Guard = (api, authorizer, { name }) => {
   if (name === '') return;
   const check = api.agent.checks().get(name);
   if (check === undefined) throw new HttpError(500, `Unknown check ${JSON.stringify(name)}`);
-  // The service's current name is looked up, because a check keeps the old name if the service is re-registered under a
-  // new one.
+  // The permission is checked against the service's current name. The name stored in the check is outdated if the
+  // service was re-registered under a new name.
   requireCheck(api, authorizer, api.agent.services().get(check.ServiceID)?.Service ?? '');
 };
 const readsService: Guard = (_, authorizer, { name }) => {
@@ -54,8 +54,8 @@ const readsServiceById: Guard = (api, authorizer, { name }) => {
 };
 
 /**
- * The guards by path pattern. Lists are filtered by their handlers instead. A change to a service or check is fully
- * authorized later, when the agent applies it.
+ * The guards by path pattern. List endpoints have no guard, because their handlers filter the results. For a change to
+ * a service or check, the agent runs the complete authorization later, when it applies the change.
  */
 const guards: Readonly<Record<string, Guard>> = {
   '/v1/agent/self': agentRead,
@@ -64,7 +64,7 @@ const guards: Readonly<Record<string, Guard>> = {
   },
   '/v1/operator/usage': (_, authorizer) => {
     if (!authorizer.maySingle('operator:read')) throw permissionDenied('operator:read');
-    // The counts would be wrong if they covered only some nodes or services.
+    // The token must be able to read all nodes and services, because counts of only the readable ones would be wrong.
     for (const right of ['node:read', 'service:read'] as const) {
       if (!authorizer.mayAll(right)) throw permissionDenied(`${right} on all names`);
     }

@@ -131,9 +131,12 @@ export interface LocalRecords<T> extends Iterable<readonly [id: string, record: 
 
 /** The client that requests a change to a service or check. */
 export interface Requester {
-  /** The token that the request carried. With "", each sync uses the agent's current default token. */
+  /**
+   * The token that the request carried. If it is "", the agent syncs the change to the catalog with the default token
+   * that is current at each sync.
+   */
   readonly token: string;
-  /** null while ACLs are off. */
+  /** The permissions of the token, or null if ACLs are disabled. */
   readonly authorizer: Authorizer | null;
 }
 

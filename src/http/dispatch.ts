@@ -124,8 +124,8 @@ export class Dispatcher {
   }
 
   /**
-   * Creates a handler for paths that belong to no endpoint. Its responses omit the headers that endpoint responses
-   * have.
+   * Creates a handler for paths that belong to no endpoint. Its responses do not get the common headers that are added
+   * to endpoint responses.
    */
   nonEndpointHandler(result: (exchange: Exchange) => HttpResponse): RouteHandlerMethod {
     return (request, reply) => {
@@ -162,7 +162,9 @@ export class Dispatcher {
     return exchange;
   }
 
-  /** Writes the response directly, because fastify would process every header again. */
+  /**
+   * Writes the response to the Node.js response object and bypasses fastify, which would process every header again.
+   */
   #send(exchange: Exchange, reply: FastifyReply, result: HttpResponse): void {
     this.#writer.finish(exchange, result);
     reply.hijack();

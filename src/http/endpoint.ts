@@ -9,7 +9,10 @@ export type Handler = (request: ApiRequest) => HttpResponse | Promise<HttpRespon
 /** One handler for each HTTP method that has an entry for the path pattern `P` in `routePermissions`. */
 export type HandlersOf<P extends RoutePattern> = { readonly [M in keyof (typeof routePermissions)[P]]: Handler };
 
-/** Either the pattern declares a permission for method `M`, or the endpoint has no handler for it. */
+/**
+ * A compile-time check that an endpoint has a handler for method `M` only if `routePermissions` has an entry for that
+ * method and the endpoint's pattern.
+ */
 type Declares<M extends HttpMethod> =
   | { readonly pattern: RouteWith<M> }
   | { readonly declaredAs: RouteWith<M> }
@@ -27,8 +30,8 @@ interface EndpointFields {
   /** Handles every method, including OPTIONS, instead of the server's default responses. */
   readonly anyMethod?: Handler;
   /**
-   * Makes GET responses cacheable (response-cache.ts). The value names the only state that they depend on: the
-   * replicated state, or the agent's local registrations.
+   * Makes GET responses cacheable (response-cache.ts). The value names the only state that the responses depend on:
+   * `cluster` is the replicated state, and `agent` is the agent's local registrations.
    */
   readonly cacheScope?: 'cluster' | 'agent';
   /** Restricts the endpoint to requests with matching headers. Other requests get a 404. */

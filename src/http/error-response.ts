@@ -49,7 +49,7 @@ export function errorResponseOf(
   )
     return null;
   const message = cause instanceof Error ? cause.message : String(cause);
-  // The agent's own rate limit is reported with a status and no body.
+  // If the agent's own RPC rate limit is exceeded, the response is a 429 without a body.
   if (message === rpcRateLimitExceeded) return empty(429, headers);
   log(cause instanceof CallError ? 'Request error' : 'Request failed because of an internal error');
   return text(statusOf(message), message, headers);

@@ -10,7 +10,10 @@ export interface Exchange extends HttpMessages {
   readonly allowedOrigin: string;
   /** The arrival time on the monotonic clock (ms). */
   readonly startedMs: number;
-  /** Null if no endpoint serves the path. Such responses omit the common headers. */
+  /**
+   * The endpoint that serves the path, or null. If it is null, the response omits the headers that all endpoint
+   * responses share.
+   */
   readonly endpoint: Endpoint | null;
   /** Set if the fast path needs the response. */
   observer: ResponseObserver | null;

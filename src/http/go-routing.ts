@@ -29,7 +29,10 @@ interface Routed extends IncomingMessage {
   originalUrl?: string;
 }
 
-/** Replaces characters that are special to the router. No valid path contains it. */
+/**
+ * The character that replaces `%`, `?`, `#` and `*` in a decoded path, because the router treats them specially. No
+ * valid path contains this character (DEL).
+ */
 const placeholder = '\u007f';
 /** A path that matches no route. */
 const unroutablePath = `/${placeholder}`;
@@ -75,7 +78,7 @@ export function pathOf(url: string): ByteString | null {
 }
 
 function targetOf(url: string): { readonly path: ByteString | null; readonly search: string } {
-  // Clients that treat the agent as a proxy send an absolute URL.
+  // The scheme and host are removed from an absolute URL, which clients send if they treat the agent as a proxy.
   const target = url.startsWith('/') ? url : url.replace(/^https?:\/\/[^/?]*\/?/i, '/');
   const mark = target.indexOf('?');
   if (mark < 0) return { path: percentDecode(target), search: '' };

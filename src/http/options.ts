@@ -2,13 +2,13 @@
 import type { TlsOptions } from './transport/tls-acceptor.ts';
 
 export interface UiOptions {
-  /** Has a leading and a trailing slash, as in `/ui/`. */
+  /** The URL path of the UI, with a leading and a trailing slash, as in `/ui/`. */
   readonly contentPath: string;
   /** The directory of a custom UI, or "" for the built-in UI. */
   readonly dir: string;
   /** The directory of the built-in UI. */
   readonly builtInDir: string;
-  /** The port shown in example commands, or 0 if DNS is disabled. */
+  /** The DNS port that the UI shows in example commands, or 0 if DNS is disabled. */
   readonly dnsPort: number;
   readonly version: string;
 }
@@ -37,7 +37,10 @@ export interface HttpOptions {
   readonly kvMaxValueSize: number;
   /** `limits.txn_max_req_len`, in bytes. `kvMaxValueSize` applies instead if it is larger. */
   readonly txnMaxRequestSize: number;
-  /** `discovery_max_stale`. With 0, catalog and health reads go to the leader by default. */
+  /**
+   * `discovery_max_stale`: how stale a catalog or health read without a consistency mode may be, in ms. With 0, such
+   * reads go to the leader.
+   */
   readonly discoveryMaxStaleMs: number;
   /** `disable_http_unprintable_char_filter`. */
   readonly disableUnprintableFilter: boolean;

@@ -23,8 +23,8 @@ export interface OriginSettings {
 }
 
 /**
- * Either the reason for rejecting a request, or the origin to return in `Access-Control-Allow-Origin`. A null origin
- * allows the request without CORS headers.
+ * The result of the origin check: the reason for rejecting the request, or the origin to return in
+ * `Access-Control-Allow-Origin`. Null allows the request without CORS headers.
  */
 export type OriginDecision = { readonly refusal: string } | { readonly allowedOrigin: string } | null;
 
@@ -64,10 +64,11 @@ export class OriginPolicy {
   #isTrustedHost(host: string): boolean {
     const name = hostnameOf(host);
     if (name === this.#nodeName || /^(?:.*\.)?localhost$/.test(name) || isIP(name) !== 0) return true;
-    // An outsider cannot register a name without a dot (`portolan` in a Compose project) or a name in the agent's DNS
-    // domain.
+    // A name without a dot (such as `portolan` in a Compose project) or in the agent's DNS domain is trusted, because
+    // an attacker cannot register it for DNS rebinding.
     if (!name.includes('.') || name.endsWith(`.${this.#domain}`)) return true;
-    // Behind a TLS-terminating proxy, the browser's scheme is https.
+    // Both schemes are looked up in the allowed origins, because a browser behind a TLS-terminating proxy uses https
+    // although this connection is plain HTTP.
     return ['http', 'https'].some((scheme) => {
       const origin = normalized(`${scheme}://${host}`);
       return this.#configured === origin || this.#allows(origin);
@@ -86,8 +87,8 @@ export function isBrowser(headers: IncomingHttpHeaders): boolean {
   if (headers.origin !== undefined || headers['sec-fetch-site'] !== undefined) return true;
   if (headers['accept-language'] === undefined || headers['sec-fetch-mode'] !== undefined) return false;
   if (headers['user-agent']?.startsWith('Mozilla/') === true) return true;
-  // A page can replace `User-Agent`, so a browser is also recognized by headers that pages cannot set. Browsers send a
-  // different `Accept-Encoding` only for range requests.
+  // A page can replace `User-Agent`, so a browser is also recognized by `Accept-Encoding` and `Connection`, which pages
+  // cannot set. Browsers list gzip and deflate in every request except range requests.
   const hasBrowserEncodings = /^gzip, ?deflate/.test(headers['accept-encoding'] ?? '') || headers.range !== undefined;
   return hasBrowserEncodings && headers.connection?.toLowerCase() === 'keep-alive';
 }
@@ -99,11 +100,12 @@ export function isBrowser(headers: IncomingHttpHeaders): boolean {
 function crossOriginOf(method: string, headers: IncomingHttpHeaders, host: string): string | null {
   const { origin, referer } = headers;
   const site = headers['sec-fetch-site'];
-  // Browsers send `none` for the address bar and bookmarks.
+  // Browsers send `Sec-Fetch-Site: none` when the user opens a URL from the address bar or a bookmark, which is not a
+  // cross-origin request.
   if (site === 'same-origin' || site === 'none') return null;
   if (origin !== undefined) return isOriginOf(host, origin) ? null : normalized(origin);
   if (site === undefined) return null;
-  // When a user follows a link, the linking page cannot read the response.
+  // Following a link from another site is allowed, because the linking page cannot read the response.
   if (method === 'GET' && headers['sec-fetch-mode'] === 'navigate' && headers['sec-fetch-dest'] === 'document') {
     return null;
   }
@@ -112,7 +114,7 @@ function crossOriginOf(method: string, headers: IncomingHttpHeaders, host: strin
 
 function isOriginOf(host: string, origin: string): boolean {
   const url = parsed(origin);
-  // The default port may be explicit or omitted.
+  // The `Host` header is parsed as a URL too, so that an explicit default port equals an omitted one.
   return url !== null && host !== '' && parsed(`${url.protocol}//${host}`)?.host === url.host;
 }
 

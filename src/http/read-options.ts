@@ -46,7 +46,7 @@ export function parseReadOptions(request: ApiRequest, options: HttpOptions): Rea
   const { query } = request;
   const target = parseTarget(request, options);
   const cacheControl = request.header('cache-control');
-  // Most requests use only the defaults.
+  // This early return skips the parsing for requests without parameters, which are the most common.
   if (query.isEmpty && cacheControl === '' && !(options.discoveryMaxStaleMs > 0)) {
     return { query: target, consistency: 'leader', maxStaleMs: 0, cached: false, control: noControl };
   }
@@ -74,7 +74,8 @@ export function parseReadOptions(request: ApiRequest, options: HttpOptions): Rea
   const control = parseCacheControl(cacheControl);
   const wait = parseWaitMs(request);
   const restMs = request.waitedMs === 0 ? wait : remainingWaitMs(wait, request.waitedMs, options);
-  // No real index approaches 2^53, so all larger values are equivalent.
+  // The index is clamped to 2^53 - 1 so that it fits in a number. No real index is that high, so the result is
+  // unaffected.
   const index = Math.min(Number(parseIndex(query.get('index'))), Number.MAX_SAFE_INTEGER);
   return {
     query: {
@@ -129,7 +130,10 @@ export function parseIndex(text: string): bigint {
 
 const noControl: CacheControl = {};
 
-/** The header is parsed for uncached reads too, so an invalid value is always rejected. */
+/**
+ * Parses the `Cache-Control` header. It is also parsed for reads without `?cached`, so an invalid value is always
+ * rejected.
+ */
 function parseCacheControl(header: string): CacheControl {
   if (header === '') return noControl;
   const control: { -readonly [K in keyof CacheControl]: CacheControl[K] } = {};
@@ -282,7 +286,10 @@ export function cacheHeaders({ hit, ageMs }: { readonly hit: boolean; readonly a
   ];
 }
 
-/** Only blocking queries need to be aborted when the client disconnects. */
+/**
+ * Returns the signal that aborts a blocking query when the client disconnects. Other reads finish quickly, so they get
+ * no signal.
+ */
 export function readSignal(request: ApiRequest, options: ReadOptions): AbortSignal | undefined {
   return options.query.MinQueryIndex === undefined ? undefined : request.signal;
 }

@@ -22,7 +22,8 @@ export function reauthorizing(endpoint: Endpoint, guard: RouteGuard): Endpoint {
     const response = await pending;
     if (response.stream !== undefined)
       return { ...response, stream: guardedStream(response.stream, () => guard(request)) };
-    // A handler that returns synchronously has not waited.
+    // The guard runs again only after an asynchronous handler, because permissions cannot have changed during a
+    // synchronous one.
     if (pending instanceof Promise) await guard(request);
     return response;
   };

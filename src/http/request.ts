@@ -20,7 +20,9 @@ export class ClientDisconnectedError extends Error {
 export interface HttpMessages {
   readonly incoming: IncomingMessage;
   readonly response: ServerResponse;
-  /** Stored separately, because a request loses its `socket` when its body stream is destroyed. */
+  /**
+   * The request's socket. It is stored here because Node.js clears `incoming.socket` when the body stream is destroyed.
+   */
   readonly socket: Socket;
   /** The method as the client sent it. */
   readonly method: string;
@@ -46,7 +48,10 @@ export class ApiRequest {
   readonly suffix: ByteString;
   readonly query: Query;
   readonly pretty: boolean;
-  /** How long the request waited for a coalesced response before it was dispatched (ms). Set by the fast path. */
+  /**
+   * How long the request waited for the response to an identical query before it was dispatched, in ms. The fast path
+   * sets it.
+   */
   waitedMs = 0;
   #signal: AbortSignal | null = null;
 
@@ -111,7 +116,8 @@ export class ApiRequest {
 
   /** Whether the client disconnected before the response was sent. */
   get abandoned(): boolean {
-    // With pipelining, only the active response is destroyed when the socket closes.
+    // The socket is checked too, because Node.js does not destroy the queued responses of pipelined requests when the
+    // socket closes.
     return this.#messages.response.destroyed || this.#messages.socket.destroyed;
   }
 
@@ -133,7 +139,8 @@ export class ApiRequest {
 
   /** The body as a stream without a size limit. */
   get bodyStream(): AsyncIterable<Uint8Array> {
-    // A handler that stops reading still has to respond, and destroying the stream would close the connection.
+    // The stream is kept open if the handler stops reading early. Destroying it would close the connection before the
+    // response is sent.
     return { [Symbol.asyncIterator]: () => this.#messages.incoming.iterator({ destroyOnReturn: false }) };
   }
 

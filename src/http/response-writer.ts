@@ -24,8 +24,8 @@ import { SlowReaders } from './transport/slow-readers.ts';
 /** If a stream has more unsent bytes than this, further lines are dropped. */
 const streamBacklogBytesMax = 1024 * 1024;
 /**
- * The smallest response that gets a write deadline (slow-readers.ts). Smaller ones cannot accumulate, because Node.js
- * stops reading requests when this many bytes are unsent.
+ * The smallest response body, in bytes, for which a slow client is timed out (slow-readers.ts). Smaller responses
+ * cannot accumulate in memory, because Node.js stops reading requests once this many bytes are unsent.
  */
 const watchedBytesMin = 16 * 1024;
 
@@ -125,8 +125,8 @@ export class ResponseWriter {
   }
 
   /**
-   * Queues a response for the end of this event loop iteration. Requests are then processed without a write system call
-   * between them, and their clients wake together.
+   * Queues a response to be written at the end of this event loop iteration. All pending requests are then handled
+   * without a write system call between them, and their responses are sent together.
    */
   #enqueue(exchange: Exchange, result: HttpResponse, headers: string[], body: Body | null): void {
     this.#batch.push(() => this.#writeBuffered(exchange, result, headers, body));
@@ -221,7 +221,8 @@ async function* slicesOf({ chunks }: Body, clock: Clock): AsyncGenerator<Uint8Ar
 
 /** Adds the CORS headers that let a cross-origin page read the response and send any header (Fetch standard). */
 function addCorsHeaders(headers: string[], { allowedOrigin, method, incoming }: Exchange): void {
-  // A configured header names a different origin, and browsers accept only one.
+  // An `Access-Control-Allow-Origin` header from `response_headers` is removed first, because it names a different
+  // origin and browsers accept only one.
   for (let at = headers.length - 2; at >= 0; at -= 2) {
     if (headers[at] === 'Access-Control-Allow-Origin') headers.splice(at, 2);
   }
@@ -241,11 +242,14 @@ function canonicalName(name: string): string {
 }
 
 /**
- * A valid header name (RFC 9110 §5.6.2). Other names are omitted, as in Consul, because Node.js would throw an uncaught
- * error.
+ * Matches a valid header name (RFC 9110 §5.6.2). As in Consul, configured headers with invalid names are omitted.
+ * Node.js would throw an uncaught error for them.
  */
 const headerName = /^[\w!#$%&'*+.^`|~-]+$/;
-/** Headers that delimit the body. A configured value would truncate responses. */
+/**
+ * Headers that determine where the body ends. They are ignored in `response_headers`, because a fixed value would
+ * truncate responses.
+ */
 const framingHeaders: readonly string[] = ['Content-Length', 'Transfer-Encoding'];
 
 function commonHeaders(options: HttpOptions): readonly Header[] {

@@ -14,14 +14,18 @@ const gzipSyncBytesMax = 16 * 1024;
 /** The fastest gzip level is used, because common clients request compression for every response. */
 const gzipOptions = { level: 1 };
 
-/** The largest single write (bytes), which takes a fraction of a millisecond. */
+/**
+ * The maximum number of bytes in one socket write. A write of this size blocks the event loop for a fraction of a
+ * millisecond.
+ */
 export const singleWriteBytesMax = 512 * 1024;
 
 /** A response body. Many responses can share one, so its compressed form is cached. */
 export class Body {
   /**
-   * A single chunk, unless the body is too large for one write. Concatenating tens of megabytes would block the event
-   * loop, and that much external memory triggers garbage collection.
+   * The content. It is one chunk unless the body is too large for one write. Large bodies stay in several chunks,
+   * because concatenating tens of megabytes would block the event loop and the extra buffer would trigger garbage
+   * collection.
    */
   readonly chunks: readonly Uint8Array[];
   readonly length: number;

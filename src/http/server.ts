@@ -119,9 +119,10 @@ class FastifyHttpServer implements HttpServer {
       routerOptions: { querystringParser: (text) => Query.parse(text) as unknown as Record<string, unknown> },
       schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
       exposeHeadRoutes: false,
-      // No plugin is asynchronous, and a timeout would create a timer per route at every start.
+      // The plugin load timeout is disabled. No plugin is asynchronous, and the timeout would create a timer per route
+      // at every start.
       pluginTimeout: 0,
-      // Requests that are in progress when the server stops get their normal response.
+      // Requests that are in progress when the server stops get their normal response instead of fastify's 503.
       return503OnClosing: false,
       genReqId: () => '',
     });

@@ -23,9 +23,9 @@ import { type CacheableRequest, type CacheEntry, ResponseCache } from './respons
 const queryCounter: readonly string[] = ['rpc', 'query'];
 
 /**
- * If a client half-closes its connection while its request waits for a shared response, the request still runs if it
- * has waited less than this many ms, because the response may be imminent. Older requests are dropped, so that
- * thousands of disconnecting clients do not each cause a state read.
+ * The grace period for a client that half-closes its connection while its request waits for the response to an
+ * identical query, in ms. A request that has waited less than this still runs, because its response may be available
+ * immediately. An older request is dropped, so that thousands of disconnecting clients do not each cause a state read.
  */
 const halfCloseGraceMs = 100;
 
@@ -119,11 +119,12 @@ class ResponseSharer implements ResponseObserver {
   onWritten({ status, headers, body, closesConnection, metric }: WrittenResponse): void {
     const request = this.#request;
     const { cache, coalescer: queries, clock, metrics } = this.#deps;
-    // A large response, or one that closes the connection, is not shared. The waiting requests then run one after
-    // another.
+    // A response that is large or closes the connection is not shared with the waiting requests. Each of them then runs
+    // its own handler, one after another.
     if (closesConnection || (body?.length ?? 0) > singleWriteBytesMax) return void queries.respond(request, null);
     const bytes = body?.bytes ?? null;
-    // Most responses are neither cached nor shared with waiters.
+    // Serialization is skipped in the common case, in which the response will not be cached and no other request waits
+    // for it.
     if (!queries.isShared(request) && !cache.shouldStore(request, status, bytes)) return;
     const serialized = serializeResponse(status, headers, bytes, Math.floor(clock.wallMs() / 1000));
     if (serialized !== null) cache.store(request, serialized, metric);
@@ -191,7 +192,8 @@ class FastPathConnection implements Waiter {
     this.#batch = batch;
     socket.on('data', this.#onData);
     socket.removeListener('data', parse);
-    // Node.js closes the socket when the client half-closes it, unless Node.js itself has a response in progress.
+    // When the client half-closes the connection, Node.js closes the socket unless it has a response of its own in
+    // progress. This listener runs first, so that requests held by the fast path are handled before that.
     socket.prependListener('end', () => this.#onClientEnd());
     socket.once('close', () => void queries.leave(this));
   }
@@ -265,7 +267,8 @@ class FastPathConnection implements Waiter {
   #onClientEnd(): void {
     if (this.hasQueuedResponse) this.#batch.flush();
     const waitingRequest = this.#coalescer.leave(this);
-    // The request can no longer block, but it still gets a response if one is available immediately.
+    // The client has half-closed the connection, so its query cannot keep waiting for a change. A recent request is
+    // still passed to the parser, because its handler may respond immediately.
     if (waitingRequest !== undefined && waitingRequest.waitedMs < halfCloseGraceMs) this.passToParser(waitingRequest);
   }
 }

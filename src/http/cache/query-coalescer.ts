@@ -1,11 +1,11 @@
 /**
- * Coalesces identical blocking queries that arrive between two writes. The first request (the leader of a flight) goes
- * to its endpoint. The others wait and receive the same response bytes. If the leader's client disconnects, the next
- * waiter becomes the leader.
+ * Coalesces identical blocking queries that arrive while the state is unchanged. Such a group of queries is a flight.
+ * Only its first request (the leader) runs the endpoint's handler. The others (the waiters) receive the same response
+ * bytes. If the leader's client disconnects, the next waiter becomes the leader.
  *
- * A timeout response goes only to waiters whose own wait time has expired. The oldest remaining waiter then runs as the
- * new leader for the rest of its wait time. A response with an index below the requested one goes to all waiters,
- * because it means that the state was replaced and their data is invalid.
+ * If the leader's query times out, its response goes only to waiters whose own wait time has also expired. The oldest
+ * remaining waiter then runs as the new leader for the rest of its wait time. A response with an index below the
+ * requested one goes to all waiters, because it means that the state was replaced and their data is invalid.
  */
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../interfaces/index.ts';
@@ -66,14 +66,16 @@ export class QueryCoalescer {
   begin(request: CacheableRequest, response: ServerResponse): void {
     const { text, waitedMs, wasWaiter } = request.rawRequest;
     if (request.index === 0 || request.kind !== 'cluster') return;
-    // An open flight of the same cache generation is kept. The exception is a request that was a waiter itself: it
-    // needs a new flight for the remaining waiters, whose wait times expire before those of newer requests.
+    // No new flight is opened if an identical request already has one in the same cache generation. A former waiter is
+    // the exception. It opens a new flight for the waiters left over from its old one, because they time out before the
+    // newer requests do.
     if (!wasWaiter && this.#open.get(text)?.generation === request.generation) return;
     const flight = new Flight(request, this.#clock.monotonicMs() - waitedMs);
     this.#open.set(text, flight);
     this.#flightsByRequest.set(request, flight);
     this.#flights.add(flight);
-    // The `close` event also fires after a normal response, in which case this call has no effect.
+    // If the leader's client disconnects, a waiter takes over. The `close` event also fires after a normal response, in
+    // which case this call has no effect.
     response.once('close', () => this.#settle(request, null));
   }
 

@@ -1,7 +1,7 @@
 /**
- * The raw bytes of a GET before parsing. A match is trusted only after the parser has read the same request, so that
- * both agree where the message ends. Bytes in a body, or after a split message, are therefore never mistaken for a
- * request.
+ * The raw bytes of a GET request. A received chunk is treated as a request only after the HTTP parser has read the same
+ * request from it, so that both agree where the message ends. Bytes that look like a GET but belong to a body, or
+ * continue a request from an earlier chunk, are therefore never mistaken for a new request.
  */
 import type { IncomingMessage } from 'node:http';
 import type { HttpMessages } from '../request.ts';
@@ -20,8 +20,8 @@ export interface RawRequest {
 }
 
 /**
- * The largest request that is matched by its bytes. Such a request stays below the count at which Node.js drops headers
- * (2,000 headers of at least 4 bytes each).
+ * The size limit in bytes for a request that is looked up by its raw bytes. Node.js silently drops headers after the
+ * first 2,000, and a request of this size cannot have that many, because each header takes at least 4 bytes.
  */
 const rawRequestBytesMax = 4096;
 const firstByte = 'G'.charCodeAt(0);
@@ -62,11 +62,13 @@ export function matchesParsed(text: string, { method, url = '', headers, rawHead
 const plainHeadersMax = 6;
 
 /**
- * Returns whether a GET that was parsed before the fast path attached accounts for all bytes received on the
- * connection. The check compares `bytesRead` with the request's length in the usual formatting. A client that omits
- * optional spaces could have sent that many bytes of its next request. With so few headers, those bytes are shorter
- * than any request line, so a complete GET after them cannot be the rest of a valid request. Such a client receives the
- * response to that GET instead of a parse error, which is harmless.
+ * Returns whether the connection has received nothing but this GET, which was parsed before the fast path attached. The
+ * check compares `bytesRead` with the length that the request has with one space after each header colon.
+ *
+ * If a client omits those spaces, the first bytes of its next request could make up the difference and go unnoticed.
+ * The limit on the number of headers keeps that difference shorter than any request line, so a complete GET that
+ * follows cannot be the rest of a valid request. The client then receives the response to that GET instead of a parse
+ * error, which is harmless.
  */
 export function isOnlyInputSoFar({ incoming, socket }: HttpMessages, url: string): boolean {
   const { httpVersion, headers, rawHeaders } = incoming;

@@ -16,7 +16,10 @@ export interface RawResponse {
   readonly second: number;
 }
 
-/** If the configuration sets one of these headers, Node.js changes or omits the headers that it generates. */
+/**
+ * Headers that affect the ones that Node.js generates itself. If the configuration sets one of them, this module cannot
+ * reproduce Node's output, so the response is not reused.
+ */
 const generatedHeaders: ReadonlySet<string> = new Set(['date', 'connection', 'keep-alive', 'trailer']);
 const lastHeaders = `\r\nConnection: keep-alive\r\nKeep-Alive: timeout=${keepAliveTimeoutMs / 1000}\r\n\r\n`;
 
@@ -49,7 +52,10 @@ export function serializeResponse(
   return { status, index, bytes, dateOffset, second };
 }
 
-/** The result always has 29 characters. */
+/**
+ * Formats a Unix time in seconds for the `Date` header. The result always has 29 characters, so it can overwrite an
+ * older date in place.
+ */
 export function httpDate(second: number): string {
   return new Date(second * 1000).toUTCString();
 }

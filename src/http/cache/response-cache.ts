@@ -37,8 +37,8 @@ const cacheableParameters: ReadonlySet<string> = new Set([
 /** The maximum number of entries. The oldest are evicted first. */
 const entriesMax = 4096;
 /**
- * The largest cached response (bytes), enough for the names of 10,000 services. For larger ones, writing dominates the
- * cost.
+ * The size limit of a cached response in bytes, which is enough for the names of 10,000 services. Caching gains little
+ * for larger responses, because most of their cost is the socket write.
  */
 const responseBytesMax = 256 * 1024;
 /** The total size limit of all cached requests and responses, in bytes. */
@@ -95,7 +95,8 @@ export class ResponseCache {
   }
 
   /**
-   * Returns the current generation, or undefined while caching is disabled, for example when every request is logged.
+   * Returns the current cache generation, or undefined while caching is disabled. For example, caching is disabled at
+   * debug level, where every request must be logged.
    */
   generation(kind: CacheableRequest['kind']): number | undefined {
     if (this.#logger.wants?.('debug') !== false) return undefined;
@@ -157,7 +158,7 @@ export class ResponseCache {
       const index = Number(parseIndex(query.get('index')));
       return { ...noWait, index, waitMs: Math.min(parseWaitMs(request) || defaultQueryTimeMs, maxQueryTimeMs) };
     } catch {
-      // The handler reports the invalid parameter.
+      // A request with an invalid `index` or `wait` is not cacheable. Its handler returns the error to the client.
       return null;
     }
   }

@@ -5,7 +5,10 @@ import { policyView, roleView } from '../json/acl-view.ts';
 import { parseTarget } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 
-/** Requires `acl:read`. Policies and roles that were deleted in the meantime are omitted. */
+/**
+ * Reads the roles and policies that a token links to, which requires `acl:read`. Those deleted since the token was read
+ * are omitted.
+ */
 export async function expandedGrants(
   api: EndpointContext,
   request: ApiRequest,

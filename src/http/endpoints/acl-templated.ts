@@ -9,7 +9,7 @@ import { decodeBody, string, struct } from '../json/decode.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, badRequest, json } from '../response.ts';
 
-/** JSON schema of the variables. */
+/** The JSON schema of the variables of a template that takes a name. */
 const nameSchema = JSON.stringify({
   type: 'object',
   properties: { name: { type: 'string', minLength: 1 } },
@@ -26,7 +26,10 @@ const templateViews = policyTemplates.map(({ name, description, needsName, text 
 const variables = struct<{ readonly Name: string }>({ Name: ['Name', string] });
 
 export function templatedPolicyEndpoints(api: EndpointContext): readonly Endpoint[] {
-  /** Templates contain no secrets, but reading rules requires `acl:read`. */
+  /**
+   * Runs `respond` only if the token has `acl:read`. Templates contain no secrets, but they are ACL rules, and reading
+   * any rules requires that permission.
+   */
   const withAclRead = async (
     request: ApiRequest,
     respond: () => HttpResponse | Promise<HttpResponse>,

@@ -49,7 +49,10 @@ async function decoded<T extends object>(
   return decodedAs(await request.body(), decode, `Bad request: ${kind} decoding failed: `);
 }
 
-/** Like {@link decodeBody}, but explains that `Namespace` is a Consul Enterprise feature. */
+/**
+ * Decodes like {@link decodeBody}. If the body has a `Namespace` field, the error also states that namespaces are a
+ * Consul Enterprise feature.
+ */
 function decodedAs<T extends object>(bytes: Uint8Array, decode: Decode<Partial<T>>, prefix: string): Partial<T> {
   try {
     return decodeBody(bytes, decode, prefix);
@@ -370,7 +373,10 @@ const loginBody = struct<ACLLoginParams>({
   Meta: ['Meta', map(string, '')],
 });
 
-/** A client that logs in has no token yet, so any token in the request is ignored. */
+/**
+ * Exchanges an auth method's bearer token for an ACL token. Any ACL token in the request is ignored, because a client
+ * that logs in does not have one yet.
+ */
 async function login(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const bytes = await request.body();
   const given = decodedAs<ACLLoginParams>(bytes, loginBody, 'Bad request: Failed to decode request body: ');
@@ -435,7 +441,7 @@ async function authorizeMany(api: EndpointContext, request: ApiRequest): Promise
   if (Requests.length > authorizationsMax) {
     throw badRequest(`Refusing to process more than ${authorizationsMax} authorizations at once`);
   }
-  // Reject an unknown token here, as for any other request to the agent.
+  // The token is resolved here so that the agent rejects an unknown one before the RPC, as it does for other requests.
   await authorize(api, request);
   try {
     const results = await api.caller.call('ACL.Authorize', { ...target(api, request), Requests });
@@ -449,7 +455,8 @@ async function authorizeMany(api: EndpointContext, request: ApiRequest): Promise
       })),
     );
   } catch (error) {
-    // Consul validates these requests in the agent, so its error text has no RPC prefix.
+    // A validation error from the servers becomes a 400 response without the RPC prefix. This matches Consul, which
+    // validates these requests in the agent.
     const problem =
       error instanceof CallError && /^(?:rpc error making call: )*((?:Invalid|Refusing).*)/s.exec(error.message);
     if (problem) throw badRequest(problem[1]!);

@@ -57,7 +57,10 @@ async function authorize(api: EndpointContext, request: ApiRequest): Promise<Htt
   return json(request, verdict, cacheHeaders(origin));
 }
 
-/** If `index` is that of the current certificate, the request blocks until a root rotation produces a new one. */
+/**
+ * Returns the leaf certificate of a service. If the `index` parameter matches the current certificate, the request
+ * blocks until the CA root is rotated or the wait time expires.
+ */
 async function leaf(api: EndpointContext, leaves: LeafCertificates, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const target = parseTarget(request, api.options());

@@ -76,7 +76,10 @@ function healthOf(api: EndpointContext, service: NodeService): ServiceHealth {
   return { status, view: { AggregatedStatus: status, Service: agentServiceView(service), Checks: formatted } };
 }
 
-/** Returns the worst status. Maintenance is reported separately because it is intentional. */
+/**
+ * Returns the worst status of the checks. Maintenance mode is reported as `maintenance` rather than `critical`, because
+ * it is intentional.
+ */
 function aggregate(checks: readonly HealthCheck[]): Aggregate {
   let worst: Aggregate = 'passing';
   for (const { CheckID, Status } of checks) {

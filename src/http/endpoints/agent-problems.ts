@@ -1,4 +1,7 @@
-/** `/v1/agent/problems`: lists the agent's current problems, causes before consequences. Requires `agent:read`. */
+/**
+ * `/v1/agent/problems`: lists the agent's current problems. A problem is listed before any problems that it causes.
+ * Requires `agent:read`.
+ */
 import type { AgentProblem } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

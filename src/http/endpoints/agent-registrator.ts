@@ -1,6 +1,7 @@
 /**
- * `/v1/agent/registrator`: reports the container registration settings, the result for each container, its reason and
- * how to change it. Requires `agent:read`, because labels and addresses can be sensitive.
+ * `/v1/agent/registrator`: reports the container registration settings. For each container it also reports whether the
+ * container is registered, why, and how to change that. Requires `agent:read`, because labels and addresses can be
+ * sensitive.
  */
 import { EngineError } from '../../interfaces/index.ts';
 import type { ContainerExplanation, HostAddress, Registrator, RegistratorStatus } from '../../registrator/index.ts';

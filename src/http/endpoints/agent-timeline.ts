@@ -1,7 +1,7 @@
 /**
  * `/v1/agent/timeline`: lists the events of this host, oldest first, for the UI and for scripts. `container` and
- * `since` (ms since the Unix epoch) filter the list. Requires `agent:read`. ACLs filter service and check events as
- * they do service and check lists.
+ * `since` (ms since the Unix epoch) filter the list. Requires `agent:read`. An event about a service or check is
+ * included only if the token may read that service or check.
  */
 import type { TimelineEvent } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';

@@ -8,7 +8,7 @@ import { type HttpResponse, empty, HttpError } from '../response.ts';
 
 const tokenBody = struct<{ readonly Token: string }>({ Token: ['Token', string] });
 
-/** Aliases from other Consul versions. */
+/** Maps the token names that other Consul versions use in the path to this agent's token names. */
 const otherNames: Readonly<Record<string, AgentTokenName>> = {
   acl_token: 'default',
   acl_agent_token: 'agent',
@@ -26,7 +26,8 @@ export async function setAgentToken(api: EndpointContext, request: ApiRequest): 
     agentTokenNames.find((known) => known === given) ??
     (Object.hasOwn(otherNames, given) ? otherNames[given] : undefined);
   if (name === undefined) throw new HttpError(404, `Token ${JSON.stringify(given)} is unknown`);
-  // The token's rights can change while the body arrives.
+  // The permission is checked again, because the caller's token may have lost it while the request body was being
+  // received.
   if ((await authorize(api, request))?.may('agent:write', api.agent.nodeName) === false) throw permissionDenied();
   await acl.setToken(name, Token);
   return empty();

@@ -107,7 +107,10 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
   ];
 }
 
-/** The settings that need a restart are reported in a header, because Consul's response has no body. */
+/**
+ * Reloads the configuration. Changed settings that need a restart are listed in a response header, because Consul's
+ * response has no body.
+ */
 async function reload({ agent }: EndpointContext): Promise<HttpResponse> {
   const settings = await agent.reload();
   return empty(200, settings.length === 0 ? [] : [['X-Portolan-Restart-Required', headerValue(settings.join(', '))]]);
@@ -116,7 +119,7 @@ async function reload({ agent }: EndpointContext): Promise<HttpResponse> {
 async function listMembers(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const wan = request.query.get('wan') !== '';
   const segment = request.query.get('segment');
-  // The CLI sends both `wan` and `segment=_all` for `-wan`.
+  // `segment=_all` is allowed together with `wan`, because the CLI sends both parameters for `members -wan`.
   if (wan && segment !== '' && segment !== '_all') throw new HttpError(400, 'Cannot provide a segment with wan=true');
   const { isServer } = api.agent;
   if (segment !== '' && segment !== '_all') {
@@ -145,11 +148,17 @@ function metrics(api: EndpointContext, request: ApiRequest): HttpResponse {
   };
 }
 
-/** The Go API client of newer Consul versions sends this header with every GET. Consul 1.8 does not have this path. */
+/**
+ * Detects the Go API client of newer Consul versions, which sends this header with every GET. Only that client gets the
+ * metrics stream. Others get a 404, as from Consul 1.8, which has no such endpoint.
+ */
 const isNewerClient: NonNullable<Endpoint['matchesHeaders']> = (headers) =>
   headers['content-type'] === 'application/json; charset=utf-8';
 
-/** Streams one line per completed interval, which `consul debug` of newer versions collects. */
+/**
+ * Streams the metrics of each completed interval as one JSON line. `consul debug` in newer Consul versions reads this
+ * stream.
+ */
 function metricsStream(api: EndpointContext): HttpResponse {
   return {
     ...empty(),
@@ -238,7 +247,8 @@ function listChecks(
   try {
     passes = filter === '' ? always : compileFilter(filter, healthCheckFilterFields);
   } catch (error) {
-    // Consul compiles this filter without a type, so an invalid selector fails only when there is a check to evaluate.
+    // As in Consul, an invalid selector in the filter causes an error only when there is a check to evaluate. Other
+    // filter errors are reported immediately.
     if (!(error instanceof FilterError) || !error.message.startsWith('Selector '))
       return withFilterErrors(() => raise(error));
     passes = () => raise(new HttpError(500, error.message));
@@ -282,8 +292,8 @@ function contentHash(service: NodeService): string {
 }
 
 /**
- * If `hash` equals the current hash, the request blocks until the service changes, as blocking queries do with an
- * index.
+ * Returns one local service. If the `hash` parameter equals the service's current content hash, the request blocks
+ * until the service changes.
  */
 async function readService(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const id = request.name;
@@ -359,7 +369,8 @@ const checkUpdateBody = struct<CheckUpdate>({ Status: ['Status', string], Output
 async function updateCheck(api: EndpointContext, request: ApiRequest): Promise<void> {
   const { Status = '', Output = '' } = decodeBody<CheckUpdate>(await request.body(), checkUpdateBody);
   if (!isCheckStatus(Status)) throw new HttpError(400, `Invalid check status: '${Status}'`);
-  // The token's rights or the check's owner can change while the body arrives.
+  // The guard runs again, because the token's permissions or the service that owns the check may have changed while the
+  // request body was being received.
   await guardOf(api, { pattern: '/v1/agent/check/update/', methods: {} })?.(request);
   await api.agent.updateTtlCheck(request.name, Status, Output, await requesterOf(api, request));
 }

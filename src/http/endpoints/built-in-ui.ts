@@ -15,8 +15,8 @@ const types: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 /**
- * The policy allows only this origin and forbids inline code and framing, because names, labels and check output are
- * untrusted.
+ * The response headers of the UI page. Its Content Security Policy allows only resources from this origin and forbids
+ * inline code and framing, because the page displays untrusted names, labels and check output.
  */
 const pageHeaders: readonly Header[] = [
   ['Content-Type', 'text/html; charset=utf-8'],
@@ -46,7 +46,8 @@ export class BuiltInUi {
     const path = byteStringToUtf8(suffix);
     const isAsset = path.startsWith(assets);
     const name = isAsset ? path : 'index.html';
-    // Asset names have no subdirectories and exactly one dot.
+    // Only a plain file name with one extension is accepted, so that a request cannot read files outside the assets
+    // folder.
     if (isAsset && !/^assets\/[\w-]+\.\w+$/.test(path)) return text(404, '404 page not found');
     let body = this.#files.get(name);
     if (body === undefined) {
@@ -61,7 +62,7 @@ export class BuiltInUi {
     }
     if (!isAsset) return { status: 200, headers: pageHeaders, body };
     const type = types[extname(path)] ?? 'application/octet-stream';
-    // Asset names contain a content hash.
+    // Browsers may cache an asset forever, because its name contains a hash of its content.
     const cache: Header = ['Cache-Control', 'public, max-age=31536000, immutable'];
     return { status: 200, headers: [['Content-Type', type], cache, ['X-Content-Type-Options', 'nosniff']], body };
   }

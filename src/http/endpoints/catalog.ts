@@ -69,7 +69,10 @@ async function deregister(api: EndpointContext, request: ApiRequest): Promise<Ht
   return json(request, true);
 }
 
-/** A write takes its datacenter from the body and its token from the request. */
+/**
+ * Returns the datacenter and token for a catalog write. The datacenter comes from the body, and the token from the
+ * request's headers or query string.
+ */
 function writeTarget(
   api: EndpointContext,
   request: ApiRequest,
@@ -101,7 +104,7 @@ async function listNodes(api: EndpointContext, request: ApiRequest): Promise<Htt
 
 async function listServices(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
-  // Consul 1.8 ignores `filter` on this endpoint.
+  // The `filter` parameter is dropped, because Consul 1.8 ignores it on this endpoint.
   const { Filter: _, ...unfiltered } = options.query;
   const filters = parseNodeMeta(request);
   const signal = readSignal(request, options);
@@ -179,7 +182,7 @@ async function nodeServiceList(api: EndpointContext, request: ApiRequest): Promi
     api.caller.call('Catalog.NodeServiceList', { ...query, Node }, signal),
   );
   const found: { Node: Node | null; Services: readonly NodeService[] | null } = reply.NodeServices;
-  // Consul encodes an empty list as null, unless a filter has allocated a new list.
+  // As in Consul, an empty service list is encoded as null, or as [] if the request has a filter.
   const services = found.Services?.length || options.query.Filter ? (found.Services ?? []) : null;
   return jsonBody(nodeServiceListBody(found.Node, services, request), metaHeaders(reply, consistency));
 }

@@ -26,7 +26,7 @@ const shownFlags: ReadonlySet<string> = new Set([
 ]);
 
 const hidden = '<hidden>';
-/** The Node.js executable, the script and the command name precede the flags. */
+/** The number of arguments before the flags: the Node.js executable, the script and the command name. */
 const leadingWords = 3;
 const flagPattern = /^--?([a-z][a-z_-]*)(=|$)/;
 

@@ -46,7 +46,7 @@ export function connectCaEndpoints(api: EndpointContext): readonly Endpoint[] {
   ];
 }
 
-/** Always reads from the agent cache, with or without `?cached`. */
+/** Returns the CA roots from the agent cache, even if the request has no `?cached`. */
 async function agentRoots(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = { ...parseReadOptions(request, api.options()), cached: true };
   const signal = readSignal(request, options);

@@ -95,7 +95,10 @@ async function update(api: EndpointContext, request: ApiRequest): Promise<HttpRe
   return empty();
 }
 
-/** An empty `segment` parameter selects the default segment, which has no name. */
+/**
+ * Filters the coordinates by the `segment` parameter, if it is present. An empty value selects the default segment,
+ * which has no name.
+ */
 function ofSegment(request: ApiRequest, all: readonly NodeCoordinate[]): readonly NodeCoordinate[] {
   if (!request.query.has('segment')) return all;
   return all.filter(({ Segment }) => Segment === request.query.get('segment'));

@@ -92,7 +92,9 @@ async function queryDatacenter(api: EndpointContext, target: WriteRequest, signa
 }
 
 /**
- * Consul servers report only ACL replication. Servers without a leader report nothing, which `Leader` already shows.
+ * Returns the replication status of a datacenter. If `Internal.Copies` fails, as it does on Consul servers, only the
+ * ACL replication status is read. If that fails too, for example without a leader, no error is reported, because the
+ * `Leader` field already shows that problem.
  */
 async function replicationOf(
   api: EndpointContext,

@@ -51,7 +51,7 @@ async function readOverrides(request: ApiRequest): Promise<Overrides> {
   let given: Overrides;
   try {
     const value = parseGoJson(await request.body());
-    // `chainOverrideFields` determines the types of the decoded fields.
+    // The result has the `Overrides` type because the decoder follows the field types in `chainOverrideFields`.
     given = value === null ? {} : decodeLoosely(chainOverrideFields, anyMap(value, ''));
   } catch (error) {
     if (!(error instanceof GoJsonError || error instanceof DecodeError || error instanceof ConfigEntryError))

@@ -36,7 +36,8 @@ async function fire(api: EndpointContext, request: ApiRequest): Promise<HttpResp
   const target = parseTarget(request, api.options());
   if (request.name === '') throw new HttpError(400, 'Missing name');
   const { query } = request;
-  // A chunked body is ignored.
+  // The payload is read only if the request has a `Content-Length`, so a body with chunked transfer encoding is
+  // ignored.
   const payload = (request.contentLength ?? 0) > 0 ? await request.body() : null;
   const wanted = {
     Name: request.name,
@@ -46,7 +47,7 @@ async function fire(api: EndpointContext, request: ApiRequest): Promise<HttpResp
     TagFilter: query.get('tag'),
   };
   const event = await api.agent.events.fire(wanted, target).catch((error: unknown) => {
-    // Return the plain message, without the prefixes that RPC forwarding adds.
+    // A permission error is returned as just "Permission denied", without the prefixes that RPC forwarding adds.
     const isDenied = error instanceof Error && error.message.includes('Permission denied');
     throw isDenied ? new HttpError(403, 'Permission denied') : error;
   });
@@ -107,7 +108,10 @@ function waitForEvent(
   });
 }
 
-/** Returns the XOR of the two halves of the newest event's ID, or 1 if there are no events. */
+/**
+ * Computes the blocking query index of an event list. It is the XOR of the two halves of the newest event's ID, or 1 if
+ * the list is empty.
+ */
 function indexOf(events: readonly UserEvent[]): bigint {
   const newest = events.at(-1);
   if (newest === undefined) return 1n;

@@ -1,4 +1,7 @@
-/** Gateways and summaries of services: `/v1/catalog/gateway-services/`, `/v1/internal/ui/`. */
+/**
+ * Serves the services of a gateway (`/v1/catalog/gateway-services/`) and the service summaries for the UI
+ * (`/v1/internal/ui/`).
+ */
 import type { GatewayService, QueryMeta, ServiceInfo } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';

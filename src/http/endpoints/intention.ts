@@ -30,7 +30,8 @@ const intentionBody = struct<Intention>({
   DefaultAddr: ['DefaultAddr', string],
   DefaultPort: ['DefaultPort', int],
   Meta: ['Meta', map(string, '')],
-  // These fields are accepted because clients send back what they have read, but the server computes them.
+  // The following fields are accepted but ignored. The server computes them, and clients send them back when they
+  // update an intention that they have read.
   Precedence: ['Precedence', ignored],
   CreatedAt: ['CreatedAt', ignored],
   UpdatedAt: ['UpdatedAt', ignored],
@@ -178,7 +179,10 @@ async function check(api: EndpointContext, request: ApiRequest): Promise<HttpRes
   return json(request, { Allowed: reply.Allowed });
 }
 
-/** `exact` identifies an intention by its source and destination, as newer Consul versions do instead of using IDs. */
+/**
+ * Reads an intention by its source and destination. Newer Consul versions identify intentions this way instead of by
+ * ID.
+ */
 async function readExact(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
   const ends = parseSourceAndDestination(request);

@@ -29,8 +29,8 @@ const certificatesMax = 4096;
 /** A certificate is renewed after this fraction of its lifetime. */
 const renewAfter = 0.8;
 /**
- * The minimum interval between replacements of a certificate that is not yet valid because the servers' clocks are
- * ahead, in ms.
+ * The minimum time before a certificate that is not valid yet is requested again, in ms. Such a certificate is issued
+ * when the servers' clocks are ahead of this agent's.
  */
 const skewRetryMs = 60_000;
 
@@ -76,7 +76,8 @@ export class LeafCertificates {
     const { reply } = await this.#cache.read('ConnectCA.Roots', target);
     const { ActiveRootID, TrustDomain } = reply;
     const key = boundedKey(JSON.stringify([target.Datacenter, target.Token ?? '', service]));
-    // Evicting the certificate makes the servers authorize the request again, and their error becomes the response.
+    // If the token has lost its permission, the cached certificate is evicted. A new one is then requested from the
+    // servers, and their denial is returned to the client.
     if (this.#leaves.has(key) && !(await this.#isPermitted(service, target.Token ?? ''))) this.#leaves.delete(key);
     const cached = this.#leaves.get(key);
     if (cached !== undefined && cached.rootId === ActiveRootID && !this.#needsRenewal(cached)) {
@@ -86,8 +87,8 @@ export class LeafCertificates {
     try {
       leaf = await this.#issue(service, TrustDomain, target);
     } catch (error) {
-      // After a root rotation all agents renew at once and hit the rate limit. The cached certificate remains usable
-      // until it expires.
+      // If the servers' signing rate limit rejects the renewal, the cached certificate is returned unless it has
+      // expired. This happens after a root rotation, when all agents renew at once.
       const isRateLimited = error instanceof CallError && error.message.includes(signingRateExceeded);
       if (!isRateLimited || cached === undefined || this.#isExpired(cached.leaf)) throw error;
       return { leaf: cached.leaf, hit: true };

@@ -27,7 +27,10 @@ export async function waitForLocalIndex(
   return ['X-Consul-Index', String(indexOf(sources))];
 }
 
-/** Each source's index only increases, so the sum does too. */
+/**
+ * Combines the indexes of several sources into one by adding them. Each index only increases, so any change increases
+ * the sum.
+ */
 function indexOf(sources: readonly Indexed[]): number {
   return sources.reduce((sum, { index }) => sum + index, 0) || 1;
 }

@@ -129,7 +129,7 @@ async function serverHealth(api: EndpointContext, request: ApiRequest): Promise<
   const formatted = {
     Healthy: health.Healthy,
     FailureTolerance: health.FailureTolerance,
-    // The list is null before the first health check.
+    // As in Consul, the server list is null until autopilot has run its first health check.
     Servers:
       health.Servers.length === 0
         ? null
@@ -150,7 +150,8 @@ async function serverHealth(api: EndpointContext, request: ApiRequest): Promise<
   };
   if (health.Healthy) return json(request, formatted);
   const answer = json(request, formatted, [], 429);
-  // Matches Consul, which writes the status before it sets the content type.
+  // The JSON body is labelled as plain text to match Consul, which sets the JSON content type too late, after it has
+  // written the 429 status.
   return { ...answer, headers: [['Content-Type', textType]] };
 }
 
@@ -162,7 +163,7 @@ async function autopilotState(api: EndpointContext, request: ApiRequest): Promis
   const state = {
     Healthy,
     FailureTolerance,
-    // The two failure tolerances differ only with redundancy zones, which are not supported.
+    // `OptimisticFailureTolerance` differs from `FailureTolerance` only with redundancy zones, which are not supported.
     OptimisticFailureTolerance: FailureTolerance,
     Servers: new Map(
       Servers.map((server) => [

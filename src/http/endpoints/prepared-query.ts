@@ -163,8 +163,8 @@ async function create(api: EndpointContext, request: ApiRequest): Promise<HttpRe
 }
 
 /**
- * Dispatches on the method itself, because the OPTIONS and 405 responses below `/v1/query/` differ from the rest of the
- * API.
+ * Handles all requests below `/v1/query/`. It checks the HTTP method itself, because its OPTIONS and 405 responses
+ * differ from those of the other endpoints.
  */
 async function specific(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const { name, method } = request;
@@ -193,7 +193,7 @@ async function get(api: EndpointContext, request: ApiRequest, QueryID: string): 
 async function change(api: EndpointContext, request: ApiRequest, ID: string): Promise<void> {
   const target = parseTarget(request, api.options());
   const update = request.method === 'PUT';
-  // A chunked body is ignored.
+  // The body is read only if the request has a `Content-Length`, so a body with chunked transfer encoding is ignored.
   const given = update && (request.contentLength ?? 0) > 0 ? decodeBody(await request.body(), queryBody) : {};
   const Op = update ? 'update' : 'delete';
   await api.caller.call('PreparedQuery.Apply', { ...target, Op, Query: { ...emptyQuery, ...given, ID } });
@@ -291,7 +291,8 @@ async function orNotFound<T>(read: () => Promise<T>): Promise<T> {
     return await read();
   } catch (error) {
     const cause = error instanceof FailedRead ? error.cause : error;
-    // The message is matched as a substring, because servers add a prefix when they forward an error.
+    // The "query not found" text is searched for anywhere in the error message, because servers add a prefix when they
+    // forward an error.
     if (cause instanceof CallError && cause.message.includes(queryNotFound)) throw new HttpError(404, cause.message);
     throw error;
   }

@@ -27,7 +27,7 @@ cmdline    the command line, without values that may be secret
 `;
 
 export function profilingEndpoints(api: EndpointContext): readonly Endpoint[] {
-  /** V8 records only one profile at a time. */
+  /** Whether a CPU profile is being recorded. V8 can record only one at a time. */
   let profiling = false;
   const profile = async (request: ApiRequest, secondsDefault: number): Promise<HttpResponse> => {
     const seconds = parseSeconds(request.query.get('seconds'), secondsDefault);

@@ -34,14 +34,18 @@ export async function readServiceIntentions(
       headers: metaHeaders(reply, null),
     };
   }
-  // Match fails without read permission on the destination, whereas List would return a filtered result.
+  // `Intention.Match` is used because it fails if the token cannot read the destination. `Intention.List` would
+  // silently omit those intentions.
   const Match = { Type: 'destination' as const, Entries: [{ Namespace: defaultNamespace, Name: name }] };
   const reply = await api.caller.call('Intention.Match', { ...query, Match }, signal);
   const intentions = intentionsTo(name, reply.Matches[0] ?? []);
   return { entries: intentions.length === 0 ? [] : [intentions], headers: metaHeaders(reply, null) };
 }
 
-/** Replaces all intentions to a service. This is not atomic, but repeating a failed request completes it. */
+/**
+ * Replaces all intentions whose destination is the named service. The changes are not atomic, but repeating a failed
+ * request applies the remaining ones.
+ */
 export async function setIntentionsTo(
   api: EndpointContext,
   target: WriteRequest,
@@ -50,8 +54,8 @@ export async function setIntentionsTo(
 ): Promise<void> {
   const { Intentions } = await api.caller.call('Intention.List', target);
   const changes = [...intentionChanges(intentionsTo(name, Intentions), wanted)];
-  // ACLs filter the existing intentions, so an unauthorized request can appear to change nothing. It must still be
-  // denied.
+  // With no changes, no write RPC checks the token, so the permission is checked here. An unauthorized request can
+  // appear to change nothing, because ACLs hide the existing intentions from it.
   if (changes.length === 0) await requireIntentionWrite(api, target, name);
   for (const change of changes) {
     await api.caller.call('Intention.Apply', { ...target, ...change });

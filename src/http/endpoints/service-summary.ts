@@ -68,7 +68,8 @@ export async function summarizeServices(
 }
 
 function* buildRows(all: Iterable<Summary>): Generator<void, readonly ServiceRow[]> {
-  // Even copying the summaries to an array is time-sliced.
+  // This filter accepts everything. It only copies the summaries to an array in time slices, so that the copy does not
+  // block the event loop.
   const summaries = yield* filterSliced(all, () => true);
   const views: ServiceRow[] = [];
   for (const summary of yield* sortSliced(summaries, (a, b) => (a.name < b.name ? -1 : 1))) {

@@ -46,7 +46,7 @@ type SessionBody = Required<Pick<SessionRequest['Session'], 'Node' | 'Name' | 'L
   readonly NodeChecks: readonly string[];
   readonly ServiceChecks: readonly SessionServiceCheck[];
   readonly Checks: readonly string[];
-  /** These fields have no effect, but their types are validated. */
+  /** `ID`, `CreateIndex` and `ModifyIndex` have no effect, but their types are validated. */
   readonly ID: string;
   readonly CreateIndex: number;
   readonly ModifyIndex: number;

@@ -1,4 +1,7 @@
-/** `/v1/status/`: the Raft leader and voters. These reads never block, but their parameters are validated. */
+/**
+ * `/v1/status/`: returns the Raft leader and voters. These reads never block, but invalid blocking query parameters are
+ * still rejected.
+ */
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseReadOptions, parseTarget } from '../read-options.ts';

@@ -48,7 +48,7 @@ async function readOps(api: EndpointContext, request: ApiRequest): Promise<reado
       throw new HttpError(413, `Value for key ${key} is too large (${size} > ${kvMaxValueSize} bytes)`);
     }
     if (Node) ops.push({ Node: { ...Node, Node: { ...Node.Node, Datacenter: Node.Node.Datacenter || datacenter } } });
-    // An object without an operation is skipped.
+    // An entry without a `KV`, `Node`, `Service` or `Check` operation is skipped.
     else if (KV ?? op.Service ?? op.Check) ops.push(op);
   }
   return ops;

@@ -46,7 +46,10 @@ export function uiEndpoints(api: EndpointContext): readonly Endpoint[] {
   ];
 }
 
-/** Falls back to the index page for a path that is not a file, because the UI routes on the client. */
+/**
+ * Serves a file from `ui_dir`. A path that is not a file gets the index page, because the UI resolves its own routes in
+ * the browser.
+ */
 async function file(dir: string, suffix: ByteString): Promise<HttpResponse> {
   const found = (await read(dir, byteStringToUtf8(suffix))) ?? (await read(dir, indexFile));
   return found ?? text(404, `404 page not found: ui_dir has no ${indexFile}`);

@@ -1,8 +1,8 @@
 /**
- * `/v1/internal/ui/summary`: one compact row per service and node of a datacenter, for lists of 10,000 entries. If the
- * servers lack the RPC or the token cannot read everything, the summary is computed from the readable records. The
- * names of this host's containers are included, because a browser has few connections per host and each blocking query
- * occupies one.
+ * `/v1/internal/ui/summary`: returns one compact row per service and node of a datacenter, for lists of 10,000 entries.
+ * If the servers lack the `Internal.Summary` RPC or the token cannot read everything, the agent computes the summary
+ * from the readable records. The response also lists this host's containers. That saves the UI a second blocking query,
+ * which would occupy one of the few connections that a browser opens per host.
  */
 import { runSliced } from '../../interfaces/index.ts';
 import { ShardedMap } from '../../lib/index.ts';
@@ -42,7 +42,10 @@ interface ContainerName {
   readonly Node: string;
 }
 
-/** Caches encoded bodies by list identity. The lists remain the same objects until the state changes. */
+/**
+ * Caches the encoded response body, keyed by the service list. The list remains the same object until the state
+ * changes.
+ */
 const bodies = new WeakMap<
   readonly ServiceSummary[],
   { readonly of: Containers; readonly body: Body | Promise<Body> }
@@ -98,7 +101,7 @@ async function summaryOfRecords(
   query: ReadOptions['query'],
   signal: AbortSignal | undefined,
 ): Promise<QueryMeta & Summary> {
-  // Both RPCs have the same index, so only the first one blocks.
+  // Only the first RPC waits for a change. The second returns the same index, so it is sent without `MinQueryIndex`.
   const { Dump, ...meta } = await api.caller.call('Internal.NodeDump', query, signal);
   const { MinQueryIndex: _, ...now } = query;
   const { Nodes: instances } = await api.caller.call('Internal.ServiceDump', now, signal);

@@ -61,7 +61,10 @@ const time: Decode<string> = (value, field) => {
   return text;
 };
 
-/** Clients that read an object before writing it send these server-managed fields back. */
+/**
+ * Fields that the server manages. They are accepted and ignored, because a client that reads an object and then writes
+ * it sends them back.
+ */
 const serverManagedFields = {
   Hash: ['Hash', ignored],
   CreateIndex: ['CreateIndex', ignored],

@@ -39,7 +39,10 @@ const service: Decode<Unindexed<NodeService>> = (value, field) => {
   return { ...emptyService, ...given };
 };
 
-/** Older clients send three of the durations under a second name. */
+/**
+ * Decodes a check definition. Older clients send three of the durations with a `Duration` suffix, such as
+ * `IntervalDuration`, so both names are accepted.
+ */
 const checkDefinition: Decode<HealthCheckDefinition> = struct<HealthCheckDefinition>({
   HTTP: ['HTTP', string],
   TLSSkipVerify: ['TLSSkipVerify', bool],

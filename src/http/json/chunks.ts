@@ -53,7 +53,10 @@ export class RecordEncoder<T extends object> {
     this.numberOf = numberOf;
   }
 
-  /** Encodes `before` and then the record. @param number the record's cache hash, or null to skip the cache. */
+  /**
+   * Yields the prefix `before`, followed by the record's JSON.
+   * @param number The hash that selects the record's cache shard, or null to skip the cache.
+   */
   *chunks(before: string, record: T, number: number | null, layout: JsonLayout, depth: number): Chunks {
     const fields = this.#longView(record);
     if (fields !== null) {
@@ -77,7 +80,8 @@ export class RecordEncoder<T extends object> {
 const modifyIndexOf = ({ ModifyIndex = 0 }: { readonly ModifyIndex?: number }): number => ModifyIndex;
 
 /**
- * Pretty-prints a value at the given depth. Newlines occur only between values, because those in strings are escaped.
+ * Pretty-prints a value at the given depth by indenting after every newline. This cannot alter a string, because JSON
+ * escapes the newlines in strings.
  */
 function prettyAt(depth: number, value: unknown): string {
   return encodeGoJson(value, { pretty: true })

@@ -27,18 +27,18 @@ type Type =
   | 'ints'
   | 'string-map'
   | 'any-map'
-  /** Passed through unchanged. */
+  /** Any JSON value, which is passed through unchanged. */
   | 'any'
-  /** Written as `{}` when empty. */
+  /** A nested object that is encoded as `{}` when it is empty. */
   | { readonly struct: Fields }
-  /** Omitted if it was not set. */
+  /** An optional nested object, which is omitted from the JSON if it was not set. */
   | { readonly pointer: Fields }
   | { readonly list: Fields }
   | { readonly map: Fields };
 interface Field {
   readonly name: string;
   readonly type: Type;
-  /** Written even when it is empty. */
+  /** Whether the field is encoded even when it is empty. */
   readonly always: boolean;
 }
 type Fields = readonly Field[];
@@ -159,7 +159,7 @@ const serviceIntentionsFields: Fields = [
       field('Type'),
       field('Description'),
       field('LegacyMeta', 'string-map'),
-      // These fields are accepted because clients send back what they have read.
+      // The following fields have no effect. They are accepted because clients send back the entry that they have read.
       field('Precedence', 'any'),
       field('LegacyID', 'any'),
       field('LegacyCreateTime', 'any'),
@@ -188,7 +188,8 @@ export function decodeConfigEntry(body: unknown): ConfigEntryBody | ServiceInten
   if (Kind === undefined) throw new ConfigEntryError('Payload does not contain a kind/Kind key at the top level');
   if (typeof Kind !== 'string') throw new ConfigEntryError('Kind value in payload is not a string');
   if (Kind === serviceIntentionsKind && !hasSources(given)) {
-    // Newer Consul versions reject this too. The message is that of Consul 1.8, which lacks this kind.
+    // Newer Consul versions also reject a `service-intentions` entry without sources. The error message is that of
+    // Consul 1.8, which does not have this kind.
     throw new ConfigEntryError(`invalid config entry kind: ${Kind}`, `${Kind} requires at least one entry in Sources`);
   }
   if (Kind === serviceIntentionsKind) return { Name: '', ...decodeFields(serviceIntentionsFields, given), Kind };
@@ -399,7 +400,10 @@ class Decoder {
   }
 }
 
-/** Unwraps a list of one element, and turns an empty list into null. Used where no list is expected. */
+/**
+ * Converts the value of a field that is not a list. A list of one element becomes that element, and an empty list
+ * becomes null.
+ */
 function unwrapped(value: unknown): unknown {
   if (!Array.isArray(value) || value.length > 1) return value;
   return (value[0] as unknown) ?? null;
@@ -409,7 +413,10 @@ function isListType(type: Type): boolean {
   return type === 'strings' || type === 'ints' || (typeof type === 'object' && 'list' in type);
 }
 
-/** Returns the Go kind of a value, whereas {@link kindOf} returns its Go type. */
+/**
+ * Returns the Go kind of a value for error messages, such as `slice`. {@link kindOf} returns the Go type instead, such
+ * as `[]interface {}`.
+ */
 function goKindOf(value: unknown): string {
   return Array.isArray(value) ? 'slice' : isObject(value) ? 'map' : kindOf(value);
 }

@@ -107,7 +107,7 @@ export const durationNs: Decode<number> = (value, field) => {
 /** {@link durationNs} in milliseconds. */
 export const durationMs: Decode<number> = (value, field) => durationNs(value, field) / 1e6;
 
-/** A list; `null` elements become `zero`. */
+/** Creates a decoder for a list. A `null` element is replaced by `zero`. */
 export function list<T>(element: Decode<T>, zero: T): Decode<readonly T[]> {
   return (value, field) => {
     if (!Array.isArray(value)) throw mismatch(value, field, 'list');
@@ -115,12 +115,12 @@ export function list<T>(element: Decode<T>, zero: T): Decode<readonly T[]> {
   };
 }
 
-/** A map with any keys; `null` values become `zero`. */
+/** Creates a decoder for a map with any keys. A `null` value is replaced by `zero`. */
 export function map<T>(element: Decode<T>, zero: T): Decode<Readonly<Record<string, T>>> {
   return (value, field) => {
     const result: Record<string, T> = {};
     for (const [key, item] of Object.entries(anyMap(value, field))) {
-      // Assignment is unsafe, because the key may be `__proto__`.
+      // `defineProperty` is used because assigning to the key `__proto__` would change the object's prototype.
       Object.defineProperty(result, key, {
         value: item === null ? zero : element(item, field),
         enumerable: true,
@@ -133,7 +133,8 @@ export function map<T>(element: Decode<T>, zero: T): Decode<Readonly<Record<stri
 }
 
 /**
- * Maps each JSON name to the field of T that it fills. Names are compared in lower case, and an alias is another entry.
+ * Maps each JSON name to the field of `T` that it fills and to its decoder. Names are compared in lower case. A field
+ * with several JSON names has one entry for each.
  */
 export type Fields<T> = Readonly<
   Record<string, { [K in keyof T]-?: readonly [field: K, decode: Decode<Exclude<T[K], undefined>>] }[keyof T]>

@@ -225,7 +225,8 @@ function service(depth: number): Decode<Partial<ServiceDefinition>> {
   });
   return (value, field) => {
     const { check, checks, ...rest } = decode(value, field);
-    // Clients send an empty `Check` to mean none. An empty entry in `Checks` is an error.
+    // An empty `Check` is dropped, because clients send it to mean "no check". An empty entry in `Checks` is kept, so
+    // that validation rejects it.
     const all = [...(check === undefined || isEmptyCheck(check) ? [] : [check]), ...(checks ?? [])];
     return all.length === 0 ? rest : { ...rest, checks: all };
   };

@@ -222,7 +222,8 @@ function definitionView(definition: HealthCheckDefinition): unknown {
 }
 
 /**
- * The view for `agent/health/service`. It follows the Go client library's struct, whose definition has fixed fields.
+ * Formats a check for `agent/health/service`. The format follows the check struct of Consul's Go client library, so
+ * `Definition` always has the same empty fields.
  */
 export const agentHealthCheckView: View<HealthCheck> = (check) => ({
   Node: check.Node,

@@ -193,7 +193,7 @@ const serviceOpStruct = struct<TxnServiceOp>({
 });
 const checkOpStruct = struct<TxnCheckOp>({ Verb: ['Verb', string], Check: ['Check', check] });
 
-/** An operation of an unknown kind is rejected even if it is empty. */
+/** Decodes one operation. An unknown key is rejected even if its value is empty, unlike in other request bodies. */
 const opStruct = struct<TxnOp>(
   {
     KV: ['KV', kv],
@@ -207,7 +207,10 @@ const opStruct = struct<TxnOp>(
   { unknown: 'refused' },
 );
 
-/** If an object contains several operations, the first in this order applies. */
+/**
+ * If an object contains several operations, only one is used. The order of precedence is `KV`, `Node`, `Service`,
+ * `Check`.
+ */
 const op: Decode<TxnOp> = (value, field) => {
   const { KV, Node, Service, Check } = opStruct(value, field);
   if (KV) return { KV };
@@ -218,5 +221,7 @@ const op: Decode<TxnOp> = (value, field) => {
 
 const opList = list(op, {});
 
-/** Wraps the top-level list in a struct. */
+/**
+ * Decodes the body, which is a JSON array, into an object with an `Ops` field, because `decodeBody` expects an object.
+ */
 export const txnBody: Decode<{ readonly Ops: readonly TxnOp[] }> = (value, field) => ({ Ops: opList(value, field) });

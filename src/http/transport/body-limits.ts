@@ -19,8 +19,8 @@ export const jsonElementsMax = 16_384;
 /** The minimum memory budget for all request bodies that are still arriving, in bytes. */
 const unfinishedBytesMin = 32 * mib;
 /**
- * The budget for incomplete bodies is raised if necessary to hold this many KV values or transactions of the maximum
- * size.
+ * The number of maximum-size KV values or transactions that must fit in the memory budget for request bodies that are
+ * still arriving. The budget is raised if necessary.
  */
 const unfinishedLargestBodies = 4;
 
@@ -55,7 +55,10 @@ const fixedLimits: ReadonlyMap<string, BodyLimit> = new Map([
   ['/v1/session/create', json(smallBytesMax)],
 ]);
 
-/** @param pattern the pattern of the endpoint. Snapshots are streamed and have their own limit. */
+/**
+ * Returns the body size limit of the endpoint with this path pattern. It does not apply to snapshots, which are
+ * streamed and have their own limit.
+ */
 export function bodyLimitOf(pattern: string, options: SizeOptions): BodyLimit {
   if (pattern === '/v1/kv/') return { ...raw(options.kvMaxValueSize), advice: see('kv_max_value_size') };
   if (pattern === '/v1/txn') return { ...json(txnBytesMax(options)), advice: see('txn_max_req_len') };
@@ -70,7 +73,10 @@ function txnBytesMax({ kvMaxValueSize, txnMaxRequestSize }: SizeOptions): number
   return Math.max(kvMaxValueSize, txnMaxRequestSize);
 }
 
-/** Counts elements without decoding them. An empty array or object counts as having one element. */
+/**
+ * Returns whether a JSON body has more than `jsonElementsMax` elements, without parsing it. An empty array or object
+ * counts as having one element.
+ */
 export function hasTooManyJsonElements(bytes: Uint8Array): boolean {
   if (bytes.length <= jsonElementsMax) return false;
   const [quote, backslash, comma, bracket, brace] = Buffer.from('"\\,[{');

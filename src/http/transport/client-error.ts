@@ -17,7 +17,10 @@ const statusByErrorCode: Readonly<Record<string, string>> = {
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
 };
 
-/** The parser rejects unknown methods. They get the 405 or 404 that Consul returns instead of a generic 400. */
+/**
+ * Writes the error response for a request that Node's HTTP parser rejected. A request with an unknown method gets a 405
+ * or 404, as in Consul, instead of a generic 400.
+ */
 export function respondToParseError(
   error: HttpParseError,
   socket: Duplex,
@@ -34,7 +37,8 @@ export function respondToParseError(
     const status = statusByErrorCode[error.code ?? ''] ?? '400 Bad Request';
     const head = `HTTP/1.1 ${status}\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n`;
     socket.end(head + status);
-    // Closing immediately would reset the connection while the response is in transit.
+    // The socket is destroyed after a delay, because closing it immediately could reset the connection before the
+    // client has read the response.
     deps.clock.after(lingerMs, () => socket.destroy());
     return;
   }

@@ -7,10 +7,14 @@ import { hostPort } from '../../lib/index.ts';
 /** The idle timeout of a keep-alive connection. It is longer than that of clients, so that the client closes first. */
 export const keepAliveTimeoutMs = 600_000;
 /**
- * The maximum number of over-limit connections that stay open to receive a 429. Further ones are closed immediately.
+ * The maximum number of connections that exceed their client's limit but are kept open to receive a 429 response.
+ * Further ones are closed immediately.
  */
 const refusedMax = 64;
-/** How long an over-limit connection has to send the request that gets the 429 (ms). */
+/**
+ * How long a connection that exceeds its client's limit stays open, in ms. The client must send a request in this time
+ * to receive the 429 response.
+ */
 const refusedMs = 2_000;
 /** The minimum interval between log warnings about the same client (ms). */
 const warningIntervalMs = 60_000;
@@ -86,7 +90,7 @@ export class Connections {
     return this.#refused.size > 0 && this.#refused.has(remoteEndpointOf(socket));
   }
 
-  /** Uses one set of socket listeners per connection, regardless of the number of waiting requests. */
+  /** Implements {@link OnDisconnect}. All waiting requests on a connection share one set of socket listeners. */
   readonly onDisconnect: OnDisconnect = (socket, callback) => {
     if (this.#ended || socket.destroyed || socket.readableEnded) {
       callback();
@@ -134,8 +138,9 @@ export function remoteEndpointOf(socket: Socket): string {
 }
 
 /**
- * Closes the connection instead of responding. A pipelined response has no socket while the previous one is still being
- * sent, and Node.js would then ignore `destroy`.
+ * Closes the connection instead of responding. Node.js assigns the socket to a pipelined response only after the
+ * previous response is sent, and ignores `destroy` until then. In that case the socket is destroyed when it is
+ * assigned.
  */
 export function hangUp(response: ServerResponse): void {
   if (response.socket === null) response.once('socket', (socket: Socket) => socket.destroy());

@@ -7,7 +7,10 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../interfaces/index.ts';
 import type { OnDisconnect } from './connections.ts';
 
-/** How long the unread request body is drained (ms). 30 MB take 24 s at 10 Mbit/s. */
+/**
+ * The maximum time to read and discard the rest of the request body before closing, in ms. For comparison, 30 MB take
+ * 24 s at 10 Mbit/s.
+ */
 const drainTimeoutMs = 60_000;
 
 /** Writes the whole response now and closes the connection once the client has finished sending. */

@@ -15,7 +15,7 @@ import { TlsAcceptor, type TlsOptions } from './tls-acceptor.ts';
 /** Where to listen. */
 export type HttpListener = (
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
-  /** `mode` is as in chmod. With 0, the umask applies. */
+  /** A Unix socket. `mode` holds its permission bits as in chmod. With 0, the umask decides them. */
   | { readonly kind: 'unix'; readonly path: string; readonly mode: number }
 ) & {
   /** Whether to serve HTTPS with the `tls` options. */
@@ -31,7 +31,7 @@ const headerBytesMax = 1024 * 1024;
 const headersTimeoutMs = 60_000;
 /** The timeout for receiving a whole request. It does not limit the response time. */
 const requestTimeoutMs = 300_000;
-/** The interval at which both timeouts are checked. */
+/** The interval at which Node.js checks connections against `headersTimeoutMs` and `requestTimeoutMs`. */
 const timeoutCheckMs = 5_000;
 /** The idle time before TCP keep-alive probes start. */
 const tcpKeepAliveMs = 15_000;
@@ -168,13 +168,15 @@ export class Listeners {
       },
       this.#onRequest,
     );
-    // Node.js considers a connection idle even while it waits for a coalesced response.
+    // An idle connection is closed unless its request is waiting in the fast path. Node.js has not parsed that request,
+    // so it considers the connection idle.
     server.on('timeout', (socket) => {
       if (!this.#deps.fastPath.isWaiting(socket)) socket.destroy();
     });
     server.on('connection', (socket) => {
       socket.once('end', () => {
-        // The parser also reports an incomplete request, but not while it is paused for a slow reader.
+        // A request that the client ends halfway is reported here. Node's parser normally reports it too, but not while
+        // the parser is paused because the client reads slowly.
         if (this.#pipelining?.isWithinRequest(socket))
           this.onClientError(new Error('the request is incomplete'), socket);
       });

@@ -55,9 +55,11 @@ export class Pipelining {
     const proceed = (): void => {
       if (last === undefined || last.shouldKeepAlive) callback();
     };
-    // An ended response may still be queued behind earlier ones.
+    // The check uses `writableFinished`, because a response on which `end` was called may still be queued behind
+    // earlier ones.
     if (last === undefined || last.writableFinished || last.destroyed) proceed();
-    // Run before Node's own listener, which closes a half-closed connection.
+    // The listener is prepended so that the callback can still write before Node's own listener closes a half-closed
+    // connection.
     else last.prependOnceListener('finish', proceed);
   }
 

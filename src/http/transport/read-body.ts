@@ -13,8 +13,10 @@ export interface BodySource {
 }
 
 /**
+ * Reads the whole request body.
  * @returns null if the client disconnected before the end of the body.
- * @throws HttpError 413 if the body exceeds the limit, 429 if it was evicted from the budget.
+ * @throws HttpError 413 if the body exceeds the limit, or 429 if it was discarded because unfinished bodies use too
+ * much memory in total.
  */
 export async function readBody(source: BodySource, limit: BodyLimit, budget: SharedBudget): Promise<Uint8Array | null> {
   if ((source.contentLength ?? 0) > limit.bytesMax) throw tooLarge(limit, source.contentLength);
@@ -63,7 +65,8 @@ function collect(source: BodySource, limit: BodyLimit, budget: SharedBudget): Pr
       if (length !== contentLength) reservation.resize(buffer.length);
     };
     const finish = (): void => {
-      // A stored value must not keep the unused part of the buffer alive.
+      // The body is copied to a buffer of its exact size, because it may be stored and would keep the larger buffer in
+      // memory.
       const exact = length < buffer.length ? Buffer.from(buffer.subarray(0, length)) : buffer;
       resolve(incoming.readableEnded ? exact : null);
       release();

@@ -17,8 +17,8 @@ const pressureDeadlines = [
   { aboveBytes: 32 * 1024 * 1024, deadlineMs: 5_000 },
 ] as const;
 /**
- * The interval between checks for write progress, in ms. A stall is measured in checks instead of elapsed time, so that
- * clients are not disconnected because the agent itself was busy.
+ * The interval between checks for write progress, in ms. Each check without progress adds this interval to a client's
+ * stall time. Elapsed time is not used, so that clients are not disconnected because the agent itself was busy.
  */
 const sweepIntervalMs = 250;
 
@@ -97,7 +97,8 @@ export class SlowReaders {
       });
       socket.destroy();
     }
-    // A pipelined response that has not reached the socket emits no close event.
+    // The socket is closed, so its responses are untracked here. A pipelined response that was still queued never emits
+    // the `close` event that would untrack it.
     for (const response of reader.responses.keys()) this.#forget(socket, reader, response);
   }
 

@@ -28,7 +28,7 @@ export interface TlsOptions {
 const versions: Readonly<Record<string, SecureVersion>> = nodeTlsVersions;
 /** The TLS 1.3 cipher suites. As in Consul, they are not configurable. */
 const suitesOfTls13 = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
-/** These versions sign with SHA-1, which OpenSSL allows only at security level 0. */
+/** The TLS versions that need OpenSSL security level 0, because they sign with SHA-1. */
 const oldVersions: readonly string[] = ['tls10', 'tls11'];
 
 /** The first byte of every TLS handshake. */
@@ -86,7 +86,8 @@ export class TlsAcceptor {
         raw.end(plainHttpResponse);
       } else {
         raw.unshift(first);
-        // HTTP servers allow half-open sockets, but TLS would then wait forever for the rest of a handshake.
+        // Half-open mode, which HTTP servers enable, is turned off. Otherwise TLS would wait forever for the rest of
+        // the handshake after the client has closed its side.
         raw.allowHalfOpen = false;
         server.emit('connection', raw);
       }
