@@ -2,8 +2,9 @@
 import type { Clock, Logger } from '../interfaces/index.ts';
 
 /**
- * A periodic task must arm its next timer before work that can throw, or it stops after the first exception. Raft must
- * not use this clock: a server that has skipped a step of the protocol has to restart from its disk.
+ * Returns a clock that logs exceptions from timer callbacks. A periodic task must set its next timer before any work
+ * that can throw, or it stops after the first exception. Raft must not use this clock, because a server that skips a
+ * protocol step after an exception has to restart from the state on its disk.
  */
 export function containedClock(clock: Clock, logger: Logger): Clock {
   return {

@@ -56,7 +56,8 @@ export class SystemProcessRunner implements ProcessRunner {
       };
       const killGroup = (): void => {
         if (child.pid === undefined) return;
-        // The program may have exited earlier and left its output open in a process of another group.
+        // If the program has already exited, a descendant in another process group may keep its output open and survive
+        // the kill. The wait for that output is therefore limited.
         stopWaitingForOutput();
         try {
           process.kill(-child.pid, 'SIGKILL');
@@ -90,7 +91,7 @@ export class SystemProcessRunner implements ProcessRunner {
           void drained.then(() => stream.resume());
         });
       }
-      // The program may exit without reading its input.
+      // Write errors on stdin are ignored, because the program may exit without reading its input.
       child.stdin?.on('error', () => undefined);
       child.stdin?.end(options.input);
       child.once('error', (error: NodeJS.ErrnoException) => {
@@ -109,7 +110,8 @@ export class SystemProcessRunner implements ProcessRunner {
 }
 
 function notStarted(program: string, error: NodeJS.ErrnoException): ProcessResult {
-  // Go skips unreadable directories and non-executable files in $PATH.
+  // For a program that is looked up in $PATH, a permission error is reported as "not found". This matches Go, which
+  // skips unreadable directories and non-executable files.
   const isSought = !program.includes('/') && (error.code === 'ENOENT' || error.code === 'EACCES');
   const startError = isSought
     ? `exec: ${JSON.stringify(program)}: executable file not found in $PATH`

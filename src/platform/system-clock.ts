@@ -30,7 +30,8 @@ export class SystemClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): Timer {
-    // `setTimeout` takes at least 1 ms, which time-sliced work would waste on every yield.
+    // A delay of 0 uses `setImmediate`, because `setTimeout` waits at least 1 ms, which time-sliced work would lose on
+    // every yield.
     if (delayMs === 0) {
       const immediate = setImmediate(callback);
       return { cancel: () => clearImmediate(immediate) };

@@ -52,10 +52,11 @@ function takeOver({ onInput, onRedraw, onEnd }: TerminalEvents): TerminalSession
     activate();
     onRedraw();
   };
-  // A multi-byte character can be split across chunks.
+  // With an encoding set, the stream reassembles a multi-byte character that is split across chunks.
   stdin.setEncoding('utf8');
   stdin.on('data', onData).on('end', onDisconnect).on('error', onDisconnect);
-  // This listener must run before others, which would report the error as a failure of the command.
+  // The `error` listener is prepended so that it runs before other listeners, which would report a closed terminal as a
+  // failure of the command.
   stdout.on('resize', onRedraw).prependListener('error', onDisconnect);
   for (const signal of exitSignals) process.on(signal, onEnd);
   // The normal screen is restored before a crash, so that the error stays readable.

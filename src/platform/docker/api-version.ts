@@ -18,7 +18,10 @@ export async function negotiateApiVersion(requests: VersionRequests): Promise<st
   return MinAPIVersion !== undefined && isLower(apiVersionMax, MinAPIVersion) ? MinAPIVersion : apiVersionMax;
 }
 
-/** Some socket proxies allow only `/_ping` and versioned paths, because the Docker CLI needs nothing else. */
+/**
+ * Requests the range of API versions that the engine supports. Some socket proxies reject the unversioned `/version`
+ * path, which the Docker CLI never uses. In that case the version from `/_ping` is used to build a versioned path.
+ */
 async function supportedRange(requests: VersionRequests): Promise<EngineVersion> {
   try {
     return await requests.version();

@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-/** The default context means DOCKER_HOST or the system socket. */
+/** The name of Docker's default context, which uses DOCKER_HOST or the system socket. */
 const defaultName = 'default';
 
 export interface SelectedContext {

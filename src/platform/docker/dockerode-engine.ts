@@ -41,12 +41,15 @@ import { remoteAddressOf } from './remote-address.ts';
 /** The request timeout, in ms. A busy engine needs a few seconds to list 1,000 containers. */
 export const engineRequestTimeoutMs = 30_000;
 /**
- * After this time, an event subscription counts as accepted, in ms. Podman 5.1 and 5.2 send the response headers only
- * with the first event, which can take hours on an idle host.
+ * The time after which an event subscription is assumed to be open even without response headers, in ms. Podman 5.1 and
+ * 5.2 send the headers only with the first event, which can take hours on an idle host.
  */
 export const subscribeGraceMs = 1_000;
 
-/** The statuses with which socket proxies deny a request. Unlike the engine, they send no JSON message. */
+/**
+ * The HTTP statuses with which Docker socket proxies deny a request. A proxy's response is recognized by having no JSON
+ * error message, which the engine always sends.
+ */
 const proxyDenials: ReadonlySet<number> = new Set([403, 405]);
 
 interface AbortOptions {
@@ -65,7 +68,7 @@ interface Client {
   };
 }
 
-/** Describes a request for its timeout and the timeout's error message. */
+/** The request fields that are needed to apply a timeout and to name the request in error messages. */
 type RequestSummary = Pick<EngineRequest, 'method' | 'path' | 'timeoutMs'>;
 
 interface Sent<T> {
@@ -278,7 +281,10 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     });
   }
 
-  /** Negotiates the API version on first use, and again after a connection failure. */
+  /**
+   * Returns the dockerode client. It is created, and the API version negotiated, on first use and again after a
+   * connection failure.
+   */
   #connect(): Promise<Client> {
     this.#client ??= this.#open().catch((error: unknown) => {
       this.#client = undefined;
@@ -302,14 +308,15 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     const { default: Docker } = await import('dockerode');
     const base = endpoint.kind === 'unix' ? '' : endpoint.basePath;
     const options = {
-      // The HTTP agent makes the connection. Any endpoint is passed as a socket path, which docker-modem does not
-      // parse.
+      // `EngineAgent` opens the actual connection. Even a TCP URL is passed as `socketPath`, because docker-modem then
+      // does not try to parse it.
       socketPath: endpoint.kind === 'unix' ? endpoint.socketPath : endpoint.url,
       protocol: 'http',
       agent: new EngineAgent(endpoint),
       headers: endpoint.kind === 'unix' ? {} : { Host: hostPort(endpoint.host, endpoint.port) },
     };
-    // docker-modem ignores `pathPrefix` for socket paths but prepends `version`, so that option carries the base path too.
+    // The endpoint's base path is passed as part of the `version` option. With a socket path, docker-modem ignores
+    // `pathPrefix` but still prepends `version` to each request path.
     const clientFor = (prefix: string): Client => {
       const all = { ...options, version: prefix.slice(1) } as Dockerode.DockerOptions;
       return withoutDockerHost(() => new Docker(all) as unknown as Client);
@@ -342,8 +349,8 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
     };
     if (statusCode !== undefined) {
       let text = (json?.message ?? message).trim();
-      // The API version is negotiated again, because an engine behind a proxy can be upgraded without any failed
-      // connection.
+      // If the engine rejects the API version, the client is discarded so that the next request negotiates again. An
+      // engine behind a proxy can be upgraded without the connection failure that normally triggers this.
       if (/client version .* is too (old|new)/.test(text)) this.#client = undefined;
       if (request !== undefined && json?.message === undefined && proxyDenials.has(statusCode)) {
         text = `${this.endpoint} denied ${describeRequest(request)} with status ${statusCode}; allow this request in the socket proxy`;

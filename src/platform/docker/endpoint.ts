@@ -54,8 +54,8 @@ export function engineEndpoint(env: Env, url?: string): EngineEndpoint {
     const context = selectedContext(env);
     if (context !== undefined) return endpointOfContext(env, context);
   } catch (error) {
-    // A bad DOCKER_CONTEXT is an error, because it was set for this process. config.json belongs to the user, so the
-    // agent falls back to the local engine and logs the reason.
+    // An unusable context is an error if DOCKER_CONTEXT selected it, because that variable was set for this process. If
+    // the user's config.json selected it, the agent falls back to the local engine and logs the reason.
     if (env['DOCKER_CONTEXT']) throw error;
     fallbackReason = (error as Error).message;
   }
@@ -79,7 +79,8 @@ function endpointOfContext(env: Env, { name, source }: SelectedContext): EngineE
 }
 
 function endpointAt(given: string, tlsOf: (scheme: string) => EngineTls | undefined): EngineEndpoint {
-  // `host:port` means TCP. Docker does not accept a bare path, and the error message matches Consul's.
+  // An address without a scheme, such as `host:port`, means TCP. A file path without `unix://` is rejected, as it is by
+  // Docker, and the error message matches Consul's.
   const match = /^([a-z]+):\/\/(.*)$/i.exec(/^[^/]+$/.test(given) ? `tcp://${given}` : given);
   const unparsable = (cause?: unknown): EngineError =>
     new EngineError(`unable to parse docker host \`${given}\``, undefined, { cause });
@@ -102,7 +103,7 @@ function endpointAt(given: string, tlsOf: (scheme: string) => EngineTls | undefi
   const tls = tlsOf(scheme);
   return {
     kind: 'tcp',
-    // Credentials in the URL are never sent, and the URL appears in logs.
+    // Credentials are removed from the URL, because it appears in logs. They are never sent to the engine anyway.
     url: match[0].replace(/\/\/[^/]*@/, '//'),
     host: parsed.hostname.replace(/^\[|\]$/g, ''),
     port: parsed.port === '' ? (tls === undefined ? portPlain : portTls) : Number(parsed.port),

@@ -48,7 +48,8 @@ export function parseEvent(line: string): EngineEvent | undefined {
     return undefined;
   }
   const time = typeof raw.time === 'number' ? raw.time : 0;
-  // A label cannot match this pattern, because quotes inside strings are escaped and label values are quoted.
+  // `timeNano` is read from the raw text to keep its precision. A container label cannot match this pattern, because
+  // quotes inside strings are escaped and label values are quoted.
   const nano = /"timeNano":\s*(\d+)/.exec(text)?.[1];
   const attributes = raw.Actor.Attributes ?? {};
   const exitCode = attributes['containerExitCode'];

@@ -37,13 +37,16 @@ const pollIntervalMs = 50;
 const startWaitMs = 10_000;
 /** The timeout of the kill script, in ms. */
 const killExecTimeoutMs = 5000;
-/** A process can fork while the process list is read, so the scan repeats until it finds nothing. */
+/**
+ * The maximum number of scans for processes to kill. A process can fork during a scan, so the scan repeats until it
+ * finds no new process.
+ */
 const killRoundsMax = 5;
 /** The number of containers whose shell detection and orphaned commands are cached. The oldest are evicted first. */
 const cachedContainersMax = 4096;
 /**
- * The maximum number of commands per container that are tracked because they could not be killed. More indicate a
- * broken container, and each is logged.
+ * The maximum number of commands per container that are remembered for another kill attempt. Further commands that
+ * cannot be killed are only logged, because so many indicate a broken container.
  */
 const orphansMax = 16;
 /**
@@ -129,8 +132,8 @@ export class DockerExec {
       return await this.#runCreated({ containerId, execId, mark, onTerminal }, options, signal);
     } catch (error) {
       if (!(error instanceof EngineError && error.statusCode === 404)) throw error;
-      // The 404 is reported as an outage, because the daemon loses its execs when it restarts. If the container was
-      // removed instead, the next run fails.
+      // A 404 for the exec is rethrown without its status code, so that callers treat it as an engine outage. The
+      // daemon loses its execs when it restarts. If the container was removed instead, the next run reports that.
       throw new EngineError(error.message, undefined, { cause: error });
     }
   }
@@ -160,7 +163,7 @@ export class DockerExec {
       const reason = await this.#raceEnd(reading, options.timeoutMs, signal);
       if (reason !== 'ended') return await this.#terminate(started, output, reason, signal);
       const { ExitCode, Running } = await this.#inspect(started);
-      // The connection can break while the command still runs and the engine still responds.
+      // If the output stream ended but the command is still running, the connection was lost, so the command is killed.
       if (Running === true) return await this.#terminate(started, output, 'broken', signal);
       return { exitCode: ExitCode ?? null, ...outputOf(output, onTerminal), timedOut: false };
     } finally {
@@ -192,7 +195,10 @@ export class DockerExec {
     });
   }
 
-  /** Kills the remaining processes. A command that exited but left a child holding its output keeps its exit code. */
+  /**
+   * Kills the command's remaining processes and returns its result. If the command itself had already exited and only a
+   * child process kept the output open, the result has the command's exit code instead of a timeout.
+   */
   async #terminate(
     started: StartedExec,
     output: TailBuffer,
@@ -250,7 +256,7 @@ export class DockerExec {
   async #waitForExit(started: StartedExec, by: string): Promise<Ended> {
     for (let waitedMs = 0; waitedMs <= exitWaitMs; waitedMs += pollIntervalMs) {
       const inspected = await this.#inspect(started).catch((error: unknown) => {
-        // The exec was removed with its container.
+        // A 404 means that the container was removed, so the command is no longer running.
         if (error instanceof EngineError && error.statusCode === 404) return { Running: false };
         throw error;
       });
@@ -266,7 +272,8 @@ export class DockerExec {
   /** Runs the kill script. Returns undefined on success, and otherwise the reason for the failure. */
   async #killByShell(containerId: string, mark: string, user: string | undefined): Promise<string | undefined> {
     try {
-      // The script runs as the same user, because other users, even root, need CAP_SYS_PTRACE to read the environment.
+      // The kill script runs as the command's user. It reads the environment of each process, which any other user,
+      // even root, can do only with CAP_SYS_PTRACE.
       const argv = ['/bin/sh', '-c', killScript, 'sh', `${markerVariable}=${mark}`];
       const execId = await this.#create(
         containerId,
@@ -285,7 +292,7 @@ export class DockerExec {
       if (ExitCode === 0) return undefined;
       return `the kill script exited with code ${ExitCode}: ${Buffer.from(output.bytes()).toString('utf8').trim()}`;
     } catch (error) {
-      // The container was removed, and its processes with it.
+      // A 404 counts as success, because it means that the container and all its processes were removed.
       if (error instanceof EngineError && error.statusCode === 404) return undefined;
       return (error as Error).message;
     }
@@ -345,7 +352,7 @@ export class DockerExec {
     } catch (error) {
       if (!(error instanceof EngineError) || error.statusCode !== 404) throw error;
     }
-    // A missing container also yields 404, in which case this request throws.
+    // The 404 above can mean that the container is missing rather than its shell. In that case this request throws.
     const inspected = (await this.#transport.request({
       method: 'GET',
       path: `${path}/json`,
@@ -545,7 +552,7 @@ async function readRaw(stream: AsyncIterable<unknown>, output: TailBuffer): Prom
 
 function outputOf(output: TailBuffer, onTerminal: boolean): Pick<ExecResult, 'output' | 'outputBytesTotal'> {
   const bytes = output.bytes();
-  // A terminal writes a carriage return before each line feed.
+  // A terminal turns each line feed into CRLF, so that conversion is reversed here.
   const plain = onTerminal
     ? Buffer.from(Buffer.from(bytes).toString('latin1').replaceAll('\r\n', '\n'), 'latin1')
     : bytes;

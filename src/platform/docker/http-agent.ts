@@ -11,7 +11,10 @@ import type { EngineEndpoint, EngineTls } from './endpoint.ts';
 
 /** The limit of concurrent connections. Further requests are queued. */
 const connectionsMax = 256;
-/** The idle time before TCP keep-alive probes start, in ms. Without them, a lost endpoint would go unnoticed. */
+/**
+ * The idle time before TCP keep-alive probes start, in ms. Without the probes, the agent would not notice that a remote
+ * engine has become unreachable.
+ */
 const keepAliveIdleMs = 30_000;
 
 export class EngineAgent extends Agent {

@@ -57,8 +57,8 @@ function readEnvironmentFragment(name: string): { readonly path: string; readonl
 }
 
 /**
- * Lists the interfaces for address templates. It includes those without a carrier, which can be bound but not
- * advertised.
+ * Lists the interfaces for address templates. The list includes interfaces that are up but have no link, such as an
+ * unused `docker0`. The agent can bind to their addresses but cannot advertise them.
  */
 function interfacesOfTemplates(): readonly InterfaceAddress[] {
   const listed = listInterfaces();
@@ -66,7 +66,7 @@ function interfacesOfTemplates(): readonly InterfaceAddress[] {
     const [routes, trie] = ['route', 'fib_trie'].map((name) => readFileSync(`/proc/net/${name}`, 'utf8'));
     return [...listed, ...idleInterfaces(routes!, trie!, listed)];
   } catch {
-    // These files exist only on Linux.
+    // The `/proc/net` files exist only on Linux, so other systems get only the interfaces that Node.js lists.
     return listed;
   }
 }

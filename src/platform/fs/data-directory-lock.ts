@@ -1,13 +1,14 @@
 /**
  * Gives one process exclusive use of a data directory.
  *
- * Node.js has no `flock`, and a process ID means nothing in another container. The lock is therefore a listening Unix
- * socket in the directory: the kernel accepts connections to it for exactly as long as its process exists, even a
- * stopped one, and from every namespace that sees the file. Child processes do not inherit it.
+ * Node.js has no `flock`, and a PID file does not work across containers. The lock is therefore a listening Unix socket
+ * in the directory. The kernel accepts connections to it for as long as its process exists, even if the process is
+ * suspended, and from every container that can see the file. Child processes do not inherit the socket.
  *
- * Each process publishes a socket under a name of its own and then looks for the sockets of others. Of two processes,
- * the later one to publish always sees the earlier one. A name is never reused and appears only when its socket already
- * listens, so a socket that refuses a connection is stale for good and can be deleted without a race.
+ * Each process listens on a uniquely named `.bind` file, publishes it by renaming it to `.lock`, and then looks for the
+ * `.lock` sockets of other processes. If two processes compete, the one that publishes later always sees the other's
+ * socket. A `.lock` name is never reused and appears only after its socket listens. A socket that refuses a connection
+ * is therefore permanently stale and can be deleted without a race.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
@@ -22,7 +23,10 @@ const publishedName = /^agent-[0-9a-f]{16}\.lock$/;
 const pendingName = /^agent-[0-9a-f]{16}\.bind$/;
 /** The longest socket path on every platform, in bytes. Node.js silently truncates a longer one. */
 const socketPathBytesMax = 103;
-/** Every user who can enter the directory must be able to test the socket, including one that root left behind. */
+/**
+ * The permissions of the lock socket. Any user with access to the directory must be able to connect to it to test the
+ * lock, even if root created it.
+ */
 const socketMode = 0o666;
 /**
  * The maximum random pause before a retry, in ms. Processes that try to lock at the same moment all give up and retry.
@@ -35,7 +39,9 @@ const attemptsMax = 50;
  * machines.
  */
 const unsupportedCodes: ReadonlySet<string> = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EPERM', 'EINVAL']);
-/** The error codes of a full disk. They do not prevent a start, because a server can still serve stale reads. */
+/**
+ * The error codes of a full disk. The agent then starts without a lock, because a server can still serve stale reads.
+ */
 const fullDiskCodes: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT']);
 
 export interface DataDirectoryLock {
@@ -97,7 +103,11 @@ class SocketDirectory {
     return false;
   }
 
-  /** @returns undefined if the holder of the lock deleted the socket before it was published. */
+  /**
+   * Creates this process's listening socket and renames it from `.bind` to `.lock`, which makes it visible to other
+   * processes.
+   * @returns undefined if the process that holds the lock deleted the socket before the rename.
+   */
   async publish(): Promise<(DataDirectoryLock & { readonly name: string }) | undefined> {
     const stem = `agent-${randomBytes(8).toString('hex')}`;
     const [pending, name] = [`${stem}.bind`, `${stem}.lock`];
@@ -111,7 +121,8 @@ class SocketDirectory {
     // A failed `accept`, for example without free descriptors, does not affect the lock.
     server.on('error', () => undefined);
     try {
-      // A file system without permission bits can refuse this, and does not need it.
+      // A `chmod` failure is ignored, because a file system without permission bits can reject the call and does not
+      // need it.
       await chmod(pendingPath, socketMode).catch(() => undefined);
       await rename(pendingPath, path);
     } catch (error) {
@@ -125,7 +136,7 @@ class SocketDirectory {
       try {
         rmSync(path, { force: true });
       } catch {
-        // The socket is stale now, and the next start deletes it.
+        // The error is ignored, because the closed socket no longer holds the lock and the next start deletes the file.
       }
     };
     process.on('exit', release);
@@ -156,8 +167,8 @@ class SocketDirectory {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'ECONNREFUSED' || code === 'ENOENT' || code === 'ENOTSOCK') return false;
-      // Both errors prove that a listener exists: a stopped process has a full backlog, or a process closed the
-      // connection at once.
+      // Both errors prove that a process holds the socket. EAGAIN means that its backlog is full because it is
+      // suspended, and ECONNRESET means that it accepted and closed the connection.
       if (code === 'EAGAIN' || code === 'ECONNRESET') return true;
       throw new Error(
         `cannot test the lock ${join(this.#path, name)} (${code}): delete it if no other agent uses this data_dir`,
@@ -168,7 +179,10 @@ class SocketDirectory {
     }
   }
 
-  /** The path for `bind` and `connect`. A long path is shortened through a descriptor of the directory. */
+  /**
+   * Returns the socket path for `bind` and `connect`. If the path is too long for a Unix socket, it is replaced by a
+   * shorter equivalent below `/proc/self/fd`.
+   */
   #address(name: string): string {
     const path = join(this.#path, name);
     if (Buffer.byteLength(path) <= socketPathBytesMax) return path;

@@ -15,7 +15,10 @@ function isMissing(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === 'ENOENT';
 }
 
-/** Users write some of these files, so the encoding varies. Invalid content is left for the caller to report. */
+/**
+ * Decodes a file as text and detects its encoding, because users write some of these files. If that fails, the bytes
+ * are read as UTF-8 and the caller reports any invalid content.
+ */
 function textOf(bytes: Buffer): string {
   try {
     return decodeText(bytes);
@@ -24,7 +27,10 @@ function textOf(bytes: Buffer): string {
   }
 }
 
-/** Creates a directory with its parents. The `recursive` option of Node.js loops forever in places such as /proc. */
+/**
+ * Creates a directory with its parents. The `recursive` option of `mkdir` is not used, because it loops forever for
+ * paths in file systems such as /proc.
+ */
 async function makeDirectory(path: string): Promise<void> {
   try {
     await mkdir(path, { mode: 0o755 });
@@ -82,7 +88,7 @@ export async function openDataDirectory(root: string): Promise<FileStore> {
         }
         await rename(temporary, target);
       } catch (error) {
-        // The temporary file must not take up space on a full disk.
+        // The temporary file is removed after a failure, so that it does not use space on a disk that may be full.
         await rm(temporary, { force: true }).catch(() => undefined);
         throw error;
       }

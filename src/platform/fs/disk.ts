@@ -13,8 +13,8 @@ export function nodeDisk(root: string): Disk {
     async open(path, { create, durable = false }) {
       const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0) | (durable ? constants.O_DSYNC : 0);
       const handle = await open(join(root, path), flags, fileMode);
-      // A link count of 0 later indicates deletion. That check is disabled on network file systems that report 0 for
-      // every file.
+      // Each write to a durable file checks that the file was not deleted, which a link count of 0 indicates. The check
+      // is disabled if the count is 0 from the start, because some network file systems report 0 for every file.
       return new NodeFile(handle, durable && fstatSync(handle.fd).nlink > 0 ? join(root, path) : undefined);
     },
     async list(directory) {
@@ -75,7 +75,8 @@ class NodeFile implements DiskFile {
       const { bytesWritten } = await this.#handle.write(bytes, done, bytes.length - done, position + done);
       done += bytesWritten;
     }
-    // A write to a deleted file succeeds. The inode is in memory after the write, so `fstat` does not wait for the disk.
+    // A write to a deleted file succeeds although the data is lost, so the link count is checked here. The synchronous
+    // `fstat` does not wait for the disk, because the inode is in memory after the write.
     if (this.#durablePath !== undefined && fstatSync(this.#handle.fd).nlink === 0) {
       throw Object.assign(new Error(`ENOENT: ${this.#durablePath} has been deleted`), { code: 'ENOENT' });
     }

@@ -16,8 +16,8 @@ export function safeText(text: string, secrets: readonly string[], lengthMax = l
   const scanned = text.slice(0, lengthMax + redactionMargin);
   const safe = withoutSecrets(scanned, secrets);
   if (safe.length <= lengthMax && scanned.length === text.length) return safe;
-  // If only part of the text was scanned, that part can end in an incomplete, unredacted secret. Redaction may have
-  // shortened the text enough to bring it within the limit, so the end is always dropped.
+  // If only the start of the text was scanned, it can end in a partial secret that redaction did not recognize. Its
+  // last characters are therefore always dropped, even if redaction has shortened the text to within the limit.
   const end = scanned.length === text.length ? lengthMax : Math.min(lengthMax, safe.length - redactionMargin / 2);
   return `${safe.slice(0, Math.max(0, end))}${omitted}(${text.length} characters)`;
 }

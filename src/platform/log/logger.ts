@@ -12,7 +12,10 @@ import { lineKeys, lineTime, textLine } from './format.ts';
 /** The number of lines that are buffered for a monitor client in one tick. Further lines are dropped and counted. */
 export const monitorLinesMax = 512;
 
-/** Lines on stdout and in the log file are indented under the banner. Monitor streams have no indentation. */
+/**
+ * The indentation of lines on stdout and in the log file, which aligns them with the start-up banner. Lines sent to
+ * monitor clients are not indented.
+ */
 const indent = '    ';
 
 /** Name of the root logger, as in Consul. */
@@ -31,7 +34,10 @@ export interface LoggerOptions {
   readonly stdout: LogStdout;
   readonly clock: Clock;
   readonly file?: LogFileOptions;
-  /** Whether the level label is coloured. By default it is on a terminal, unless `NO_COLOR` is set and not empty. */
+  /**
+   * Whether the level label is coloured. By default it is coloured if stdout is a terminal and `NO_COLOR` is unset or
+   * empty.
+   */
   readonly color?: boolean;
   /** Runs a function asynchronously. It defaults to `setImmediate`, and tests override it. */
   readonly defer?: (callback: () => void) => void;
@@ -171,7 +177,7 @@ class LogHub implements DestinationStream {
     try {
       if (this.#stdout.write(line) !== 'dropped') return true;
     } catch {
-      // The log file and the monitor readers still get the line.
+      // A stdout error only counts as a dropped line. The log file and the monitor clients still get the line.
     }
     this.#droppedLines++;
     return false;

@@ -34,7 +34,7 @@ export class LogOutput {
       return 'accepted';
     }
     this.#hasOverflowed = false;
-    // A failed write can leave an incomplete line behind.
+    // If an earlier write failed in the middle of a line, a line feed ends that line before the new one starts.
     if (this.#isInsideLine) this.#enqueue(Uint8Array.of(lineFeed));
     this.#enqueue(bytes);
     return this.#drain() ? 'accepted' : 'dropped';
@@ -79,13 +79,17 @@ export class LogOutput {
  * creates the stream. The stream itself is not used, because its buffer is unbounded and its first error is permanent.
  */
 export function openLogOutput(stream: NodeJS.WriteStream & { readonly fd: number }): LogOutput {
-  // Node.js still writes its own warnings to the stream.
+  // Stream errors are ignored so that they do not crash the process. They can still occur, because Node.js writes its
+  // own warnings to this stream.
   stream.on('error', () => undefined);
   const descriptor = stream.isTTY ? reopenTerminal(stream.fd) : stream.fd;
   return new LogOutput((bytes) => writeSync(descriptor, bytes));
 }
 
-/** Node.js keeps terminals in blocking mode, in which Ctrl-S or a stalled SSH session would stop the process. */
+/**
+ * Reopens a terminal in non-blocking mode. Node.js keeps terminals in blocking mode, in which Ctrl-S or a stalled SSH
+ * session would block the process on its next log line.
+ */
 function reopenTerminal(descriptor: number): number {
   try {
     return openSync(`/proc/self/fd/${descriptor}`, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);

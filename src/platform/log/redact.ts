@@ -6,34 +6,39 @@ import { redactUrlPasswords } from '../../lib/index.ts';
 
 export const hidden = '<hidden>';
 
-/** Most values contain none of these words and need no further scan. */
+/** A quick pre-check. The redaction patterns run only on values that contain one of these words, which most do not. */
 const suspicious = /token|secret|passw|access_key|authorization|bearer|\/v1\/acl\//i;
 
 /**
- * The names of fields that hold a secret. Lower-case `token` is excluded, because that field holds the kind of a token.
+ * Matches the names of fields that hold a secret. A field named `token` in lower case is not matched, because it holds
+ * the kind of token (such as `agent`) rather than its secret.
  */
 const secretName = String.raw`(?:Token|BearerToken|X-Consul-Token|Authorization|(?=[\w-]*?(?:[Ss]ecret|[Pp]assword))[\w-]+)`;
 const secretField = new RegExp(`^${secretName}$`);
 
 /**
- * The first group of each pattern is kept. Every pattern must match in linear time: a pattern that scans a word starts
- * only at the beginning of that word, and it looks for keywords in a lookahead, into which the engine never backtracks.
+ * The patterns that find secrets. Each match is replaced by its first group followed by `<hidden>`. Every pattern must
+ * run in linear time. A pattern that scans a word therefore starts only at the beginning of that word and looks for
+ * keywords in a lookahead, into which the regex engine never backtracks.
  */
 const patterns: readonly RegExp[] = [
-  // `?token=x`, `--password=x`, `secret_access_key="x y"`, also percent-encoded in a path
+  // Matches `?token=x`, `--password=x` and `secret_access_key="x y"`, also if the `=` is percent-encoded.
   /(?<![\w-])(?=[\w-]*?(?:token|secret|passw|access_key))([\w-]+(?:=|%3d))(?:\\?"[^"]*"?|[^\s&;,"]+)/gi,
   // Matches `-token x`. The value must contain a digit, so that prose about the flag is not redacted.
   /(\s-[\w-]*(?:token|secret|password)\s+)(?=[^\s"]*\d)[^\s"]{8,}/gi,
-  // `Authorization: Bearer x`, `X-Consul-Token: x`
+  // Matches the headers `Authorization: Bearer x` and `X-Consul-Token: x`.
   /((?:authorization|x-consul-token|x-vault-token)\s*:\s*)(?:(?:bearer|basic)\s+)?[^\s"]+/gi,
   /(\bBearer )[\w.~+/=-]{8,}/g,
-  // `"SecretID":"x"`, also with escaped quotes
+  // Matches a JSON field such as `"SecretID":"x"`, also if its quotes are escaped.
   new RegExp(String.raw`("${secretName}\\*"\s*:\s*\\*")[^"]+`, 'g'),
   // The legacy ACL API has the secret in its path.
   /(\/v1\/acl\/(?:info|clone|destroy|update|create)\/)[^?\s"]+/g,
 ];
 
-/** Shorter secrets are not redacted, because they are too weak to protect and would match ordinary words. */
+/**
+ * The minimum length at which one of the agent's own secrets is redacted. A shorter one is too weak to be worth
+ * protecting and would match ordinary words.
+ */
 const knownLengthMin = 8;
 
 export function isSecretField(name: string): boolean {

@@ -98,7 +98,8 @@ export class PrometheusRegistry {
     const metric = prometheusName(name);
     let family = this.#families.get(metric);
     const key = labelText(labels);
-    // A name can have only one type, because Prometheus rejects a scrape with two.
+    // An observation is dropped if its name is already in use with another metric type, because Prometheus would reject
+    // the whole scrape.
     if (family !== undefined && family.kind !== kind) return undefined;
     const known = family?.series.get(key);
     if (known) {
@@ -110,7 +111,7 @@ export class PrometheusRegistry {
       this.#lastExpiryScanMs = nowMs;
       this.#expire(nowMs);
       if (this.#seriesCount >= this.#seriesMax) return undefined;
-      // The expiry may have removed the family.
+      // The metric family is looked up again, because `#expire` may have removed it.
       family = this.#families.get(metric);
     }
     if (!family) {
@@ -149,7 +150,10 @@ function summaryText(name: string, series: Series, nowMs: number): string {
   return `${text}${name}_sum${labels} ${number(series.value)}\n${name}_count${labels} ${series.count}\n`;
 }
 
-/** `['consul', 'http.GET', 'v1-x']` → `consul_http_GET_v1_x`; what Prometheus does not allow becomes `_`. */
+/**
+ * Converts a metric name to Prometheus form and replaces invalid characters with `_`. For example, `['consul',
+ * 'http.GET', 'v1-x']` becomes `consul_http_GET_v1_x`.
+ */
 export function prometheusName(name: readonly string[]): string {
   const joined = name.join('_').replaceAll(/[^a-zA-Z0-9_:]/g, '_');
   return /^\d/.test(joined) ? `_${joined}` : joined;

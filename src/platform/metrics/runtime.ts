@@ -59,12 +59,14 @@ export function startRuntimeMetrics(): RuntimeMetrics {
       metrics.gauge(['runtime', 'total_gc_pause_ns'], Math.round(pauseNs));
       for (const pause of recentPausesNs) metrics.sample(['runtime', 'gc_pause_ns'], Math.round(pause));
       recentPausesNs = [];
-      // The histogram includes the sampling interval, so it is subtracted. The value is NaN before the first sample.
+      // Each histogram value includes the sampling interval, which is subtracted to get the delay. The NaN that the
+      // histogram returns before its first sample is treated as 0.
       const lateMs = (ns: number): number => Math.max(0, (Number.isFinite(ns) ? ns : 0) / 1e6 - loopDelayResolutionMs);
       metrics.gauge(['runtime', 'event_loop_late_p99_ms'], lateMs(loopDelay.percentile(99)));
       metrics.gauge(['runtime', 'event_loop_late_max_ms'], lateMs(loopDelay.max));
       loopDelay.reset();
-      // This call comes last because it opens a file in /proc and throws when no file descriptor is left.
+      // `memoryUsage` is called last so that the other gauges are set even if it throws. It opens a file in /proc,
+      // which fails when no file descriptor is left.
       const { heapUsed, rss } = process.memoryUsage();
       metrics.gauge(['runtime', 'alloc_bytes'], heapUsed);
       metrics.gauge(['runtime', 'sys_bytes'], rss);

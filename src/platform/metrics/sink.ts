@@ -116,7 +116,10 @@ interface NameCacheEntry {
   readonly dotted: string;
   readonly passes: boolean;
   interval: Interval | null;
-  /** The labels of the last observation. Frequently used names repeat the same labels. */
+  /**
+   * The labels of the last observation. If the next observation has the same labels, as is common, `aggregate` is
+   * reused without a lookup.
+   */
   labels: MetricLabels;
   aggregate: Aggregate | null;
 }
@@ -199,7 +202,8 @@ class MetricsSink implements Metrics {
     else if (this.#hasRoom()) this.#current.gauges.set(key, { name: dotted, labels, value });
     else this.#drop();
     for (const outlet of this.#outlets) outlet.gauge(full, value, labels);
-    // Alert rules and dashboards need a name that is the same on all hosts. Prometheus adds the host as a label.
+    // Prometheus also gets the gauge without the host name, because alert rules and dashboards need a name that is the
+    // same on all hosts. Prometheus adds the host as a label.
     if (this.#hostName !== null) this.#prometheus?.gauge(this.#fullName(name, false), value, labels);
   }
 
@@ -338,7 +342,7 @@ class MetricsSink implements Metrics {
   }
 }
 
-/** Names and labels cannot contain NUL, so the keys are unique. */
+/** Builds a unique map key for a series by joining its name and labels with NUL, which they cannot contain. */
 function seriesKey(name: string, labels: MetricLabels): string {
   let key = name;
   for (const label of labels) key += `\u0000${label.name}\u0000${label.value}`;
@@ -367,7 +371,8 @@ function aggregateDocument({ name, labels, count, sum, sumOfSquares, min, max }:
     Min: min,
     Max: max,
     Mean: sum / count,
-    // Rounding may push the difference of equal numbers below zero.
+    // The value under the root is clamped to 0, because rounding can make it slightly negative when all samples are
+    // equal.
     Stddev: divisor === 0 ? 0 : Math.sqrt(Math.max(0, count * sumOfSquares - sum * sum) / divisor),
     Labels: labelDocument(labels),
   };
@@ -381,7 +386,10 @@ function sortedValues<T>(series: ReadonlyMap<string, T>): T[] {
   return [...series].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, value]) => value);
 }
 
-/** @throws Error for a rule that begins with neither sign. */
+/**
+ * Returns a predicate that tests a metric name against `+prefix` (allow) and `-prefix` (block) rules.
+ * @throws Error if a rule begins with neither `+` nor `-`.
+ */
 export function prefixFilter(rules: readonly string[], passDefault: boolean): (name: string) => boolean {
   const parsed = rules.map((rule) => {
     if (!/^[+-]/.test(rule)) throw new Error(`Filter rule must begin with either '+' or '-': "${rule}"`);

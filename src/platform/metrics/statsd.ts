@@ -73,7 +73,8 @@ export function openStatsiteSocket(address: string): { send(lines: string): void
         opened.unref();
         opened.on('error', () => {});
         opened.on('close', () => (socket = undefined));
-        // Incoming data is irrelevant, but it has to be drained.
+        // Data from the server is discarded. It must be read, or the socket would not report that the server has closed
+        // the connection.
         opened.resume();
         socket = opened;
       }

@@ -34,7 +34,8 @@ export function openTelemetry(config: Config['telemetry'], clock: Clock, logger:
     clock,
     logger,
     prefix: metricsPrefix,
-    // As in Consul, the host name is added only if metrics are exported to a system that serves several hosts.
+    // As in Consul, gauge names include the host name only if metrics are exported to statsd or Prometheus, which
+    // collect from several hosts.
     hostName: disableHostname || (statsd.length === 0 && prometheusRetentionMs <= 0) ? null : hostname(),
     prefixFilter: [...allowedPrefixes.map((name) => `+${name}`), ...blockedPrefixes.map((name) => `-${name}`)],
     filterDefault,

@@ -11,7 +11,7 @@ localAddresses.addSubnet('127.0.0.0', 8);
 localAddresses.addSubnet('169.254.0.0', 16);
 localAddresses.addAddress('::1', 'ipv6');
 localAddresses.addSubnet('fe80::', 10, 'ipv6');
-/** EC2's metadata over IPv6. */
+/** The IPv6 range of the EC2 instance metadata service. */
 localAddresses.addSubnet('fd00:ec2::', 32, 'ipv6');
 
 /** Returns a proxy agent, or `false` for a direct connection. Plain HTTP never uses the proxy. */

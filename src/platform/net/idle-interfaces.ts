@@ -5,7 +5,9 @@
 import type { InterfaceAddress } from '../../model/index.ts';
 
 const isUp = 1;
-/** An address of the host in `/proc/net/fib_trie`, with the line below it. */
+/**
+ * Matches one of the host's own addresses in `/proc/net/fib_trie`, which the following line marks as `/32 host LOCAL`.
+ */
 const local = /\|-- (\d+\.\d+\.\d+\.\d+)\n\s*\/32 host LOCAL/g;
 
 /**

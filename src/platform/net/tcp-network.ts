@@ -79,7 +79,8 @@ function portOf(server: Server): number {
 
 function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => {
-    // The close callback would wait for the open connections, which outlive the listener.
+    // The promise resolves without waiting for the close callback, which would fire only after all accepted connections
+    // have closed.
     server.close(() => {});
     resolve();
   });

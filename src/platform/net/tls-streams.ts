@@ -45,7 +45,8 @@ export function createTlsClient(settings: TlsSettings): TlsClient {
         socket.on('error', reject);
         socket.once('secureConnect', () => resolve(socket));
       }).catch((error: unknown) => {
-        // A failed verification closes the Duplex before the socket emits the reason, which would be reported as EOF.
+        // The socket's own error is preferred. If certificate verification fails, the Duplex closes before the socket
+        // emits that error, so the handshake would otherwise report only "EOF".
         throw socket.errored ?? error;
       });
     },
@@ -114,7 +115,7 @@ async function handshake(
   try {
     const socket = await new Promise<TLSSocket>((resolve, reject) => {
       timer = setTimeout(() => reject(new Error('TLS handshake timeout')), timeoutMs);
-      // On a Duplex that is not a socket, the TLS module does not detect a disconnect by itself.
+      // A disconnect is detected here, because the TLS module notices it only on a real socket and not on a Duplex.
       for (const over of ['end', 'close']) duplex.once(over, () => reject(new Error('EOF')));
       run(resolve, reject);
     });
@@ -141,7 +142,8 @@ class TlsSocketStream extends TcpStream implements TlsStream {
   peerChain(): readonly Uint8Array[] {
     if (!this.#socket.authorized) return [];
     const chain = new Set<Uint8Array>();
-    // A root is its own issuer, and a peer without a certificate yields an empty object.
+    // The loop stops at a repeated certificate, because a root is its own issuer. It also stops at the empty object
+    // that Node.js returns for a peer without a certificate.
     let certificate: Partial<DetailedPeerCertificate> | undefined = this.#socket.getPeerCertificate(true);
     while (certificate?.raw !== undefined && !chain.has(certificate.raw)) {
       chain.add(certificate.raw);
@@ -151,7 +153,10 @@ class TlsSocketStream extends TcpStream implements TlsStream {
   }
 }
 
-/** Half-closes the underlying connection, not the TLS session, after all writes have been flushed. */
+/**
+ * A TLS stream whose `end` sends no TLS close_notify alert. It flushes all writes and then half-closes the underlying
+ * connection.
+ */
 class TransportEndingStream extends TlsSocketStream {
   readonly #socket: TLSSocket;
   readonly #underlying: Stream;

@@ -18,7 +18,8 @@ export class UdpNetwork implements DatagramNetwork {
     const isV6 = isIPv6(at.address);
     const socket = createSocket({
       type: isV6 ? 'udp6' : 'udp4',
-      // All addresses are IP literals, and the default lookup would call the resolver for every packet.
+      // This lookup returns the address unchanged, because all addresses are IP literals. The default lookup would call
+      // the resolver for every packet.
       lookup: (host, _options, callback) => callback(null, host, isV6 ? 6 : 4),
     });
     return new Promise((resolve, reject) => {
@@ -28,7 +29,7 @@ export class UdpNetwork implements DatagramNetwork {
       });
       socket.bind({ address: at.address, port: at.port, exclusive: true }, () => {
         socket.removeAllListeners('error');
-        // After binding, only sends can fail, and a failed send is treated as a lost packet.
+        // Later errors are ignored. After binding, only sends can fail, and a failed send is treated as a lost packet.
         socket.on('error', () => {});
         growReceiveBuffer(socket);
         socket.on('message', (packet: Buffer, from: RemoteInfo) =>

@@ -31,7 +31,8 @@ const loadCallPrefix = 'portolanLoadPart("';
 
 const loaded = new Map<string, { exports: unknown }>();
 /**
- * The open descriptors of chunks that may be loaded later, because an upgrade can replace the directory before then.
+ * The file descriptors of chunks that may be loaded later. They are opened in advance so that the running version stays
+ * readable if an upgrade replaces the directory.
  */
 const openChunks = new Map<string, number>();
 /** The chunks that were compiled without a cache hit. It is undefined once they have been saved. */
@@ -55,7 +56,7 @@ export function loadPart(folder: string, name: string): unknown {
     process.once('exit', keepCompiled);
   }
   const cachedData = cache.read(name, source);
-  // Chunks are ASCII.
+  // Chunks contain only ASCII, so they can be decoded as Latin-1 instead of UTF-8.
   const script = new (process.getBuiltinModule('node:vm').Script)(source.toString('latin1'), {
     filename,
     ...(cachedData && { cachedData }),
@@ -68,7 +69,10 @@ export function loadPart(folder: string, name: string): unknown {
   return module.exports;
 }
 
-/** Chunks bundle their packages, so they require only Node.js built-ins and optional packages that a user installed. */
+/**
+ * Creates the `require` function of a chunk. All dependencies are bundled, so it needs to load only Node.js built-ins
+ * and optional packages that the user installed.
+ */
 function requireFor(filename: string): NodeJS.Require {
   const require = (id: string): unknown =>
     process.getBuiltinModule(id) ?? process.getBuiltinModule('node:module').createRequire(filename)(id);

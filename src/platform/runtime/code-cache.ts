@@ -17,8 +17,8 @@ import {
 } from 'node:fs';
 
 /**
- * For a source up to this size, a cache file is verified against a stored copy of the source and the code instead of a
- * checksum. Loading node:crypto would take longer than the cache saves.
+ * The largest source, in bytes, whose cache file is verified without a checksum. Such a file holds the source and a
+ * second copy of the code for comparison, because loading node:crypto would take longer than the cache saves.
  */
 const smallSourceBytesMax = 128 * 1024;
 /** The size of the checksum that larger sources use. */
@@ -38,14 +38,15 @@ export interface CacheFolder {
 /** Returns the cache directories in search order. The first that the current user owns is used for writing. */
 export function cacheFoldersOf(program: string, env: NodeJS.ProcessEnv): readonly CacheFolder[] {
   const user = process.getuid?.();
-  // Without user IDs, the owner of a file cannot be verified.
+  // The cache is disabled on platforms without user IDs, because the owner of a file cannot be verified there.
   if (user === undefined) return [];
   const home = env.XDG_CACHE_HOME || (env.HOME && `${env.HOME}/.cache`);
   const programOwner = ownerOf(program);
   const folders: CacheFolder[] = [];
   if (programOwner !== undefined)
     folders.push({ path: `${program}/cache`, owner: programOwner, isOurs: programOwner === user });
-  // The owner is checked, because `sudo` may preserve HOME and some services have a shared one.
+  // The home directory is used only if the current user owns it, because `sudo` may keep another user's HOME and some
+  // services share one.
   if (home && ownerOf(env.XDG_CACHE_HOME || env.HOME!) === user) {
     folders.push({ path: `${home}/portolan`, owner: user, isOurs: true });
   }
@@ -83,7 +84,7 @@ export class CodeCache {
     try {
       const code = make();
       writeFileSync(temporary, Buffer.concat([code, ...trailerOf(source, code)]), { flag: 'wx', mode: fileMode });
-      // The rename is atomic, because another process may be reading the file.
+      // The file is put in place by an atomic rename, so that another process never reads it half-written.
       renameSync(temporary, `${folder.path}/${name}`);
       for (const other of readdirSync(folder.path)) {
         if (isOtherBuild(other, chunk)) rmSync(`${folder.path}/${other}`, { force: true });
@@ -102,7 +103,10 @@ function removeTemporary(path: string): void {
   }
 }
 
-/** V8 accepts only code that the same version has compiled. */
+/**
+ * The suffix of cache file names. It contains the Node.js version and CPU architecture, because V8 accepts only code
+ * that the same version compiled.
+ */
 const versionSuffix = `.${process.version}-${process.arch}.bin`;
 
 /** Whether the file belongs to another build of the chunk, such as `agent-3F2A.cjs` and `agent-77B0.cjs`. */

@@ -18,18 +18,23 @@ export const idleSamples = 10;
 export const lowMemoryBytesMax = 64 * 1024 * 1024;
 
 /**
- * If two major GCs occur within this many ms, a bulk load is assumed and low-memory mode ends at once. Otherwise major
- * GCs would continue three times a second, for up to 35 ms each, until the utilization samples end the mode.
+ * If two major GCs occur within this many ms, the agent is assumed to be loading a lot of data, and low-memory mode
+ * ends at once. Waiting for the utilization samples to end it would allow three major GCs per second, of up to 35 ms
+ * each.
  */
 export const bulkLoadWindowMs = 1_000;
 
 /**
- * The maximum size of the young generation as a fraction of the used heap. V8 grows it by the cumulative survivor size
- * and does not shrink it, so every busy agent would reach 64 MB. A large heap needs a larger young generation, because
- * many objects survive at once and collecting them in a small space takes several times as long.
+ * The maximum size of the young generation as a fraction of the used heap. Without a limit, it would reach 64 MB in
+ * every busy agent, because V8 grows it as objects survive collections and never shrinks it. The limit scales with the
+ * heap, because in a large heap many objects survive at once, and collecting them in a small space takes several times
+ * as long.
  */
 const youngShareMax = 1 / 8;
-/** The young generation may always grow to this size, in bytes. With 4 MB, a write costs up to 20% more. */
+/**
+ * The size to which the young generation may always grow, in bytes. With only 4 MB, a write request costs up to 20%
+ * more.
+ */
 const youngBytesMin = 16 * 1024 * 1024;
 /**
  * The maximum size of the young generation, in bytes, as on Node.js 20. While a long list is built, all objects survive
@@ -144,8 +149,8 @@ export function startGcTuning(goal: HeapGoal): void {
     for (const flag of flags) if (!activeFlags.includes(flag)) v8.setFlagsFromString(flag);
     activeFlags = flags;
   };
-  // The young generation can double on each collection, and a bulk load causes dozens of collections between two
-  // samples.
+  // The flags are also updated after every garbage collection. The young generation can double on each one, and loading
+  // a lot of data causes dozens of collections between two utilization samples.
   const collections = new PerformanceObserver((list) => {
     for (const entry of list.getEntries()) if (isMajorGc(entry)) policy.recordMajorGc(entry.startTime);
     decide();

@@ -31,7 +31,8 @@ export class StandardOutput {
     this.#onFileError = onFileError;
     const device = fstatSync(descriptor);
     this.#isFile = device.isFile();
-    // Only the stream can detect a terminal. /dev/null is exempt, because health probes usually redirect to it.
+    // A character device may be a terminal, which only the Node.js stream can detect, so the stream is opened at once.
+    // That cost is avoided for /dev/null, to which health probes usually redirect their output.
     if (device.isCharacterDevice() && device.rdev !== statSync('/dev/null', { throwIfNoEntry: false })?.rdev) {
       this.#stream = openStream();
     }
@@ -58,7 +59,8 @@ export class StandardOutput {
 
   #writeToFile(bytes: Uint8Array): boolean {
     try {
-      // A short write reports no error, so the loop continues until the next write throws the cause.
+      // A partial write, for example on a full disk, reports no error. The loop writes the rest, which either succeeds
+      // or throws the actual error.
       for (let offset = 0; offset < bytes.length;) offset += writeSync(this.descriptor, bytes, offset);
       return true;
     } catch (error) {
