@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 
 const src = resolve(import.meta.dirname, '../../src');
 
-/** The layer of each folder. `platform` is outside the layers. */
+/** The layer number of each top-level folder of src/. `platform` has no layer and has its own import rule. */
 const layers: Readonly<Record<string, number>> = {
   'main.ts': 6,
   cli: 6,

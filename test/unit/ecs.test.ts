@@ -85,7 +85,8 @@ test('the two task definitions differ only in networking', () => {
 });
 
 test('the task can be placed on any instance of a cluster', () => {
-  // ECS places tasks with these options only on instances whose ECS agent is configured for them.
+  // ECS would place a task with `dockerSecurityOptions` only on instances whose ECS agent is configured for them, so
+  // the task must not use it.
   expect(text('task-definition-host.json')).not.toContain('dockerSecurityOptions');
 });
 

@@ -85,7 +85,7 @@ describe('an entry that refreshes in the background', () => {
     ['another service', { ServiceName: 'db' }],
     ['another datacenter', { Datacenter: 'dc2' }],
     ['another source node for sorting', { Source: { Datacenter: 'dc1', Node: 'n2' } }],
-  ])('a background-refresh entry is separate for %s', async (_, more) => {
+  ])('a request with %s gets a separate cache entry', async (_, more) => {
     await health();
     expect((await health(more)).hit).toBe(false);
     expect((await health(more)).hit).toBe(true);
@@ -107,7 +107,7 @@ describe('an entry that refreshes in the background', () => {
     expect(await late).toMatchObject({ reply: { Index: 9 }, hit: false });
   });
 
-  test('a background-refresh entry rejects a waiting reader whose signal aborts', async () => {
+  test('a waiting read fails when its abort signal fires', async () => {
     await health();
     const abort = new AbortController();
     const reader = cache.read(
@@ -202,7 +202,7 @@ describe('an entry without background refresh', () => {
     expect(old).toEqual({ reply: ['dc5'], hit: true, ageMs: 90_000 });
   });
 
-  test('an entry without background refresh is shared by all source IPs of a prepared query', async () => {
+  test('prepared query requests from different source IPs share one cache entry', async () => {
     const execute = (Ip: string) =>
       cache.read('PreparedQuery.Execute', {
         Datacenter: 'dc1',
@@ -276,7 +276,7 @@ describe('an entry with an ACL token', () => {
     expect(calls[1]!.signal.aborted).toBe(true);
   });
 
-  test('an entry with an ACL token discards a result that was fetched while the token temporarily had other permissions', async () => {
+  test('the cache discards a result that was fetched while the token temporarily had other permissions', async () => {
     const usual = reader('db');
     rights = usual;
     await health();
@@ -287,7 +287,7 @@ describe('an entry with an ACL token', () => {
     expect((await health()).reply).toEqual({ Index: 5, Nodes: ['at 5'] });
   });
 
-  test('an entry with an ACL token gives a waiting reader a new response when the permissions change', async () => {
+  test('a waiting reader gets a new response when the permissions of its token change', async () => {
     rights = reader('web');
     await health();
     const waiting = health({ MinQueryIndex: 5 });
@@ -298,7 +298,7 @@ describe('an entry with an ACL token', () => {
     expect((await waiting).reply).toEqual({ Index: 5, Nodes: [] });
   });
 
-  test('an entry with an ACL token stays while the down policy allows everything', async () => {
+  test('an entry stays cached while the ACL down policy gives its token all permissions', async () => {
     rights = reader('web');
     await health();
     rights = new Authorizer([], 'allow');

@@ -36,7 +36,7 @@ test('after a reload, DebugConfig shows the reloaded settings but not those that
   });
 });
 
-test('only servers of a secondary datacenter count as replicating the primary', () => {
+test('only a server outside the primary datacenter counts as a secondary server', () => {
   expect(isSecondaryServer(load('primary_datacenter = "other"'))).toBe(true);
   expect(isSecondaryServer(load('primary_datacenter = "other" server = false'))).toBe(false);
   expect(isSecondaryServer(load(''))).toBe(false);

@@ -7,7 +7,7 @@ function load(nodeName: string): LoadedConfig {
   return loadConfig({ flags: { dev: true, node: nodeName }, files: [], host: { hostname: 'box', interfaces: [] } });
 }
 
-test('reloads are read in time slices and finish in the order of their requests', async () => {
+test('concurrent reloads yield to the event loop and finish in the order in which they were requested', async () => {
   const steps = [3_000, 10, 10];
   const read = function* (): Generator<void, LoadedConfig> {
     const count = steps.shift()!;

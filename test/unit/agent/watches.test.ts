@@ -75,7 +75,7 @@ afterEach(async () => {
 const entry = { Key: 'k', Value: 'eA==', Flags: 0, LockIndex: 0, CreateIndex: 3, ModifyIndex: 3 };
 const script: WatchHandler = { kind: 'script', args: ['handle', 'it'] };
 
-test('a script gets null while the key is missing and then the entry, without duplicates', async () => {
+test('a script handler receives null while the key is missing, then the entry, and is not run for an unchanged result', async () => {
   responses = [
     { status: 404, index: 2, body: null },
     { status: 200, index: 3, body: [entry] },
@@ -174,7 +174,7 @@ test.each([
     { scheme: 'http', address: '/s', unix: true },
   ],
   [[{ kind: 'tcp', host: '10.0.0.1', port: 8501, tls: true }], { scheme: 'https', address: '10.0.0.1:8501' }],
-] as const)('the listeners %j give the endpoint %j', (listeners, expected) => {
+] as const)('with the HTTP listeners %j, watches connect to %j', (listeners, expected) => {
   const endpoint = watchEndpoint(listeners);
   if (expected === undefined) expect(endpoint).toBeUndefined();
   else expect(endpoint).toMatchObject(expected);

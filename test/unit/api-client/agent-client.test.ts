@@ -114,7 +114,7 @@ describe('a response', () => {
     expect(await clientOf(address).json('PUT', '/v1/agent/reload')).toBeNull();
   });
 
-  test('a response with a non-2xx status throws an error with the status and the untrimmed body', async () => {
+  test('a non-2xx status makes the client throw an error with the status and the untrimmed body', async () => {
     const { address } = await fakeAgent((_, response) => response.writeHead(500).end('1 error occurred:\n\n'));
     const failure = clientOf(address).json('GET', '/v1/catalog/nodes');
     await expect(failure).rejects.toThrow(new UnexpectedResponseError(500, '1 error occurred:\n\n'));
@@ -133,7 +133,7 @@ describe('a response', () => {
     expect(seen[0]!.headers['accept-encoding']).toBeUndefined();
   });
 
-  test('a response with an error status throws the same error for a stream as for a normal request', async () => {
+  test('an error status makes a streaming request throw the same error as a normal request', async () => {
     const { address } = await fakeAgent((_, response) =>
       response.writeHead(400).end('Bad request: Unknown log level: x'),
     );
@@ -193,7 +193,7 @@ describe('a connection failure', () => {
     await expect(clientOf(address).request('GET', '/')).rejects.toThrow(AgentConnectionError);
   });
 
-  test('the client reports a timeout, which does not apply to blocking queries', async () => {
+  test('a request fails at its timeout, but a blocking query has no timeout', async () => {
     const clock = new VirtualClock();
     let onRequest = (): void => undefined;
     const { address } = await fakeAgent(() => onRequest());

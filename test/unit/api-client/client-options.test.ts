@@ -62,7 +62,7 @@ describe('client options', () => {
     expect(resolveClientOptions(env, flags)).toMatchObject(expected);
   });
 
-  test('a token file overrides every other token unless it is empty', () => {
+  test('a non-empty token file overrides every other token source', () => {
     const token = (env: NodeJS.ProcessEnv, flags: ClientFlags): string => resolveClientOptions(env, flags).token;
     expect(token({}, { token: 'flag', tokenFile: join(dir, 'token') })).toBe('from-file');
     expect(token({ CONSUL_HTTP_TOKEN_FILE: join(dir, 'token') }, { token: 'flag' })).toBe('from-file');

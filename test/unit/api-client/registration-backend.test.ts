@@ -91,7 +91,7 @@ describe('the registrator backend over HTTP', () => {
     });
   });
 
-  test('deregister and setCheckStatus call the right endpoints', async () => {
+  test('deregister and setCheckStatus send PUT requests to the service/deregister and check/update endpoints', async () => {
     await backend.deregister('h:w/x:80');
     await backend.setCheckStatus('service:x:health', 'passing', 'all good');
     expect(seen.map(({ method, url }) => `${method} ${url}`)).toEqual([

@@ -1,5 +1,5 @@
-// Checks that a simple GET returns the same result as the Node.js HTTP client. It parses plain responses itself and
-// falls back to that client for all others.
+// Tests the simple GET, a lightweight client that parses plain HTTP responses itself and falls back to the Node.js HTTP
+// client for all others. Both clients must return the same result.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';

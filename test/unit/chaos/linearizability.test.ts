@@ -131,7 +131,7 @@ describe('the linearizability checker', () => {
     expect(checkHistory(kvModel, impossible, 1_000)).toMatchObject({ kind: 'violation' });
   });
 
-  test('the checker gives up at its limit', () => {
+  test('the checker returns "undecided" when it reaches its search limit', () => {
     const history = Array.from({ length: 20 }, (_, at) => op(0, 100, set(`v${at}`), done));
     const impossible = [...history, op(101, 102, get, none)];
     expect(checkHistory(kvModel, impossible, 1_000)).toEqual({ kind: 'undecided' });
@@ -166,7 +166,8 @@ describe('the linearizability checker', () => {
             : kind === 'cas'
               ? { kind, index: seenIndex, value }
               : { kind, session, value };
-      // The simulated key always knows its current index, whereas the checker's model may not.
+      // The simulation adds the key's current index to the state, because the checker's model may leave it undefined
+      // and a CAS depends on it.
       const withIndex = { ...state, index: state.value === null ? undefined : state.at };
       let output: KvOutput;
       if (kind === 'get') {

@@ -34,14 +34,14 @@ describe('the alias status', () => {
     ['only passing checks', target, view(check('a', 'web', 'passing')), 'passing', 'All checks passing.'],
     ['a warning', target, view(check('a', 'web', 'warning'), check('b', 'web', 'passing')), 'warning', failing('a')],
     [
-      'two warnings, of which the last wins',
+      'two warnings, of which the last is reported',
       target,
       view(check('a', 'web', 'warning'), check('b', 'web', 'warning')),
       'warning',
       failing('b'),
     ],
     [
-      'two critical checks, of which the first wins',
+      'two critical checks, of which the first is reported',
       target,
       view(check('w', 'web', 'warning'), check('a', 'web', 'critical'), check('b', 'web', 'critical')),
       'critical',
@@ -162,7 +162,7 @@ describe('an alias check', () => {
     expect(statuses[1]).toBe('warning: Aliased check "name of a" failing: hm');
   });
 
-  test('an alias check limits its output, so that two mutual aliases converge', () => {
+  test('an alias check truncates its output, so that the outputs of two checks that alias each other stop growing', () => {
     const { clock, statuses } = start([check('a', 'web', 'critical', { Output: 'x'.repeat(500) })]);
     clock.advanceSync(0);
     expect(statuses[0]).toHaveLength('critical: '.length + 100);

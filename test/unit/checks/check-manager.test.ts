@@ -102,7 +102,7 @@ describe('the schedule', () => {
     expect(atMs().length - before).toBe(120);
   });
 
-  test('first runs of many checks spread over the interval', async () => {
+  test('the first runs of many checks are spread over the interval', async () => {
     for (let i = 0; i < 100; i++) checks.add(`c${i}`, { scriptArgs: ['x'], intervalMs: 10_000 }, critical);
     await clock.advance(10_000);
     const firsts = atMs().slice(0, 100);
@@ -135,7 +135,7 @@ describe('the schedule', () => {
     expect(lines.map(({ level, message }) => `${level} ${message}`)).toEqual(['warn Check is now critical']);
   });
 
-  test('1,000 eager checks respect the concurrency limit', async () => {
+  test('1,000 checks in eager mode do not exceed the concurrency limit', async () => {
     let running = 0;
     let runningMax = 0;
     checks = create({
@@ -189,7 +189,7 @@ describe('the schedule', () => {
     expect(lines[1]!.fields).toEqual({ check: 'c', output: '12 GB free' });
   });
 
-  test('an interval below a second is raised to it, with a warning', async () => {
+  test('an interval below 1 s is raised to 1 s, with a warning', async () => {
     checks.add('c', { scriptArgs: ['x'], intervalMs: 10 }, critical);
     await clock.advance(10_000);
     expect(atMs().length).toBeLessThanOrEqual(10);
@@ -236,7 +236,7 @@ describe('the schedule', () => {
     expect([stopped, clock.pendingTimers]).toEqual([true, 0]);
   });
 
-  test('a runner that never settles is critical at its timeout, is aborted and releases its slot', async () => {
+  test('a check whose runner never returns becomes critical at its timeout, is aborted and releases its concurrency slot', async () => {
     const signals: AbortSignal[] = [];
     const run: ProcessRunner['run'] = (argv, options) => {
       if (argv[0] !== 'hangs') return programs.run(argv, options);
@@ -254,7 +254,7 @@ describe('the schedule', () => {
     expect(signals).toHaveLength(2);
   });
 
-  test('a check with a very long timeout does not keep its slot', async () => {
+  test('a slow check with a very long timeout releases its concurrency slot before it ends', async () => {
     programs.plan = (run) => ({ durationMs: run === 1 ? 1e9 : 0 });
     checks = create({ options: { runsMax: 1 } });
     checks.add('slow', { scriptArgs: ['x'], intervalMs: 1000, timeoutMs: 2e9 }, critical);
@@ -280,7 +280,7 @@ describe('the schedule', () => {
     expect(errors.slice(0, 2)).toEqual(['Failed to run a check', 'Failed to record the result of a check']);
   });
 
-  test('stop does not wait for a run that does not end', async () => {
+  test('stop waits at most 1.5 s for a run that does not end', async () => {
     checks = create({ processRunner: { run: () => new Promise<never>(() => undefined) } });
     checks.add('s', { scriptArgs: ['x'], intervalMs: 1000 }, critical);
     await clock.advance(2000);

@@ -1,4 +1,4 @@
-// HTTP, TCP, UDP, HTTP/2 and gRPC checks against servers of this process, on loopback.
+// Tests HTTP, TCP, UDP, HTTP/2 and gRPC checks against in-process servers on loopback.
 import { generateKeyPairSync } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -143,7 +143,7 @@ describe('an HTTP check', () => {
     expect((await once(http(`http://127.0.0.1:${port}/`, { outputBytesMax: 7 }))).output).toMatch(/Output: the end$/);
   });
 
-  test('an HTTP check keeps its status if the body is truncated', async () => {
+  test('an HTTP check with status 200 passes even if the body is truncated', async () => {
     const { port } = await serve((_request, response) => {
       response.writeHead(200, { 'Content-Length': '100' }).write('half');
       setTimeout(() => response.destroy(), 20);
@@ -171,7 +171,7 @@ describe('an HTTP check', () => {
     });
   });
 
-  test('an HTTP check does not carry credentials to another host', async () => {
+  test('an HTTP check does not send the Authorization header after a redirect to another host', async () => {
     const other = await serve((_request, response) => response.end());
     const { port } = await serve((_request, response) => {
       response.writeHead(302, { Location: `http://127.0.0.1:${other.port}/` }).end();
@@ -236,7 +236,7 @@ describe('an HTTP check', () => {
       `HTTP GET ${url}: 200 OK Output: safe`,
     );
     expect(await output({ tls: { ca: cert } })).toContain('altnames');
-    // The system trusts this CA, as it would a corporate one.
+    // SSL_CERT_FILE adds the CA to the system's trusted roots, as is common for a corporate CA.
     const roots = (): readonly string[] | undefined => systemRoots({ SSL_CERT_FILE: path });
     expect(await output({ tls: { roots }, serverName: 'named.example' })).toBe(`HTTP GET ${url}: 200 OK Output: safe`);
   });
@@ -277,7 +277,7 @@ describe('a TCP check', () => {
     await expect(running).rejects.toThrow('removed');
   });
 
-  test('a TCP check requires a trusted certificate with TLS', async () => {
+  test('a TCP check with TLS requires a trusted certificate', async () => {
     const { cert, key } = await selfSigned('DNS:named.example');
     const target = `127.0.0.1:${await listen(createTlsServer({ cert, key }))}`;
     const status = async (port: string, secure: Parameters<typeof tcpRunner>[0]['secure']): Promise<string> =>
@@ -475,7 +475,8 @@ describe('a gRPC check', () => {
       expect((await once(runner(at, 10_000, { useTls: true, tls: { ca: cert } }))).status).toBe(status);
       expect((await once(runner(at, 10_000, { useTls: true, skipVerify: true }))).status).toBe('passing');
     }
-    // An IP address as the SNI name causes a warning here, and an error on newer Node.js versions.
+    // Node.js emits a warning if an IP address is sent as the SNI name, and newer versions throw, so the check must not
+    // send one.
     expect(warn).not.toHaveBeenCalled();
     warn.mockRestore();
   });

@@ -12,13 +12,13 @@ function counted(successBeforePassing: number, failuresBeforeCritical: number, r
 }
 
 test.each([
-  ['without thresholds every result counts', 0, 0, 'pcwcp', 'yyyyy'],
-  ['the very first result counts at once', 3, 3, 'c', 'y'],
-  ['the very first result counts at once', 3, 3, 'p', 'y'],
-  ['failures count from the third consecutive one', 3, 3, 'pcccc', 'y--yy'],
+  ['without thresholds, every result sets the status', 0, 0, 'pcwcp', 'yyyyy'],
+  ['a failure as the first result sets the status at once', 3, 3, 'c', 'y'],
+  ['a success as the first result sets the status at once', 3, 3, 'p', 'y'],
+  ['failures set the status from the third consecutive failure on', 3, 3, 'pcccc', 'y--yy'],
   ['a success resets the failure count', 0, 3, 'pccpccc', 'y--y--y'],
   ['warning and passing both count as success', 3, 0, 'cpwp', 'y--y'],
-  ['successes count from the third consecutive one', 3, 1, 'ccppcppp', 'yy--y--y'],
+  ['successes set the status from the third consecutive success on', 3, 1, 'ccppcppp', 'yy--y--y'],
 ])('%s (%i, %i, %s)', (_name, success, failures, results, expected) => {
   expect(counted(success, failures, results)).toBe(expected);
 });

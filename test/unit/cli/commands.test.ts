@@ -111,7 +111,8 @@ describe('members', () => {
     ]);
     const json = JSON.parse((await agent.run(['members', '-wan', '-detailed', '-format=json'])).stdout) as object[];
     expect(json).toMatchObject([{ Datacenter: views[1] }, { Datacenter: views[0] }, { Name: 's.new' }]);
-    // Without -detailed the output matches Consul's, and a Consul agent cannot report the status.
+    // Without -detailed the status is omitted, so that the output matches Consul's. It is also omitted for a Consul
+    // agent, which lacks the endpoint.
     expect((await agent.run(['members', '-wan'])).stdout).not.toContain('main does');
     const consulAgent = await agentWith({ ...routes, 'GET /v1/internal/ui/datacenters': { status: 404, text: '' } });
     expect((await consulAgent.run(['members', '-wan', '-detailed'])).stdout).toMatch(/^Node +Address +Status +Tags\n/);
@@ -588,7 +589,7 @@ describe('monitor', () => {
     }));
 });
 
-test('a client agent has no WAN members to show', async () => {
+test('members -wan prints nothing and exits with code 2 when the agent returns null', async () => {
   const agent = await agentWith({ 'GET /v1/agent/members': { json: null } });
   expect(await agent.run(['members', '-wan'])).toEqual({ exit: 2, stdout: '', stderr: '' });
 });

@@ -41,7 +41,7 @@ test('compare without differences exits with code 0, lists unrelated services an
   expect(new Set(agent.requests.map(({ method }) => method))).toEqual(new Set(['GET']));
 });
 
-test('a difference exits with code 1 and shows its cause and a flag that removes it', async () => {
+test('compare exits with code 1 for a difference and shows its cause and a flag that removes it', async () => {
   const agent = await agentWith([{ ...shop, Address: '10.9.9.9' }]);
   const env = await engine();
   const { exit, stdout } = await agent.run(['compare', ...flags], { env });
@@ -79,7 +79,7 @@ test('compare supports JSON output and uses colour only when enabled', async () 
   expect(plain.stdout).not.toContain('\u001b');
 });
 
-test('an unreachable agent or engine, or an invalid command line, exits with code 2', async () => {
+test('compare exits with code 2 for an unreachable agent or engine, or an invalid command line', async () => {
   const missingAgentEnv = { CONSUL_HTTP_ADDR: 'unix:///nonexistent/agent.sock' };
   const withoutAgent = await run(['compare', ...flags], { env: { ...missingAgentEnv, ...(await engine()) } });
   expect([withoutAgent.exit, withoutAgent.stderr]).toEqual([

@@ -52,7 +52,7 @@ test.each(['zsh', 'fish'])('the %s script contains the commands and flags with b
   const { exit, stdout } = await run(['completion', shell]);
   expect(exit).toBe(0);
   for (const word of ['kv get', 'acl auth-method create', 'datacenter', 'leave']) expect(stdout).toContain(word);
-  // The number of unescaped quotes must be even.
+  // The quotes are balanced if the number of unescaped quotes is even.
   expect((stdout.replaceAll(`'\\''`, '').match(/'/g) ?? []).length % 2).toBe(0);
 });
 

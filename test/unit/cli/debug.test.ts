@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { fakeAgent } from './in-process.ts';
 
-/** The time for which the fake profiler is busy, in ms. A concurrent trace request would arrive within it. */
+/**
+ * The duration of the fake CPU profile, in ms. It is long enough that a trace request sent concurrently would arrive
+ * before the profile ends.
+ */
 const profileMs = 100;
 
 test('the trace is requested after the CPU profile has finished, because both use one profiler', async () => {

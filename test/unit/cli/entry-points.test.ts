@@ -1,4 +1,5 @@
-// Checks that commands which scripts run every few seconds load little code and few Node.js modules.
+// Checks that commands which scripts run every few seconds load little code and few Node.js modules, so that they start
+// quickly.
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -6,7 +7,7 @@ import { expect, test } from 'vitest';
 import { fakeAgent } from './in-process.ts';
 
 const root = join(import.meta.dirname, '../../..');
-/** The only modules that may be imported statically. All others must be loaded lazily. */
+/** The only Node.js modules that an entry point may import statically. All others must be loaded lazily. */
 const allowedModules = ['node:buffer', 'node:fs', 'node:path'];
 
 test.each([

@@ -1,10 +1,10 @@
-/** Sample agent responses for a host that has every kind of row. */
+/** Sample agent responses for a host that has every kind of row that `ps` and `top` can show. */
 import type { HostResponses } from '../../../src/cli/host-view/index.ts';
 import type { HealthCheck, NodeService, TimelineEvent } from '../../../src/model/index.ts';
 import type { ContainerExplanation, ServiceExplanation, Setting } from '../../../src/registrator/index.ts';
 import type { FakeResponse } from './in-process.ts';
 
-/** This is 14:45:40 local time in every time zone. */
+/** The current time of the sample. It is built from local time, so that it prints as 14:45:40 in every time zone. */
 export const now = new Date(2026, 2, 9, 14, 45, 40).getTime();
 const minute = 60_000;
 const day = 24 * 60 * minute;
@@ -82,7 +82,7 @@ export function sampleResponses(containers: readonly SampleContainer[], options:
     registrator: { engines: [{ status: { engine }, containers: explained }] },
     timeline: { events: options.events ?? [] },
   };
-  // The sample contains only the fields that the code reads.
+  // The cast is needed because the sample contains only the fields that the code reads.
   return responses as unknown as HostResponses;
 }
 

@@ -38,7 +38,7 @@ function snapshotOf(
 
 describe('a snapshot file', () => {
   const good = snapshotOf('state');
-  test('a snapshot file has metadata that inspect prints', async () => {
+  test('snapshot inspect prints the metadata of a snapshot file', async () => {
     writeFileSync('s.tgz', good);
     expect(await verifySnapshot('s.tgz')).toMatchObject({ ID: '2-7-9', Index: 7, Size: 5 });
     expect((await run(['snapshot', 'inspect', 's.tgz'])).stdout).toBe(
@@ -112,14 +112,15 @@ describe('certificates', () => {
     );
     const days = (Date.parse(server.validTo) - Date.parse(server.validFrom)) / 86_400_000;
     expect(days).toBe(3);
-    // The certificate is backdated for clocks that are slightly behind.
+    // The start of the validity period is in the past, so that hosts whose clocks are slightly behind accept the
+    // certificate.
     expect(Date.parse(server.validFrom)).toBeLessThan(Date.now() - 30_000);
     for (const key of ['consul-agent-ca-key.pem', 'dc9-server-consul-0-key.pem']) {
       expect(statSync(key).mode & 0o777).toBe(0o600);
     }
   });
 
-  test('each certificate gets the next number and no file is overwritten', async () => {
+  test('each new certificate gets the next number in its file name, and no file is overwritten', async () => {
     await run(['tls', 'ca', 'create']);
     expect(await run(['tls', 'ca', 'create'])).toMatchObject({
       exit: 1,
@@ -228,7 +229,7 @@ describe('exec', () => {
       [`GET ${folder}/`]: (_, response) => {
         response.setHeader('X-Consul-Index', '5');
         const body = JSON.stringify(keys.map((key) => `_rexec/${session}/${key}`));
-        // Later queries return when their wait has elapsed.
+        // Only the first query returns at once. Later ones simulate a blocking query that times out after 100 ms.
         setTimeout(() => response.end(body), polls++ === 0 ? 0 : 100);
       },
       [`GET ${folder}/a/exit`]: { status: 200, text: '0' },

@@ -18,7 +18,7 @@ async function ps(
 ): Promise<Outcome> {
   agent = await fakeAgent(routes);
   const result = await agent.run(['ps', ...args], { ...options, env: { ...utf8Locale, ...options.env } });
-  // The port differs in each test.
+  // The fake agent's port differs in each test, so it is replaced with a fixed one.
   return { ...result, stdout: result.stdout.replaceAll(agent.address, '127.0.0.1:8500') };
 }
 const sample = sampleRoutes(sampleContainers, { events: sampleEvents });
@@ -113,7 +113,7 @@ Query: dig @127.0.0.1 -p 8600 web.service.consul SRV
     });
   });
 
-  test('the host view exits with code 0 when all pass, and lists a service that has no container', async () => {
+  test('ps lists a service that has no container, and exits with code 0 when no check fails', async () => {
     const own = { ID: 'git', Service: 'git', Port: 22, Address: '', Tags: [] };
     const { exit, stdout } = await ps(sampleRoutes([], { own: [own] }));
     expect(exit).toBe(0);
@@ -155,7 +155,7 @@ describe('untrusted text', () => {
     }
   });
 
-  test('untrusted text is truncated to fit the line, but not in a pipe', async () => {
+  test('long names are truncated to fit the terminal width, but not in a pipe', async () => {
     const long = { name: `${'long'.repeat(20)}end`, services: [{ name: `${'far'.repeat(30)}end` }] };
     const lines = (await ps(of(long), [], { env: { COLUMNS: '80' } })).stdout.split('\n').slice(0, 5);
     expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(80);
@@ -165,7 +165,7 @@ describe('untrusted text', () => {
     expect(whole).toContain(long.services[0]!.name);
   });
 
-  test('untrusted text with wide characters keeps the columns aligned', async () => {
+  test('names with double-width characters keep the columns aligned', async () => {
     const { stdout } = await ps(
       of({ name: 'shop', services: [{ name: '店舗' }] }, { name: 'b', services: [{ name: 'shop-b' }] }),
     );
@@ -173,7 +173,7 @@ describe('untrusted text', () => {
     expect(stdout).toContain('(○ shop-b   192.0.2.10');
   });
 
-  test('untrusted text in a name that is unsafe for DNS or a shell gives an escaped curl command', async () => {
+  test('a service name that is unsafe for DNS or a shell is URL-escaped in the suggested curl command', async () => {
     const { stdout } = await ps(of({ name: 'shop', services: [{ name: `a';reboot;'` }] }));
     expect(stdout).toContain(`Query: curl '127.0.0.1:8500/v1/health/service/a%27%3Breboot%3B%27?passing'\n`);
   });
@@ -250,7 +250,7 @@ curl '127.0.0.1:8500/v1/health/service/web?passing'
   });
 });
 
-test('JSON output has the same rows', async () => {
+test('ps -format=json prints the same rows as the table', async () => {
   const { exit, stdout } = await ps(sample, ['-format=json']);
   const rows = JSON.parse(stdout) as readonly object[];
   expect(rows).toHaveLength(5);
@@ -267,7 +267,7 @@ test('JSON output has the same rows', async () => {
   expect(exit).toBe(1);
 });
 
-test('an unreachable agent or denied access exits with code 2, and a denial names the required rule', async () => {
+test('ps exits with code 2 if the agent is unreachable or denies access, and prints the missing ACL rule for a denial', async () => {
   const denied = await ps({ ...sample, 'GET /v1/agent/self': { status: 403, text: 'Permission denied' } });
   expect(denied.exit).toBe(2);
   expect(denied.stderr).toContain('403 (Permission denied)\nThe token needs this ACL rule: agent_prefix ""');

@@ -123,7 +123,7 @@ describe('registrator explain', () => {
     });
   });
 
-  test('an unknown container is an error', async () => {
+  test('registrator explain fails for an unknown container', async () => {
     const env = { DOCKER_HOST: await fakeEngine() };
     const { exit, stderr } = await run(['registrator', 'explain', '-ip=10.0.0.1', 'nope'], { env });
     expect(exit).toBe(1);
@@ -195,7 +195,8 @@ describe('registrator explain with a running agent', () => {
       expect(exit).toBe(0);
       expect(stdout).toContain('Dry run with the given flags (the ');
       expect(stdout).toContain(because);
-      // The rest of the output depends on whether the tests themselves run in a container.
+      // Only the start of the line is checked, because the rest depends on whether the tests themselves run in a
+      // container.
       expect(stdout).toContain('port 80/tcp ');
     },
   );

@@ -42,7 +42,7 @@ describe('help', () => {
     expect(stderr).toContain(`Did you mean "portolan ${suggested}"?`);
   });
 
-  test('the help has no description that ends in the middle of a sentence', () => {
+  test('every description paragraph in the help ends with a period', () => {
     const paragraphs = allCommands.flatMap(({ documentation }) => documentation.description);
     expect(paragraphs.filter((text) => !text.endsWith('.'))).toEqual([]);
   });
@@ -118,12 +118,12 @@ describe('agent', () => {
     expect({ exit, seen }).toEqual({ exit: 3, seen: [['-dev', '-node', 'n']] });
   });
 
-  test('the agent command has help that lists every flag', async () => {
+  test('the help of the agent command lists every flag', async () => {
     const { exit, stdout } = await run(['agent', '-dev', '-h']);
     expect(exit).toBe(0);
     const names = [...stdout.matchAll(/^ {2}-([\w-]+)/gm)].map(([, name = '']) => name);
     expect([...names].sort()).toEqual(Object.keys(agentFlags).sort());
-    // The flags for a first start are listed first.
+    // The flags that a new user needs to start an agent are listed first.
     expect(names.slice(0, 2)).toEqual(['dev', 'data-dir']);
   });
 

@@ -13,7 +13,7 @@ describe('a table', () => {
     ).toBe('Node    ID       DC\na       long-id  dc1\nlonger           x');
   });
 
-  test('a table counts characters, not bytes or escapes', () => {
+  test('a table measures cell width in characters and ignores colour escape sequences', () => {
     const lines = formatTable([
       [paint('grün', 'green', true), '1'],
       ['abcd', '2'],

@@ -122,7 +122,7 @@ j/k move   enter details   l events   d copy dig   c copy curl   e copy Compose 
     }
   });
 
-  test('the screen shows since when the agent has been unreachable and keeps the last data', () => {
+  test('the screen shows the time of the disconnection from the agent and keeps the last data', () => {
     const lost = { ...initialState(host), failure: { sinceMs: now - 5_000, isDenied: false } };
     expect(render(lost)).toContain('Disconnected since 14:45:35\n');
     expect(render(lost)).toContain('(◆ web ');
@@ -188,7 +188,7 @@ describe('keys', () => {
     ['c', [], "curl '127.0.0.1:8500/v1/health/service/web?passing'"],
     ['e', ['j'], 'services:\n  worker:\n    ports: ["9000:9000"]'],
     ['e', ['j', 'j'], '--label SERVICE_NAME=mailer'],
-  ])('%s copies the expected text after the keys %j', (key, before, text) => {
+  ])('the %s key copies the expected text after the keys %j', (key, before, text) => {
     const { state, action } = pressKeys(initialState(host), ...before, key);
     expect(action).toEqual({ what: 'copy', text });
     expect(render(state)).toContain(`\nCopied: ${text.replaceAll(/\n */g, ' ')}\n`);
@@ -287,7 +287,7 @@ j/k move  enter details  d dig  c curl  s services  n nodes  esc back  q quit
     for (const key of ['esc', 's']) expect(pressKeys(services, key).state.list).toBe('host');
   });
 
-  test('an agent without cluster lists shows a note instead', () => {
+  test('the screen shows a note if the agent does not support the service and node lists', () => {
     expect(render(withCluster(after('s'), undefined))).toContain('(◆ web ');
     expect(render(withCluster(after('s'), undefined))).toContain('\nThis agent does not support the cluster lists\n');
   });

@@ -103,7 +103,7 @@ describe('top', () => {
     expect(session.isRestored).toBe(true);
   });
 
-  test('top queries the cluster only while a cluster list is shown', async () => {
+  test('top queries cluster-wide data only while the service or node list is shown', async () => {
     const { screen, events, outcome, asked: requests } = await start();
     const summaryRequestCount = (): number =>
       requests.filter(({ url }) => url.startsWith('/v1/internal/ui/summary')).length;

@@ -13,7 +13,7 @@ test.each([
   [['cat; echo " $CONSUL_INDEX"; exit 3'], '{"web":["a"],"api":[]}\n 7\n', 'exit status 3'],
   [['kill -9 $$'], '', 'signal: killed'],
   [['-shell=false', '/bin/false'], '', 'exit status 1'],
-])('a failing child ends the watch: %j', async (words, stdout, how) => {
+])('watch exits with code 1 when its handler command fails: %j', async (words, stdout, how) => {
   const agent = await fakeAgent(routes);
   try {
     expect(await agent.run(['watch', '-type=services', ...words])).toEqual({
@@ -26,7 +26,7 @@ test.each([
   }
 });
 
-test('without a child, an error response ends the watch', async () => {
+test('watch without a handler command exits with code 1 on an error response', async () => {
   const agent = await fakeAgent({
     'GET /v1/agent/self': { json: {} },
     'GET /v1/catalog/nodes': { status: 403, text: 'Permission denied' },

@@ -172,7 +172,7 @@ describe('compileFilter', () => {
     expect(selected(expression, checkServiceNodeFilterFields, entries).join(' ')).toBe(expected);
   });
 
-  test('a service without the selected struct does not match (Consul drops the connection)', () => {
+  test('a service that lacks the struct in the selector does not match, whereas Consul drops the connection', () => {
     expect(selected('Proxy.MeshGateway.Mode == ""', nodeServiceFilterFields, { web: { ID: 'web' } })).toEqual([]);
     expect(selected('Connect.Native == false', nodeServiceFilterFields, { web: { ID: 'web' } })).toEqual([]);
   });
@@ -265,7 +265,7 @@ describe('the regular expression budget', () => {
   const worst = Array.from({ length: 200 }, (_, n) => `Output matches "(a?){400}${n}$"`).join(' or ');
   const record = { Output: 'a'.repeat(4_000) };
 
-  test('the regular expression budget aborts a filter with 200 worst-case patterns, and is reset by renew', () => {
+  test('a filter with 200 worst-case patterns fails when it exhausts its step budget, and renew resets the budget', () => {
     const filter = compileFilter(worst, healthCheckFilterFields);
     const budgetError = /too expensive for this many records/;
     expect(() => filter(record)).toThrow(budgetError);
@@ -274,7 +274,7 @@ describe('the regular expression budget', () => {
     expect(filter({ Output: 'x' })).toBe(false);
   });
 
-  test('the regular expression budget allows ordinary patterns on 50,000 records', () => {
+  test('ordinary patterns on 50,000 records stay within the step budget', () => {
     const filter = compileFilter(
       'Node matches "^node-[0-9]+$" and Output matches "HTTP.*200"',
       healthCheckFilterFields,

@@ -1,4 +1,4 @@
-// Tests recorded streams byte for byte, with and without a leading clear code, and malformed streams.
+// Tests the LZW codec against recorded streams, with and without a leading clear code, and against malformed streams.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -81,7 +81,7 @@ describe('invalid streams', () => {
   });
 
   test('a code above the next table entry is rejected', () => {
-    // 300 in 9 bits, as the first code.
+    // The first 9-bit code of the stream is 300, which is not in the table yet.
     expect(() => decodeLzw(Uint8Array.of(300 & 0xff, 300 >> 8, 0), limit)).toThrow(
       'code 300 is used before it is defined',
     );

@@ -56,7 +56,7 @@ test('a user event round-trips', () => {
       record({
         ID: uuid(),
         Name: filter,
-        // These lengths are at the boundaries of the three length formats.
+        // These lengths are at the boundaries between the msgpack formats for byte strings.
         Payload: constantFrom(1, 31, 32, 255, 256, 65_535, 65_536).map((length) => Buffer.alloc(length, 'x')),
         NodeFilter: filter,
         ServiceFilter: filter,

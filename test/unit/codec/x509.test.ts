@@ -90,7 +90,8 @@ describe('a certificate request', () => {
 
   test('a certificate request is rejected if any signed byte is changed', async () => {
     const request = bytesOf(await makeCertificateRequest(leaf.privateKey, 'web', names));
-    // The range starts after the two DER headers and ends before the algorithm and the signature.
+    // The loop covers only signed bytes: it starts after the two DER headers and ends before the algorithm and the
+    // signature.
     for (let i = 8; i < request.length - 90; i += 7) {
       const damaged = Uint8Array.from(request);
       damaged[i]! ^= 0x01;

@@ -64,17 +64,19 @@ test.each<[string, ConfigFormat, string]>([
   'thousands of services are loaded in time slices with the same result as synchronously: %s',
   async (_, format, text) => {
     const input = { flags: { dev: true }, files: [{ path: 'c', text, format }], host };
-    // The clock advances each time it is read, so a phase that never checks the time counts as only one step.
+    // The clock advances each time it is read, so a loading phase that never checks the time adds no yields and fails
+    // the assertion below.
     const clock = new BusyClock(sliceMsMax / 100);
     const { config } = await runSliced(clock, loadConfigSliced(input));
-    // Services are parsed, decoded, converted, validated and checked for duplicates, and so are their checks.
+    // The loader yields once per 100 steps and needs at least six steps per service: it parses, decodes, converts and
+    // validates each service and its checks, and looks for duplicates.
     expect(clock.yields).toBeGreaterThan((6 * manyServices.length) / 100 - 5);
     expect(config).toEqual(loadConfig(input).config);
     expect(config.services).toHaveLength(manyServices.length);
   },
 );
 
-describe("errors use Consul's wording", () => {
+describe('error messages', () => {
   test.each<[string, readonly string[], Files, string]>([
     ['data_dir', [], {}, 'data_dir cannot be empty'],
     ['datacenter', ['-dev', '-datacenter='], {}, 'datacenter cannot be empty'],
@@ -267,7 +269,7 @@ describe("errors use Consul's wording", () => {
     ],
     ['registrator', ['-dev'], { 'c.hcl': 'registrator { naming = "x" }' }, 'registrator.naming cannot be "x"'],
     ['watch', ['-dev'], { 'c.json': '{"watches": [{"type": "x", "args": ["y"]}]}' }, 'unsupported watch type: x'],
-  ])("the error for %s has Consul's wording: %j %j", (_name, argv, files, message) => {
+  ])('an invalid configuration (%s) is rejected with the expected message: %j %j', (_name, argv, files, message) => {
     expect(() => load(argv, files)).toThrow(ConfigError);
     try {
       load(argv, files);
@@ -358,7 +360,7 @@ describe('merging', () => {
     const hcl = 'ports { http = 1 } services { name = "web" tags = ["a"] check { tcp = "x:1" interval = "1s" } }';
     const yaml = 'ports: {http: 1}\nservices:\n  - name: web\n    tags: [a]\n    check: {tcp: "x:1", interval: 1s}\n';
     expect(dev({ 'c.hcl': hcl })).toEqual(dev({ 'c.json': json }));
-    // HCL 1 reads JSON, too.
+    // HCL 1 also accepts JSON, so JSON is valid in an .hcl file and in the -hcl flag.
     expect(dev({ 'c.hcl': `\n${json}` })).toEqual(dev({ 'c.json': json }));
     expect(dev({}, `-hcl=${json}`)).toEqual(dev({ 'c.json': json }));
     expect(dev({ 'c.yml': yaml })).toEqual(dev({ 'c.json': json }));
@@ -389,7 +391,7 @@ describe('merging', () => {
     expect(config).toMatchObject({ nodeName: 'box', log: { level: 'WARN' }, ports: { http: 80 } });
   });
 
-  test('any settings load or fail with a ConfigError', () => {
+  test('any settings either load or fail with a ConfigError', () => {
     const key = fc.constantFrom('ports', 'http', 'service', 'check', 'retry_join', 'node_meta', 'acl', 'tokens', 'x');
     const value = fc.letrec<{ tree: unknown }>((tie) => ({
       tree: fc.oneof(
@@ -542,7 +544,7 @@ describe('the resulting config', () => {
     ]);
   });
 
-  test('overwritten and Enterprise keys are accepted with a warning', () => {
+  test('keys without effect and Enterprise keys are accepted with a warning, but -segment is rejected', () => {
     const { warnings } = load(['-dev'], {
       'c.hcl': 'ae_interval = "1s" snapshot_agent { x = 1 } audit { enabled = true }',
     });

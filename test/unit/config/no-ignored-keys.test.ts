@@ -20,7 +20,7 @@ const words = new Set(
     ),
 );
 
-/** Candidate values. Most settings accept one of the first few. */
+/** The values that the test tries for string settings. Most settings accept one of the first few. */
 const texts = [
   '7s',
   '8s',
@@ -128,13 +128,13 @@ function hasEffect({ path, settings }: Leaf, value: unknown, server: boolean): b
     return flat(config).some(([key, text]) => before.get(key) !== text && words.has(nameOf(key)));
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    // A rejection counts if its message contains a word of the key.
+    // A rejection counts as an effect of the key if the error message contains a word of the key's name.
     const words = path.split('.').at(-1)!.split('_');
     return words.some((word) => error.message.toLowerCase().includes(word));
   }
 }
 
-/** These keys disable features that the agent does not have, so they need no effect. */
+/** These keys disable features that the agent does not have, so the test allows them to have no effect. */
 const fulfilled = new Set(['disable_update_check', 'disable_anonymous_signature']);
 
 test('every setting has an effect, causes a warning or is rejected', () => {

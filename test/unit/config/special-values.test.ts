@@ -9,7 +9,7 @@ import { unsupportedKeys } from '../../../src/config/schema/unsupported.ts';
 const hourMs = 3_600_000;
 const timeoutMaxMs = 576 * hourMs;
 const countMax = Number.MAX_SAFE_INTEGER;
-/** Zero, a negative and a very large value, each as written and as converted. */
+/** Zero, a negative and a very large value, each as a pair of the value in the file and the value after parsing. */
 const samples = {
   number: [
     [0, 0],
@@ -24,8 +24,9 @@ const samples = {
 } as const;
 
 /**
- * The expected result of loading a value. `same` means that the value is used as given, without a warning. Errors and
- * warnings must name the key.
+ * The expected result of loading a value. `same` means that the value is used as given, without a warning. A number is
+ * the value that silently replaces it, and `warns` is a replacement with a warning. Errors and warnings must name the
+ * key.
  */
 type Outcome = 'same' | 'error' | number | { readonly warns: number };
 type Row = readonly [field: string, zero: Outcome, negative: Outcome, large: Outcome];
@@ -119,7 +120,10 @@ const table: Readonly<Record<string, Row>> = {
   'registrator.flap_window': literal('registrator.flapWindowMs'),
 };
 
-/** Service and check definitions follow the rules of the HTTP API, which apply when they are registered. */
+/**
+ * The test skips service and check definitions, because they are validated by the rules of the HTTP API when they are
+ * registered.
+ */
 const definitions = new Set(['service', 'services', 'check', 'checks']);
 /** Old names of settings that the table lists under their current names. */
 const aliases = new Set(['acl_ttl']);

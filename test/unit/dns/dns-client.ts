@@ -9,7 +9,7 @@ export const hasIpv6 = Object.values(networkInterfaces()).some((all = []) =>
   all.some(({ address }) => address === '::1'),
 );
 
-/** The raw reply, or null when none came in time or the connection was closed. */
+/** Sends a query over UDP and returns the raw response, or null if none arrives within `waitMs`. */
 export function queryUdp(port: number, query: Buffer, waitMs: number): Promise<Buffer | null> {
   return new Promise((resolve, reject) => {
     const socket = createSocket('udp4');
@@ -88,7 +88,7 @@ interface DecodedRecord {
   readonly name: string;
   readonly type: string;
   readonly ttl?: number | undefined;
-  /** Text of an address or a name, without final dot; an object for other records. */
+  /** The address or name as text, without the final dot. For other record types it is an object. */
   readonly data?: unknown;
 }
 

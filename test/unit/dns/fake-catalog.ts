@@ -41,7 +41,7 @@ export class FakeCatalog implements NamedCaller {
   readonly nodes = new Map<string, Entry>();
   /** The names of the prepared queries. This catalog cannot execute them. */
   readonly queries: string[] = [];
-  /** Every call made: method and request. */
+  /** The method and request of every call that this catalog has received. */
   readonly calls: { method: CallName; request: unknown }[] = [];
   /** Tests set these fields to make calls fail or to change their response metadata. */
   fail: Error | null = null;

@@ -110,7 +110,7 @@ const backends: Readonly<Record<string, () => Backend>> = {
 function skipReason(doc: DnsRecording, each: DnsCase): string | null {
   if (doc.agent.acl !== undefined) return 'tokens need an agent';
   if (doc.peers !== undefined) return 'other datacenters are not available';
-  // Cases that expect an error response need no setup, so they can run.
+  // A case that expects an error response needs no prepared query or gateway, so it can run here.
   if (each.expect.rcode !== 'NOERROR') return null;
   const kind = /\.(query|ingress)\./i.exec(each.query.name ?? '')?.[1];
   return kind === undefined ? null : 'prepared queries and gateways are set up over HTTP';

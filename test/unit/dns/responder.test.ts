@@ -1,4 +1,5 @@
-// Tests what the recordings do not cover: failures, staleness, tokens, recursion limits and malformed input.
+// Tests the DNS responder in cases that the Consul recordings do not cover: failures, staleness, tokens, recursion
+// limits and malformed input.
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { defaultDnsOptions, type DnsOptions } from '../../../src/dns/index.ts';
@@ -95,7 +96,7 @@ describe('catalog reads', () => {
     ]);
   });
 
-  test('catalog reads are retried on the leader beyond max_stale, and counted when over 5 s stale', async () => {
+  test('a catalog read is counted in a metric when over 5 s stale, and is retried on the leader when older than max_stale', async () => {
     const { catalog, ask, counted, lines } = setUp({ maxStaleMs: 10_000 });
     catalog.lastContactNs = 6e9;
     await ask('web.service.consul');
@@ -126,7 +127,8 @@ describe('catalog reads', () => {
     catalog.register(web);
     await ask('web.service.consul');
     const nodes = (await catalog.call('Health.ServiceNodes', catalog.calls[0]!.request as never)).Nodes;
-    // The cache does not notice a record that is mutated in place.
+    // The node is mutated in place, which does not invalidate the record cache. Getting the old address shows that the
+    // records were not rebuilt.
     Object.assign(nodes[0]!.Node, { Address: '10.9.9.9' });
     expect((await ask('web.service.consul'))!.answer).toMatchObject([{ data: '10.0.0.1' }]);
     catalog.register({ ...web, Address: '10.0.0.2' });
@@ -158,7 +160,7 @@ describe('responses', () => {
     expect(reply!.length).toBeLessThanOrEqual(65_507);
   });
 
-  test('responses are SERVFAIL after an unexpected error', async () => {
+  test('an unexpected error results in SERVFAIL', async () => {
     const sample = (): never => {
       throw new Error('unexpected');
     };
@@ -206,7 +208,8 @@ describe('responses', () => {
       firsts[Number(String((await ask('web.service.consul'))!.answer[0]!.data).split('.')[3])]!++;
     const expected = queryCount / count;
     const chiSquared = firsts.reduce((sum, n) => sum + (n - expected) ** 2 / expected, 0);
-    // 19 degrees of freedom: 43.8 is exceeded once in a thousand seeds, and the seed is fixed.
+    // With 19 degrees of freedom, a uniform shuffle exceeds 43.8 for one seed in a thousand. The seed is fixed, so the
+    // test is not flaky.
     expect(chiSquared).toBeLessThan(43.8);
   });
 
@@ -304,7 +307,7 @@ describe('a resolver', () => {
     ['0a000001.addr.dc1.consul', recordType.AAAA],
     ['0a000001.addr.dc1.consul', recordType.SRV],
     ['1.0.0.10.in-addr.arpa', recordType.A],
-  ])('a resolver gets no record of another type: %s, type %i', async (name, type) => {
+  ])('a resolver gets an empty NOERROR response for %s, which has no record of type %i', async (name, type) => {
     const { resolve } = setUpNames();
     expect(await resolve(name, type)).toMatchObject({ code: 0, answer: [], authority: [{ name, type: 'SOA' }] });
   });
@@ -381,7 +384,7 @@ describe('data that DNS cannot represent', () => {
     ['an overlong service address', { Node: 'n2', Address: '10.0.0.2', Service: service('abcdefghi.'.repeat(26)) }],
     ['a node name with an empty label', { Node: 'n2..x', Address: '10.0.0.2', Service: service() }],
     ['a node name too long for a label', { Node: long, Address: '10.0.0.2', Service: service() }],
-  ])('%s omits only that instance from the response', async (_, bad) => {
+  ])('an instance that has %s is omitted from the response, and the others remain', async (_, bad) => {
     const { catalog, ask, lines } = setUp();
     catalog.register(web);
     catalog.register(bad);
@@ -393,7 +396,7 @@ describe('data that DNS cannot represent', () => {
       additional: { length: 1 },
     });
     await ask('web.service.consul', recordType.SRV);
-    // The warning is logged once per prepared list, not once per query.
+    // The warning is logged when the cached records for a query type are built, so the repeated SRV query adds none.
     const warnings = lines.filter((line) => line.startsWith('WARN A record was omitted'));
     expect(warnings).toHaveLength(byNode ? 1 : 2);
   });

@@ -79,7 +79,10 @@ function questionFor(name: string, type: number, id = 1, udpSize = 0): Buffer {
   return writeMessage(id, 0x0100, { name: parseName(name), type, class: 1 }, sections, { compress: true, opt });
 }
 
-/** All names have the same length, so that the size of a response does not depend on the shuffle. */
+/**
+ * Registers a service instance. All node names have the same length, so that the size of a response does not depend on
+ * the random order of its records.
+ */
 async function register(caller: NamedCaller, node: number, service: string, status = 'passing'): Promise<void> {
   const Node = `n${node}`;
   await caller.call('Catalog.Register', {
@@ -87,7 +90,8 @@ async function register(caller: NamedCaller, node: number, service: string, stat
     Node,
     Address: `10.0.0.${node}`,
     NodeMeta: { rack: String(node) },
-    // Only one instance has a host name, because a response would pick a random one of several.
+    // Only one instance has a host name as its address. With several, each response would use a random one and could
+    // not be compared.
     Service: {
       ID: service,
       Service: service,
@@ -101,7 +105,7 @@ async function register(caller: NamedCaller, node: number, service: string, stat
 
 const textOf = (records: readonly unknown[]): string[] => records.map((record) => JSON.stringify(record)).toSorted();
 
-/** Returns the parts of a response that do not depend on the shuffle. */
+/** Returns the parts of a response that do not depend on the random order of its records. */
 function deterministicParts(reply: Buffer): unknown {
   const { answer, additional, authority } = decodeReply(reply);
   const flags = packet.decode(reply).flags;
@@ -140,7 +144,7 @@ describe('cached responses', () => {
     for (let seed = 1; seed <= streams; seed++) {
       const { clock, random, world, caller, ask, forgetful: uncachedResponder, ...rest } = setUp(seed);
       const pick = <T>(items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!;
-      // Most queries are for a few popular names.
+      // Most queries are for a few popular names, so that the cache gets hits.
       const popular = Array.from({ length: 3 }, () => [pick(names), pick(types), pick([0, 0, 1232])] as const);
       for (let step = 0; step < steps; step++) {
         const roll = random.next();
@@ -166,7 +170,8 @@ describe('cached responses', () => {
         const uncached = (await uncachedResponder.respond(question, 'udp', client))!;
         expect(reply.readUInt16BE(0), asked).toBe(id);
         expect(deterministicParts(reply), asked).toEqual(deterministicParts(uncached));
-        // The TCP response contains all possible records.
+        // The UDP response has a random subset of the records, so it is checked against the TCP response, which has all
+        // of them.
         const all = decodeReply((await uncachedResponder.respond(question, 'tcp', client))!);
         const { answer, additional } = decodeReply(reply);
         const possible = new Set(textOf([...all.answer, ...all.additional]));
@@ -211,7 +216,7 @@ describe('cached responses', () => {
     expect(hits()).toBeGreaterThan(1_000);
   });
 
-  test('cached responses exclude responses that were in flight during a write', async () => {
+  test('a response that was being built during a write is not cached', async () => {
     const { caller, ask } = setUp(4);
     const question = questionFor('web.service.consul', recordType.A);
     for (let round = 0; round < 50; round++) {
@@ -225,7 +230,7 @@ describe('cached responses', () => {
 
   test.each<[string, Partial<DnsOptions>, Logger, (world: { cacheEnabled: boolean; leads: boolean }) => void]>([
     ['the cache is disabled', {}, quietLogger, (world) => (world.cacheEnabled = false)],
-    ['reads need another server', {}, quietLogger, (world) => (world.leads = false)],
+    ['reads must be forwarded to another server', {}, quietLogger, (world) => (world.leads = false)],
     ["reads go through the agent's cache", { useCache: true }, quietLogger, () => undefined],
     ['debug logging is enabled', {}, silentLogger, () => undefined],
   ])('cached responses are not served while %s', async (_, options, logger, change) => {

@@ -54,7 +54,7 @@ async function open(port: number): Promise<Socket> {
   return socket;
 }
 
-/** Messages that arrive on `socket` from now on. */
+/** Returns an array that collects the DNS messages that arrive on `socket` from now on. */
 function collect(socket: Socket): Buffer[] {
   const messages: Buffer[] = [];
   let received = Buffer.alloc(0);
@@ -198,7 +198,7 @@ describe('start', () => {
   });
 });
 
-test.runIf(hasIpv6)('a listener on :: also listens on IPv4, unless IPv4 addresses are listed', async () => {
+test.runIf(hasIpv6)('a listener on :: also listens on IPv4, unless an IPv4 address is configured too', async () => {
   const { server } = await serve();
   const [all] = await server.start([{ host: '::', port: 0 }]);
   expect(codeAt(await queryUdp(all!.port, query('n1.node.consul'), timeoutMs))).toBe(0);
@@ -315,7 +315,7 @@ describe('recursors', () => {
     expect(await lookup()).toBe(5);
   });
 
-  test('recursors have a limit on concurrent queries, at which a query that has waited long is replaced', async () => {
+  test('at the limit of 1,024 concurrent recursive queries, a new query fails unless it can replace one that has waited 250 ms', async () => {
     const clock = new VirtualClock();
     const silent = await startRecursor([{ name: '*', silent: true }]);
     closing.push(() => silent.stop());

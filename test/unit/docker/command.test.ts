@@ -75,13 +75,13 @@ test('with -leader, an agent is healthy if its cluster has a leader', async () =
   expect(await run({ bash: '/bin/bash' }, ['health', '-leader'])).toBe(`${program} -leader`);
 });
 
-test("a program installed under the first release's file name is found", async ({ onTestFinished }) => {
+test('the script falls back to portolan.mjs, the file name in the first release', async ({ onTestFinished }) => {
   rmSync(join(dir, 'portolan.cjs'));
   onTestFinished(() => writeFileSync(join(dir, 'portolan.cjs'), ''));
   expect(await run({}, ['version'])).toBe(`node ${dir}/portolan.mjs version`);
 });
 
-test('anything but a clear success is passed to the program, which reports the reason', async () => {
+test('the script runs the Node.js program for every case other than a successful health check of the default address', async () => {
   status = 500;
   expect(await run({ bash: '/bin/bash' }, ['health'])).toBe(program);
   status = 200;
@@ -90,7 +90,9 @@ test('anything but a clear success is passed to the program, which reports the r
   expect(await run({ bash: '/bin/bash' }, ['members', '-wan'])).toBe(program.replace('health', 'members -wan'));
 });
 
-test("the registrator's status file counts only if it is valid and belongs to the user", async ({ onTestFinished }) => {
+test("the health command trusts the registrator's status file only if it is valid and owned by the current user", async ({
+  onTestFinished,
+}) => {
   const file = join(dir, 'portolan-registrator.status');
   onTestFinished(() => rmSync(file));
   const health = (): Promise<string> => run({ date: '/bin/date' }, ['health']);
@@ -98,7 +100,7 @@ test("the registrator's status file counts only if it is valid and belongs to th
   await expect(health()).rejects.toMatchObject({ code: 1 });
   writeFileSync(file, '9999999999 ok connected\n');
   expect(await health()).toBe('connected');
-  // Only root can give a file to another user.
+  // The rest of the test changes the file's owner, which only root can do.
   if (process.getuid?.() !== 0) return;
   chownSync(file, 65_534, 65_534);
   expect(await health()).toBe(program);

@@ -1,4 +1,5 @@
-// Tests the socket mount of the Compose examples. Compose and the shell have the same syntax for variables.
+// Tests the Docker socket mount of the Compose examples. The test expands variables with the shell, which has the same
+// syntax for them as Compose.
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

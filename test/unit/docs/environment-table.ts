@@ -23,15 +23,15 @@ const used = [
   ]),
   ...captures(scripts, /\$\{([A-Z][A-Z0-9_]+):[-=]/g),
   ...relevantVariables,
-  // A dependency reads the first two variables. The source builds the other names at run time, so a search cannot find
-  // them.
+  // These variables are listed by hand because the searches above cannot find them. A dependency reads the first two,
+  // and the source builds the other names at run time.
   'HTTPS_PROXY',
   'NO_PROXY',
   'AWS_ENDPOINT_URL_<SERVICE>',
   'PORTOLAN_EXEC',
 ];
 
-/** The variables in the source and in the manual. */
+/** The variable names found in the source and those listed in the manual. A test checks that both are the same. */
 export const environmentNames = [
   used,
   Object.values(environmentHelp).flatMap((variables) => Object.keys(variables).flatMap((names) => names.split(', '))),

@@ -10,7 +10,7 @@ const pages = readdirSync(docs, { recursive: true, encoding: 'utf8' })
   .map((name) => ({ name, text: readFileSync(join(docs, name), 'utf8') }));
 
 test.each(Object.entries(sourceAndManualNames))(
-  '%s: the manual lists exactly those in the source',
+  'the manual lists exactly the %s that exist in the source',
   (_, [source, manual]) => {
     expect([...new Set(manual)].sort()).toEqual([...new Set(source)].sort());
   },

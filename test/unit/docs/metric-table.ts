@@ -39,8 +39,8 @@ const dottedName = (elements: string): string =>
     .join('.');
 
 /**
- * Matches a metric name that is an array literal in a call. Other names are in constants such as `applySample` or
- * `roleCounters`.
+ * `inCall` matches a metric name that is an array literal in a call. `inConstant` matches names in constants such as
+ * `applySample` or `roleCounters`.
  */
 const inCall = /[mM]etrics\??\.(count|gauge|sample)\(\s*(\[[^\]]*\])/g;
 const inConstant = /const \w+(Counter|Gauge|Sample)s?(?::[^=]+)? = (\[[^\]]*\]|\{[^}]*\})/g;
@@ -49,14 +49,18 @@ const recorded = [...sourceText.matchAll(inCall), ...sourceText.matchAll(inConst
   .flatMap(([, kind = '', literal = '']) =>
     captures(literal, /\[\s*('[^\]]*)\]/g).map((name) => `${typeNames[kind.toLowerCase()]} ${dottedName(name)}`),
   )
-  // These names are passed through variables that the patterns above do not match.
+  // These names are added by hand, because the source passes them through variables that the patterns above do not
+  // match.
   .concat('summary http.*', 'summary dns.domain_query');
 
 const documented = Object.values(metricHelp).flatMap((metrics) =>
   Object.entries(metrics).map(([name, { type }]) => `${type} ${name}`),
 );
 
-/** The types and names in the source and in the manual. A computed name stands for the documented names it matches. */
+/**
+ * The metric types and names found in the source and those listed in the manual. A source name with a `*` is replaced
+ * by the documented names that it matches.
+ */
 export const metricNames = [
   recorded.flatMap((name) => {
     const pattern = new RegExp(`^${name.replaceAll('.', '\\.').replaceAll('*', '.+')}$`);

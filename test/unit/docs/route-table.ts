@@ -30,7 +30,7 @@ export const routeTable = sections('###', routeHelp, (section) =>
   ),
 );
 
-/** The methods and patterns in the source and in the manual. */
+/** The routes (method and path pattern) found in the source and those listed in the manual. */
 export const routeNames = [
   Object.entries(permissions).flatMap(([pattern, methods]) =>
     Object.keys(methods).map((method) => `${method} ${pattern}`),

@@ -20,7 +20,7 @@ import { metricNames, metricTable, processMetricTable } from './metric-table.ts'
 import { routeNames, routeTable } from './route-table.ts';
 import { cliTables } from './cli-reference.ts';
 
-/** The definition keys, which have separate tables. */
+/** The keys whose nested keys are documented in separate tables, so `leavesOf` does not descend into them. */
 const definitions = ['service', 'services', 'check', 'checks', 'watches', 'registrator', 'sidecar_service'];
 
 /** Returns the path and spec of every leaf key. */

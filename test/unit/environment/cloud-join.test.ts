@@ -8,7 +8,9 @@ import { recordingLogger } from '../../helpers/logger.ts';
 import { VirtualClock } from '../../helpers/sim/virtual-clock.ts';
 
 type Request = Parameters<HttpRequest>[0];
-/** Null means that the request never gets a response. */
+/**
+ * A mock HTTP response. A string is the body of a 200 response, and null means that the request never gets a response.
+ */
 type MockResponse = string | { readonly status: number; readonly body: string } | null;
 
 /** Secrets that must never appear in a log line or an error. */
@@ -198,7 +200,7 @@ describe('EC2 discovery', () => {
     expect(requests).toHaveLength(2);
   });
 
-  test('no matching instance is not an error', async () => {
+  test('EC2 discovery returns an empty list if no instance matches', async () => {
     const { resolve } = setUp({ variables: inEurope, responses: { [ec2]: instances([]) } });
     expect(await resolve(`provider=aws ${tags}`)).toEqual([]);
   });
@@ -222,7 +224,7 @@ describe('EC2 discovery', () => {
     ['AuthFailure', 401, /\(the keys are invalid or expired, or the clock of this host is wrong\)/],
     ['RequestExpired', 400, /\(check the secret key and the clock/],
     ['Unavailable', 503, /503 Unavailable: no\.$/],
-  ])('%s is reported with any applicable advice', async (code, status, reason) => {
+  ])('the EC2 error %s is reported with any applicable advice', async (code, status, reason) => {
     const body = `<Response><Errors><Error><Code>${code}</Code><Message>no.</Message></Error></Errors></Response>`;
     const { resolve } = setUp({ variables: inEurope, responses: { [ec2]: { status, body } } });
     expect(await resolve(`provider=aws ${tags}`)).toMatch(reason);
@@ -336,7 +338,7 @@ describe('credential sources', () => {
     expect(requests[0]!.headers).not.toHaveProperty('Authorization');
   });
 
-  test('credentials come from no other source if the web identity is rejected or its token is missing', async () => {
+  test('discovery fails without trying other credential sources if the web identity is rejected or its token file is missing', async () => {
     const refusal =
       '<ErrorResponse><Error><Type>Sender</Type><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>';
     const responses = { ...onInstance, [sts]: { status: 403, body: refusal }, [ec2]: both };

@@ -23,10 +23,12 @@ describe('the container ID in the cgroup path', () => {
   );
 
   test.each([
-    ['a private namespace', '0::/\n'],
+    ['a private cgroup namespace', '0::/\n'],
     ['a host', '0::/user.slice/user-1000.slice/session-2.scope'],
     ['an empty file', ''],
-  ])('%s has no container ID', (_title, text) => expect(containerIdFromCgroup(text)).toBeUndefined());
+  ])('no container ID is found in the cgroup file for %s', (_title, text) =>
+    expect(containerIdFromCgroup(text)).toBeUndefined(),
+  );
 });
 
 const mount = (source: string, target: string) => `680 660 254:1 ${source} ${target} rw,relatime - ext4 /dev/vda1 rw\n`;
@@ -40,7 +42,7 @@ describe('the container ID in the mount table', () => {
     expect(containerIdFromMountinfo(text)).toBe(id),
   );
 
-  test('mounts on other targets are ignored', () => {
+  test('a container ID is ignored if it is in the source of an unrelated mount, such as /data', () => {
     expect(containerIdFromMountinfo(mount(`/var/lib/docker/containers/${id}/x`, '/data'))).toBeUndefined();
   });
 });

@@ -121,7 +121,7 @@ No problems found.
     );
   });
 
-  test('the doctor report is serialized as JSON, with the released name for the address candidates', async () => {
+  test('the JSON report keeps the field name "rungs" for the address candidates, for compatibility', async () => {
     const report = await collectDoctorReport(depsOf(inContainer, bridgeEngine), doctorSettings);
     const text = formatDoctor(report, { color: true, format: 'json' });
     expect(JSON.parse(text.replaceAll('"rungs":', '"candidates":'))).toEqual(JSON.parse(JSON.stringify(report)));
@@ -187,7 +187,7 @@ describe('an agent in a container', () => {
       pool: { agent: 'http://127.0.0.1:8500', members },
     });
 
-  test('an agent in a container gets the address of published ports and its source in the report', async () => {
+  test('for an agent in a container, the report shows the address of published ports and its source', async () => {
     const text = formatDoctor(await reportFor(['127.0.0.1']), { color: false, format: 'table' });
     expect(text).toContain(
       '\nAddress of published ports: 10.2.3.1 (reachable only from this host and its containers)\n',
@@ -195,7 +195,7 @@ describe('an agent in a container', () => {
     expect(text).toMatch(/-> gateway of network shop_default +10\.2\.3\.1 +chosen/);
   });
 
-  test('an agent in a container gets no warning on a single host, and a fix if the pool has other hosts', async () => {
+  test('for an agent in a container, doctor warns about the bridge address only if the cluster has members on other hosts', async () => {
     expect((await reportFor(['10.2.3.4', '10.2.3.7'])).warnings).toEqual([]);
     const [first] = (await reportFor(['10.2.3.4', '10.9.9.9'])).warnings;
     expect(first!.text).toContain('published ports are registered at 10.2.3.1');

@@ -1,4 +1,5 @@
-// The facts of typical environments, which the tests modify as needed.
+// Environment facts (the results of the startup probes) for typical hosts and containers, which the tests modify as
+// needed.
 import {
   absent,
   type ContainerNetwork,
@@ -104,7 +105,7 @@ export function published(...specs: readonly string[]) {
 
 const bothPublished = published('8301:8301/tcp', '8301:8301/udp');
 
-/** The bridge container, with a socket and the gossip port published. */
+/** A container on the default bridge that has the Docker socket and publishes the gossip port. */
 export const publishedBridge: EnvironmentFacts = { ...bridge, docker: docker({ publishedPorts: bothPublished }) };
 
 export function ecsFile(hostPrivateAddress?: string, networkModes: readonly string[] = ['bridge']) {

@@ -137,7 +137,7 @@ describe('a source that cannot change the outcome', () => {
 });
 
 describe('the total timeout', () => {
-  test('the total timeout applies if no source responds', async () => {
+  test('fact collection ends within the total timeout if no source responds', async () => {
     const stuck: DockerEngine = { ...engine({}), version: () => new Promise(() => {}) };
     const { clock, ports: deps } = setUp({
       files: { ...inDocker, ...onEc2, '/file': '{"MetadataFileStatus":"INITIAL"}' },
@@ -175,7 +175,7 @@ describe("the agent's container", () => {
     expect(container).toMatchObject({ name: 'web', networkMode: 'bridge' });
   });
 
-  test("the agent's container is replaced by the network owner in container: mode", async () => {
+  test('in container: network mode, the probe reports the container that owns the network', async () => {
     const docker = engine({
       [id]: { HostConfig: { NetworkMode: `container:${ownerId}` } },
       [ownerId]: {
@@ -220,7 +220,7 @@ describe("the agent's container", () => {
     expect(await inspectNames(inDocker, engine({}))).toBeNull();
   });
 
-  test('an engine error becomes an absent finding with the reason', async () => {
+  test('an engine error is reported as the state "absent" with the reason', async () => {
     const docker: DockerEngine = {
       ...engine({}),
       version: () => Promise.reject(new EngineError('connect EACCES /var/run/docker.sock', undefined)),
@@ -267,7 +267,7 @@ describe('ECS', () => {
     });
   });
 
-  test('a host address in the file makes the instance metadata unnecessary', async () => {
+  test('the instance metadata is skipped if the ECS metadata file has the host address', async () => {
     const file = '{"MetadataFileStatus":"READY","HostPrivateIPv4Address":"10.3.3.3"}';
     const { clock, ports: deps } = setUp({
       files: { ...inDocker, ...onEc2, '/file': file },
@@ -301,7 +301,7 @@ describe('a metadata service on loopback', () => {
   const servers: ReturnType<typeof createServer>[] = [];
   afterEach(() => servers.splice(0).forEach((server) => void server.close()));
 
-  /** Null means that the server never responds. */
+  /** A mock HTTP response. Null means that the server never responds. */
   type MockResponse = { status: number; body: string; headers?: Record<string, string> } | null;
   async function serve(respond: (request: IncomingMessage) => MockResponse): Promise<HttpRequest> {
     const server = createServer((request, response) => {
@@ -327,7 +327,7 @@ describe('a metadata service on loopback', () => {
     return { clock, asked: requests, done, facts: () => facts };
   }
 
-  test('EC2 version 2 requests a token and then the address', async () => {
+  test('with IMDSv2, the probe requests a token and then the address', async () => {
     const http = await serve(({ method, headers }) => {
       if (method === 'PUT') {
         return headers['x-aws-ec2-metadata-token-ttl-seconds'] === '21600'
@@ -346,7 +346,7 @@ describe('a metadata service on loopback', () => {
     expect(requests).toEqual(['PUT /latest/api/token', 'GET /latest/meta-data/local-ipv4']);
   });
 
-  test('EC2 version 1 is used if tokens are not supported', async () => {
+  test('the probe falls back to IMDSv1 if tokens are not supported', async () => {
     const http = await serve(({ method }) =>
       method === 'PUT' ? { status: 405, body: '' } : { status: 200, body: '10.6.6.6' },
     );
@@ -354,7 +354,7 @@ describe('a metadata service on loopback', () => {
     expect((await done).cloud).toMatchObject({ value: { via: 'EC2 instance metadata v1' } });
   });
 
-  test('with a hop limit of 1, the token request times out and version 1 is used', async () => {
+  test('with a hop limit of 1, the token request times out and IMDSv1 is used', async () => {
     const http = await serve(({ method }) => (method === 'PUT' ? null : { status: 200, body: '10.6.6.6' }));
     const { clock, done, facts } = await collectOn('Amazon EC2', http);
     await clock.advance(699);
@@ -366,7 +366,7 @@ describe('a metadata service on loopback', () => {
     });
   });
 
-  test('with a hop limit of 1 and required tokens, the finding is absent and has the reason', async () => {
+  test('with a hop limit of 1 and required tokens, the cloud probe reports the state "absent" with the reason', async () => {
     const http = await serve(({ method }) => (method === 'PUT' ? null : { status: 401, body: '' }));
     const { clock, done } = await collectOn('Amazon EC2', http);
     await clock.advance(700);
@@ -434,7 +434,7 @@ describe('the kernel tables', () => {
     expect(defaultRouteInterface(text)).toBe(expected),
   );
 
-  test('/proc/net/dev lists interfaces without address', () => {
+  test('interfaces without an address are read from /proc/net/dev', () => {
     const text = 'Inter-|   Receive\n face |bytes\n    lo: 1 2 3\ndocker0:0 0\n  eth0: 4 5\n';
     expect(interfaceNamesOf(text)).toEqual(['lo', 'docker0', 'eth0']);
   });

@@ -50,7 +50,8 @@ async function collect(
 test('a timeout does not count the time during which the event loop is blocked', async () => {
   const response = withProbeTimeout(new SystemClock(), 300, new AbortController().signal, async () => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
-    // Timers that have expired in the meantime run before this one.
+    // The probe timeout's timer came due while the event loop was blocked, so it fires before this timer and must not
+    // reject.
     await new Promise((resolve) => setTimeout(resolve, 1));
     return 'response';
   });
@@ -58,7 +59,7 @@ test('a timeout does not count the time during which the event loop is blocked',
 });
 
 describe('a second attempt', () => {
-  test('a second attempt gets the address from a slow EC2 metadata service, and the hop limit is not blamed', async () => {
+  test('a second attempt gets the address from a slow EC2 metadata service, and no token timeout is reported', async () => {
     const facts = await collect((clock) => ({
       files: onEc2,
       http: (request) => (request.method === 'PUT' ? sleep(clock, 2_000).then(() => ec2(request)) : ec2(request)),
@@ -114,7 +115,7 @@ describe('a second attempt', () => {
     [{ decided: false }, 'found'],
     [{ decided: true, needsPorts: true }, 'found'],
     [{ decided: true, hostAddress: { advertiseAddr: null, bindAddr: '0.0.0.0', gossipPort: 8301 } }, 'absent'],
-  ])('with the options %j, a slow Docker daemon is %s', async (options, state) => {
+  ])('with the options %j, the probe reports a slow Docker daemon as %s', async (options, state) => {
     const slowEngine = (clock: Clock): Partial<DockerEngine> => ({
       endpoint: 'unix:///docker.sock',
       version: () => sleep(clock, 3_000).then(() => ({})),

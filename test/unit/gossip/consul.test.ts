@@ -95,7 +95,7 @@ describe('member tags', () => {
     expect(tags).toEqual(expected);
   });
 
-  test('the tags match the Consul recording with a shortened revision after the version', () => {
+  test('the build tag has the version and the first 8 characters of the revision', () => {
     expect(consulClientTags({ ...client, revision: '0123456789abcdef' })['build']).toBe('1.8.7:01234567');
   });
 });
@@ -156,7 +156,7 @@ describe('server tags', () => {
     expect(parseConsulServer(member('s1', { ...tags, ...wrong }))).toBeNull();
   });
 
-  test('server tags are advertised under the name node.dc in the WAN pool', () => {
+  test("a server's name in the WAN pool is node.dc", () => {
     expect(wanName('s1', 'dc1')).toBe('s1.dc1');
   });
 });

@@ -1,20 +1,18 @@
-// Tests known interoperability pitfalls between gossip implementations. The pitfalls below are tested elsewhere:
+// Tests known interoperability pitfalls between gossip implementations. Other pitfalls are tested in these files:
 //
-//  1  Refuting an old incarnation      memberlist.test.ts: lets a restarted member refute its death
-//  2  The order of leave messages      memberlist.test.ts: marks the member as left everywhere ...
-//                                      simulation/serf.test.ts: a leaving member is never reported as failed
-//  4  A join reply is not admission    memberlist.test.ts: does not add the node if the merge is rejected ...
-//  5  Packet and stream encryption     vectors.test.ts: encryption.json
-//  6  Strings as bin, ints as floats   memberlist.test.ts: unusual encodings (msgpack-tolerance.json)
-//  7  Coordinates as doubles           coordinate-client.test.ts: is encoded as doubles, even for integer values
-//  8  LZW                              codec/lzw.test.ts: lzw.json
-//  9  Input that crashes Go peers      memberlist.test.ts: unusual encodings
-// 10  Key queries and relays           queries.test.ts: a key query; a relayed response is forwarded unchanged
-// 13  Event loop stalls                memberlist.test.ts: declares no member dead after a local stall
-//                                      limits.test.ts: keeps responding to pings during a packet flood
-// 14  Left and failed in the catalog   server/leader/member-reconciler.test.ts
-// 15  Versions of a member that left   memberlist.test.ts: fails if the protocol versions are incompatible
-// 16  Reordering within a burst        recent-messages.test.ts: delivers no duplicates for any message order
+// Refuting an old incarnation after a restart     memberlist/memberlist.test.ts
+// The order of leave messages                     memberlist/memberlist.test.ts, test/simulation/serf.test.ts
+// A join that gets a reply but is not merged      memberlist/memberlist.test.ts
+// Packet and stream encryption                    memberlist/vectors.test.ts
+// Strings encoded as bin, integers as floats      memberlist/memberlist.test.ts ("unusual encodings")
+// Input that crashes Go peers                     memberlist/memberlist.test.ts ("unusual encodings")
+// Coordinates encoded as doubles                  serf/coordinate-client.test.ts
+// LZW compression                                 test/unit/codec/lzw.test.ts
+// Key queries and relayed responses               serf/queries.test.ts
+// Event loop stalls and packet floods             memberlist/memberlist.test.ts, memberlist/limits.test.ts
+// Left and failed members in the catalog          test/unit/server/leader/member-reconciler.test.ts
+// Protocol versions of a member that left         memberlist/components.test.ts
+// Messages that are reordered within a burst      serf/recent-messages.test.ts
 import { describe, expect, test } from 'vitest';
 import { decodeShape, encodeShape, MsgpackWriter } from '../../../src/codec/index.ts';
 import { createSerf, lanProfile, suspicionMinMs } from '../../../src/gossip/index.ts';
@@ -39,7 +37,7 @@ const mapped = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 9, 9,
 const short = Uint8Array.of(10, 9, 9, 9);
 
 interface Peer {
-  /** The messages that it received, each with its type byte. */
+  /** The messages that the peer has received, each with its type byte. */
   readonly received: Uint8Array[];
   send(packet: Uint8Array): void;
 }
@@ -93,8 +91,8 @@ async function exchange(pool: Pool, member: PoolMember, nodes: readonly Uint8Arr
   return message.nodes;
 }
 
-describe('pitfall 3: address bytes', () => {
-  test('pitfall 3: address bytes are forwarded unchanged, and another encoding counts as a different address', async () => {
+describe('address bytes', () => {
+  test('address bytes are forwarded unchanged, and another encoding of the same IP counts as a different address', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const peer = await rawPeer(pool, a);
@@ -115,7 +113,7 @@ describe('pitfall 3: address bytes', () => {
   });
 });
 
-test('pitfall 9: empty messages are never sent', async () => {
+test('empty messages, which crash Go peers, are never sent', async () => {
   const pool = new Pool(seed);
   const a = await pool.add('a', {
     delegate: { broadcasts: () => [new Uint8Array(), Uint8Array.of(7), new Uint8Array()] },
@@ -128,7 +126,7 @@ test('pitfall 9: empty messages are never sent', async () => {
   for (const message of users) expect([...message]).toEqual([messageType.user, 7]);
 });
 
-test('pitfall 11: a message is rebroadcast once and unchanged, including unknown fields', async () => {
+test('a message is rebroadcast unchanged, including unknown fields, and only the first time it is received', async () => {
   const pool = new Pool(seed);
   const host = pool.network.host('10.0.0.1');
   const serf = createSerf({
@@ -147,7 +145,7 @@ test('pitfall 11: a message is rebroadcast once and unchanged, including unknown
   await serf.start();
   const peer = await rawPeer(pool, { address: '10.0.0.1' });
   peer.send(aliveOf('x', 1, short));
-  // The map has one unknown field, and its keys are unsorted.
+  // The message has one unknown field and unsorted keys, so decoding and re-encoding it would change its bytes.
   const known = encodeShape(userEvent, { LTime: 9, Name: 'deploy', Payload: null, CC: false });
   const writer = new MsgpackWriter();
   writer.encoded(Uint8Array.of(0x80 | 5, 0xa1, 0x5a, 0x01));
@@ -165,7 +163,7 @@ test('pitfall 11: a message is rebroadcast once and unchanged, including unknown
   await serf.shutdown();
 });
 
-test('pitfall 12: members that left count toward the suspicion timeout', async () => {
+test('members that left count toward the pool size that scales the suspicion timeout', async () => {
   const pool = new Pool(seed);
   const a = await pool.add('a');
   const peer = await rawPeer(pool, a);
@@ -185,7 +183,7 @@ test('pitfall 12: members that left count toward the suspicion timeout', async (
   expect(minMs).toBe(8_000);
   const accuse = (From: string): void =>
     peer.send(encodeMessage(messageType.suspect, suspect, { Node: 'x', From, Incarnation: 1 }));
-  // With three accusers, the minimum timeout applies.
+  // Three members suspect `x`, which is enough to shorten the suspicion timeout to its minimum.
   for (const from of ['gone1', 'gone2', 'gone3']) accuse(from);
   await pool.clock.advance(minMs - 100);
   expect(stateOf(a, 'x')).toBe('suspect');
@@ -193,7 +191,7 @@ test('pitfall 12: members that left count toward the suspicion timeout', async (
   expect(stateOf(a, 'x')).toBe('dead');
 });
 
-test('pitfall 17: the reply to a push/pull is sent before the merge and includes the responder', async () => {
+test('the reply to a push/pull is sent before the merge and includes the responder', async () => {
   const pool = new Pool(seed);
   const a = await pool.add('a');
   const record = encodeShape(pushPullNode, {

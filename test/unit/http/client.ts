@@ -1,4 +1,4 @@
-/** A keep-alive client that returns raw responses. */
+/** A keep-alive HTTP client for tests that returns each response as raw text. */
 import { connect, type Socket } from 'node:net';
 import type { Harness } from './harness.ts';
 
@@ -55,7 +55,9 @@ export class Client {
     return await this.nextResponse();
   }
 
-  /** Sends one request, so that the fast path attaches to this connection. */
+  /**
+   * Sends one request, because the response cache's fast path attaches to a connection only after its first request.
+   */
   async warmUp(path = '/v1/kv/warm'): Promise<void> {
     await this.get(path);
   }

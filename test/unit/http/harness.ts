@@ -39,7 +39,7 @@ export interface Harness {
   /** The TCP port, or NaN if the server has no socket. */
   readonly port: number;
   readonly clock: VirtualClock;
-  /** Calls made so far. */
+  /** The RPCs that the server has made so far. */
   readonly calls: Call[];
   readonly services: Map<string, NodeService>;
   readonly checks: Map<string, HealthCheck>;
@@ -227,7 +227,7 @@ async function inject(
     payload: Buffer.from(body),
     ...(signal === undefined ? {} : { signal }),
   });
-  // Node.js 20 has this method, but its type declarations do not.
+  // The cast is needed because Node.js 20 has `getRawHeaderNames` but its type declarations omit it.
   const { res } = reply.raw as { readonly res: object } as { readonly res: { getRawHeaderNames(): string[] } };
   const names = res.getRawHeaderNames();
   return responseOf(

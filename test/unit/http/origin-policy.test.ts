@@ -1,4 +1,5 @@
-// Uses the headers that real browsers and tools send. Only headers that pages cannot change may decide the result.
+// Tests the origin policy with the headers that real browsers and tools send. The result must depend only on headers
+// that a web page's scripts cannot change.
 import type { IncomingHttpHeaders } from 'node:http';
 import { afterEach, describe, expect, test } from 'vitest';
 import { httpOptionDefaults } from '../../../src/http/index.ts';
@@ -111,7 +112,7 @@ describe('cross-origin requests', () => {
     expect(check(headers, {}, 'PUT')).toEqual(refused(allow));
   });
 
-  test('a form submission is not treated as a link', () => {
+  test('a cross-site form submission is rejected, unlike a cross-site link', () => {
     const form = { 'sec-fetch-mode': 'navigate', 'sec-fetch-dest': 'document', origin: 'https://evil.example' };
     expect(check(fetched('cross-site', form), {}, 'POST')).toEqual(refused('https://evil.example'));
   });
@@ -137,19 +138,19 @@ describe('DNS rebinding', () => {
     expect(verdict).toEqual({ refusal: expect.stringContaining('allowed_origins = ["rebound.example"]') });
   });
 
-  test('the host name is allowed over TLS', () => {
+  test('an unknown host name is allowed over TLS', () => {
     expect(check({ ...browser, host }, {}, 'GET', true)).toBeNull();
   });
 
   test.each(['rebound.example', 'http://rebound.example:8500', 'https://rebound.example:8500/', '*'])(
-    'the host name is allowed by the entry %s',
+    'an unknown host name is allowed by the allowed_origins entry %s',
     (allowed) => {
       expect(check({ ...browser, host }, { allowedOrigins: [allowed] })).toBeNull();
     },
   );
 
   test.each(['example', 'http://rebound.example', 'https://other.example'])(
-    'the host name is not allowed by the entry %s',
+    'an unknown host name is not allowed by the allowed_origins entry %s',
     (allowed) => {
       expect(check({ ...browser, host }, { allowedOrigins: [allowed] })).not.toBeNull();
     },
@@ -160,9 +161,12 @@ describe('allowed origins', () => {
   const origin = 'https://ops.example';
   const crossOrigin = fetched('cross-site', { origin });
 
-  test.each([origin, 'HTTPS://Ops.Example:443/', 'ops.example', '*'])('an origin is allowed by %s', (allowed) => {
-    expect(check(crossOrigin, { allowedOrigins: [allowed] })).toEqual({ allowedOrigin: origin });
-  });
+  test.each([origin, 'HTTPS://Ops.Example:443/', 'ops.example', '*'])(
+    'a cross-origin request is allowed by the allowed_origins entry %s',
+    (allowed) => {
+      expect(check(crossOrigin, { allowedOrigins: [allowed] })).toEqual({ allowedOrigin: origin });
+    },
+  );
 
   test('an origin is allowed by a configured response header, and no CORS headers are added', () => {
     for (const value of [origin, '*']) {
@@ -184,7 +188,7 @@ describe('through the HTTP server', () => {
   const path = '/v1/status/leader';
   const origin = 'https://ops.example';
 
-  test('a cross-origin request is rejected with the setting that would allow it', async () => {
+  test('a cross-origin request is rejected, and the response names the setting that would allow it', async () => {
     const { get, send, calls } = await start(leader);
     const refused = await get(path, { Origin: origin });
     expect([refused.status, refused.headers['Access-Control-Allow-Origin']]).toEqual([403, undefined]);

@@ -12,7 +12,7 @@ test('an endpoint with an undeclared pattern or method is a type error', () => {
   expectTypeOf<{ pattern: '/v1/new'; methods: { GET: Handler } }>().not.toExtend<Endpoint>();
 });
 
-test('registration rejects an undeclared pattern or method', () => {
+test('route registration rejects a pattern or method that declares no permission', () => {
   expect(() => requireDeclared('/v1/agent/self', ['GET'])).not.toThrow();
   expect(() => requireDeclared('/v1/agent/self', ['GET', 'PATCH'])).toThrow(
     'PATCH /v1/agent/self declares no permission',

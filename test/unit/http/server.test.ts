@@ -80,7 +80,7 @@ describe('paths', () => {
 });
 
 describe('methods', () => {
-  test.each(['POST', 'PATCH', 'HEAD', 'TRACE', 'PROPFIND'])('the request %s is rejected', async (method) => {
+  test.each(['POST', 'PATCH', 'HEAD', 'TRACE', 'PROPFIND'])('the method %s is rejected with a 405', async (method) => {
     const { send } = await listen();
     const got = await send(method, '/v1/kv/x');
     expect(got.status).toBe(405);
@@ -145,7 +145,7 @@ describe('configuration', () => {
     expect(got.body).toBe('"10.0.0.1:8300"');
     expect(withoutStandardHeaders(got.headers)).toEqual({
       Vary: 'Accept-Encoding',
-      // UTF-8, which a client reads as Latin-1.
+      // The value is sent as UTF-8 bytes, which the Node.js client decodes as Latin-1.
       'X-Place': Buffer.from('Tōkyō 東京').toString('latin1'),
       'X-Lines': 'a  Set-Cookie: b',
       'Content-Type': 'application/json',
@@ -247,7 +247,7 @@ describe('errors', () => {
     expect(await put('/v1/agent/leave')).toMatchObject({ status: 418, body: 'no' });
   });
 
-  test('permission, size and server errors are logged once, with the client and without the token', async () => {
+  test('permission, size and server errors are logged once, with the client address and without the token', async () => {
     const refuse = (error: Error) => (): never => {
       throw error;
     };

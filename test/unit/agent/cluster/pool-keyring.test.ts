@@ -46,7 +46,7 @@ test('rotated keys override the configuration, even if no other member was reach
   expect((await open(1)).keys).toEqual([7]);
 });
 
-test('a keyring file without the marker file counts as confirmed', async () => {
+test('the key in a keyring file counts as confirmed if no marker file flags it as unconfirmed', async () => {
   files.files.set('serf/local.keyring', JSON.stringify([base64(1)]));
   expect((await open(2)).keys).toEqual([1]);
 });
@@ -57,7 +57,7 @@ test('the keyring file works without a configured key, and gossip is unencrypted
   expect((await open(null)).keys).toEqual([1]);
 });
 
-test('a key that the other pool has confirmed is kept, but a different key is not', async () => {
+test('an unconfirmed LAN key is replaced by the configured key, unless the WAN pool has confirmed it', async () => {
   files.files.set('serf/remote.keyring', JSON.stringify([base64(1)]));
   await open(2);
   expect((await open(1)).keys).toEqual([1]);

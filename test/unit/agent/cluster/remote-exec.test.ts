@@ -1,4 +1,4 @@
-// Tests remote execution from the requester's view, through the KV store of a real server in virtual time.
+// Tests remote execution on one node by reading what the node writes to the KV store of a real server, in virtual time.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { RemoteExec, type RemoteExecOptions } from '../../../../src/agent/cluster/remote-exec.ts';
 import type { ProcessResult, ProcessRunner } from '../../../../src/interfaces/index.ts';
@@ -197,7 +197,7 @@ test('a command that fills the output buffer is paused until its output is store
   expect(await written()).toMatchObject({ 'out/0004a': 'y'.repeat(4096), exit: '0' });
 });
 
-test('a command that exceeds the output limit is killed, and its output says so', async () => {
+test('a command that exceeds the output limit is killed, and the stored output reports the limit', async () => {
   await begin({ Command: 'yes', Wait: 60e9 });
   program.options!.onOutput!(new Uint8Array(128 * 1024 * 1024 + 1));
   expect(program.options!.signal!.aborted).toBe(true);

@@ -38,7 +38,7 @@ describe('retry_join', () => {
     expect(world.attempts).toHaveLength(5);
   });
 
-  test('retry_join uses entries that a reload has added, and ends when it is stopped', async () => {
+  test('retry_join uses entries that a reload has added, and makes no attempt after stop()', async () => {
     const { world, clock, retryJoin } = startJoin({ entries: [], joined: 1 });
     world.isIsolated = true;
     await clock.advance(20_000);

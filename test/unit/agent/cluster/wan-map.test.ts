@@ -11,7 +11,7 @@ const coordinateAt = (seconds: number): Coordinate => ({
 });
 const { alive, failed, left } = memberStatus;
 
-/** Builds the map of a server in datacenter `here` from each server's name, distance and status. */
+/** Builds the WAN map as a server in datacenter `here` sees it, from each server's name, distance and status. */
 function mapOf(servers: readonly (readonly [name: string, seconds: number | undefined, status?: number])[]): WanMap {
   const members = servers.map(([Name, , Status = alive]) => ({
     Name,

@@ -269,7 +269,7 @@ describe('anti-entropy', () => {
     for (let i = 0; i < 100; i++) addService(`web-${i}`);
     antiEntropy.start();
     await clock.advance(25);
-    // Changes made in the meantime wait for the next round.
+    // These changes are made while a sync round is running, so they are sent in the next round.
     for (let i = 0; i < 100; i++) state.updateCheck(`service:web-${i}`, 'passing', '');
     await clock.advance(1_000);
     expect([...servers.checks.values()].filter(({ Status }) => Status === 'passing')).toHaveLength(100);
@@ -400,7 +400,7 @@ describe('anti-entropy', () => {
     antiEntropy.serversChanged();
     await clock.advance(3_000);
     servers.calls.length = 0;
-    // The response in flight has port 80.
+    // The pending catalog response still contains port 80, so the next change makes it stale.
     addService('web-1', 81);
     await clock.advance(1_000);
     expect(servers.calls).toEqual([]);
@@ -447,7 +447,7 @@ describe('anti-entropy', () => {
     expect(tries()).toBe(1);
     await clock.advance(600_000);
     expect(tries()).toBeGreaterThan(4);
-    // The same error now arrives through a follower.
+    // A follower now forwards the same error and adds a prefix. The error must not be logged a second time.
     servers.reject = (_, { Service }) =>
       (Service as NodeService | undefined)?.ID === 'bad'
         ? 'rpc error making call: rpc error making call: Invalid service address'
@@ -483,7 +483,7 @@ describe('anti-entropy', () => {
     expect(lines.at(-1)).toBe('WARN Service registration blocked by ACLs service=web-1 accessorID=the accessor');
   });
 
-  test('a blocked update is a problem until it succeeds, which a new token triggers at once', async () => {
+  test('an update that ACLs deny is listed as a problem until it succeeds, and a new token triggers a prompt retry', async () => {
     const { clock, servers, antiEntropy, addService, problems } = setUp();
     servers.reject = (method) => (method === 'Catalog.Register' ? 'Permission denied' : undefined);
     addService('web-1');
@@ -499,7 +499,7 @@ describe('anti-entropy', () => {
     expect(problems.current).toEqual([]);
   });
 
-  test('a blocked service is no longer a problem after it is deregistered', async () => {
+  test('a service that ACLs deny is removed from the problem list when it is deregistered', async () => {
     const { clock, servers, state, antiEntropy, addService, problems } = setUp();
     antiEntropy.start();
     await clock.advance(1);
@@ -512,7 +512,7 @@ describe('anti-entropy', () => {
     expect(problems.current.filter(({ subject }) => subject?.endsWith('service web-1'))).toEqual([]);
   });
 
-  test('a deleted agent token is a problem although no update is attempted', async () => {
+  test('a deleted agent token is listed as a problem even if the agent has no update to send', async () => {
     const { clock, servers, antiEntropy, problems } = setUp();
     servers.reject = () => 'ACL not found';
     antiEntropy.start();
@@ -552,14 +552,14 @@ describe('anti-entropy', () => {
     await addAll();
     await removeAll();
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
-    // The servers are unavailable.
+    // The removals happen while the servers are unavailable, so the tokens must be kept until the servers return.
     await addAll();
     servers.down = true;
     await removeAll();
     servers.down = false;
     await clock.advance(60_000);
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
-    // The first attempt is rejected, and the retry still has the token.
+    // The servers reject the first deregistration, so the token must be kept for the retry.
     await addAll();
     allowedTokens = [];
     await removeAll();
@@ -567,7 +567,8 @@ describe('anti-entropy', () => {
     allowedTokens = ['own', 'user'];
     await clock.advance(130_000);
     expect([servers.services.size, servers.checks.size]).toEqual([0, 0]);
-    // The token was deleted, so the agent token is used, which may write the node.
+    // The servers no longer accept the registration token, so the agent falls back to the agent token, which has write
+    // access to the node.
     await addAll();
     allowedTokens = ['agent'];
     await removeAll();
@@ -682,7 +683,7 @@ describe('anti-entropy', () => {
     expect([servers.calls.filter((call) => call === 'Catalog.Register'), lines]).toEqual([[], []]);
   });
 
-  test('the catalog converges to the local state despite changes on both sides and lost calls', async () => {
+  test('the catalog converges to the local state despite changes on both sides, rejected calls and lost responses', async () => {
     const id = fc.constantFrom('a', 'b', 'c');
     const step = fc.oneof(
       fc.record({ act: fc.constant('set' as const), id, port: fc.integer({ min: 1, max: 3 }) }),
@@ -745,7 +746,7 @@ describe('anti-entropy', () => {
     expect(scaleFactor(members)).toBe(factor);
   });
 
-  test('missing, null and empty values are equal, and array order matters', () => {
+  test('sameValue treats missing, null and empty values as equal, and respects array order', () => {
     expect(sameValue({ a: null, b: [] }, {})).toBe(true);
     expect(sameValue({ a: ['x', 'y'] }, { a: ['y', 'x'] })).toBe(false);
     expect(sameValue({ a: { Port: 1 } }, { a: { Port: 2 } })).toBe(false);
@@ -785,7 +786,7 @@ describe('with servers of newer Consul versions', () => {
     expect([...servers.services.keys()]).toEqual(['web-1']);
   });
 
-  test('any other address that was changed in the catalog is corrected', async () => {
+  test('a tagged address other than consul-virtual that was changed in the catalog is reset to the local value', async () => {
     const { clock, servers, antiEntropy, addService } = setUp();
     addService('web-1');
     antiEntropy.start();
@@ -843,7 +844,7 @@ describe('with servers of newer Consul versions', () => {
 });
 
 describe('one item that cannot be synced', () => {
-  test('an item that cannot be synced does not delay the others when its failure looks like an outage', async () => {
+  test('an item that keeps failing with "No cluster leader" does not delay the other items', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp(0, { isLimited: () => true });
     servers.reject = (_, { Service }) =>
       (Service as NodeService | undefined)?.ID === 'bad' ? 'No cluster leader' : undefined;
@@ -859,7 +860,7 @@ describe('one item that cannot be synced', () => {
     expect(servers.services.has('bad')).toBe(true);
   });
 
-  test('an item that cannot be synced does not block its checks when the catalog holds an earlier version', async () => {
+  test('the checks of a rejected service are still synced if the catalog holds an earlier version of the service', async () => {
     const { clock, servers, state, antiEntropy, addService } = setUp();
     antiEntropy.start();
     addService('web-1');

@@ -85,7 +85,7 @@ describe('persisted registrations', () => {
     );
   });
 
-  test('persisted registrations are restored despite one unreadable file, which is logged and skipped', async () => {
+  test('an unreadable file is logged and skipped, and the other registrations are restored', async () => {
     const { files, lines, persistence } = setUp();
     await persistence.saveService({ service, token: '' });
     await files.write('services/broken', '{"Service": ');
@@ -93,7 +93,7 @@ describe('persisted registrations', () => {
     expect(lines.join('\n')).toContain('file=services/broken');
   });
 
-  test('persisted registrations do not prevent the start when the disk fails', async () => {
+  test('disk errors during the restore are logged and do not prevent the agent from starting', async () => {
     const { files, lines, persistence } = setUp();
     await persistence.saveService({ service, token: '' });
     await files.write('services/other', '{}');
@@ -109,7 +109,7 @@ describe('persisted registrations', () => {
     expect(await persistence.checkStates()).toEqual(new Map());
   });
 
-  test('persisted registrations report a write failure and keep the old file', async () => {
+  test('a failed write is reported to the caller and leaves the old file intact', async () => {
     const { files, lines, persistence } = setUp();
     await persistence.saveService({ service, token: 'old' });
     const write = files.write.bind(files);
@@ -122,7 +122,7 @@ describe('persisted registrations', () => {
     expect(await persistence.services()).toEqual([{ service, token: 'old' }]);
   });
 
-  test('persisted registrations log a failure to save check states once, until a write succeeds', async () => {
+  test('a failure to save a check state is logged once, and again only after a write has succeeded', async () => {
     const { clock, files, lines, persistence } = setUp();
     const state = { status: 'passing', output: '', expiresAtMs: clock.wallMs() + 30_000 } as const;
     const write = files.write.bind(files);
@@ -137,13 +137,13 @@ describe('persisted registrations', () => {
     expect(lines).toHaveLength(2);
   });
 
-  test('persisted registrations are removed even while a write is pending', async () => {
+  test('a registration file is removed even while a write to it is pending', async () => {
     const { files, persistence } = setUp();
     await Promise.all([persistence.saveService({ service, token: '' }), persistence.removeService(service.ID)]);
     expect(files.files.size).toBe(0);
   });
 
-  test('persisted registrations keep a TTL result until it expires, and other results indefinitely', async () => {
+  test('a saved TTL result is kept until it expires, and other check results are kept indefinitely', async () => {
     const { clock, files, persistence } = setUp();
     const state = { status: 'passing', output: 'fine', expiresAtMs: clock.wallMs() + 30_000 } as const;
     await persistence.saveCheckState('c1', state);

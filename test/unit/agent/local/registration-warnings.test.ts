@@ -37,7 +37,7 @@ describe('warnings for a service that cannot be discovered or reached', () => {
     expect(warnings(definition)).toEqual([]);
   });
 
-  test('a warning is produced only when the problem is new', () => {
+  test('registering a service again repeats a warning only if the invalid value has changed', () => {
     const odd = { tags: [' green'], port: 70_000 };
     expect(warnings(odd, odd)).toEqual([]);
     expect(warnings({ ...odd, port: 70_001 }, odd)).toHaveLength(1);

@@ -125,7 +125,7 @@ describe('the registry', () => {
     expect(entry!.Checks.map(({ CheckID, Status }) => [CheckID, Status])).toContainEqual(['service:web', 'critical']);
   });
 
-  test('a change does not read the records of other services and checks', async () => {
+  test('changing one service or check does not read the records of the others', async () => {
     let reads = 0;
     const counted = <T extends object>(record: T): T =>
       new Proxy(record, {
@@ -158,7 +158,7 @@ describe('the registry', () => {
     expect([...agent.state.checkIdsOf('web')]).toEqual(['service:web:1', 'own', 'service:web:3']);
   });
 
-  test('a second registration keeps status and output', async () => {
+  test('registering a service again keeps the status and output of its checks', async () => {
     const definition = { name: 'web', checks: [{ ttlMs: 10_000 }] };
     await agent.registry.registerService(definition, api);
     await agent.registry.updateTtlCheck('service:web', 'passing', 'fine');
@@ -173,7 +173,7 @@ describe('the registry', () => {
     ['gRPC', { grpc: '127.0.0.1:1', intervalMs: 600_000 }],
     ['exec', { dockerContainerId: 'c', scriptArgs: ['true'], intervalMs: 600_000 }],
   ])(
-    'a failing %s check stays critical across registrations with a status, reloads and a restart',
+    'a failing %s check with the initial status passing stays critical after re-registration, reload and restart',
     async (_type, kind) => {
       agent = build(clock, files, { fromApi: true, fromFiles: true });
       await agent.server.start();
@@ -244,7 +244,7 @@ describe('the registry', () => {
       500,
       'Scripts are disabled on this agent from remote calls',
     ],
-  ])('%j is rejected and nothing changes', async (definition, statusCode, text) => {
+  ])('the service definition %j is rejected, and nothing is stored', async (definition, statusCode, text) => {
     await expect(agent.registry.registerService(definition, api)).rejects.toMatchObject({
       statusCode,
       message: expect.stringContaining(text) as string,
@@ -275,7 +275,7 @@ describe('the registry', () => {
     expect([...agent.state.services.keys()]).toEqual(['api', 'api-sidecar-proxy']);
   });
 
-  test('maintenance is a critical check, for a service and for the node', async () => {
+  test('maintenance mode adds a critical check to the service or the node', async () => {
     await agent.registry.registerService({ name: 'web' }, api);
     await agent.registry.setServiceMaintenance('web', true, 'upgrade', '');
     await agent.registry.setNodeMaintenance(true, '', '');
@@ -334,7 +334,7 @@ describe('the registry', () => {
       Status: 'critical',
       Notes: 'upgrade',
     });
-    // The TTL continues with its remaining time.
+    // The restored TTL timer continues with its remaining time, so the check expires without an update.
     await clock.advance(61_000);
     expect(next.state.checkRecords.get('t')!.Status).toBe('critical');
   });
@@ -348,7 +348,8 @@ describe('the registry', () => {
   });
 
   test('replacing many file definitions yields to the event loop', async () => {
-    // The clock drains pending microtasks before it advances.
+    // The clock runs all pending microtasks before it advances, so a timer fires only when the code under test yields
+    // to the event loop.
     const real = new VirtualClock({ drain: () => new Promise((resolve) => setImmediate(resolve)) });
     const now = real.monotonicMs.bind(real);
     let reads = 0;
@@ -439,7 +440,7 @@ describe('the registry', () => {
     expect([...agent.state.services.keys()]).toEqual(['c']);
   });
 
-  test('a bad file definition changes nothing at all', async () => {
+  test('one invalid file definition causes all new file definitions to be rejected', async () => {
     await agent.registry.replaceFileDefinitions([{ name: 'a' }], []);
     await expect(
       agent.registry.replaceFileDefinitions([{ name: 'b' }, { name: 'c', checks: [{ intervalMs: 1, ttlMs: 1 }] }], []),
@@ -447,14 +448,14 @@ describe('the registry', () => {
     expect([...agent.state.services.keys()]).toEqual(['a']);
   });
 
-  test('a tagged address of the wrong IP family in a file changes nothing', async () => {
+  test('a file definition with a tagged address of the wrong IP family is rejected, and the old definitions remain', async () => {
     await agent.registry.replaceFileDefinitions([{ name: 'a' }], []);
     const bad = { name: 'b', taggedAddresses: { lan_ipv4: { Address: '::1', Port: 1 } } };
     await expect(agent.registry.replaceFileDefinitions([bad], [])).rejects.toThrow('must be a valid ipv4 address');
     expect([...agent.state.services.keys()]).toEqual(['a']);
   });
 
-  test('an alias check follows its service', async () => {
+  test('an alias check reports the status of its target service', async () => {
     await agent.registry.registerService({ name: 'web', checks: [{ id: 't', ttlMs: 600_000 }] }, api);
     await agent.registry.registerService({ name: 'proxy', checks: [{ id: 'alias', aliasService: 'web' }] }, api);
     expect(agent.state.checkRecords.get('alias')!.Status).toBe('critical');
@@ -490,7 +491,7 @@ describe('the registry', () => {
     expect(state.checkRecords.get('other')?.Output).toBe('');
   });
 
-  test("the registrator's backend reads what it wrote", async () => {
+  test("the registrator's local backend lists the service and check status that were written through it", async () => {
     const backend = createLocalBackend(agent.state, agent.registry);
     await backend.register({
       id: 'h:c:80',
@@ -532,7 +533,7 @@ describe('a full disk', () => {
     expect(await catalog('web')).toHaveLength(1);
     await expect(registry.registerCheck({ name: 'c', ttlMs: 10_000 }, api)).rejects.toThrow(text);
     await expect(registry.setNodeMaintenance(true, '', '')).rejects.toThrow(text);
-    // The next update tries again.
+    // A TTL update succeeds even if its result cannot be saved, because the next update retries the write.
     await expect(registry.updateTtlCheck('c', 'passing', '')).resolves.toBeUndefined();
     files.remove = full;
     await expect(registry.deregisterService('web')).rejects.toMatchObject({ statusCode: 500 });

@@ -25,7 +25,7 @@ const check = (Status: string, Output: string) =>
 test('the timeline records container, service and check events in order, with the container name', () => {
   const timeline = new Timeline(new VirtualClock());
   const web = service('h:shop:80', ofContainer);
-  // Compose renames the container it replaces.
+  // Compose adds an ID prefix to the name of a container that it replaces. The timeline must remove that prefix.
   timeline.recordEngineEvent(engineEvent('die', { name: '0123456789ab_shop', image: 'web:1', exitCode: '3' }));
   timeline.recordEngineEvent(engineEvent('start', { name: 'shop', image: 'web:2' }));
   timeline.recordEngineEvent(engineEvent('exec_start: true', { name: 'shop' }));

@@ -47,7 +47,7 @@ describe('the problem list', () => {
     expect(list.current).toMatchObject([{ code: 'no_leader', since }]);
   });
 
-  it('the problem list limits the problems of each code and the length of their texts', () => {
+  it('the problem list limits the number of problems per code and the length of their texts', () => {
     const { list } = createList();
     for (let index = 0; index < 100; index++) {
       list.raise({ code: 'registration_blocked', subject: `web-${index}`, cause: 'x'.repeat(5000), remedy: '' });

@@ -43,7 +43,7 @@ describe('certificate validity', async () => {
     expect(problemsOf('', expired.cert)).toEqual(['certificate_expired ca_file']);
   });
 
-  test('a malformed block is skipped', () => {
+  test('a malformed PEM block is skipped', () => {
     expect(problemsOf('-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----', current.cert)).toEqual([]);
   });
 });

@@ -11,7 +11,7 @@ const serverIn = (datacenter: string) =>
     dns: { domain: 'consul.' },
   }) as Config;
 
-test('a server certificate for another datacenter causes a warning that names the command', async () => {
+test('a server certificate for another datacenter causes a warning with the command that creates a correct one', async () => {
   const { cert } = await (await TestAuthority.create()).issue('server.main.consul');
   expect(serverNameWarnings(serverIn('main'), cert)).toEqual([]);
   expect(serverNameWarnings(serverIn('branch'), cert).join()).toContain('tls cert create -server -dc=branch');

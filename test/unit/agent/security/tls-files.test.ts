@@ -34,7 +34,7 @@ test.each<[string, string | Buffer, string | Buffer, RegExp]>([
   ['a key with a passphrase', certificate, locked, /^key_file: .* is protected by a passphrase.*openssl pkey/],
   ['a file without a certificate', 'hello', key, /^cert_file: .* contains no certificate in PEM form/],
   ['a certificate in place of the key', certificate, certificate, /^key_file: .* contains no private key in PEM form/],
-])('the error explains %s', (_, cert, secret, message) => {
+])('the startup error names the mistake for %s', (_, cert, secret, message) => {
   writeFileSync(join(dir, 'cert'), cert);
   writeFileSync(join(dir, 'key'), secret);
   const text = JSON.stringify({ cert_file: join(dir, 'cert'), key_file: join(dir, 'key') });

@@ -10,7 +10,7 @@ test.each([
   ['listen tcp 127.0.0.1:8300: bind: address already in use', /port 8300 is in use, .* -server-port$/],
   ['listen udp [::1]:8301: bind: address already in use', /port 8301 is in use, .* -serf-lan-port$/],
   ['listen udp 0.0.0.0:53: bind: permission denied', /CAP_NET_BIND_SERVICE.*_port_start=53.* -dns-port$/],
-])('"%s" gets a hint', (message, advice) => {
+])('the startup error "%s" gets a hint', (message, advice) => {
   expect(startupErrorHint(new Error(message), config)).toMatch(advice);
 });
 

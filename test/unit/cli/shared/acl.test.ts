@@ -102,7 +102,7 @@ describe('features of newer servers', () => {
     expect(JSON.parse(agent.requests[1]!.body)).toMatchObject({ Description: 'new', TemplatedPolicies });
   });
 
-  test("-expanded prints a token's policies and roles", async () => {
+  test("acl token read -expanded prints a token's policies and roles", async () => {
     const token = { ...index, AccessorID: id('1'), Description: '', Local: false, CreateTime: '' };
     const expanded = {
       ExpandedPolicies: [{ ...index, ID: id('3'), Name: 'p', Description: '', Rules: 'acl = "read"' }],
@@ -157,7 +157,7 @@ test('roles, auth methods and binding rules are formatted, optionally with their
   );
 });
 
-describe('against an agent', () => {
+describe('acl commands against a fake agent', () => {
   let agent: FakeAgent;
   afterEach(() => agent.close());
   const tokens = [id('1'), id('2'), '11112222-0000-0000-0000-000000000000'].map((AccessorID) => ({ AccessorID }));
@@ -173,7 +173,7 @@ describe('against an agent', () => {
     });
   });
 
-  test('an update replaces the grants except those with a -merge flag', async () => {
+  test('acl token update replaces policies, roles and identities, except those whose -merge flag is set', async () => {
     const before = {
       ...index,
       AccessorID: id('2'),

@@ -93,7 +93,7 @@ describe('parsing a request', () => {
     expect(parseGoJson(String.raw`"\ud83d\ude00"`)).toBe('😀');
   });
 
-  test('the nesting depth is limited', () => {
+  test('JSON with excessive nesting depth is rejected', () => {
     expect(() => parseGoJson('['.repeat(100_000))).toThrow('exceeded max depth');
   });
 });

@@ -9,7 +9,9 @@ setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
 const count = 20_000;
 
-/** The median of several measurements ignores unrelated allocations during one of them. */
+/**
+ * The number of measurements. Their median is used, so that an unrelated allocation during one of them has no effect.
+ */
 const measurements = 5;
 
 /** Returns the heap bytes per value when many equal values are decoded. */
@@ -26,10 +28,10 @@ function bytesOf<T>(shape: Shape<T, T>, value: T): number {
   return measured.toSorted((x, y) => x - y)[Math.floor(measurements / 2)]!;
 }
 
-test('a one-item list has no spare capacity', () => {
+test('a decoded one-item list retains less than 80 bytes, so it has no spare capacity', () => {
   expect(bytesOf(shapes.list(shapes.int), [1])).toBeLessThan(80);
 });
 
-test('a time with millisecond precision is a flat string', () => {
+test('a decoded time with millisecond precision retains less than 80 bytes, so it is a flat string', () => {
   expect(bytesOf(shapes.time, '2026-11-20T09:54:30.581Z')).toBeLessThan(80);
 });

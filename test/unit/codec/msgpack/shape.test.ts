@@ -132,13 +132,13 @@ describe('scalars', () => {
 describe('a struct', () => {
   const shape = struct({ Port: int, Addr: str, Inner: inner, Pointer: nullable(inner) });
 
-  test('a struct is written with all fields sorted by name, using zero values for omitted ones', () => {
+  test('the encoder writes all fields of a struct sorted by name, with zero values for omitted ones', () => {
     expect(hex(encodeShape(shape, { Port: 1, Addr: 'a', Inner: { Name: 'n' } }))).toBe(
       `84${hex(encodeMsgpack('Addr'))}a161${hex(encodeMsgpack('Inner'))}82${hex(encodeMsgpack('Name'))}a16e${hex(encodeMsgpack('Note'))}a0${hex(encodeMsgpack('Pointer'))}c0${hex(encodeMsgpack('Port'))}01`,
     );
   });
 
-  test('a struct is read in any order, skipping unknown keys and zeroing missing fields', () => {
+  test('the decoder accepts struct fields in any order, skips unknown keys and zeroes missing fields', () => {
     const wire = encodeMsgpack({ Zoo: [{ deep: [1n] }], Inner: { Note: 'y', Name: 'x' }, Addr: 'b' });
     expect(decodeShape(shape, wire)).toStrictEqual({
       Port: 0,
@@ -148,14 +148,14 @@ describe('a struct', () => {
     });
   });
 
-  test('a struct uses the last value of a duplicate key', () => {
+  test('the decoder uses the last value of a duplicate struct key', () => {
     expect(decodeShape(inner, unhex(`83a44e616d65a161a44e6f7465a162a44e616d65a163`))).toStrictEqual({
       Name: 'c',
       Note: 'b',
     });
   });
 
-  test('a struct matches keys case-sensitively', () => {
+  test('the decoder matches struct keys case-sensitively', () => {
     expect(decodeShape(inner, unhex('81a46e616d65a161'))).toStrictEqual({ Name: '', Note: '' });
   });
 
@@ -164,19 +164,19 @@ describe('a struct', () => {
     expect(decodeShape(inner, unhex('94a161a16205c0'))).toStrictEqual({ Name: 'a', Note: 'b' });
   });
 
-  test('a struct decodes nil to its zero value', () => {
+  test('the decoder reads nil as the zero value of a struct', () => {
     const zero = { Port: 0, Addr: '', Inner: { Name: '', Note: '' }, Pointer: null };
     expect(shape.zero).toStrictEqual(zero);
     expect(decodeShape(shape, unhex('c0'))).toStrictEqual(zero);
   });
 
-  test('a struct omits empty omitEmpty fields', () => {
+  test('the encoder omits an empty field that is listed in omitEmpty', () => {
     const record = struct({ A: str, B: int, C: list(str) }, { omitEmpty: ['A', 'C'] });
     expect(hex(encodeShape(record, { A: '', B: 0, C: [] }))).toBe('81a14200');
     expect(decodeShape(record, unhex('81a14200'))).toStrictEqual({ A: '', B: 0, C: null });
   });
 
-  test('a struct reports the field path in an error', () => {
+  test('a decoding error includes the path of the field', () => {
     const deep = struct({ Services: list(map(struct({ Port: int }))) });
     const wire = encodeMsgpack({ Services: [{}, { web: { Port: 'x' } }] });
     expect(() => decodeShape(deep, wire)).toThrow('Services.1.web.Port: an integer was expected, found raw');

@@ -25,16 +25,17 @@ const recorded: readonly (readonly [string, Buffer])[] = readdirSync(folder).fla
 });
 
 describe('messages recorded from Consul', () => {
-  test('the recorded messages exist in the fixtures', () => expect(recorded.length).toBeGreaterThan(400));
+  test('the fixtures contain more than 400 recorded messages', () => expect(recorded.length).toBeGreaterThan(400));
 
   test('the recorded messages round-trip byte for byte as schemaless values', () => {
     const other = recorded.filter(([, bytes]) => !bytes.equals(encodeMsgpack(decodeMsgpack(bytes))));
-    // Splitter weights are float32 values, which a schemaless round trip widens to float64.
+    // Only messages with a float32 (0xca), such as splitter weights, may differ, because a schemaless round trip widens
+    // it to float64.
     expect(other.every(([, bytes]) => bytes.includes(0xca))).toBe(true);
     expect(other.length).toBeLessThan(10);
   });
 
-  test('the recorded messages are skipped to exactly their end', () => {
+  test('skip() consumes each recorded message exactly to its end', () => {
     for (const [name, bytes] of recorded) {
       const reader = new MsgpackReader(bytes);
       reader.skip();
@@ -173,7 +174,8 @@ describe('arbitrary input', () => {
         } catch (error) {
           expect(error).toBeInstanceOf(MsgpackError);
         }
-        // Non-string keys and deep nesting can be skipped but not decoded.
+        // The implication holds in one direction only, because non-string keys and deep nesting can be skipped but not
+        // decoded.
         if (read !== undefined) expect(end).toBeDefined();
       }),
       { numRuns: runs },

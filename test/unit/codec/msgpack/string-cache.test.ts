@@ -3,7 +3,7 @@ import { decodeShape, encodeShape, shapes } from '../../../../src/codec/index.ts
 
 test('strings decode correctly when there are far more than the cache holds', () => {
   const shape = shapes.list(shapes.str);
-  // "Aa" and "BB" have the same hash.
+  // "Aa" and "BB" have the same hash, so they collide in the string cache.
   const texts = ['Aa', 'BB', '', '\0', 'Aa', ...Array.from({ length: 20_000 }, (_, at) => `web-${at % 9_000}`)];
   expect(decodeShape(shape, encodeShape(shape, texts))).toEqual(texts);
 });

@@ -24,7 +24,8 @@ describe('parseHcl', () => {
     ['a = <<EOF\n one\n  two\nEOF\nb = 1', { a: ' one\n  two\n', b: 1 }],
     ['a = <<-EOF\n    one\n      two\n    EOF\n', { a: 'one\n  two\n' }],
     ['a = <<EOF\nEOF', { a: '' }],
-    // The closing marker's indentation is appended to the text or, with `<<-`, stripped from all lines or none.
+    // With `<<`, the indentation of the closing marker is appended to the text. With `<<-`, it is stripped from every
+    // line, but only if every line starts with it.
     ['a = <<EOF\none\n  EOF\n', { a: 'one\n  ' }],
     ['a = <<-EOF\n    one\n    two\n  EOF\n', { a: '  one\n  two\n' }],
     ['a = <<-EOF\n    one\n\n    two\n  EOF\n', { a: '    one\n\n    two\n' }],
@@ -93,7 +94,7 @@ describe('parseHcl', () => {
   });
 
   test.each(['a = '.concat('['.repeat(5000)), 'a {'.repeat(5000), `a ${'"b" '.repeat(5000)} {}`])(
-    'nesting is bounded: %.10s…',
+    'nesting deeper than 128 levels is rejected: %.10s…',
     (text) => {
       expect(() => parseHcl(text)).toThrow('nested deeper than 128 levels');
     },

@@ -16,7 +16,7 @@ const sources = ['dev', 'config-file', 'config-dir', 'config-format', 'hcl', 'hc
 
 describe('settingsOfFlags', () => {
   test.each(Object.entries(agentFlags).filter(([name]) => !sources.includes(name)))(
-    '-%s sets a key of its type',
+    'the flag -%s sets a configuration key of the same type',
     (name, kind: FlagKind) => {
       const { lists, scalars } = settingsOfFlags({ [name]: samples[kind as keyof typeof samples] });
       const [[key, value] = ['', undefined]] = Object.entries({ ...lists, ...scalars });

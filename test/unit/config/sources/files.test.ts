@@ -121,7 +121,7 @@ describe('hand-written YAML', () => {
     });
   });
 
-  test('merge keys supply the keys that a map does not set', () => {
+  test('YAML merge keys (<<) supply the keys that a map does not set', () => {
     const text =
       'services:\n  - &web {name: web, id: web-1, port: 80, tags: [a]}\n  - {port: 81, <<: *web, id: web-2}\n' +
       '  - {<<: [{id: web-3}, *web]}\n';
@@ -351,7 +351,7 @@ test('all unknown keys of an unrelated file are listed, and the first 100 get de
   expect(message.match(/\n\t {2}line/g)).toHaveLength(100);
 });
 
-test('ten times as many services take about ten times as long', () => {
+test('loading ten times as many services takes less than 40 times the CPU time', () => {
   const text = (count: number): string =>
     Array.from({ length: count }, (_, i) => `service {\n  name = "s${i}"\n  port = 1\n  tags = ["a"]\n}\n`).join('');
   const seconds = (count: number): number => {
@@ -361,5 +361,6 @@ test('ten times as many services take about ten times as long', () => {
     return process.cpuUsage(start).user;
   };
   seconds(500);
-  expect(seconds(10_000) / seconds(1000)).toBeLessThan(40); // The limit allows for a busy machine. Quadratic time would give 100.
+  // Linear time would give a ratio of 10 and quadratic time 100. The limit allows for a busy machine.
+  expect(seconds(10_000) / seconds(1000)).toBeLessThan(40);
 });

@@ -16,7 +16,7 @@ function queryOf(packet: Buffer): Query {
   return received.query;
 }
 
-/** One record of every kind whose data has names, and some others. */
+/** Records for the answer section, both of types whose data contains compressible names and of other types. */
 const answers: Answer[] = [
   { name, type: 'CNAME', ttl: 1, data: 'a.example.com' },
   { name: 'a.example.com', type: 'A', ttl: 2, data: '192.0.2.1' },
@@ -63,7 +63,7 @@ describe('a forwarded response', () => {
 
   test('a forwarded response keeps a dot inside a label', () => {
     const dotted = Buffer.from(encode({ type: 'response', id: 7, questions, answers: [answers[0]!] }));
-    // `a.example.com` becomes the labels `a.example` and `com`.
+    // The bytes are patched so that `a.example.com` has the two labels `a.example` and `com`.
     const at = dotted.lastIndexOf('\x01a\x07example');
     dotted.write('\x09a.example', at, 'latin1');
     expect(forwarded(dotted, query, true)).toBe(dotted);
@@ -71,7 +71,7 @@ describe('a forwarded response', () => {
 
   test('a forwarded response keeps a question that dns-packet cannot write', () => {
     const request = Buffer.from(encode({ type: 'query', id: 7, questions: [{ type: 'A', name: 'a.b.example' }] }));
-    // The labels `a` and `b` become `a.b`.
+    // The bytes are patched to merge the labels `a` and `b` into one label, `a.b`, which dns-packet cannot encode.
     request.write('\x03a.b', 12, 'latin1');
     const answer = Buffer.from(request);
     answer[2]! |= 0x80;

@@ -60,7 +60,8 @@ test('binding fails if another socket has the port, even one that allows sharing
 });
 
 test('/proc/net/udp is parsed into the loopback addresses that clients are connected to', () => {
-  // Port 8600 is 2198, 127.0.0.2 is 0200007F where words are little-endian.
+  // /proc/net/udp uses hexadecimal in host byte order. Port 8600 is 2198, and 127.0.0.2 is 0200007F on a little-endian
+  // machine.
   const word = new Uint32Array(Uint8Array.of(127, 0, 0, 2).buffer)[0]!.toString(16).toUpperCase().padStart(8, '0');
   const rest = '01 00000000:00000000 00:00000000 00000000     0        0 1234 2 0000000000000000 0';
   const table = `   sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode ref pointer drops

@@ -23,9 +23,9 @@ const question = Buffer.concat([Buffer.from(parseName('n.consul').wire), Buffer.
 
 describe('parsing a packet', () => {
   test.each([
-    ['11 bytes', Buffer.alloc(11)],
+    ['only 11 bytes long', Buffer.alloc(11)],
     ['a response', Buffer.concat([header(0x8000, [1, 0, 0, 0]), question])],
-  ])('%s is ignored', (_, bytes) => {
+  ])('a packet is ignored if it is %s', (_, bytes) => {
     expect(receive(bytes).kind).toBe('ignore');
   });
 
@@ -39,7 +39,7 @@ describe('parsing a packet', () => {
     ['a truncated record', Buffer.concat([header(0x0000, [1, 0, 0, 1]), question, Buffer.of(0, 0, 41)]), 0x8001],
     ['a short subnet option', withOption('000800020001'), 0x8001],
     ['opcode UPDATE', Buffer.concat([header(0x2900, [1, 0, 0, 0]), question]), 0xa904],
-  ])('%s gets a header-only error response', (_, bytes, flags) => {
+  ])('a packet with %s gets a header-only error response', (_, bytes, flags) => {
     const received = receive(bytes);
     if (received.kind !== 'reject') throw new Error(`it is ${received.kind}`);
     expect(received.reply).toHaveLength(12);

@@ -40,11 +40,11 @@ describe('names', () => {
     ['half a pointer', 'c0'],
     ['an unknown label type', '4161'],
     ['256 bytes', `${'3f'.padEnd(128, '61').repeat(4)}00`],
-  ])('%s is rejected', (_, hex) => {
+  ])('a name with %s is rejected', (_, hex) => {
     expect(() => readName(wire(hex), 0)).toThrow(DnsFormatError);
   });
 
-  test.each(['a..b', '.a', 'l'.repeat(64), 'abcdefg.'.repeat(32)])('%s cannot be written', (text) => {
+  test.each(['a..b', '.a', 'l'.repeat(64), 'abcdefg.'.repeat(32)])('the name %s cannot be encoded', (text) => {
     expect(() => parseName(text)).toThrow(DnsFormatError);
   });
 

@@ -37,13 +37,13 @@ const services = (count: number, meta = false): MutableSections => {
 
 describe('limits', () => {
   test.each<[string, Transport, number | undefined, number, number]>([
-    ['UDP without EDNS', 'udp', undefined, 3, 3],
-    ['EDNS of 512 bytes counts as none', 'udp', 512, 3, 3],
-    ['at most 8 regardless of the configured limit', 'udp', undefined, 100, 8],
+    ['UDP without EDNS uses udp_answer_limit', 'udp', undefined, 3, 3],
+    ['an EDNS size of 512 bytes is treated like no EDNS', 'udp', 512, 3, 3],
+    ['UDP without EDNS has at most 8 records, regardless of the configured limit', 'udp', undefined, 100, 8],
     ['a limit of 0 removes all records', 'udp', undefined, 0, 0],
-    ['EDNS of 513 bytes limits by size', 'udp', 513, 3, 29],
-    ['EDNS of 4096 bytes', 'udp', 4096, 3, 253],
-    ['TCP', 'tcp', undefined, 3, 4000],
+    ['an EDNS size of 513 bytes limits by size instead of by count', 'udp', 513, 3, 29],
+    ['an EDNS size of 4096 bytes fits 253 records', 'udp', 4096, 3, 253],
+    ['TCP fits all 4,000 records', 'tcp', undefined, 3, 4000],
   ])('the number of address records is limited correctly: %s', (_, transport, udpSize, udpAnswerLimit, kept) => {
     const sections = addresses(4000);
     const trimmed = limitSections(transport, question(recordType.A, udpSize), sections, { ...plain, udpAnswerLimit });
@@ -54,7 +54,7 @@ describe('limits', () => {
   test('TCP carries at most 4096 records, 1024 SRV records, and 65523 bytes', () => {
     const many = addresses(5000);
     expect(limitSections('tcp', question(recordType.A), many, plain)).toBe(true);
-    // At 16 bytes per record, the size limit is reached first.
+    // At 16 bytes per record, the size limit is reached before the limit of 4096 records.
     expect(many.answer).toHaveLength(Math.floor((65_523 - 36) / 16));
     const srv = services(1100);
     srv.additional = [];

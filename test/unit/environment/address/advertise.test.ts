@@ -30,7 +30,7 @@ const pod = { KUBERNETES_SERVICE_HOST: '10.96.0.1' };
 
 describe('address source priority', () => {
   test.each<[string, EnvironmentFacts, Partial<AdvertiseSettings>, string | null, string]>([
-    // 1: settings
+    // The address comes from the agent's settings.
     [
       'the advertise flag has the highest priority',
       publishedBridge,
@@ -53,7 +53,7 @@ describe('address source priority', () => {
       '10.9.9.9',
       'advertise_addr',
     ],
-    // 2: environment
+    // The address comes from an environment variable.
     [
       'PORTOLAN_ADVERTISE_ADDR overrides the bind address',
       { ...host, variables: { PORTOLAN_ADVERTISE_ADDR: '10.5.5.5' } },
@@ -96,7 +96,7 @@ describe('address source priority', () => {
       '10.1.2.3',
       'interface ens5',
     ],
-    // 3: not behind NAT
+    // The agent is not behind NAT, so it can advertise one of its own addresses.
     ['a host with one private address advertises it', host, {}, '10.1.2.3', 'interface ens5'],
     ["a container on the host network advertises the host's address", hostNetwork, {}, '10.1.2.3', 'interface ens5'],
     [
@@ -203,7 +203,7 @@ describe('address source priority', () => {
       '10.244.1.5',
       'interface eth0',
     ],
-    // 4: ECS metadata file
+    // The address comes from the ECS metadata file.
     [
       'the address in the ECS metadata file is used',
       { ...bridge, ecsFile: ecsFile('10.3.3.3') },
@@ -225,7 +225,7 @@ describe('address source priority', () => {
       '10.6.6.6',
       'cloud metadata',
     ],
-    // 5: the task endpoint of a bridge task reports only the bridge address
+    // For a bridge task, the ECS task endpoint reports only the container's bridge address, so it must not be used.
     [
       'the task endpoint is not used for a bridge task',
       { ...bridge, ecsTask: ecsTask('bridge', '172.17.0.2'), cloud: ec2('10.6.6.6') },
@@ -233,7 +233,7 @@ describe('address source priority', () => {
       '10.6.6.6',
       'cloud metadata',
     ],
-    // 6-9: clouds
+    // The address comes from the cloud provider's instance metadata.
     [
       'the address in the EC2 metadata is used',
       { ...bridge, cloud: ec2('10.6.6.6') },
@@ -260,7 +260,7 @@ describe('address source priority', () => {
       '172.17.0.2',
       'interface eth0',
     ],
-    // 10: published on a specific address
+    // The gossip port is published on a specific host address.
     [
       'the address that the gossip port is published on is chosen',
       { ...bridge, docker: docker({ publishedPorts: published('10.7.7.7:8301:8301/tcp', '10.7.7.7:8301:8301/udp') }) },
@@ -275,7 +275,7 @@ describe('address source priority', () => {
       '172.17.0.2',
       'interface eth0',
     ],
-    // 11: swarm
+    // The host is a swarm node.
     [
       'the swarm node address is used',
       {
@@ -286,7 +286,7 @@ describe('address source priority', () => {
       '10.99.0.10',
       'swarm node address',
     ],
-    // 13: fall back to the container's address
+    // No other source has an address, so the container's own address is the fallback.
     ['a bridge container without other sources uses its own address', bridge, {}, '172.17.0.2', 'interface eth0'],
   ])('%s', (_title, facts, changes, expected, source) => {
     const decision = decideAdvertise(facts, { ...settings, ...changes });
@@ -294,7 +294,7 @@ describe('address source priority', () => {
     expect(decision.error === null).toBe(expected !== null);
   });
 
-  test("the error uses Consul's wording and lists the addresses", () => {
+  test("the error for multiple private addresses uses Consul's wording and lists them", () => {
     const facts = {
       ...host,
       defaultInterface: null,
@@ -313,7 +313,7 @@ describe('address source priority', () => {
     ]);
   });
 
-  test('exactly one source is chosen for any combination of findings', () => {
+  test('exactly one source is chosen for any combination of probe results', () => {
     const some = fc.constantFrom('10.6.6.6', '127.0.0.1', '0.0.0.0', '169.254.1.1', 'text', '2001:db8::1');
     fc.assert(
       fc.property(fc.constantFrom(host, bridge, hostNetwork, publishedBridge), some, some, (base, file, cloud) => {
@@ -366,15 +366,20 @@ describe('warnings', () => {
       { advertiseAddr: '172.17.0.2' },
       /172\.17\.0\.2 is an address inside the container network/,
     ],
-    ['nothing is published', { ...bridge, docker: docker({}) }, { advertiseAddr: '10.9.9.9' }, /8301 is not published/],
     [
-      'UDP is not published',
+      'the gossip port is not published',
+      { ...bridge, docker: docker({}) },
+      { advertiseAddr: '10.9.9.9' },
+      /8301 is not published/,
+    ],
+    [
+      'the gossip port is not published for UDP',
       { ...bridge, docker: docker({ publishedPorts: published('8301:8301/tcp') }), cloud: ec2('10.6.6.6') },
       {},
       /published for TCP only/,
     ],
     [
-      'published on loopback',
+      'the gossip port is published on loopback only',
       {
         ...bridge,
         docker: docker({ publishedPorts: published('127.0.0.1:8301:8301/tcp', '127.0.0.1:8301:8301/udp') }),
@@ -383,7 +388,7 @@ describe('warnings', () => {
       /published on 127\.0\.0\.1 only/,
     ],
     [
-      'the mode is unknown',
+      'the network mode is unknown',
       { ...bridge, interfaces: [lo, address('eth0', '10.50.0.2/24')] },
       {},
       /network mode is unknown/,
@@ -394,7 +399,12 @@ describe('warnings', () => {
       {},
       /loopback is the only interface/,
     ],
-    ['the token timed out', { ...bridge, metadataTokenTimedOut: true, cloud: absent('x') }, {}, /hop limit of 1/],
+    [
+      'the request for the EC2 metadata token timed out',
+      { ...bridge, metadataTokenTimedOut: true, cloud: absent('x') },
+      {},
+      /hop limit of 1/,
+    ],
     [
       'the engine is rootless',
       {

@@ -149,7 +149,7 @@ describe('the host address', () => {
       'gateway of network shop_default',
     ],
     [
-      'is the bridge address on a host without a network',
+      'is the docker0 address on a host that has no other network interface',
       { ...hostNetwork, interfaces: [lo, address('docker0', '172.17.0.1/16')], defaultInterface: null },
       {},
       '172.17.0.1',
@@ -170,9 +170,9 @@ describe('the host address', () => {
   test.each<[string, EnvironmentFacts, 'everyone' | 'this-host']>([
     ['of a host', host, 'everyone'],
     ['from metadata', { ...compose, cloud: ec2('10.6.6.6') }, 'everyone'],
-    ['of a gateway', compose, 'this-host'],
+    ['of a bridge gateway', compose, 'this-host'],
     [
-      'of a host that has nothing but its bridge',
+      'of a host whose only interface is docker0',
       { ...hostNetwork, interfaces: [lo, address('docker0', '172.17.0.1/16')], defaultInterface: null },
       'this-host',
     ],
@@ -217,7 +217,7 @@ describe('the host address', () => {
       /Multiple private IPv4 addresses/,
       false,
     ],
-  ])('the host address is missing rather than guessed when %s', (_title, facts, reason, waits) => {
+  ])('the host address is reported as missing, not guessed, when %s', (_title, facts, reason, waits) => {
     const { ipv4, ipv6, missing } = decideHostAddress(facts, open);
     expect([ipv4, ipv6]).toEqual([undefined, undefined]);
     expect(missing).toMatchObject({ reason: expect.stringMatching(reason), waits });

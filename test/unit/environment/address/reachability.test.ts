@@ -30,7 +30,7 @@ test('members on a local container network count as this host, and members on th
 });
 
 describe('a member on another host', () => {
-  test('a member on another host causes a warning with a fix if services are registered with a bridge gateway', () => {
+  test('a member on another host causes a warning with a fix if services are registered at the bridge gateway address', () => {
     const { text, fix } = warning(['10.1.2.9'], compose)!;
     expect(text).toContain('10.1.2.9');
     expect(text).toContain('published ports are registered at 172.17.0.1 (gateway of network shop_default)');
@@ -59,7 +59,7 @@ describe('a member on another host', () => {
       { ...publishedBridge, cloud: ec2('10.6.6.6') },
       null,
     ],
-  ])('a member on another host causes no warning when %s', (_title, members, facts, advertiseAddr) => {
+  ])('there is no reachability warning when %s', (_title, members, facts, advertiseAddr) => {
     expect(warning(members, facts, advertiseAddr)).toBeUndefined();
   });
 });

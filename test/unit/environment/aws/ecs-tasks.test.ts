@@ -1,4 +1,5 @@
-// The responses have the format of the ECS agent's introspection endpoint.
+// Tests the lookup of a container's ECS task address. The mock responses have the format of the ECS agent's
+// introspection endpoint.
 import { expect, test } from 'vitest';
 import { ecsTaskAddresses, type HttpRequest } from '../../../../src/environment/index.ts';
 import { VirtualClock } from '../../../helpers/sim/virtual-clock.ts';

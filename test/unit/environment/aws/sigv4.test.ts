@@ -85,7 +85,7 @@ test('the signature matches the ListUsers example from the AWS documentation', (
   );
 });
 
-// This signature is not published. It was computed with botocore 1.43.11.
+// AWS publishes no test case for this request, so the expected signature was computed with botocore 1.43.11.
 test('the Host header includes the port, and the path is encoded twice', () => {
   const request = { method: 'GET', url: 'http://127.0.0.1:4566/a%20b/ሴ', headers: {}, body: '' };
   const { Authorization } = signRequest(request, { ...scope, region: 'eu-west-1', service: 'ec2' }, credentials);

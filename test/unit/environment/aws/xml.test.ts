@@ -26,7 +26,7 @@ test.each([
   ['a second root element', '<a/><b/>', 'a second root element'],
   ['a malformed tag', '<a b></a>', '"<a b></a>"'],
   ['excessive nesting', '<a>'.repeat(1000), 'more than 64 levels'],
-])('%s is rejected', (_, document, reason) => {
+])('XML parsing fails for %s', (_, document, reason) => {
   expect(() => parseXml(document)).toThrow(reason);
 });
 

@@ -107,7 +107,7 @@ describe('the broadcast queue', () => {
     expect(queue.length).toBe(0);
   });
 
-  test('the broadcast queue replaces a message with a newer one of the same name and finishes the old one', () => {
+  test("the broadcast queue replaces a message with a newer one of the same name and calls the old one's onFinished", () => {
     const queue = queueOf(1);
     const finished: string[] = [];
     queue.queue(text(3, 'x'), { name: 'n', onFinished: () => finished.push('x') });
@@ -237,7 +237,7 @@ describe('a suspicion', () => {
       4_000,
     ],
     [
-      'expires immediately on late confirmations',
+      'expires immediately if a confirmation arrives after the shortened timeout has passed',
       4,
       [
         [6_000, 'x'],
@@ -249,7 +249,7 @@ describe('a suspicion', () => {
     expect(run(n, confirmations).firedMs).toBe(firedMs);
   });
 
-  test('a suspicion counts each accuser once, excludes the first and stops at the required number', () => {
+  test('a suspicion accepts one confirmation per member, none from the original accuser, and no more than it needs', () => {
     const { accepted } = run(10, [
       [1, 'first'],
       [2, 'x'],
@@ -261,7 +261,7 @@ describe('a suspicion', () => {
   });
 });
 
-test('a late timer waits for queued packets, and a punctual timer does not', () => {
+test('a timer that fires late after a stall adds a grace period for queued packets, and a timer on schedule does not', () => {
   const clock = new VirtualClock();
   const host = new SimNetwork({ clock, random: new SeededRandom(1) }).host('10.0.0.1');
   const firedMs: number[] = [];
@@ -421,7 +421,7 @@ describe('addresses', () => {
     ['[::1]:80', { name: '', host: '::1', port: 80 }],
     ['[::1]', { name: '', host: '::1', port: 7946 }],
     ['n1/10.0.0.1:80', { name: 'n1', host: '10.0.0.1', port: 80 }],
-  ])('the parser parses the join address %s', (text, expected) => {
+  ])('the join address %s is parsed into name, host and port', (text, expected) => {
     expect(parseJoinAddress(text, 7946)).toEqual(expected);
   });
 

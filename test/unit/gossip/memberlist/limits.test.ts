@@ -36,7 +36,7 @@ function open(packet: Uint8Array, security = plain): { readonly types: number[];
 }
 
 describe('a packet', () => {
-  test('a packet that is truncated yields its complete parts', () => {
+  test('a truncated compound packet yields its complete parts', () => {
     const packet = makeCompound([nackOf(1), nackOf(2), nackOf(3)]);
     expect(open(packet.subarray(0, packet.length - 1))).toEqual({
       types: [11, 11],
@@ -75,7 +75,7 @@ describe('a packet', () => {
     expect(open(makeCompound([packet])).problems).toEqual(['more than 4 layers in a packet']);
   });
 
-  test('a packet is encrypted if there is a keyring, unless verification is disabled', () => {
+  test('with a keyring, packets must be encrypted unless verifyIncoming or verifyOutgoing is disabled', () => {
     const options = { compress: true, crc: true, random: new SeededRandom(1) };
     const sealed = sealPackets([nackOf(1)], encrypted, options)[0]!;
     expect(open(sealed, encrypted).types).toEqual([11]);
@@ -89,7 +89,7 @@ describe('a packet', () => {
     expect(open(broken, encrypted).problems).toEqual(['refused: No installed keys could decrypt the message']);
   });
 
-  test('a packet reserves space for encryption and the label', () => {
+  test('the packet size budget reserves space for encryption and the label', () => {
     expect(packetBudget(1_400, plain, 0)).toBe(1_398);
     expect(packetBudget(1_400, encrypted, 100)).toBe(1_269);
     expect(packetBudget(1_400, { ...plain, label: Buffer.from('blue') }, 0)).toBe(1_392);

@@ -39,7 +39,7 @@ function aliveOf(
   });
 }
 
-test('a single member sets no timers and starts them when a peer joins', async () => {
+test('a member without peers sets no timers, and starts them when a peer joins', async () => {
   const pool = new Pool(seed);
   const [a, b] = [await pool.add('a'), await pool.add('b')];
   await pool.clock.advance(60_000);
@@ -114,7 +114,7 @@ describe('joining', () => {
     expect(b.memberlist.numRecords).toBe(1);
   });
 
-  test('joining ignores an alive message that the delegate rejects', async () => {
+  test('an alive message that the delegate rejects is ignored', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { delegate: { notifyAlive: ({ name }) => (name === 'b' ? 'not today' : null) } });
     const b = await pool.add('b');
@@ -124,7 +124,7 @@ describe('joining', () => {
     expect(a.log.join('\n')).toContain('not today');
   });
 
-  test('joining ignores members outside the allowed networks', async () => {
+  test('members and senders outside the allowed networks are ignored', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a', { allowedNetworks: ['10.0.0.0/24'] });
     const send = await rawSender(pool);
@@ -141,21 +141,21 @@ describe('joining', () => {
 });
 
 describe('leaving', () => {
-  test('leaving marks the member as left everywhere while it keeps responding', async () => {
+  test('a member that leaves is marked as left on all nodes, although it is still running', async () => {
     const pool = new Pool(seed);
     const [a, b, c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     await pool.settle(c.memberlist.leave(5_000));
     await pool.clock.advance(1_000);
     expect([stateOf(a, 'm2'), stateOf(b, 'm2'), stateOf(c, 'm2')]).toEqual(['left', 'left', 'left']);
     expect(a.events.at(-1)).toBe('left m2');
-    // An alive message cannot bring it back into the pool.
+    // An alive message about the member that left must not change its own state back to alive.
     const send = await rawSender(pool);
     send(c, aliveOf('m2', 99, { Addr: Uint8Array.of(10, 0, 0, 3) }));
     await pool.clock.advance(1_000);
     expect(stateOf(c, 'm2')).toBe('left');
   });
 
-  test('leaving returns immediately without peers and times out when they are unreachable', async () => {
+  test('leave returns immediately without peers, and times out if the peers are unreachable', async () => {
     const alone = new Pool(seed);
     await (await alone.add('a')).memberlist.leave(5_000);
     const pool = new Pool(seed);
@@ -195,13 +195,14 @@ describe('leaving', () => {
 });
 
 describe('failure detection', () => {
-  test('failure detection detects a crash within the suspicion timeout and notifies the delegate', async () => {
+  test('a crashed member is declared dead within 4 to 8 s, and the delegate is notified', async () => {
     const pool = new Pool(seed);
     const [a, b, c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
     const startMs = pool.clock.monotonicMs();
     await pool.clock.advanceUntil(() => stateOf(a, 'm2') === 'dead' && stateOf(b, 'm2') === 'dead', 60_000);
-    // The suspicion lasts 4 s and follows a 1 s probe, which starts within a 2 s round.
+    // Detection takes at least the 4 s suspicion timeout. Before that come up to 2 s until the member is probed and the
+    // 1 s probe itself.
     expect(pool.clock.monotonicMs() - startMs).toBeGreaterThanOrEqual(4_000);
     expect(pool.clock.monotonicMs() - startMs).toBeLessThanOrEqual(4_000 + 4_000);
     expect(a.events.at(-1)).toBe('dead m2');
@@ -231,7 +232,7 @@ describe('failure detection', () => {
     expect(a.events.slice(-2)).toEqual(['dead m2', 'join m2']);
   });
 
-  test("failure detection protects a dead member's name from other addresses until the reclaim time", async () => {
+  test("another address can take a dead member's name only after the reclaim time", async () => {
     const pool = new Pool(seed, { profile: { deadNodeReclaimMs: 10_000 } });
     const [a, , c] = (await pool.grow(3)) as [PoolMember, PoolMember, PoolMember];
     c.host.crash();
@@ -279,7 +280,8 @@ describe('failure detection', () => {
     accuse('m2', 1);
     await pool.clock.advance(3_500);
     expect(stateOf(a, b.name)).toBe('suspect');
-    // If these counted as confirmations, the suspicion would expire at its 4 s minimum.
+    // These messages have a new incarnation. If they counted as confirmations of the first suspicion, it would expire
+    // at its 4 s minimum.
     accuse('m3', 2);
     accuse('m4', 2);
     await pool.clock.advance(1_000);
@@ -319,7 +321,7 @@ describe('messages about the local node', () => {
     expect(b.memberlist.member('m0')).toMatchObject({ state: 'alive', incarnation: 51 });
   });
 
-  test('messages about the local node get a rate-limited direct refutation, even when they are outdated', async () => {
+  test('an accusation against the local node gets a rate-limited refutation sent directly to the accuser, even if it is outdated', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const receivedIncarnations: number[] = [];
@@ -337,7 +339,10 @@ describe('messages about the local node', () => {
     );
     const send = (packet: Uint8Array): void => socket.send(packet, { address: a.address, port });
     let incarnation = 1;
-    /** Announces the accuser as alive, because it does not respond to pings, and waits for gossip to settle. */
+    /**
+     * Announces the accuser `x` as alive and waits for gossip to settle. The test repeats this because `x` does not
+     * respond to pings and would be declared dead.
+     */
     const announceAccuser = async (): Promise<void> => {
       send(aliveOf('x', incarnation++, { Addr: Uint8Array.of(10, 9, 9, 9) }));
       await pool.clock.advance(2_500);
@@ -361,7 +366,7 @@ describe('messages about the local node', () => {
     expect(a.memberlist.localMember.incarnation).toBe(2);
   });
 
-  test('alive messages about the local node are refuted if their metadata differs, but not if they are echoes', async () => {
+  test('an alive message about the local node is refuted if its metadata differs, but not if it repeats the current state', async () => {
     const pool = new Pool(seed);
     const a = await pool.add('a');
     const send = await rawSender(pool);
@@ -510,7 +515,7 @@ describe('encryption', () => {
   });
 });
 
-test('a label keeps pools apart', async () => {
+test('members with different labels cannot join each other', async () => {
   const pool = new Pool(seed);
   const [a, b] = [await pool.add('a', { label: 'blue' }), await pool.add('b', { label: 'blue' })];
   expect((await pool.join(b, a)).joined).toBe(1);
@@ -534,7 +539,10 @@ describe('unusual encodings', () => {
     readFileSync(join(import.meta.dirname, '../../../fixtures/gossip/msgpack-tolerance.json'), 'utf8'),
   ) as readonly Partial<Vector>[];
   const recorded = vectors.filter((vector): vector is Vector => vector.hex !== undefined);
-  /** Portolan is stricter here: it does not forward version bytes that would crash other members. */
+  /**
+   * The recorded cases that memberlist accepts but Portolan rejects, because forwarding their version bytes would crash
+   * other members.
+   */
   const rejectedByPortolan = new Set(['vsn-nil']);
 
   test.each(recorded.map((vector) => [vector.name, vector] as const))(

@@ -53,7 +53,7 @@ export class Pool {
     });
   }
 
-  /** Starts a member; `at` reuses an address. */
+  /** Starts a member at a new address, or at the address `at` if it is given. */
   async add(name: string, options: MemberOptions = {}, at?: string): Promise<PoolMember> {
     const number = at === undefined ? ++this.#addresses : 0;
     const address = at ?? `10.${number >> 16}.${(number >> 8) & 255}.${number & 255}`;

@@ -7,7 +7,7 @@ test.each([
   [100, true],
   [0, false],
   [-1, false],
-])('whether a ticker with an interval of %i ms ticks is %s', async (intervalMs, ticks) => {
+])('a ticker runs its task only if the interval is positive (%i ms: %s)', async (intervalMs, ticks) => {
   const clock = new VirtualClock();
   let hasTicked = false;
   const task = { intervalMs: () => intervalMs, isNeeded: () => !hasTicked, tick: () => void (hasTicked = true) };

@@ -81,7 +81,8 @@ function reencode(message: Uint8Array): Uint8Array {
   if (type === messageType.compound) return makeCompound(splitCompound(body).parts.map(reencode));
   if (type === messageType.compress) {
     const inner = reencode(expandMessage(body, limit));
-    // The recordings contain LZW data both with and without a leading clear code. The content is the same.
+    // The recordings contain LZW data both with and without a leading clear code, so the second form is tried if the
+    // first does not match.
     const compressed = compressMessage(inner);
     return hexOf(compressed) === hexOf(message) ? compressed : compressMessage(inner, { leadingClear: true });
   }
@@ -108,7 +109,8 @@ function securityOf(vector: Vector): Security {
     keyring: vector.keys === undefined ? undefined : new Keyring(vector.keys.map(({ hex }) => bytesOf(hex))),
     verifyIncoming: true,
     verifyOutgoing: true,
-    // A reply on a stream carries no label header, but is authenticated with it.
+    // The label is needed even for a stream reply, which has no label header, because the label is part of the
+    // authenticated data.
     label: Buffer.from(vector.label ?? '', 'utf8'),
   };
 }
@@ -130,7 +132,7 @@ describe('packets', () => {
       message = plain;
     }
     const checked = message[0] === messageType.crc ? checkCrc(message) : message;
-    // A user message in a packet has no memberlist encoding. Its bytes belong to Serf.
+    // A user message in a packet is opaque Serf data with no memberlist encoding, so it is not re-encoded.
     const built = checked[0] === messageType.user ? checked : reencodePacket(checked);
     const framed = message[0] === messageType.crc ? addCrc(built) : built;
     expect(hexOf(framed)).toBe(hexOf(message));

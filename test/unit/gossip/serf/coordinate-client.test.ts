@@ -24,7 +24,7 @@ const [printed, sequence] = JSON.parse(readFileSync(path, 'utf8')) as [
 ];
 
 describe('a coordinate', () => {
-  test('a coordinate has the distance that the recorded agent printed', () => {
+  test('the distance between two coordinates matches the value that Consul printed in the recording', () => {
     expect(coordinateDistance(printed.a, printed.b)).toBeCloseTo(printed.computedSeconds, 15);
   });
 

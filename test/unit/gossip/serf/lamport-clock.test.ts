@@ -14,7 +14,7 @@ test('a Lamport clock advances when it is incremented or witnesses a later time'
   expect(clock.time).toBe(3);
 });
 
-test('a clock saturates at the largest safe integer', () => {
+test('a Lamport clock stops at the largest safe integer', () => {
   const clock = new LamportClock();
   clock.witness(Number.MAX_SAFE_INTEGER);
   expect(clock.increment()).toBe(Number.MAX_SAFE_INTEGER);

@@ -19,7 +19,7 @@ describe('the buffer of recent messages', () => {
     expect(recent.slots[5]).toEqual({ lTime: 5 + recentBufferSize, messages: ['b'] });
   });
 
-  test('the buffer drops messages older than the buffer', () => {
+  test('the buffer drops a message whose Lamport time is more than the buffer size behind the clock', () => {
     const recent = ring();
     expect(recent.add(10, 'a', 10 + recentBufferSize)).toBe(true);
     expect(recent.add(9, 'a', 10 + recentBufferSize)).toBe(false);
@@ -33,7 +33,7 @@ describe('the buffer of recent messages', () => {
     expect(recent.add(7, 'a', 8)).toBe(true);
   });
 
-  test('the buffer limits the number of messages per time', () => {
+  test('the buffer holds at most 256 messages per Lamport time', () => {
     const recent = ring();
     for (let i = 0; i < 1000; i++) recent.add(5, `${i}`, 6);
     expect(recent.slots[5]!.messages.length).toBe(256);
@@ -50,8 +50,8 @@ describe('the buffer of recent messages', () => {
           clockTime = Math.max(clockTime, lTime + 1);
           if (!recent.add(lTime, text, clockTime)) continue;
           const id = `${lTime} ${text}`;
-          // An old message looks new only if another time has reused its slot in the meantime. Serf behaves the same
-          // way.
+          // A duplicate is allowed only if a message with another Lamport time has overwritten its slot in the
+          // meantime. Serf behaves the same way.
           if (delivered.has(id))
             expect(messages.some(([other]) => other !== lTime && (other - lTime) % 512 === 0)).toBe(true);
           delivered.add(id);

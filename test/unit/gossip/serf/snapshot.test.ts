@@ -89,7 +89,7 @@ describe('writing a snapshot', () => {
     expect(clock.pendingTimers).toBe(0);
   });
 
-  test('writing a snapshot records only the clocks after a leave', async () => {
+  test('after a leave, only clock changes are appended to the snapshot', async () => {
     const { file, snapshot } = setUp();
     snapshot.memberAlive('a', '10.0.0.1:1');
     await snapshot.leave();
@@ -121,16 +121,13 @@ describe('writing a snapshot', () => {
     expect(replay(file.text)).toMatchObject({ alive: { stays: '10.0.0.9:1' }, eventTime: 19_999 });
   });
 
-  test.each([false, true])(
-    'writing a snapshot preserves a leave across compaction (rejoin: %s)',
-    async (rejoinAfterLeave) => {
-      const { file, snapshot } = setUp({ rejoinAfterLeave });
-      snapshot.memberAlive('a', '10.0.0.1:1');
-      await snapshot.leave();
-      for (let i = 1; i < 20_000; i++) snapshot.recordEvent(i);
-      expect(Object.keys(replay(file.text, rejoinAfterLeave).alive)).toEqual(rejoinAfterLeave ? ['a'] : []);
-    },
-  );
+  test.each([false, true])('compaction preserves a recorded leave (rejoin: %s)', async (rejoinAfterLeave) => {
+    const { file, snapshot } = setUp({ rejoinAfterLeave });
+    snapshot.memberAlive('a', '10.0.0.1:1');
+    await snapshot.leave();
+    for (let i = 1; i < 20_000; i++) snapshot.recordEvent(i);
+    expect(Object.keys(replay(file.text, rejoinAfterLeave).alive)).toEqual(rejoinAfterLeave ? ['a'] : []);
+  });
 
   test('writing a snapshot repairs a file that was truncated by a crash', () => {
     const { file, snapshot } = setUp({ text: 'alive: a 10.0.0.1:1\nalive: b 10.0' });

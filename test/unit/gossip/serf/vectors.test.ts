@@ -104,7 +104,8 @@ function roundTrip(message: Uint8Array): { readonly serfType: number; readonly f
   const shape = messageShapes[type] as Shape<unknown>;
   expect(shape, `type ${type}`).toBeDefined();
   const fields = decodeShape(shape, message.subarray(1));
-  // This is the only field that is sent as empty rather than nil. Decoding does not distinguish the two.
+  // The key of a key request is the only field that is sent as empty bytes rather than nil. Decoding returns null for
+  // both, so the empty bytes are restored before re-encoding.
   const written = type === messageType.keyRequest ? { Key: (fields as { Key: null }).Key ?? new Uint8Array() } : fields;
   expect(Buffer.from(encodeMessage(type, shape, written)).toString('hex')).toBe(Buffer.from(message).toString('hex'));
   const { Payload, Name } = (fields ?? {}) as { readonly Payload?: Uint8Array | null; readonly Name?: string };
@@ -162,7 +163,8 @@ describe('recorded push/pull states', () => {
       const [recorded] = described(vector.decoded) as { fields: Record<string, unknown> }[];
       const { Events, ...rest } = recorded!.fields;
       expect(state).toMatchObject(rest);
-      // Real Serf nodes send all slots. They also accept a missing list, but that cannot be re-encoded identically.
+      // Real Serf nodes send all 512 event slots. Recordings that were sent to them have a nil list, which cannot be
+      // re-encoded identically, so the byte comparison is skipped for those.
       expect(Events === null).toBe(vector.direction === 'to-real-peer');
       if (Events === null) return;
       expect(state.Events.length).toBe(512);

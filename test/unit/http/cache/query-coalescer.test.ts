@@ -1,4 +1,5 @@
-// Tests the coalescing of identical blocking queries.
+// Tests the coalescing of identical blocking queries. The first client (the leader) makes the RPC, and the others (the
+// waiters) share its response.
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { CacheGeneration } from '../../../../src/lib/index.ts';
 import type { QueryOptions } from '../../../../src/model/index.ts';
@@ -141,7 +142,8 @@ test('a query that arrives after a write does not get a response from before the
   const second = new Client(harness);
   clients.push(second);
   await second.warmUp();
-  // The first client's response may already have been computed.
+  // The write may have happened after the first client's response was computed, so the second client must not share
+  // that response.
   cacheGeneration.clusterChanged();
   second.send(getRequestText(blockingPath));
   await waitForRpcs(2);
@@ -161,7 +163,7 @@ test('queries that arrive after a write are coalesced with each other', async ()
   expect(bodyOf(await before!.nextResponse())).toBe('of 6');
 });
 
-test('a waiter whose leader times out does not join a newer shared query', async () => {
+test('a waiter whose leader times out makes its own RPC instead of joining a newer shared query', async () => {
   const [first] = await blocked(1);
   await harness.clock.advance(3_000);
   const left = new Client(harness);
@@ -215,7 +217,7 @@ test('a waiter gets no timeout response before its own wait time expires', async
   for (const client of late) expect(bodyOf(await client.nextResponse())).toBe('of 5');
 });
 
-test("a lower index is delivered to all waiters immediately, even after the leader's wait time", async () => {
+test("a response with a lower index than requested is delivered to all waiters immediately, even after the leader's wait time", async () => {
   const [early] = await blocked(1);
   await harness.clock.advance(3_000);
   const late = new Client(harness);
@@ -253,9 +255,9 @@ test('a waiter that half-closes its connection stops waiting', async () => {
   expect([bodyOf(await first!.nextResponse()), half!.received]).toEqual(['of 6', '']);
 });
 
-test('a waiter that half-closes right after its request gets an immediately available response', async () => {
+test('a waiter that half-closes its connection still gets a response if the index has already changed', async () => {
   const [first, half] = await blocked(2);
-  // The leader is about to be woken by this change.
+  // The index has changed, but the leader's blocked RPC has not returned yet.
   current = 6;
   half!.socket.end();
   expect(bodyOf(await half!.nextResponse())).toBe('of 6');

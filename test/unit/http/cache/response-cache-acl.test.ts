@@ -59,7 +59,10 @@ async function token(wanted: Partial<ACLToken> = {}): Promise<ACLToken> {
   });
 }
 
-/** Returns a client whose connection uses the fast path. */
+/**
+ * Returns a GET function for a client with this token. Three initial requests attach the response cache to its
+ * connection.
+ */
 async function client(secret: string): Promise<(path?: string) => Promise<string>> {
   const created = new Client(harness);
   clients.push(created);

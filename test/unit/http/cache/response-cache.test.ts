@@ -79,7 +79,7 @@ test('identical requests make one RPC and get the same bytes', async () => {
 test.each([
   [200_000, 1],
   [300_000, 3],
-])('three responses of %i bytes make %i RPCs', async (bytes, times) => {
+])('only small responses are cached: three requests for %i bytes make %i RPCs', async (bytes, times) => {
   value = 'x'.repeat(bytes);
   expect(await countRpcs('/v1/kv/a?raw')).toBe(times);
 });
@@ -100,7 +100,8 @@ test('cached responses are counted in the metrics', async () => {
   const before = harness.samples.length;
   for (let count = 0; count < 5; count++) await requester.get('/v1/kv/a');
   expect(harness.samples.slice(before)).toEqual(Array.from({ length: 5 }, () => 'http.GET.v1.kv._'));
-  // The first query would be counted by the Raft server, which this test does not have.
+  // Only the four cache hits are counted. The first query would be counted by the Raft server, which this test does not
+  // have.
   expect(harness.counts).toEqual({ 'rpc.query': 4 });
 });
 
@@ -111,7 +112,7 @@ describe('cache invalidation', () => {
     ['while this server is not the leader', () => void (isLeader = false)],
     ['after a reload', () => harness.server.reload({ ...settings, responseHeaders: { 'X-New': 'yes' } })],
   ])('a cached response is not served %s', async (_, change) => {
-    // Both clients get the cached response first. They also share the one that replaces it.
+    // Two clients are used to check that the invalidation applies to every connection that got the cached response.
     const [one, other] = [await client(), await client()];
     for (const requester of [one, other, one, other]) expect(bodyOf(await requester.get('/v1/kv/a?raw'))).toBe('one');
     value = 'two';
@@ -154,7 +155,7 @@ describe('cache bypass', () => {
     expect(await countRpcs('/v1/kv/a', '', loud)).toBe(3);
   });
 
-  test('the cache is bypassed for configured headers that Node.js also generates', async () => {
+  test('the cache is bypassed if a configured response header, such as Date, is one that Node.js also generates', async () => {
     const other = await started({ responseHeaders: { Date: 'any' } });
     expect(await countRpcs('/v1/kv/a', '', other)).toBe(3);
   });
@@ -183,18 +184,21 @@ test('the second request of a connection can be served from the cache', async ()
 test.each([
   ['the body', 'PUT /v1/kv/b HTTP/1.1\r\nHost: h\r\nContent-Length: 38\r\n\r\n'],
   ['a header', 'GET /v1/kv/none HTTP/1.1\r\nHost: h\r\nX: '],
-])('cached request bytes are not served when they are %s of an unfinished request', async (_, begun) => {
-  const known = getRequestText('/v1/kv/a?raw');
-  await (await client()).get('/v1/kv/a?raw');
-  const requester = new Client(harness);
-  clients.push(requester);
-  requester.send(known + begun);
-  expect(bodyOf(await requester.nextResponse())).toBe('one');
-  requester.send(known);
-  expect(bodyOf(await requester.nextResponse())).not.toBe('one');
-});
+])(
+  'bytes that match a cached request get no cached response when they arrive as %s of an unfinished request',
+  async (_, begun) => {
+    const known = getRequestText('/v1/kv/a?raw');
+    await (await client()).get('/v1/kv/a?raw');
+    const requester = new Client(harness);
+    clients.push(requester);
+    requester.send(known + begun);
+    expect(bodyOf(await requester.nextResponse())).toBe('one');
+    requester.send(known);
+    expect(bodyOf(await requester.nextResponse())).not.toBe('one');
+  },
+);
 
-test('an omitted space that hides one byte of the next request does not break parsing', async () => {
+test("a request without a space after a header's colon is parsed correctly when the first byte of the next request arrives with it", async () => {
   const requester = new Client(harness);
   clients.push(requester);
   requester.send(`${getRequestText('/v1/kv/a?raw').replace(': ', ':')}G`);
@@ -234,7 +238,7 @@ test('the size limit of the cache includes the requests', () => {
   const cache = new ResponseCache({ cacheGeneration, clock: harness.clock, logger, options: () => settings });
   const bytesOf = (name: number): Buffer => Buffer.from(getRequestText(`/v1/kv/${name}/${'x'.repeat(3900)}`));
   const generation = cacheGeneration.ofCluster(false)!;
-  // The responses alone take about 8 MiB.
+  // The responses alone take about 8 MiB, which would fit. The first entry is evicted only if the requests count too.
   for (let name = 0; name < 4000; name++) {
     const bytes = bytesOf(name);
     const rawRequest = { bytes, text: bytes.toString('latin1'), waitedMs: 0, wasWaiter: false };

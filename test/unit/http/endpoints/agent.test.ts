@@ -125,7 +125,7 @@ describe('registration', () => {
     expect(got.body.startsWith(`Request decode failed: json: cannot unmarshal ${kind} into Go `)).toBe(true);
   });
 
-  test('a standalone check is identified by ID, and trailing text is ignored', async () => {
+  test('check registration reads the check ID from the ID field and ignores text after the JSON body', async () => {
     const { put, agentCalls } = await start();
     await put('/v1/agent/check/register', '{"ID":"i","Name":"n","Args":["true"],"Interval":"10s"} and so on');
     expect(agentCalls).toEqual([
@@ -202,7 +202,7 @@ describe('updates', () => {
 });
 
 describe('reads', () => {
-  test('services have no indexes, and lists and maps are never null', async () => {
+  test('listed services have no Raft indexes, and their lists and maps are never null', async () => {
     const harness = await start();
     withService(harness);
     const got = await harness.get('/v1/agent/services');
@@ -356,7 +356,7 @@ describe('reads', () => {
     const received = await receiveUntil(port, request, '"t2"}\n');
     expect(received).toContain('{"Timestamp":"t1"}\n');
     await vi.waitFor(() => expect(listeners.size).toBe(0));
-    // Consul 1.8 clients get a 404, as from Consul 1.8.
+    // A request without the Content-Type header of newer clients gets a 404, as it would from Consul 1.8.
     expect(await get('/v1/agent/metrics/stream')).toMatchObject({ status: 404, body: '' });
   });
 
@@ -406,7 +406,7 @@ describe('health of a local service', () => {
     ['passing', [check(), check({ CheckID: 'other', ServiceID: 'db', Status: 'critical' })], 200],
     ['maintenance', [check({ CheckID: '_service_maintenance:web-1', Status: 'critical' })], 503],
     ['maintenance', [check({ CheckID: '_node_maintenance', ServiceID: '', Status: 'critical' })], 503],
-  ])('a service with the status %s gets the matching response', async (word, checks, status) => {
+  ])('a service with the status %s gets the matching HTTP status code and body', async (word, checks, status) => {
     const harness = await start();
     withService(harness, ...checks);
     for (const path of ['id/web-1', 'name/web']) {

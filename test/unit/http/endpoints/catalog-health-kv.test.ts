@@ -242,7 +242,7 @@ describe('health/service', () => {
 });
 
 describe('catalog', () => {
-  test('a registration reaches the servers in wire form', async () => {
+  test('a registration is sent to the servers with canonical field names and default values', async () => {
     const { put, calls } = await start({ 'Catalog.Register': () => null });
     const got = await put('/v1/catalog/register?token=t', {
       node: 'n',
@@ -320,7 +320,7 @@ describe('catalog', () => {
     expect((await get('/v1/catalog/node-services/n2')).body).toBe('{"Node":null,"Services":null}');
   });
 
-  test('services are sorted by name, and a filter is ignored', async () => {
+  test('catalog/services returns the services with their tags and ignores ?filter', async () => {
     const { get, calls } = await start({
       'Catalog.ListServices': () => ({
         ...meta,
@@ -405,11 +405,14 @@ describe('kv', () => {
     ['p?keys&separator=/&seperator=-', 'p', '/', 200, '["a"]'],
     ['p?keys&seperator=-', 'p', '-', 200, '["a"]'],
     ['p?recurse&keys', 'p', '', 200, '["a"]'],
-  ])('the keys are listed for %s', async (path, Prefix, Seperator, status, body) => {
-    const { get, calls } = await start({ 'KVS.ListKeys': () => ({ ...meta, Keys: ['a'] }) });
-    expect(await get(`/v1/kv/${path}`)).toMatchObject({ status, body });
-    expect(calls[0]!.request).toEqual({ Datacenter: 'dc1', Prefix, Seperator });
-  });
+  ])(
+    'GET /v1/kv/%s lists keys with the expected prefix and separator',
+    async (path, Prefix, Seperator, status, body) => {
+      const { get, calls } = await start({ 'KVS.ListKeys': () => ({ ...meta, Keys: ['a'] }) });
+      expect(await get(`/v1/kv/${path}`)).toMatchObject({ status, body });
+      expect(calls[0]!.request).toEqual({ Datacenter: 'dc1', Prefix, Seperator });
+    },
+  );
 
   test('an empty key list is a 404 below a prefix and [] at the root', async () => {
     const { get } = await start({ 'KVS.ListKeys': () => ({ ...meta, Keys: null }) });
@@ -443,7 +446,7 @@ describe('kv', () => {
     ['DELETE', '', { Op: 'delete', DirEnt: { Key: 'a' } }, false, 'true'],
     ['DELETE', '?recurse', { Op: 'delete-tree', DirEnt: { Key: 'a' } }, false, 'true'],
     ['DELETE', '?cas=0', { Op: 'delete-cas', DirEnt: { Key: 'a', ModifyIndex: 0 } }, false, 'false'],
-  ])('the request %s a%s is converted to the expected RPC', async (method, query, request, applied, body) => {
+  ])('the request %s /v1/kv/a%s is converted to the expected RPC', async (method, query, request, applied, body) => {
     const { send, calls } = await start({ 'KVS.Apply': () => applied });
     const got = await send(method, `/v1/kv/a${query}`, { body: method === 'PUT' ? 'v' : '' });
     expect([got.status, got.body]).toEqual([200, body]);
@@ -461,7 +464,7 @@ describe('kv', () => {
       500,
       'strconv.ParseUint: parsing "18446744073709551616": value out of range',
     ],
-  ])('the request %s a%s is rejected', async (method, query, status, body) => {
+  ])('the request %s /v1/kv/a%s is rejected', async (method, query, status, body) => {
     const { send, calls } = await start();
     expect(await send(method, `/v1/kv/a${query}`, { body: method === 'PUT' ? 'v' : '' })).toMatchObject({
       status,

@@ -1,4 +1,5 @@
-// Tests that `/v1/discovery-chain/` decodes overrides as loosely as config entries.
+// Tests that `/v1/discovery-chain/` decodes overrides with the same type conversions and field aliases as config
+// entries.
 import { afterEach, expect, test } from 'vitest';
 import { meta, start, stopAll } from '../harness.ts';
 

@@ -113,7 +113,7 @@ describe('intentions as service-intentions config entries', () => {
     expect(single.store.intentions.list().result).toContainEqual(before);
   });
 
-  test('each source moves from its old rule to its new rule in one write', async () => {
+  test('rewriting an entry applies creates, then updates, then deletes, so that no source temporarily gets the wrong rule', async () => {
     await http.put('/v1/config', {
       ...entry,
       Sources: [
@@ -173,7 +173,7 @@ describe('intentions as service-intentions config entries', () => {
       'Permissions: rules that match',
     ],
     [{ Sources: [{ Name: 'a', Peer: 'east', Action: 'deny' }] }, 'invalid config key "Sources[0].Peer"'],
-  ])('%j is rejected and changes nothing', async (wrong, problem) => {
+  ])('an entry with %j is rejected and changes nothing', async (wrong, problem) => {
     await http.put('/v1/config', entry);
     const response = await http.put('/v1/config', { ...entry, ...wrong });
     expect(response).toMatchObject({ status: 400, body: expect.stringContaining(problem) as string });

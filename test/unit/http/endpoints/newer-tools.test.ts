@@ -192,7 +192,7 @@ test('the autopilot state lists the servers by ID', async () => {
 test.each([
   ['', {}],
   ['?id=s2', { ID: 's2' }],
-])('leadership is transferred%s', async (query, fields) => {
+])('POST transfer-leader%s calls the RPC with the given target, if any', async (query, fields) => {
   http = await start({ 'Operator.TransferLeader': () => ({ Success: true }) });
   const response = await http.send('POST', `/v1/operator/raft/transfer-leader${query}`);
   expect(response).toMatchObject({ status: 200, body: '{"Success":true}' });
@@ -258,7 +258,7 @@ describe('templated policies', () => {
     expect(all['builtin/dns']).toMatchObject({ Schema: '' });
   });
 
-  // A current Go client capitalizes the field name, and sends null if there are no variables.
+  // The bodies cover what a current Go client sends: a capitalized field name, and null if there are no variables.
   test.each([
     ['builtin/service', '{"Name":"web"}', 'service:write', 'web'],
     ['builtin/node', '{"name":"n7"}', 'node:write', 'n7'],

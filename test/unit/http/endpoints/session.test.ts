@@ -91,7 +91,7 @@ describe('sessions', () => {
     );
   });
 
-  test('sessions are read with the ID in both RPC fields, and the read can block', async () => {
+  test('a session read sends the ID as both SessionID and Session, and can block', async () => {
     const { get, calls } = await start({ 'Session.Get': () => ({ ...meta, Sessions: null }) });
     const reply = await get(`/v1/session/info/${id}?index=5&wait=1s&token=t`);
     expect([reply.status, reply.body]).toEqual([200, '[]']);
@@ -112,13 +112,13 @@ describe('sessions', () => {
     expect(calls[0]?.request).toEqual({ Datacenter: 'dc1', Node: 'n 1' });
   });
 
-  test('sessions are destroyed', async () => {
+  test('session/destroy sends a destroy operation with the session ID', async () => {
     const { put, calls } = await start({ 'Session.Apply': () => '' });
     expect((await put(`/v1/session/destroy/${id}`)).body).toBe('true');
     expect(calls[0]?.request).toEqual({ Datacenter: 'dc1', Op: 'destroy', Session: { ID: id } });
   });
 
-  test('sessions are renewed, or get a 404 if they do not exist', async () => {
+  test('session/renew returns the session, or a 404 if it does not exist', async () => {
     const { put, calls } = await start({
       'Session.Renew': ({ SessionID }: { SessionID: string }) => ({
         ...meta,

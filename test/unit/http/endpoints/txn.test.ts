@@ -27,11 +27,11 @@ describe('the RPC', () => {
     ['a service write', [{ Service: { Verb: 'set' } }], true],
     ['a check write', [{ Check: { Verb: 'delete' } }], true],
     [
-      'several operations in one object, of which the first kind applies',
+      'two operations in one object, of which only the KV read counts',
       [{ Node: { Verb: 'set' }, KV: { Verb: 'get' } }],
       false,
     ],
-  ])('the RPC of a transaction is chosen correctly for %s', async (_, ops, writes) => {
+  ])('a transaction with %s uses Txn.Apply if it writes and Txn.Read otherwise', async (_, ops, writes) => {
     const { put, calls } = await start({ 'Txn.Apply': done, 'Txn.Read': read });
     const reply = await put('/v1/txn?dc=dc2&token=t&stale', ops);
     expect(calls[0]?.method).toBe(writes ? 'Txn.Apply' : 'Txn.Read');
@@ -45,7 +45,7 @@ describe('the RPC', () => {
     );
   });
 
-  test('the RPC of a transaction carries complete records', async () => {
+  test('the transaction RPC contains complete records, with defaults for omitted fields', async () => {
     const { put, calls } = await start({ 'Txn.Apply': done });
     await put(
       '/v1/txn',
@@ -145,7 +145,7 @@ describe('invalid requests', () => {
     [JSON.stringify(Array.from({ length: 65 }, () => ({}))), 413, 'Transaction contains too many operations (65 > 64)'],
     [set('eHh4eHh4eHh4eHg='), 413, 'Value for key "k" is too large (11 > 10 bytes)'],
     [' '.repeat(401), 413, `Request body(401 bytes) too large, max size: 400 bytes. ${docs}`],
-  ])('%.40s is rejected', async (body, status, text) => {
+  ])('the transaction body %.40s is rejected', async (body, status, text) => {
     const { put } = await start({}, { kvMaxValueSize: 10, txnMaxRequestSize: 400 });
     const reply = await put('/v1/txn', body);
     expect(reply.status).toBe(status);
@@ -178,7 +178,7 @@ describe('responses', () => {
     ]);
   });
 
-  test('null lists stay null', async () => {
+  test('null lists in transaction results are encoded as null', async () => {
     const index = { CreateIndex: 1, ModifyIndex: 2 };
     const KV = { LockIndex: 0, Key: '\u00c3\u00a9', Flags: 2n ** 64n - 1n, Value: null, Session: '', ...index };
     const Service = {

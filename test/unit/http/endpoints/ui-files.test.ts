@@ -25,7 +25,7 @@ describe('files in ui_dir', () => {
   test.each([
     ['/ui/', 'text/html; charset=utf-8', '<p>start</p>'],
     ['/ui/assets/app.js', 'text/javascript; charset=utf-8', 'run()'],
-    // A client-side route of the UI.
+    // Paths that name no file inside ui_dir get index.html, because they may be client-side routes of the UI.
     ['/ui/dc1/services', 'text/html; charset=utf-8', '<p>start</p>'],
     ['/ui/assets/', 'text/html; charset=utf-8', '<p>start</p>'],
     ['/ui/link', 'text/html; charset=utf-8', '<p>start</p>'],
@@ -34,7 +34,7 @@ describe('files in ui_dir', () => {
     expect([got.status, got.headers['Content-Type'], got.body]).toEqual([200, type, body]);
   });
 
-  test('files in ui_dir are not served from outside the directory', async () => {
+  test('a path that escapes ui_dir is redirected instead of served', async () => {
     const { get } = await serve();
     expect(await get('/ui/%2e%2e%2fsecret')).toMatchObject({ status: 301, headers: { Location: '/secret' } });
   });

@@ -1,4 +1,5 @@
-// Tests `/v1/internal/ui/summary` with the summary RPC and with the fallback to readable records.
+// Tests `/v1/internal/ui/summary`, both with the Internal.Summary RPC and with the fallback that builds the summary
+// from node and service dumps.
 import { afterEach, expect, test, vi } from 'vitest';
 import type { AgentAcl, RegistratorApi, SummaryView } from '../../../../src/http/index.ts';
 import { CallError } from '../../../../src/model/index.ts';
@@ -22,7 +23,7 @@ test("the endpoint returns the servers' summary as compact JSON with its index",
 });
 
 test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])(
-  'the endpoint falls back to the records after the error %s',
+  'the endpoint falls back to node and service dumps after the error %s',
   async (message) => {
     const { get, calls } = await start({
       'Internal.Summary': () => {
@@ -39,7 +40,7 @@ test.each([`rpc: can't find method Internal.Summary`, 'Permission denied'])(
       Services: [{ Name: 'web', Instances: 1, Nodes: 1, Tags: ['v1'], Critical: 1 }],
       Nodes: [{ Node: 'n1', Address: '192.0.2.1', Services: ['web'], Critical: 1 }],
     });
-    // Only the first of the two fallback RPCs blocks.
+    // The summary RPC and the first fallback RPC are blocking queries, but the second fallback RPC is not.
     expect(calls.map(({ request }) => 'MinQueryIndex' in request)).toEqual([true, true, false]);
   },
 );

@@ -20,8 +20,8 @@ describe('a body of 100,000 records', () => {
     expect(Buffer.from(bytes).toString()).toBe('0123456789'.repeat(10_000));
   });
 
-  test('a body of 100,000 records is never concatenated into one buffer, even when compressed', async () => {
-    // Random data compresses poorly.
+  test('a large body stays in chunks and is never concatenated into one buffer, even when compressed', async () => {
+    // Random data compresses poorly, so the compressed body also has many chunks.
     const texts = Array.from({ length: 64 }, () => randomBytes(5e4).toString('hex'));
     const body = await joinChunks(texts, new BusyClock());
     const compressed = await body.gzipped();
@@ -59,7 +59,7 @@ describe('/v1/agent/self with thousands of definitions', () => {
   );
 });
 
-test('a long list is a consistent snapshot and is encoded once for concurrent callers', async () => {
+test('a long list is encoded from a consistent snapshot, and only once for concurrent callers', async () => {
   const plan = { pretty: false, clock: new BusyClock() };
   const state = new OrderedMap<{ readonly at: number }>();
   for (let at = 0; at < 2_000; at++) state.set(`s${at}`, { at });

@@ -1,5 +1,5 @@
-// Newer Consul clients send all of their fields, mostly empty. Empty unknown fields are ignored. Others are rejected by
-// name, so that no setting is silently lost.
+// Tests request bodies from newer Consul clients, which send all of their fields, mostly empty. An unknown field is
+// ignored if it is empty. Otherwise the request is rejected with the field's name, so that no setting is silently lost.
 import { describe, expect, test } from 'vitest';
 import { checkRegistration, serviceRecord } from '../../../../src/agent/local/definitions.ts';
 import { decodeShape, encodeShape } from '../../../../src/codec/index.ts';

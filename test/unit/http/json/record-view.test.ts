@@ -25,7 +25,7 @@ const rows = fc.dictionary(
   fc.string({ unit: 'binary' }),
   fc.string().map((name): Row => ({ name })),
 );
-/** Accepts both synchronous and time-sliced bodies. */
+/** Returns the text of a body that is built either synchronously or in time slices. */
 const textOf = async (body: Body | Promise<Body>): Promise<string> => Buffer.from((await body).bytes).toString();
 const clock = new VirtualClock();
 const layouts = [{ pretty: false }, { pretty: true }] as const;
@@ -97,7 +97,7 @@ describe.each(layouts)('a node with many services, with %j', (layout) => {
     );
   });
 
-  test('a node with many services has its service lists encoded with the same result too', async () => {
+  test('the service lists of a node with many services are encoded in chunks with the same result as in one pass', async () => {
     const byId = new Map(info.Services.map((each) => [each.ID, each] as const).sort(([a], [b]) => (a < b ? -1 : 1)));
     const Services = new Map([...byId].map(([id, each]) => [id, serviceView(each)]));
     expect(await textOf(nodeServicesBody(node, byId, { ...layout, clock }))).toBe(
@@ -130,18 +130,21 @@ test.each(layouts)(
   },
 );
 
-test.each([true, false])('a record is encoded once only if caching is enabled: %s', async (areKept) => {
-  let made = 0;
-  const encoder = new MapEncoder(
-    (row: Row) => {
-      made++;
-      return view(row);
-    },
-    { isCached: areKept },
-  );
-  const row = { name: 'x' };
-  for (const map of [new Map([['a', row]]), new Map([['a', row]])]) {
-    expect(await textOf(encoder.body(map, { pretty: false, clock }))).toBe('{"a":{"Name":"x"}}');
-  }
-  expect(made).toBe(areKept ? 1 : 2);
-});
+test.each([true, false])(
+  'a record in two maps is encoded once with caching and twice without (caching: %s)',
+  async (areKept) => {
+    let made = 0;
+    const encoder = new MapEncoder(
+      (row: Row) => {
+        made++;
+        return view(row);
+      },
+      { isCached: areKept },
+    );
+    const row = { name: 'x' };
+    for (const map of [new Map([['a', row]]), new Map([['a', row]])]) {
+      expect(await textOf(encoder.body(map, { pretty: false, clock }))).toBe('{"a":{"Name":"x"}}');
+    }
+    expect(made).toBe(areKept ? 1 : 2);
+  },
+);

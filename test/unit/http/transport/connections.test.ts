@@ -57,7 +57,7 @@ describe('pipelined requests', () => {
   test.each([
     [pipelinedMax + 1, false],
     [pipelinedMax + 2, true],
-  ])('pipelined requests close the connection if %d arrive at once: %j', async (count, isClosed) => {
+  ])('the connection is closed only if the pipelining limit is exceeded (%d requests: %j)', async (count, isClosed) => {
     const { harness, waiting } = await blocked();
     const { socket } = open(harness);
     const closed = once(socket, 'close');
@@ -101,7 +101,7 @@ describe('pipelined requests', () => {
     },
   );
 
-  test('pipelined requests with bodies continue after they were queued', async () => {
+  test('a queued pipelined request with a large body does not stall the requests after it', async () => {
     const { harness, waiting } = await blocked();
     const { socket, read } = open(harness);
     const body = 'x'.repeat(300_000);
@@ -127,7 +127,7 @@ describe('pipelined requests', () => {
 
   test('pipelined requests all get responses after the client half-closes', async () => {
     const harness = await listen({
-      // Respond after the client has half-closed.
+      // The delay ensures that the response is sent after the client has half-closed.
       'Status.Leader': () => new Promise((resolve) => setTimeout(resolve, 5, `leader ${harness.calls.length}`)),
     });
     const { socket, read } = open(harness);
@@ -137,7 +137,7 @@ describe('pipelined requests', () => {
     expect([...read().matchAll(/leader (\d)/g)].map(([, turn]) => turn)).toEqual(['1', '2', '3', '4', '5']);
   });
 
-  test('pipelined requests that would block close the connection if the client has half-closed', async () => {
+  test('a pipelined blocking query closes the connection if the client has half-closed', async () => {
     let waiting = 0;
     const harness = await listen({
       'Status.Leader': () => 'one',
@@ -208,7 +208,7 @@ test('a body in several chunks is stored completely, and a truncated body is dis
   const [gone, slow] = [open(harness), open(harness)];
   gone.socket.write(`PUT /v1/kv/cut ${head}one`);
   slow.socket.write(`PUT /v1/kv/whole ${head}one`);
-  // After this response, the server has read both partial requests.
+  // This round trip ensures that the server has read both partial requests before the test continues.
   await harness.put('/v1/kv/between', 'x');
   gone.socket.destroy();
   slow.socket.write('two');
@@ -241,7 +241,7 @@ test('a partially read body does not block the next request', async () => {
   expect(read()).toContain('no snapshot: true');
 });
 
-test("a connection over the client's limit gets a 429, and the client is logged once", async () => {
+test('a connection over the per-client limit gets a 429, and the warning is logged once', async () => {
   const harness = await listen({ 'Status.Leader': () => '' }, { maxConnsPerClient: 2 });
   const [first, second] = [open(harness), open(harness)];
   await Promise.all([once(first.socket, 'connect'), once(second.socket, 'connect')]);
@@ -276,7 +276,7 @@ test("a connection over the client's limit gets a 429, and the client is logged 
 });
 
 test('a large body is written completely and in time slices', async () => {
-  // Each clock read ends a time slice.
+  // The clock advances by a whole time slice on each read, so the writer yields at every opportunity.
   const clock = new BusyClock(sliceMsMax);
   const Value = Buffer.alloc(16 * 1024 * 1024, 'portolan');
   const entry = { LockIndex: 0, Key: 'k', Flags: 0n, Value, Session: '', CreateIndex: 1, ModifyIndex: 1 };

@@ -11,7 +11,7 @@ const mib = 1024 * 1024;
 function setUp() {
   const clock = new VirtualClock();
   const readers = new SlowReaders({ clock, logger: recordingLogger().logger });
-  /** A connection with unsent bytes. */
+  /** Creates a fake connection with unsent bytes and registers it with `SlowReaders`. */
   const watch = (payload: Payload) => {
     const socket = {
       bytesWritten: 1000,
@@ -36,7 +36,7 @@ test('a connection is closed after 60 s without progress, and progress restarts 
   expect([stalled.socket.destroyed, slow.socket.destroyed]).toEqual([true, false]);
 });
 
-test('the deadline is shorter while unsent responses hold much memory', async () => {
+test('slow connections are closed sooner while unsent responses hold a lot of memory', async () => {
   const { clock, watch } = setUp();
   const connections = Array.from({ length: 20 }, () => watch({ length: 10 * mib }));
   const open = (): number => connections.filter(({ socket }) => !socket.destroyed).length;
@@ -46,7 +46,7 @@ test('the deadline is shorter while unsent responses hold much memory', async ()
   expect(open()).toBe(3);
 });
 
-test('a shared body is counted once, and a sent response is not counted', async () => {
+test('the memory limit counts a shared body once and does not count a response that has been sent', async () => {
   const { clock, watch } = setUp();
   const shared = { length: 10 * mib };
   const connections = Array.from({ length: 20 }, () => watch(shared));
