@@ -168,6 +168,6 @@ function normalize(text: string): string {
     .replaceAll(/"\d+"/g, '<number>');
 }
 
-function plain(steps: ReadonlyMap<string, ReadonlyMap<string, string>> | undefined): unknown {
+function plain(steps: ReadonlyMap<string, ReadonlyMap<string, string>> | undefined): object {
   return Object.fromEntries([...(steps ?? [])].map(([step, fields]) => [step, Object.fromEntries(fields)]));
 }
