@@ -41,7 +41,7 @@ async function open(
   child.stdout!.setEncoding('utf8').on('data', (text: string) => screen.write(text));
   await waitUntil(
     () => `the service list; the screen shows\n${screen.mainText}${screen.text}`,
-    () => screen.text.includes('(● web'),
+    () => screen.text.includes('(○ web'),
   );
   return { screen, type: (keys) => child!.stdin!.write(keys), pid: Number(/pid (\d+)/.exec(screen.mainText)?.[1]) };
 }
