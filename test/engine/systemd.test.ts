@@ -11,6 +11,7 @@ import { copyProgram } from '../helpers/agents/copy-program.ts';
 import { waitUntil } from '../helpers/wait.ts';
 import { repository } from './support/base-images.ts';
 import { engineSkipReason, startEngine, type TestEngine } from './support/dockerd.ts';
+import { defaultEngineKind } from './support/engine-programs.ts';
 
 const run = promisify(execFile);
 const systemd = '/usr/lib/systemd/systemd';
@@ -41,7 +42,9 @@ describe.skipIf(skipReason() !== undefined)('under systemd', { timeout: limitMs 
     await engine.docker('import', join(dir, 'root.tar'), 'stand-in/systemd');
     await engine.run(
       // --privileged is avoided because it requests capabilities that the container running the tests may not have.
-      ...['--name', 'host', '--cap-add', 'ALL', '--cap-drop', 'SYS_RESOURCE'],
+      ...['--name', 'host', '--cap-add', 'ALL'],
+      // Docker 28 limits ALL to the capabilities that it has, and refuses to drop one that it lacks.
+      ...(defaultEngineKind === 'system' ? ['--cap-drop', 'SYS_RESOURCE'] : []),
       ...['--security-opt', 'seccomp=unconfined', '--security-opt', 'apparmor=unconfined', '--cgroupns', 'private'],
       ...['--tmpfs', '/run', '--tmpfs', '/tmp', '--tmpfs', '/sys/fs/cgroup', '-t'],
       ...['-e', 'container=docker', '-v', '/usr:/usr:ro', '-v', `${dir}/local:/usr/local:ro`],
