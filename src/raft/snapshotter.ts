@@ -20,7 +20,7 @@ import type { SnapshotMeta, SnapshotPoint, SnapshotSink, SnapshotStore } from '.
 
 /** The highest snapshot version that can be installed. */
 export const snapshotVersionMax = 1;
-/** The approximate time slice for writing a snapshot, in ms. */
+/** Writing a snapshot yields to the event loop after about this many ms. */
 const snapshotSliceMs = 2;
 
 /**

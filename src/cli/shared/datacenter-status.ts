@@ -6,7 +6,7 @@ import { CliError } from '../command.ts';
 
 export interface DatacenterState {
   readonly view: DatacenterView;
-  /** The server count, such as `2 of 3`, or "" if ACLs hide the servers. */
+  /** The number of healthy servers out of all servers, such as `2 of 3`, or "" if ACLs hide the servers. */
   readonly servers: string;
   /** The replication status and any error, such as `up to date with main`. */
   readonly shared: string;

@@ -24,8 +24,8 @@ interface Origin extends ParsedContainer {
 
 export class Origins {
   /**
-   * Maps a decoded block or list to the parsed container that it came from. A key that is the same in both is located
-   * through this map and needs no entry in `#origins`.
+   * Maps each block or list of the decoded configuration to the object that the file's parser produced for it. This
+   * gives the file position of every key that has the same name in both, so such keys need no entry in `#origins`.
    */
   readonly #sources = new ShardedMap<object, ParsedContainer>();
   /** The origins of individual settings. They take precedence over `#sources`. */

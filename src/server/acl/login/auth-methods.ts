@@ -234,7 +234,7 @@ function selectorOf(selector: string, { fields }: Validator): Filter | undefined
   return selector === '' ? undefined : compileFilter(selector, fields);
 }
 
-/** @throws HilError */
+/** @throws HilError if the `${…}` template in the bind name is invalid or uses an unknown variable. */
 function boundName({ BindName }: ACLBindingRule, variables: Identity['variables']): string {
   return compileHil(BindName)({ variables, functions: {} });
 }
