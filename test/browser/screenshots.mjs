@@ -8,7 +8,4 @@ import { bundle, launch } from '../bench/support/launch.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], { cwd: root, stdio: 'inherit' });
-// The test support code finds dist/ by a relative path, so the bundle must be written two levels below the repository
-// root.
-const out = join(root, '.cache', 'screenshots');
-launch(join(await bundle({ screenshots: 'test/browser/screenshots.ts' }, out), 'screenshots.mjs'));
+launch(join(await bundle({ screenshots: 'test/browser/screenshots.ts' }), 'screenshots.mjs'));

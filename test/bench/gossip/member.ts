@@ -96,7 +96,7 @@ async function run(count: number, quick: boolean): Promise<Measured> {
   const fakePeers = await FakePeers.start(count, subject);
   const joinAddress = count === 0 ? '' : fakePeers.addresses[0]!;
   const child = fork(
-    join(process.cwd(), '.cache/bench/gossip-member.mjs'),
+    join(process.cwd(), '.cache/bench/programs/gossip-member.mjs'),
     [subject.address, String(subject.port), joinAddress],
     {
       stdio: ['ignore', 'pipe', 'inherit', 'ipc'],

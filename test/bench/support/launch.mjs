@@ -7,6 +7,8 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('../../..', import.meta.url));
 const cache = join(root, '.cache', 'bench');
+/** The test support code finds the repository root three levels above itself, so its bundles must be as deep. */
+const programs = join(cache, 'programs');
 
 function prepare(step) {
   const { status } = spawnSync(process.execPath, [step], { cwd: root, stdio: ['ignore', 2, 2] });
@@ -43,7 +45,7 @@ export function copyOfAgent(name) {
  * Bundles each entry point to `<name>.mjs`.
  * @returns the output folder.
  */
-export async function bundle(entryPoints, outdir = cache) {
+export async function bundle(entryPoints, outdir = programs) {
   setUp();
   const { build } = await import('esbuild');
   await build({
