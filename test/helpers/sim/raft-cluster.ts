@@ -292,7 +292,7 @@ export class RaftCluster {
       const sizes = { segmentBytes, cacheBytes };
       const stores = await openRaftDirectory({ disk, directory: 'raft', clock, logger: silent, monitor, ...sizes });
       const { log } = stores;
-      const transport = this.#network.transport(server.address);
+      const transport = untilCrash(this.#network.transport(server.address), clock);
       const machine = new HistoryMachine((entry, text) => this.#applied(server, entry, text));
       machine.onRestore = () => {
         if (server.machine === machine) this.report.installs++;
@@ -749,6 +749,20 @@ function withoutRecipient(transport: RaftTransport): RaftTransport {
     ...transport,
     call: (to, { rpc, request }, body) =>
       transport.call(to, { rpc, request: { ...request, RecipientID: undefined } } as RaftRequest, body),
+  };
+}
+
+/** Stops the requests and responses of a crashed server, whose code would otherwise keep reacting to responses. */
+function untilCrash(transport: RaftTransport, clock: ServerClock): RaftTransport {
+  return {
+    ...transport,
+    call: async (to, request, body) => {
+      const never = new Promise<never>(() => {});
+      if (clock.dead) return never;
+      const response = transport.call(to, request, body);
+      await response.catch(() => undefined);
+      return clock.dead ? never : response;
+    },
   };
 }
 
