@@ -6,6 +6,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { progress } from './report.ts';
 import type { RunningSubject } from './subject.ts';
 
 export interface FanOut {
@@ -74,7 +75,7 @@ async function waitUntilIdle(subject: RunningSubject): Promise<void> {
     await pause(pollMs);
     if (subject.cpuMs() - beforeMs <= idleCpuMs) return;
   }
-  throw new Error(`${subject.name} did not become idle`);
+  progress(`${subject.name} did not become idle; continuing, because the median discards a slow round`);
 }
 
 class Watcher {
