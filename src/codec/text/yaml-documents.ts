@@ -1,7 +1,7 @@
 /**
- * Parses the documents of a YAML file in time slices. A long file is mostly a list in a document's top-level map. The
- * finished elements of that list are composed during parsing, so that their tokens, which take ten times the memory of
- * the text, can be released.
+ * Parses the documents of a YAML file in time slices. Long files usually have one long top-level list, such as
+ * `services`. Each finished element of such a list is converted to a node at once, so that its tokens, which take ten
+ * times the memory of the text, can be released.
  */
 import { Composer, type CST, type Document, isMap, isSeq, Lexer, type ParsedNode, Parser, type YAMLError } from 'yaml';
 

@@ -35,7 +35,7 @@ export interface HostAddressDecision {
   readonly ipv6?: string;
   /** The source of the address: `interface eth0`, `advertise_addr`, `gateway of network shop_default`. */
   readonly source: string;
-  /** A short explanation from the source. It may be empty. */
+  /** How the chosen source found the address, such as the name of an interface. It may be empty. */
   readonly detail: string;
   readonly reach: Reach;
   /**

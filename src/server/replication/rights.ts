@@ -32,7 +32,7 @@ export async function findMissingRight(
     const [right] = await primary.call('ACL.Authorize', { ...baseRequest, Requests }, signal);
     if (right?.Allow !== true) return lacks(rule);
   } catch (error) {
-    // If ACLs are disabled, lists are not filtered.
+    // A primary without ACLs returns every record to every caller, so no right is missing.
     if (error instanceof CallError && error.message.includes('ACL support disabled')) return undefined;
     throw error;
   }

@@ -1,4 +1,4 @@
-// Consul 1.8.7 works normally with the zero values in this file.
+// Sets limits and intervals to 0, which Consul 1.8.7 reads as off or as the default. The agent must keep serving too.
 import { readdirSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { TestAgent, type TestAgentOptions } from '../../helpers/agents/test-agent.ts';

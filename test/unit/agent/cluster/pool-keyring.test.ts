@@ -46,7 +46,7 @@ test('rotated keys override the configuration, even if no other member was reach
   expect((await open(1)).keys).toEqual([7]);
 });
 
-test('the key in a keyring file counts as confirmed if no marker file flags it as unconfirmed', async () => {
+test('a keyring file without a marker file beside it is treated as already in use by the cluster', async () => {
   files.files.set('serf/local.keyring', JSON.stringify([base64(1)]));
   expect((await open(2)).keys).toEqual([1]);
 });
