@@ -40,15 +40,15 @@ function interleave(...lists) {
 const soak = { PORTOLAN_SOAK: 'true' };
 const soakFuzz = { ...soak, PORTOLAN_FUZZ: process.env.PORTOLAN_FUZZ ?? '1000000' };
 
-/** Most steps wait for other programs much of the time, so more steps than cores run at once. Long steps come first. */
+/** The concurrency of each tier is sized for two cores. Long steps come first. */
 const tiers = {
   fast: {
     concurrency: 4,
     steps: [unit, suite('simulation/'), ...shards('golden/', 3), smoke, ...checks],
   },
   system: {
-    // With more than three concurrent steps on two cores, the real programs in the tests run into timeouts.
-    concurrency: 3,
+    // With more steps than cores, real programs sometimes miss each other's deadlines.
+    concurrency: 2,
     steps: [
       ...interleave(shards('chaos/', 3), shards('engine/', 3), shards('interop/', 3)),
       ...shards('e2e/', 2),

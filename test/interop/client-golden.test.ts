@@ -26,7 +26,7 @@ const agentSpecificPaths = /\/v1\/agent\/(?:self|members|metrics|monitor|host)/;
  * A Consul server that rejects a restore does not read the archive, so its kernel resets the connection and may drop
  * the response. A client, including Consul's, then randomly sees either the error or a broken connection.
  */
-const rejectedRestore = /PUT \/v1\/snapshot\?stale/;
+const restoreRequest = /PUT \/v1\/snapshot/;
 const connectionError = /half close snapshot connection|failed to decode response|EOF|ECONNRESET|EPIPE/;
 /** For this long after start-up, a Consul client may cache that the anonymous token does not exist (ms). */
 const startMs = 90_000;
@@ -148,9 +148,10 @@ function deviations(output: string): Deviations {
       if (agentSpecificPaths.test(head)) continue;
       const fields = new Map<string, string>();
       for (const [, field = '', actual = ''] of step.matchAll(/^ {4}(\S.*)\n {6}expected: .*\n {6}actual: {3}(.*)/gm)) {
-        if (rejectedRestore.test(head) && field === 'body text' && connectionError.test(actual)) continue;
         fields.set(normalize(field), normalize(actual));
       }
+      const isRejectedRestore = restoreRequest.test(head) && !/^ {6}expected: 200$/m.test(step);
+      if (isRejectedRestore && connectionError.test(fields.get('body text') ?? '')) continue;
       if (fields.size > 0) steps.set(normalize(head), fields);
     }
     if (steps.size > 0) found.set(name, steps);
