@@ -157,7 +157,15 @@ export class RecordedAgent {
       child.stdin!.on('error', () => undefined);
       child.stdin!.end(capture.stdin);
       if (capture.interruptMs !== undefined) {
-        const timer = setTimeout(() => child.kill('SIGINT'), capture.interruptMs);
+        // The delay counts from the first output, because a busy machine may need longer than that to start the command.
+        const interrupt = (): boolean => child.kill('SIGINT');
+        let timer = setTimeout(interrupt, startMs);
+        for (const stream of [child.stdout!, child.stderr!]) {
+          stream.once('data', () => {
+            clearTimeout(timer);
+            if (child.exitCode === null) timer = setTimeout(interrupt, capture.interruptMs);
+          });
+        }
         child.once('exit', () => clearTimeout(timer));
       }
     });
