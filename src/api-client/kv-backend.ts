@@ -48,7 +48,7 @@ export function createKvBackend(client: AgentClient, prefix: string): KvBackend 
   };
   const write = async (...request: Parameters<AgentClient['ok']>): Promise<boolean> => {
     try {
-      return (await client.json<boolean>(...request)) === true;
+      return (await client.json<unknown>(...request)) === true;
     } catch (error) {
       throw asBackendError(error);
     }
