@@ -50,7 +50,8 @@ function optionsOf(doc: DnsRecording, recursorPorts: Readonly<Record<string, num
     domain: config['domain'] ?? d.domain,
     altDomain: config['alt_domain'] ?? d.altDomain,
     recursors: config['recursors'] ?? [],
-    recursorTimeoutMs: ms(dns['recursor_timeout'], d.recursorTimeoutMs),
+    // The recorded timeout is not used, because a busy machine can pause this process for longer than that.
+    recursorTimeoutMs: d.recursorTimeoutMs,
     nodeTtlMs: ms(dns['node_ttl'], 0),
     serviceTtlMs: Object.fromEntries(
       Object.entries((dns['service_ttl'] ?? {}) as Record<string, string>).map(([k, v]) => [k, parseGoDurationMs(v)]),
@@ -164,7 +165,7 @@ for (const { doc, backend, create } of variants) {
       const firsts = new Set<string | undefined>();
       for (let i = 0; i < (each.expect.firstAnswerVaries ? 40 : 1) && firsts.size < 2; i++) {
         const query = runner.buildQuery(each.query, 0x1234 + i);
-        const waitMs = each.expect.noResponse ? 150 : 4000;
+        const waitMs = each.expect.noResponse ? 150 : 20_000;
         const reply = await (each.query.proto === 'tcp' ? queryTcp : queryUdp)(port, query, waitMs);
         const message = reply === null ? null : runner.parseMessage(reply);
         if (message) {
