@@ -177,7 +177,7 @@ function descriptorWarnings(soft: number | null): EnvironmentWarning[] {
   ];
 }
 
-/** Renames a decision's `candidates` to `rungs`, the field name that scripts expect in the JSON output. */
+/** Writes the address candidates, in order of precedence, under the JSON field name of version 0.1.0. */
 function decisionJson({ candidates, ...rest }: AdvertiseDecision | HostAddressDecision): object {
   return { ...rest, rungs: candidates };
 }

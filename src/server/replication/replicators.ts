@@ -1,7 +1,8 @@
 /**
  * Runs the replicators on the leader of a secondary datacenter. Each replicator has its own loop, in which a round
  * waits for a change in the primary and copies it. Failed rounds are retried with exponential backoff. An outage of
- * several hours costs one request per minute for each replicator, and is logged only when it starts and ends.
+ * several hours costs one request per minute for each replicator, in addition to the probes of `PrimaryHealth`. It is
+ * logged only when it starts and ends.
  */
 import {
   type Clock,

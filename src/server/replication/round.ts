@@ -70,9 +70,8 @@ export function createReplicator<Here, There>(
     replicate: async (after, signal) => {
       const checkRights = async (): Promise<Error | undefined> =>
         spec.right && (await findMissingRight(primary, baseRequest(), spec.right, signal));
-      // The first round checks the token's permissions before it fetches the list, because a permission that is granted
-      // during the request may not apply to that response. Later rounds rely on the check at the end of the previous
-      // round.
+      // The first round and each retry check the token's permissions before they fetch the list, because a permission
+      // that is granted during the request may not apply to that response. Other rounds follow a successful check.
       const missingBefore = after === 0 ? await checkRights() : undefined;
       let response = await all(after, signal);
       // A lower index means that the primary was restored to an older state or that the responding server is stale, so

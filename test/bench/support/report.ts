@@ -44,7 +44,7 @@ export interface Machine {
 export function describeMachine(loadAtStart: number): Machine {
   return {
     date: new Date().toISOString().slice(0, 10),
-    cpu: cpus()[0]?.model ?? 'unknown',
+    cpu: cpus()[0]?.model.replaceAll(/\((?:R|TM)\)| Processor/g, '') ?? 'unknown',
     cores: cpus().length,
     memoryGib: Math.round(totalmem() / 2 ** 30),
     kernel: release(),
@@ -123,7 +123,7 @@ function markdown(name: string, machine: Machine, sections: readonly Section[], 
 export function machineText(machine: Machine, command: string): string {
   const { date, cpu, cores, memoryGib, kernel, node, loadAtStart, loadAtEnd } = machine;
   return (
-    `\`${command}\` measured these results on ${date}. The machine had ${cores} cores (${cpu}), ${memoryGib} GiB of ` +
+    `\`${command}\` measured these results on ${date}. The machine had ${cores} CPU cores (${cpu}), ${memoryGib} GiB of ` +
     `memory, Linux ${kernel} and Node.js ${node}. Its load average was ${loadAtStart.toFixed(1)} before the run and ` +
     `${loadAtEnd.toFixed(1)} after it.`
   );

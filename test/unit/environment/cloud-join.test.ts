@@ -97,8 +97,8 @@ const withToken =
     headers['X-aws-ec2-metadata-token'] === 'TOKEN' ? body : { status: 401, body: '' };
 const onInstance = {
   [`PUT ${imds}/latest/api/token`]: 'TOKEN',
-  [roleFolder]: withToken('harbour'),
-  [`${roleFolder}harbour`]: withToken(roleKeys),
+  [roleFolder]: withToken('staging'),
+  [`${roleFolder}staging`]: withToken(roleKeys),
   [identity]: withToken('{"region":"eu-west-1"}'),
 };
 
@@ -314,7 +314,7 @@ describe('credential sources', () => {
 
   const webIdentity = {
     AWS_REGION: 'eu-west-1',
-    AWS_ROLE_ARN: 'arn:aws:iam::1:role/harbour',
+    AWS_ROLE_ARN: 'arn:aws:iam::1:role/staging',
     AWS_WEB_IDENTITY_TOKEN_FILE: '/var/run/token',
   };
   const sts = 'POST https://sts.eu-west-1.amazonaws.com/';
@@ -344,7 +344,7 @@ describe('credential sources', () => {
     const responses = { ...onInstance, [sts]: { status: 403, body: refusal }, [ec2]: both };
     const refused = setUp({ variables: webIdentity, files: { '/var/run/token': 'opaque-path' }, responses });
     expect(await refused.resolve(entry)).toMatch(
-      /no AWS credentials for arn:aws:iam::1:role\/harbour .*returned HTTP 403 AccessDenied: Not authorized; check the role's trust policy/,
+      /no AWS credentials for arn:aws:iam::1:role\/staging .*returned HTTP 403 AccessDenied: Not authorized; check the role's trust policy/,
     );
     expect(await setUp({ variables: webIdentity, responses }).resolve(entry)).toMatch(/\/var\/run\/token is missing/);
   });
@@ -375,7 +375,7 @@ describe('credential sources', () => {
   });
 
   test('credentials come from the instance role through metadata version 1 if no token is available', async () => {
-    const responses = { [roleFolder]: 'harbour\nother', [`${roleFolder}harbour`]: roleKeys, [ec2]: both };
+    const responses = { [roleFolder]: 'staging\nother', [`${roleFolder}staging`]: roleKeys, [ec2]: both };
     const { resolve } = setUp({ variables: { AWS_DEFAULT_REGION: 'eu-west-1' }, responses });
     expect(await resolve(entry)).toHaveLength(2);
   });
@@ -428,7 +428,7 @@ describe('error messages', () => {
       'when the role provides no credentials',
       {
         variables: { AWS_REGION: 'eu-west-1' },
-        responses: { ...onInstance, [`${roleFolder}harbour`]: '{"Code":"AssumeRoleUnauthorizedAccess"}' },
+        responses: { ...onInstance, [`${roleFolder}staging`]: '{"Code":"AssumeRoleUnauthorizedAccess"}' },
       },
       /returned no credentials \(code AssumeRoleUnauthorizedAccess\)/,
     ],
