@@ -1,8 +1,9 @@
 /** The banner above every page that lists the agent's current problems. */
 import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
 import type { ProblemsView } from '../../http/index.ts';
 import { type DisplayedProblem, leaderlessProblem, problemHeading } from '../../views/index.ts';
-import { useLive } from '../data/live-query.ts';
+import { reportLeaderless, useLive } from '../data/live-query.ts';
 
 /** The maximum number of problems shown. The rest are collapsed, so that the page stays visible. */
 const shownProblemsMax = 3;
@@ -13,6 +14,8 @@ export function ProblemBanner(): JSX.Element | null {
   // exists. The banner can then still warn that the data may be outdated.
   const leader = useLive<string>(error === undefined ? undefined : '/v1/status/leader');
   const problems = data?.problems ?? (leader.data === '' ? [leaderlessProblem] : []);
+  const isLeaderless = problems.some(({ code }) => code === leaderlessProblem.code);
+  useEffect(() => reportLeaderless(isLeaderless), [isLeaderless]);
   if (problems.length === 0) return null;
   const more = problems.slice(shownProblemsMax);
   return (

@@ -1,11 +1,11 @@
 /**
  * Live queries for the UI. All components that use the same URL share one request. Endpoints that support it are
- * watched with blocking queries, and the others are polled. A hidden tab sends no requests. If the agent is
- * unreachable, the last response is kept along with the time of the first failure.
+ * watched with blocking queries, and the others are polled. A hidden tab sends no requests. If a query fails,
+ * the last response is kept and marked as stale.
  */
 import { effect, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
-import { apiRequest, ApiError, token, withQuery } from './api.ts';
+import { apiRequest, ApiError, type ApiResponse, ConnectionError, requestTimeoutMs, token, withQuery } from './api.ts';
 
 /**
  * The `wait` parameter of blocking queries, in seconds. It is under a minute, because proxies often close idle
@@ -25,31 +25,49 @@ const pollMsByPath: ReadonlyMap<string, number> = new Map([
   ['/v1/catalog/datacenters', 60_000],
   ['/v1/agent/problems', 5_000],
 ]);
+/** The polling interval while the cluster has no leader, in ms. */
+const leaderlessPollMs = 3_000;
 /** The initial and the maximum backoff after a failure, in ms. */
 const retryFirstMs = 500;
 const retryMaxMs = 8_000;
 /** The retry delay after a 4xx response, in ms. The permission may have been granted in the meantime. */
 const errorRetryMs = 10_000;
 
+/** Describes why data may be out of date. */
+export interface Staleness {
+  /** The agent is unreachable, the cluster has no leader, or the query failed with another server error. */
+  readonly cause: 'connection' | 'leader' | 'error';
+  readonly message: string;
+  /** The wall-clock time of the first failure, in ms. */
+  readonly sinceMs: number;
+}
+
 export interface Live<T> {
-  readonly data?: T;
+  readonly data?: T | undefined;
   /** The agent's error response. If it is set, there is no data. */
   readonly error?: ApiError;
-  /** The wall-clock time since which the agent has been unreachable, in ms. */
-  readonly lostSince?: number;
+  /** Whether the agent reported that ACLs removed results. */
+  readonly isFiltered?: boolean | undefined;
+  readonly stale?: Staleness | undefined;
 }
+
+/** A connection failure of one query applies to all of them, including those that are waiting for their next poll. */
+const connectionLoss = signal<Staleness | undefined>(undefined);
+const isLeaderless = signal(false);
 
 class LiveQuery {
   readonly live: Signal<Live<unknown>> = signal({});
   readonly #path: string;
   readonly #parse: (text: string) => unknown;
+  readonly #isPolled: boolean;
   #subscribers = 0;
   #run: AbortController | undefined;
   #wake: () => void = () => undefined;
 
-  constructor(path: string, parse: (text: string) => unknown) {
+  constructor(path: string, parse: (text: string) => unknown, isPolled: boolean) {
     this.#path = path;
     this.#parse = parse;
+    this.#isPolled = isPolled;
   }
 
   get isUsed(): boolean {
@@ -105,36 +123,69 @@ class LiveQuery {
   async #runQueries(abort: AbortSignal): Promise<void> {
     let index = 0;
     let retryMs = retryFirstMs;
+    /** Whether the last response showed that there is no leader. Only stale reads succeed in that case. */
+    let needsStaleRead = false;
     while (!abort.aborted) {
       let pauseMs = minDelayMs;
       try {
-        const path = index > 0 ? withQuery(withQuery(this.#path, 'index', index), 'wait', `${waitS}s`) : this.#path;
-        const response = await apiRequest(path, { signal: abort });
-        this.live.value = { data: this.#parse(response.text) };
+        const response = await this.#request(index, needsStaleRead || isLeaderless.peek(), abort);
+        if (abort.aborted) return;
+        const data = this.#parse(response.text);
+        const stale = response.isLeaderless ? this.#staleness('leader') : undefined;
+        this.live.value = { data, isFiltered: response.isFiltered, stale };
+        reportConnected();
         retryMs = retryFirstMs;
+        needsStaleRead = response.isLeaderless;
         // An index that went backwards means that the agent restarted. It is reset to 0, so that the next query does
-        // not block.
-        index = response.index < index ? 0 : response.index;
-        if (response.index === 0) pauseMs = pollMsByPath.get(this.#path) ?? pollMs;
+        // not block. An election does not end a blocking query, so a cluster without a leader is polled.
+        index = this.#isPolled || response.isLeaderless || response.index < index ? 0 : response.index;
+        if (response.isLeaderless) pauseMs = leaderlessPollMs;
+        else if (this.#isPolled || response.index === 0) pauseMs = pollMsByPath.get(this.#path) ?? pollMs;
       } catch (error) {
         if (abort.aborted) return;
         index = 0;
         if (error instanceof ApiError && error.status < 500) {
           this.live.value = { error };
+          reportConnected();
           pauseMs = errorRetryMs;
         } else {
-          const { data, lostSince = Date.now() } = this.live.value;
-          this.live.value = { ...(data === undefined ? {} : { data }), lostSince };
+          needsStaleRead = error instanceof ApiError && error.isLeaderless;
+          const cause = needsStaleRead ? 'leader' : error instanceof ConnectionError ? 'connection' : 'error';
+          const { data, isFiltered } = this.live.peek();
+          const stale = this.#staleness(cause, (error as Error).message);
+          this.live.value = { data, isFiltered, stale };
+          if (cause === 'connection') connectionLoss.value ??= stale;
           pauseMs = retryMs;
           retryMs = Math.min(retryMs * 2, retryMaxMs);
         }
       }
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-        setTimeout(resolve, pauseMs);
-        abort.addEventListener('abort', () => resolve(), { once: true });
-      });
+      await this.#pause(pauseMs, abort);
     }
+  }
+
+  #request(index: number, isStaleRead: boolean, abort: AbortSignal): Promise<ApiResponse> {
+    // The agent's own endpoints do not depend on a leader.
+    const path = isStaleRead && !this.#path.startsWith('/v1/agent/') ? withQuery(this.#path, 'stale', '') : this.#path;
+    if (index === 0) return apiRequest(path, { signal: abort });
+    const blocking = withQuery(withQuery(path, 'index', index), 'wait', `${waitS}s`);
+    return apiRequest(blocking, { signal: abort, timeoutMs: waitS * 1_000 + requestTimeoutMs });
+  }
+
+  #staleness(cause: Staleness['cause'], message = ''): Staleness {
+    return { cause, message, sinceMs: this.live.peek().stale?.sinceMs ?? Date.now() };
+  }
+
+  #pause(ms: number, abort: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        abort.removeEventListener('abort', end);
+        resolve();
+      };
+      const timer = setTimeout(end, ms);
+      abort.addEventListener('abort', end);
+      this.#wake = end;
+    });
   }
 }
 
@@ -142,11 +193,13 @@ const queries = new Map<string, LiveQuery>();
 /** The maximum number of cached queries. Their last responses let a revisited page render immediately. */
 const cachedQueriesMax = 60;
 
-function queryFor(path: string, parse: (text: string) => unknown): LiveQuery {
-  let query = queries.get(path);
+const queryKey = (path: string, isPolled: boolean): string => `${isPolled ? 'poll' : 'watch'} ${path}`;
+
+function queryFor(path: string, parse: (text: string) => unknown, isPolled: boolean): LiveQuery {
+  let query = queries.get(queryKey(path, isPolled));
   if (query === undefined) {
-    query = new LiveQuery(path, parse);
-    queries.set(path, query);
+    query = new LiveQuery(path, parse, isPolled);
+    queries.set(queryKey(path, isPolled), query);
     if (queries.size > cachedQueriesMax) {
       const idle = [...queries].find(([, { isUsed }]) => !isUsed);
       if (idle !== undefined) queries.delete(idle[0]);
@@ -165,21 +218,51 @@ effect(() => {
   for (const query of queries.values()) query.restart();
 });
 
-/** Returns the current response and re-renders the component for each new one. Without a path, no request is sent. */
-export function useLive<T>(
-  path: string | undefined,
-  parse: (text: string) => unknown = JSON.parse,
-): Live<T> & { refresh(): void; readonly refetch: () => void } {
-  const query = useMemo(() => (path ? queryFor(path, parse) : undefined), [path]);
+/** Ends the backoff of all queries when the agent responds again. */
+function reportConnected(): void {
+  if (connectionLoss.peek() === undefined) return;
+  connectionLoss.value = undefined;
+  for (const query of queries.values()) query.refresh();
+}
+
+/**
+ * Records whether the cluster has a leader. A change repeats all queries, because the loss of the leader does not end a
+ * blocking query.
+ */
+export function reportLeaderless(value: boolean): void {
+  if (isLeaderless.peek() === value) return;
+  isLeaderless.value = value;
+  for (const query of queries.values()) query.refetch();
+}
+
+type LiveResult<T> = Live<T> & { refresh(): void; readonly refetch: () => void };
+
+function useQuery<T>(path: string | undefined, parse: (text: string) => unknown, isPolled: boolean): LiveResult<T> {
+  const query = useMemo(() => (path ? queryFor(path, parse, isPolled) : undefined), [path]);
   useEffect(() => query?.subscribe(), [query]);
+  const live = query?.live.value as Live<T> | undefined;
   return {
-    ...(query?.live.value as Live<T> | undefined),
+    ...live,
+    stale: query && (connectionLoss.value ?? live?.stale),
     refresh: () => query?.refresh(),
     refetch: () => query?.refetch(),
   };
 }
 
-/** Refreshes the query for `path`, for example after a write from this page. */
+/** Returns the current response and re-renders the component for each new one. Without a path, no request is sent. */
+export function useLive<T>(path: string | undefined, parse: (text: string) => unknown = JSON.parse): LiveResult<T> {
+  return useQuery(path, parse, false);
+}
+
+/**
+ * Like {@link useLive}, but without blocking queries. It is meant for secondary data, because each blocking query
+ * occupies one of the six connections that a browser opens per host.
+ */
+export function usePolled<T>(path: string | undefined): LiveResult<T> {
+  return useQuery(path, JSON.parse, true);
+}
+
+/** Refreshes the queries for `path`, for example after a write from this page. */
 export function refresh(path: string): void {
-  queries.get(path)?.refresh();
+  for (const isPolled of [false, true]) queries.get(queryKey(path, isPolled))?.refresh();
 }

@@ -19,7 +19,7 @@ import {
 import { CopyButton } from '../components/copy-button.tsx';
 import { announceThrottled } from '../components/live-region.tsx';
 import { age } from '../components/live-time.ts';
-import { Loaded } from '../components/load-error.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { SplitTable, Row } from '../components/split-table.tsx';
 import { DividerIcon, Health, StatusIcon } from '../components/status-icon.tsx';
 import { useVirtualList } from '../components/virtual-list.ts';
@@ -28,7 +28,6 @@ import { navigate, pageUrl } from '../router.ts';
 import { ContainerDetails, MissingContainer } from './container-details.tsx';
 import { EmptyHost } from './empty-host.tsx';
 
-const agentRule = 'agent_prefix "" { policy = "read" }';
 const head = [
   { place: 'land', children: 'Container' },
   { place: 'port', children: 'Port' },
@@ -52,7 +51,7 @@ export function HostPage(props: { readonly node: string; readonly selected: stri
     services.refresh();
   }, [timeline.data]);
   return (
-    <Loaded live={registrator} what="view this host's containers" rule={agentRule}>
+    <Loaded live={registrator} what="view this host's containers" needs={[{ resource: 'agent' }]}>
       {(view) => {
         const lines = hostView({
           containers: view.engines.flatMap(({ containers }) => containers),

@@ -7,7 +7,8 @@ import { bytes } from '../../views/index.ts';
 import { ActionError } from '../components/action-error.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { announce } from '../components/live-region.tsx';
-import { Denied, Loaded } from '../components/load-error.tsx';
+import { Denied } from '../components/data-states.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { apiRequest } from '../data/api.ts';
 import { kvApi, kvPath } from '../data/kv-paths.ts';
 import { describe, type KvRecord, parseKv } from '../data/kv-record.ts';
@@ -17,11 +18,10 @@ import { navigate } from '../router.ts';
 
 /** The number of bytes of a binary value that are shown. */
 const hexBytes = 256;
-const writeRule = (name: string): string => `key "${name}" { policy = "write" }`;
 
 export function KvEditor({ name }: { readonly name: string }): JSX.Element {
   const live = useLive<KvRecord>(kvApi(name), parseKv);
-  const canWrite = useCanWrite({ resource: 'key', segment: name });
+  const canWrite = useCanWrite({ resource: 'key', name });
   if (live.error?.status === 404) {
     return (
       <p>
@@ -31,7 +31,7 @@ export function KvEditor({ name }: { readonly name: string }): JSX.Element {
     );
   }
   return (
-    <Loaded live={live} what={`read ${name}`} rule={`key "${name}" { policy = "read" }`}>
+    <Loaded live={live} what={`read ${name}`} needs={[{ resource: 'key', name }]}>
       {(record) => <Value record={record} canWrite={canWrite} />}
     </Loaded>
   );
@@ -97,7 +97,7 @@ function Value({ record, canWrite }: { readonly record: KvRecord; readonly canWr
           {record.session !== '' && ', locked by a session'}
         </p>
       </div>
-      {!canWrite && <Denied what="edit this key" rule={writeRule(record.key)} />}
+      {!canWrite && <Denied what="edit this key" needs={[{ resource: 'key', access: 'write', name: record.key }]} />}
       {hasRemoteChange && isChanged && (
         <div class="note" role="alert">
           <p>
@@ -208,7 +208,7 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
   const [name, setName] = useState('');
   const [value, setValue] = useState('');
   const [problem, setProblem] = useState('');
-  const canWrite = useCanWrite({ resource: 'key', segment: folder + name });
+  const canWrite = useCanWrite({ resource: 'key', name: folder + name });
   const key = folder + name;
   const create = async (): Promise<void> => {
     try {
@@ -229,7 +229,9 @@ export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
       }}
     >
       <h2>New key{folder === '' ? '' : ` in ${folder}`}</h2>
-      {!canWrite && <Denied what="create keys in this folder" rule={writeRule(key)} />}
+      {!canWrite && (
+        <Denied what="create keys in this folder" needs={[{ resource: 'key', access: 'write', name: key }]} />
+      )}
       <p>
         <label for="new-key">Key or folder (to create a folder, end the name with /)</label>
         <input id="new-key" class="field" value={name} onInput={(event) => setName(event.currentTarget.value)} />

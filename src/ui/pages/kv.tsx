@@ -1,7 +1,7 @@
 /** The KV page, with a folder view of the keys on the left and the selected value on the right. */
 import type { JSX } from 'preact';
 import { count } from '../../views/index.ts';
-import { Loaded } from '../components/load-error.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { kvApi, kvPath } from '../data/kv-paths.ts';
 import { useLive } from '../data/live-query.ts';
 import { datacenter } from '../router.ts';
@@ -32,7 +32,12 @@ export function KvPage({ path }: { readonly path: string }): JSX.Element {
             <Crumbs folder={folder} />
           </p>
         </div>
-        <Loaded live={live} what="list the keys in this folder" rule={`key_prefix "${folder}" { policy = "list" }`}>
+        <Loaded
+          live={live}
+          what="list the keys in this folder"
+          needs={[{ resource: 'key', prefix: folder }]}
+          isEmpty={(found) => found.length === 0}
+        >
           {(found) => <Keys folder={folder} keys={found} selected={action === 'edit' ? place : ''} />}
         </Loaded>
       </div>

@@ -16,7 +16,7 @@ import {
   worstOf,
 } from '../../views/index.ts';
 import { CopyButton } from '../components/copy-button.tsx';
-import { Loaded } from '../components/load-error.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { SplitTable, Row } from '../components/split-table.tsx';
 import { DividerIcon, Health, stateClasses } from '../components/status-icon.tsx';
 import { useVirtualList } from '../components/virtual-list.ts';
@@ -35,12 +35,12 @@ interface NodeInfo {
   readonly Checks: readonly HealthCheck[] | null;
 }
 
-const rule = 'node_prefix "" { policy = "read" }\nservice_prefix "" { policy = "read" }';
+const needs = [{ resource: 'node' }, { resource: 'service' }] as const;
 const rowPx = 57;
 
 export function NodesPage(): JSX.Element {
   return (
-    <Loaded live={useSummary()} what="view nodes" rule={rule}>
+    <Loaded live={useSummary()} what="view nodes" needs={needs}>
       {(data) => <Nodes nodes={data.Nodes} />}
     </Loaded>
   );
@@ -178,7 +178,7 @@ export function NodePage({ name }: { readonly name: string }): JSX.Element {
   const dc = encodeURIComponent(datacenter.value);
   const node = useLive<NodeInfo>(`/v1/internal/ui/node/${encodeURIComponent(name)}?dc=${dc}`);
   return (
-    <Loaded live={node} what={`view the node ${name}`} rule={rule}>
+    <Loaded live={node} what={`view the node ${name}`} needs={needs}>
       {(data) => <OneNode node={data} />}
     </Loaded>
   );

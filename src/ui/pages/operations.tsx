@@ -5,7 +5,7 @@ import type { JSX } from 'preact';
 import type { DatacenterView } from '../../http/index.ts';
 import { count, datacenterRows, summarizeDatacenters } from '../../views/index.ts';
 import { clock, now } from '../components/live-time.ts';
-import { Loaded } from '../components/load-error.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { SplitTable, Row } from '../components/split-table.tsx';
 import { DividerIcon, Health } from '../components/status-icon.tsx';
 import { type Live, useLive } from '../data/live-query.ts';
@@ -38,7 +38,7 @@ export function OperatePage(): JSX.Element {
     health.error?.status === 429 ? { data: JSON.parse(health.error.message) as Autopilot } : health;
   return (
     <>
-      <Loaded live={live} what="view the servers" rule='operator = "read"'>
+      <Loaded live={live} what="view the servers" needs={[{ resource: 'operator' }]}>
         {(data) => <Servers health={data} />}
       </Loaded>
       <Datacenters />

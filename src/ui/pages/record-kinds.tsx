@@ -1,5 +1,6 @@
 /** Defines each kind of datacenter-wide record, with its API endpoints and its list columns. */
 import type { ComponentChildren } from 'preact';
+import type { Permission } from '../data/permissions.ts';
 
 /** A record as the API returns it. */
 export type Entry = Readonly<Record<string, unknown>>;
@@ -18,9 +19,7 @@ export interface RecordKind {
   readonly create?: { readonly method: 'PUT' | 'POST'; readonly path: string; readonly template: Entry };
   readonly update?: (key: string) => { readonly method: 'PUT'; readonly path: string };
   readonly remove?: (key: string) => { readonly method: 'PUT' | 'DELETE'; readonly path: string };
-  /** The resource name for `/v1/internal/acl/authorize`. `rule` holds the ACL rules that are shown to the user. */
-  readonly resource: string;
-  readonly rule: { readonly read: string; readonly write: string };
+  readonly resource: Permission['resource'];
 }
 
 /** Returns a function that reads a field as text. Non-string values are formatted as JSON. */
@@ -37,7 +36,6 @@ const names =
       .map(({ Name }) => Name)
       .join(', ');
 const id = text('ID');
-const acl = { resource: 'acl', rule: { read: 'acl = "read"', write: 'acl = "write"' } };
 
 export const kinds: Readonly<Record<string, RecordKind>> = {
   sessions: {
@@ -56,7 +54,6 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
     keyOf: id,
     remove: (key) => ({ method: 'PUT', path: `/v1/session/destroy/${key}` }),
     resource: 'session',
-    rule: { read: 'session_prefix "" { policy = "read" }', write: 'session_prefix "" { policy = "write" }' },
   },
   intentions: {
     title: 'Intentions',
@@ -78,7 +75,6 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
     update: (key) => ({ method: 'PUT', path: `/v1/connect/intentions/${key}` }),
     remove: (key) => ({ method: 'DELETE', path: `/v1/connect/intentions/${key}` }),
     resource: 'intention',
-    rule: { read: 'service_prefix "" { intentions = "read" }', write: 'service_prefix "" { intentions = "write" }' },
   },
   queries: {
     title: 'Prepared queries',
@@ -98,7 +94,6 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
     update: (key) => ({ method: 'PUT', path: `/v1/query/${key}` }),
     remove: (key) => ({ method: 'DELETE', path: `/v1/query/${key}` }),
     resource: 'query',
-    rule: { read: 'query_prefix "" { policy = "read" }', write: 'query_prefix "" { policy = "write" }' },
   },
   'config-entries': {
     title: 'Config entries',
@@ -118,7 +113,6 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
     update: () => ({ method: 'PUT', path: '/v1/config' }),
     remove: (key) => ({ method: 'DELETE', path: `/v1/config/${key}` }),
     resource: 'operator',
-    rule: { read: 'service_prefix "" { policy = "read" }', write: 'operator = "write"' },
   },
   'acls/tokens': {
     title: 'Tokens',
@@ -142,7 +136,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
     },
     update: (key) => ({ method: 'PUT', path: `/v1/acl/token/${key}` }),
     remove: (key) => ({ method: 'DELETE', path: `/v1/acl/token/${key}` }),
-    ...acl,
+    resource: 'acl',
   },
   'acls/policies': {
     title: 'Policies',
@@ -162,7 +156,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
     },
     update: (key) => ({ method: 'PUT', path: `/v1/acl/policy/${key}` }),
     remove: (key) => ({ method: 'DELETE', path: `/v1/acl/policy/${key}` }),
-    ...acl,
+    resource: 'acl',
   },
   'acls/roles': {
     title: 'Roles',
@@ -178,7 +172,7 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
     create: { method: 'PUT', path: '/v1/acl/role', template: { Name: 'operator', Policies: [{ Name: 'POLICY' }] } },
     update: (key) => ({ method: 'PUT', path: `/v1/acl/role/${key}` }),
     remove: (key) => ({ method: 'DELETE', path: `/v1/acl/role/${key}` }),
-    ...acl,
+    resource: 'acl',
   },
   'acls/auth-methods': {
     title: 'Auth methods',
@@ -192,6 +186,6 @@ export const kinds: Readonly<Record<string, RecordKind>> = {
     keyOf: text('Name'),
     read: (key) => `/v1/acl/auth-method/${key}`,
     remove: (key) => ({ method: 'DELETE', path: `/v1/acl/auth-method/${key}` }),
-    ...acl,
+    resource: 'acl',
   },
 };

@@ -7,7 +7,8 @@ import { useState } from 'preact/hooks';
 import { count } from '../../views/index.ts';
 import { ActionError } from '../components/action-error.tsx';
 import { announce } from '../components/live-region.tsx';
-import { Denied, Loaded } from '../components/load-error.tsx';
+import { Denied } from '../components/data-states.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { apiRequest } from '../data/api.ts';
 import { refresh, useLive } from '../data/live-query.ts';
 import { useCanWrite } from '../data/permissions.ts';
@@ -34,7 +35,7 @@ export function RecordsPage(props: {
           </p>
           <h1>{kind.title}</h1>
         </div>
-        <Loaded live={list} what={`view ${kind.title.toLowerCase()}`} rule={kind.rule.read}>
+        <Loaded live={list} what={`view ${kind.title.toLowerCase()}`} needs={[{ resource: kind.resource }]}>
           {(entries) => (
             <List path={path} kind={kind} entries={entries ?? []} selected={selected} canWrite={canWrite} />
           )}
@@ -108,7 +109,7 @@ function List(props: {
       )}
       {!canWrite && (
         <div class="above">
-          <Denied what={`edit ${kind.title.toLowerCase()}`} rule={kind.rule.write} />
+          <Denied what={`edit ${kind.title.toLowerCase()}`} needs={[{ resource: kind.resource, access: 'write' }]} />
         </div>
       )}
     </div>
@@ -138,7 +139,7 @@ function FullRecord(props: {
 }): JSX.Element {
   const whole = useLive<Entry>(inDatacenter(props.read));
   return (
-    <Loaded live={whole} what={`view this ${props.kind.singular}`} rule={props.kind.rule.read}>
+    <Loaded live={whole} what={`view this ${props.kind.singular}`} needs={[{ resource: props.kind.resource }]}>
       {(entry) => <Editor {...props} entry={entry} />}
     </Loaded>
   );

@@ -14,7 +14,7 @@ import {
 } from '../../views/index.ts';
 import { CopyButton } from '../components/copy-button.tsx';
 import { age } from '../components/live-time.ts';
-import { Loaded } from '../components/load-error.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { SplitTable, Row } from '../components/split-table.tsx';
 import { DividerIcon, Health } from '../components/status-icon.tsx';
 import { useLive } from '../data/live-query.ts';
@@ -47,7 +47,7 @@ export function ServicePage({ name, selected }: { readonly name: string; readonl
     <Loaded
       live={instances}
       what={`view the service ${name}`}
-      rule={`service "${name}" { policy = "read" }\nnode_prefix "" { policy = "read" }`}
+      needs={[{ resource: 'service', name }, { resource: 'node' }]}
     >
       {(data) =>
         data.length === 0 ? <NoInstances name={name} /> : <Instances name={name} selected={selected} instances={data} />

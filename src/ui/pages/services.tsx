@@ -5,7 +5,7 @@ import type { SummaryView } from '../../http/index.ts';
 import type { NodeService } from '../../model/index.ts';
 import { bySeverity, count, type State } from '../../views/index.ts';
 import { announceThrottled } from '../components/live-region.tsx';
-import { Loaded } from '../components/load-error.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { SplitTable, Row } from '../components/split-table.tsx';
 import { DividerIcon, Health, StatusText } from '../components/status-icon.tsx';
 import { useVirtualList } from '../components/virtual-list.ts';
@@ -23,7 +23,7 @@ const failingRowPx = 57;
 
 export function ServicesPage(): JSX.Element {
   return (
-    <Loaded live={useSummary()} what="view services" rule='service_prefix "" { policy = "read" }'>
+    <Loaded live={useSummary()} what="view services" needs={[{ resource: 'service' }, { resource: 'node' }]}>
       {(data) => <Services data={data} />}
     </Loaded>
   );

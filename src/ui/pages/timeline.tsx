@@ -5,7 +5,7 @@ import type { TimelineView } from '../../http/index.ts';
 import type { HealthCheck, TimelineEvent } from '../../model/index.ts';
 import { count, describeEvent, formatList, type State, stateOf } from '../../views/index.ts';
 import { clock, now } from '../components/live-time.ts';
-import { Loaded } from '../components/load-error.tsx';
+import { Loaded } from '../components/loaded.tsx';
 import { SplitTable, Row } from '../components/split-table.tsx';
 import { DividerIcon, stateClasses } from '../components/status-icon.tsx';
 import { useLive } from '../data/live-query.ts';
@@ -22,7 +22,7 @@ export function TimelinePage({ node }: { readonly node: string }): JSX.Element {
   const checks = useLive<Readonly<Record<string, HealthCheck>>>('/v1/agent/checks');
   useEffect(() => checks.refresh(), [timeline.data]);
   return (
-    <Loaded live={timeline} what="view this host's timeline" rule='agent_prefix "" { policy = "read" }'>
+    <Loaded live={timeline} what="view this host's timeline" needs={[{ resource: 'agent' }]}>
       {({ events }) => <Timeline node={node} events={events} checks={Object.values(checks.data ?? {})} />}
     </Loaded>
   );
