@@ -19,11 +19,7 @@ export {
 export { splitSelector, splitSelectorFlag } from './labels/selector.ts';
 export { leftoverContainer, ownershipOf } from './reconcile/ownership.ts';
 export type { Decision, Setting, Skipped } from './mapping/decisions.ts';
-export {
-  createRegistrator,
-  type Registrator,
-  type RegistratorDeps,
-  type RegistratorStatus,
-} from './reconcile/reconciler.ts';
+export { createRegistrator } from './reconcile/reconciler.ts';
+export type { Registrator, RegistratorDeps, RegistratorStatus } from './registrator.ts';
 export { createDryRunner } from './compare/dry-run.ts';
 export { settingsOf, validateRegistratorOptions } from './settings.ts';

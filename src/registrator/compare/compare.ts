@@ -9,7 +9,7 @@
 import type { RegisteredService } from '../backend.ts';
 import { containerName } from '../engine/container-facts.ts';
 import { flagSetting } from '../mapping/decisions.ts';
-import type { DesiredService } from '../mapping/service-builder.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
 import { ownershipOf, parseDefaultId } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
 import type { DryRun, MappedContainer } from './dry-run.ts';

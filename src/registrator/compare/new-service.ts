@@ -5,7 +5,7 @@
 import type { RegisteredService } from '../backend.ts';
 import { containerName } from '../engine/container-facts.ts';
 import { flagSetting, labelSetting } from '../mapping/decisions.ts';
-import type { DesiredService } from '../mapping/service-builder.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
 import { parseDefaultId } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
 import {

@@ -9,7 +9,7 @@ import { isContainerCheckId, managedCheckId } from '../mapping/checks/checks.ts'
 import { flagSetting, labelSetting, type Decision, type Setting } from '../mapping/decisions.ts';
 import { isLoopbackHost, isUnusableAddress } from '../mapping/addresses/ip.ts';
 import { hidden, looksSecret } from '../mapping/secrets.ts';
-import type { DesiredService } from '../mapping/service-builder.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
 import { metaKeys } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
 import type { MappedContainer } from './dry-run.ts';

@@ -16,7 +16,8 @@ import { LabelTags } from './label-tags.ts';
 import { needsPortSuffix } from './naming.ts';
 import { Notes, printable } from './notes.ts';
 import { findCandidatesSliced } from './ports/port-candidates.ts';
-import { type DesiredService, ServiceBuilder } from './service-builder.ts';
+import type { DesiredService } from './desired-service.ts';
+import { ServiceBuilder } from './service-builder.ts';
 import type { Candidate } from './ports/service-candidate.ts';
 
 export interface Mapping {

@@ -1,19 +1,11 @@
 /**
- * Builds the services of one container. Each endpoint gets a name, an ID, tags, metadata and checks, and each decision
- * is recorded with its reason.
+ * Collects the services of one container. It chooses the name, ID and address of each endpoint, records each decision
+ * with its reason, and enforces the container's limits.
  */
-import {
-  consulServiceId,
-  consulServiceName,
-  type ServiceDefinition,
-  serviceNameDnsProblem,
-  serviceTagDnsProblem,
-} from '../../model/index.ts';
-import { type ContainerFacts, containerName, labelsOf, shortId } from '../engine/container-facts.ts';
+import { consulServiceId, consulServiceName, serviceNameDnsProblem } from '../../model/index.ts';
+import type { ContainerFacts } from '../engine/container-facts.ts';
 import { ContainerTemplates } from '../labels/container-templates.ts';
-import type { Template } from '../labels/go-template.ts';
-import { lintVariables } from '../labels/lint.ts';
-import { type EffectiveVariables, isMetadataKey } from '../labels/parse.ts';
+import type { EffectiveVariables } from '../labels/parse.ts';
 import {
   checksMax,
   containerSizeMax,
@@ -21,70 +13,25 @@ import {
   serviceIdLengthMax,
   serviceSizeMax,
   servicesMax,
-  tagsPerServiceMax,
 } from '../limits.ts';
-import { ownershipMeta, withDigest } from '../reconcile/ownership.ts';
 import type { Settings } from '../settings.ts';
-import { internalOf, locate, type ServiceLocation } from './addresses/address.ts';
-import type { HostBinding } from './ports/bindings.ts';
-import { checkTargetOf, type Endpoint } from './checks/check-target.ts';
-import { buildChecks, type BuiltChecks, type ManagedCheck } from './checks/checks.ts';
+import { locate, type ServiceLocation } from './addresses/address.ts';
 import { flagSetting, labelSetting, type Decision, type Setting, type Skipped } from './decisions.ts';
+import type { ContainerContext, Origin, ServiceDraft } from './definition/draft.ts';
+import { buildService } from './definition/service-definition.ts';
+import type { DesiredService } from './desired-service.ts';
 import type { LabelTags } from './label-tags.ts';
-import { buildMeta } from './meta.ts';
 import { defaultId, namesFor, orchestratorName } from './naming.ts';
-import { chooseNetwork } from './addresses/networks.ts';
 import type { Notes } from './notes.ts';
-import { withoutUrlPasswords } from './secrets.ts';
+import type { HostBinding } from './ports/bindings.ts';
 import type { Candidate } from './ports/service-candidate.ts';
-import { splitTags, unique } from './tags.ts';
-
-export interface DesiredService {
-  readonly id: string;
-  /** The complete definition, including the ownership metadata. */
-  readonly definition: ServiceDefinition & { readonly id: string };
-  readonly managed: readonly ManagedCheck[];
-  /** The container port, such as `80/tcp`, or "0" for a service without a port. */
-  readonly port: string;
-  readonly decisions: readonly Decision[];
-  /** Whether the ID is `<host name>:<container name>:<port>`, which no other container has. */
-  readonly hasDefaultId: boolean;
-  /** Whether the name is derived from the image or the orchestrator because no label sets it. */
-  readonly hasDefaultName: boolean;
-  /** Whether the port comes from the engine and not only from a label. */
-  readonly hasOwnPort: boolean;
-  /** Whether the address is the detected one and not only from a label. */
-  readonly hasOwnAddress: boolean;
-}
-
-/** The port and binding that a service represents. Both are undefined for a service without a port. */
-interface Origin {
-  readonly candidate: Candidate | undefined;
-  readonly binding: HostBinding | undefined;
-}
-
-/** The choices that are made for one service before its tags, metadata and checks are built. */
-interface ServiceDraft extends Origin {
-  readonly name: string;
-  readonly id: string;
-  /** Identifies the service within its container in the ownership metadata, such as `80/tcp@9002`. */
-  readonly portKey: string;
-  readonly located: ServiceLocation;
-  readonly applied: EffectiveVariables;
-  /** The decisions about the name, ID, address and port. The name decision is first. */
-  readonly decisions: readonly Decision[];
-  /** The ID of the main service, if this service is an alias. */
-  readonly aliasOf: string | undefined;
-}
-
-const traefikHint = '; to copy its Traefik labels, set registrator.tags_from_labels = ["traefik."]';
+import { unique } from './tags.ts';
 
 export class ServiceBuilder {
   readonly services: DesiredService[] = [];
   readonly skipped: Skipped[] = [];
   readonly #notes: Notes;
-  readonly #templates: ContainerTemplates;
-  readonly #labelTags: LabelTags;
+  readonly #context: ContainerContext;
   readonly #facts: ContainerFacts;
   readonly #settings: Settings;
   readonly #ids = new Set<string>();
@@ -96,11 +43,10 @@ export class ServiceBuilder {
   #isFull = false;
 
   constructor(facts: ContainerFacts, settings: Settings, notes: Notes, labelTags: LabelTags) {
-    this.#labelTags = labelTags;
     this.#facts = facts;
     this.#settings = settings;
     this.#notes = notes;
-    this.#templates = new ContainerTemplates(facts, settings, notes);
+    this.#context = { facts, settings, notes, labelTags, templates: new ContainerTemplates(facts, settings, notes) };
   }
 
   /** Whether the container has reached a limit, so that no further service is added. */
@@ -262,7 +208,7 @@ export class ServiceBuilder {
       );
     }
 
-    const service = this.#buildService(draft);
+    const service = buildService(this.#context, draft);
     const tags = service.definition.tags ?? [];
     const checks = service.definition.checks ?? [];
     // The size includes the name and the tags once per check, because each check record in the catalog repeats them.
@@ -277,156 +223,6 @@ export class ServiceBuilder {
     if (!this.#isWithinLimits()) return;
     this.#builtIds.add(id);
     this.services.push(service);
-  }
-
-  #buildService(draft: ServiceDraft): DesiredService {
-    const { name, id, portKey, located, applied, candidate, binding } = draft;
-    const network = chooseNetwork(this.#facts, applied, this.#settings);
-    const { tags, decision: tagsDecision } = this.#buildTags(draft, network?.name ?? '');
-    const meta = this.#buildMeta(draft, network?.name ?? '');
-    const { checks, managed, decisions: checkDecisions } = this.#buildChecks(draft, network?.address);
-    const definition = withDigest(
-      {
-        id,
-        name,
-        address: located.address,
-        port: located.port,
-        tags,
-        meta,
-        ...(located.tagged === undefined ? {} : { taggedAddresses: located.tagged }),
-        ...this.#extras(applied),
-        checks,
-      },
-      new Set(managed.map((each) => each.checkId)),
-    );
-    return {
-      id,
-      hasDefaultId: id === defaultId(this.#facts, candidate?.port ?? 0, protocolOf(draft), this.#settings.idPrefix),
-      hasDefaultName: draft.aliasOf === undefined && applied.nonEmpty('name') === undefined,
-      hasOwnPort: candidate !== undefined && (binding !== undefined || candidate.declaredBy === undefined),
-      hasOwnAddress: located.isAddressFromLabel !== true,
-      definition,
-      managed,
-      port: portKey,
-      decisions: [...draft.decisions, tagsDecision, ...checkDecisions],
-    };
-  }
-
-  /** Combines the tags from `SERVICE_TAGS`, `-tags`, the protocol and copied labels, in that order. */
-  #buildTags(draft: ServiceDraft, network: string): { tags: string[]; decision: Decision } {
-    const { applied } = draft;
-    const settings = this.#settings;
-    const protocol = protocolOf(draft);
-    const tagVariable = applied.get('tags');
-    const tagTemplate = applied.nonEmpty('template_tags');
-    const fromLabels = unique([
-      ...splitTags(tagVariable?.value ?? ''),
-      ...(tagTemplate ? splitTags(this.#templates.render(tagTemplate.source, tagTemplate.value, network)) : []),
-    ]);
-    const fromSettings = unique([
-      ...splitTags(this.#templates.render('-tags', settings.tagsTemplate, network)),
-      ...(protocol === 'tcp' ? [] : [protocol]),
-    ]);
-    if (Math.max(fromLabels.length, fromSettings.length) > tagsPerServiceMax) {
-      this.#notes.addImportant(`a service may have at most ${tagsPerServiceMax} tags; the others are dropped`);
-    }
-    const usesHostPorts = draft.binding !== undefined && !internalOf(applied, settings).value;
-    const copied = this.#labelTags.take(draft.candidate, usesHostPorts);
-    const tags = unique([
-      ...fromLabels.slice(0, tagsPerServiceMax),
-      ...fromSettings.slice(0, tagsPerServiceMax),
-      ...copied,
-    ]);
-    for (const tag of tags) {
-      const problem = serviceTagDnsProblem(tag);
-      if (problem !== undefined) {
-        this.#notes.add(
-          `the tag ${JSON.stringify(tag)} cannot be queried through DNS: ${problem}; it is still available through the HTTP API`,
-        );
-      }
-    }
-    const tagSources = [
-      tagVariable?.source,
-      tagTemplate?.source,
-      settings.tags === '' ? undefined : '-tags',
-      copied.length === 0 ? undefined : 'labels that match registrator.tags_from_labels',
-    ];
-    const tagsBecause = tagSources.filter((each) => each !== undefined).join(', ');
-    const hasUnusedTraefikLabels =
-      settings.tagsFromLabels.length === 0 && labelsOf(this.#facts.inspect)['traefik.enable'] !== undefined;
-    const decision: Decision = {
-      what: 'tags',
-      value: withoutUrlPasswords(tags.map((tag) => tag.replaceAll(',', String.raw`\,`)).join(',')),
-      because:
-        tagsBecause ||
-        (tags.length > 0 ? `${protocol} port` : `no label sets tags${hasUnusedTraefikLabels ? traefikHint : ''}`),
-      set: [
-        labelSetting(tagVariable?.name ?? 'SERVICE_TAGS', tagVariable && withoutUrlPasswords(tagVariable.value)),
-        ...(settings.tags === '' ? [] : [flagSetting('tags', settings.tags)]),
-        ...(hasUnusedTraefikLabels
-          ? [flagSetting('tagsFromLabels', 'traefik.', 'copies the Traefik labels to tags')]
-          : []),
-      ],
-    };
-    return { tags, decision };
-  }
-
-  /** Combines automatic metadata, the operator's templates and labels. A later source overrides an earlier one. */
-  #buildMeta({ applied, portKey }: ServiceDraft, network: string): Record<string, string> {
-    const settings = this.#settings;
-    const render = (source: string, template: string | Template): string =>
-      this.#templates.render(source, template, network);
-    const { meta, notes } = buildMeta(
-      [
-        ...(settings.autoMeta ? this.#autoMeta() : []),
-        ...settings.metaTemplates.map(([key, template]) => ({
-          key,
-          value: render(`meta template "${key}"`, template),
-          source: `meta template "${key}"`,
-        })),
-        ...[...applied.all()].flatMap(({ key, value, source }) => {
-          if (key.startsWith('template_meta_')) {
-            return [{ key: key.slice('template_meta_'.length), value: render(source, value), source }];
-          }
-          return isMetadataKey(key) ? [{ key, value, source }] : [];
-        }),
-      ],
-      ownershipMeta({ engine: settings.engine.id, container: this.#facts.inspect.Id, port: portKey }),
-    );
-    this.#notes.addAll(notes);
-    return meta;
-  }
-
-  /** Builds the service's checks. An alias has only one check, which follows the main service. */
-  #buildChecks(draft: ServiceDraft, containerAddress: string | undefined): Omit<BuiltChecks, 'notes'> {
-    const { id, located, applied, candidate, binding, aliasOf } = draft;
-    if (aliasOf !== undefined) {
-      const checkId = `service:${id}`;
-      const because = applied.nonEmpty('alias')!.source;
-      return {
-        checks: [{ id: checkId, name: `Alias of ${aliasOf}`, aliasService: aliasOf }],
-        managed: [],
-        decisions: [{ what: `check ${checkId}`, value: `alias of ${aliasOf}`, because, set: [] }],
-      };
-    }
-    const endpoint: Endpoint = { facts: this.#facts, candidate, binding, location: located, containerAddress };
-    const built = buildChecks(
-      {
-        serviceId: id,
-        inspect: this.#facts.inspect,
-        address: located.address,
-        port: located.port,
-        protocol: protocolOf(draft),
-        containerPort: candidate?.port ?? located.port,
-        target: (protocol) => checkTargetOf(endpoint, protocol, this.#settings),
-        note: this.#facts.note,
-        lintMessages: lintVariables(applied),
-      },
-      applied,
-      this.#settings,
-    );
-    this.#notes.addAll(built.notes);
-    return built;
   }
 
   #isWithinLimits(): boolean {
@@ -465,53 +261,6 @@ export class ServiceBuilder {
     this.skipped.push({ port: candidate?.text ?? '', reason, hint, set: [], meant: false });
     this.#notes.add(`${reason}; ${hint}`);
   }
-
-  /** Reads the weights, tag override and token. */
-  #extras(applied: EffectiveVariables): Partial<ServiceDefinition> {
-    const weight = (key: string, min: number): number | undefined => {
-      const variable = applied.nonEmpty(key);
-      if (variable === undefined) return undefined;
-      const value = /^\d{1,5}$/.test(variable.value) ? Number(variable.value) : -1;
-      if (value >= min && value <= 65_535) return value;
-      this.#notes.add(`${variable.source}: "${variable.value}" is not a weight from ${min} to 65535; ignored`);
-      return undefined;
-    };
-    const passing = weight('weights_passing', 1);
-    const warning = weight('weights_warning', 0);
-    const tokenName = applied.nonEmpty('token');
-    const { tokens } = this.#settings;
-    const token = tokenName && Object.hasOwn(tokens, tokenName.value) ? tokens[tokenName.value] : undefined;
-    if (tokenName !== undefined && token === undefined) {
-      this.#notes.add(
-        `${tokenName.source}: no token has this name; add it to registrator.tokens in the agent's configuration (the label must contain the token's name, not the token)`,
-      );
-    }
-    return {
-      ...(passing === undefined && warning === undefined
-        ? {}
-        : { weights: { Passing: passing ?? 1, Warning: warning ?? 1 } }),
-      ...(applied.flag('enable_tag_override')?.value === true ? { enableTagOverride: true } : {}),
-      ...(token === undefined ? {} : { token }),
-    };
-  }
-
-  #autoMeta(): { key: string; value: string; source: string }[] {
-    const { inspect } = this.#facts;
-    const image = inspect.Config?.Image ?? '';
-    const values: Readonly<Record<string, string>> = {
-      'container-id': shortId(inspect.Id),
-      'container-name': containerName(inspect),
-      image,
-      'image-tag': /:([^/:]+)$/.exec(image.replace(/@.*$/, ''))?.[1] ?? 'latest',
-      'engine-host': this.#settings.engine.name,
-    };
-    return Object.entries(values).map(([key, value]) => ({ key, value, source: 'automatic metadata' }));
-  }
-}
-
-/** A service without a port counts as TCP. */
-function protocolOf({ candidate }: Origin): string {
-  return candidate?.protocol ?? 'tcp';
 }
 
 /** Formats a binding as `9002` for a wildcard or `10.0.0.2:9002` for a specific address. */

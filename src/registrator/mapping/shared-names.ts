@@ -4,7 +4,7 @@
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { composeLabels, labelsOf } from '../engine/container-facts.ts';
-import type { DesiredService } from './service-builder.ts';
+import type { DesiredService } from './desired-service.ts';
 
 export class SharedNames {
   /** Maps a service name in lower case to its Compose services (`project/service`) and their container IDs. */

@@ -5,7 +5,7 @@
  */
 import type { ServiceDefinition } from '../../model/index.ts';
 import type { RegisteredService } from '../backend.ts';
-import type { DesiredService } from '../mapping/service-builder.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
 import { metaKeys, type Ownership, ownershipOf } from './ownership.ts';
 
 interface Entry {

@@ -9,7 +9,7 @@ import { type CheckStatus, checkStatuses, type ServiceDefinition } from '../../m
 import type { RegisteredService, IdOwners, RegistrationBackend } from '../backend.ts';
 import { isObsoleteDrain } from '../drain.ts';
 import { managedCheckId, managedCheckTtlMs, type ManagedCheck, isContainerCheckId } from '../mapping/checks/checks.ts';
-import type { DesiredService } from '../mapping/service-builder.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
 import { BackendCache } from './backend-cache.ts';
 import { checkConflict, conflictOf, type WriterIdentity } from './conflicts.ts';
 import { ownershipOf, withDigest } from './ownership.ts';

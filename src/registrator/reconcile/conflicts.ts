@@ -3,7 +3,7 @@
  * API and other containers, and an agent silently replaces whatever has the same ID.
  */
 import type { RegisteredService, IdOwners } from '../backend.ts';
-import type { DesiredService } from '../mapping/service-builder.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
 import { ownershipOf } from './ownership.ts';
 
 export interface WriterIdentity {

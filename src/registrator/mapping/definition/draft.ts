@@ -1,0 +1,45 @@
+/** Defines the inputs from which the definition of one service is built. */
+import type { ContainerFacts } from '../../engine/container-facts.ts';
+import type { ContainerTemplates } from '../../labels/container-templates.ts';
+import type { EffectiveVariables } from '../../labels/parse.ts';
+import type { Settings } from '../../settings.ts';
+import type { ServiceLocation } from '../addresses/address.ts';
+import type { Decision } from '../decisions.ts';
+import type { LabelTags } from '../label-tags.ts';
+import type { Notes } from '../notes.ts';
+import type { HostBinding } from '../ports/bindings.ts';
+import type { Candidate } from '../ports/service-candidate.ts';
+
+/** The inputs that all services of one container share. */
+export interface ContainerContext {
+  readonly facts: ContainerFacts;
+  readonly settings: Settings;
+  readonly notes: Notes;
+  readonly templates: ContainerTemplates;
+  readonly labelTags: LabelTags;
+}
+
+/** The port and binding that a service represents. Both are undefined for a service without a port. */
+export interface Origin {
+  readonly candidate: Candidate | undefined;
+  readonly binding: HostBinding | undefined;
+}
+
+/** The choices that are made for one service before its tags, metadata and checks are built. */
+export interface ServiceDraft extends Origin {
+  readonly name: string;
+  readonly id: string;
+  /** Identifies the service within its container in the ownership metadata, such as `80/tcp@9002`. */
+  readonly portKey: string;
+  readonly located: ServiceLocation;
+  readonly applied: EffectiveVariables;
+  /** The decisions about the name, ID, address and port. The name decision is first. */
+  readonly decisions: readonly Decision[];
+  /** The ID of the main service, if this service is an alias. */
+  readonly aliasOf: string | undefined;
+}
+
+/** A service without a port counts as TCP. */
+export function protocolOf({ candidate }: Origin): string {
+  return candidate?.protocol ?? 'tcp';
+}

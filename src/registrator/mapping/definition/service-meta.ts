@@ -1,0 +1,49 @@
+/** Builds the metadata of one service. */
+import { containerName, shortId } from '../../engine/container-facts.ts';
+import type { Template } from '../../labels/go-template.ts';
+import { isMetadataKey } from '../../labels/parse.ts';
+import { ownershipMeta } from '../../reconcile/ownership.ts';
+import { buildMeta } from '../meta.ts';
+import type { ContainerContext, ServiceDraft } from './draft.ts';
+
+/** Combines automatic metadata, the operator's templates and labels. A later source overrides an earlier one. */
+export function serviceMeta(
+  context: ContainerContext,
+  { applied, portKey }: ServiceDraft,
+  network: string,
+): Record<string, string> {
+  const { facts, settings, templates } = context;
+  const render = (source: string, template: string | Template): string => templates.render(source, template, network);
+  const { meta, notes } = buildMeta(
+    [
+      ...(settings.autoMeta ? autoMeta(context) : []),
+      ...settings.metaTemplates.map(([key, template]) => ({
+        key,
+        value: render(`meta template "${key}"`, template),
+        source: `meta template "${key}"`,
+      })),
+      ...[...applied.all()].flatMap(({ key, value, source }) => {
+        if (key.startsWith('template_meta_')) {
+          return [{ key: key.slice('template_meta_'.length), value: render(source, value), source }];
+        }
+        return isMetadataKey(key) ? [{ key, value, source }] : [];
+      }),
+    ],
+    ownershipMeta({ engine: settings.engine.id, container: facts.inspect.Id, port: portKey }),
+  );
+  context.notes.addAll(notes);
+  return meta;
+}
+
+function autoMeta({ facts, settings }: ContainerContext): { key: string; value: string; source: string }[] {
+  const { inspect } = facts;
+  const image = inspect.Config?.Image ?? '';
+  const values: Readonly<Record<string, string>> = {
+    'container-id': shortId(inspect.Id),
+    'container-name': containerName(inspect),
+    image,
+    'image-tag': /:([^/:]+)$/.exec(image.replace(/@.*$/, ''))?.[1] ?? 'latest',
+    'engine-host': settings.engine.name,
+  };
+  return Object.entries(values).map(([key, value]) => ({ key, value, source: 'automatic metadata' }));
+}

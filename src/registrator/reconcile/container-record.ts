@@ -1,0 +1,131 @@
+/** Defines what the reconciler remembers about one container between two steps. */
+import { Backoff, type ContainerInspect, type Random, type Timer } from '../../interfaces/index.ts';
+import { type ContainerFacts, isRunning, shortId } from '../engine/container-facts.ts';
+import type { ContainerExplanation } from '../explain.ts';
+import type { Mapping } from '../mapping/map-container.ts';
+import type { DeregisterMode, HostAddress } from '../options.ts';
+import type { Settings } from '../settings.ts';
+import { ContainerState } from './container-state.ts';
+
+/** The first and the longest retry delay for one container, in ms. */
+const retryFirstMs = 500;
+const retryMaxMs = 60_000;
+
+export interface ContainerRecord {
+  readonly id: string;
+  readonly lifecycle: ContainerState;
+  readonly backoff: Backoff;
+  working: Promise<void> | undefined;
+  again: boolean;
+  timer: Timer | undefined;
+  name: string;
+  inspect: ContainerInspect | undefined;
+  /** A `die` event that has not been processed yet, with its wall-clock time in ms. */
+  ended: { readonly exitCode: number; readonly atMs: number } | undefined;
+  /** Whether the next step was scheduled only by `kill` events, so that it can reuse the last inspect response. */
+  isSignalled: boolean;
+  /** Whether the last step has failed. */
+  hasFailed: boolean;
+  /** The `StartedAt` of the run whose services were last written. */
+  writtenRun: string | undefined;
+  /** The facts from the last inspection in which the container was running. */
+  facts: ContainerFacts | undefined;
+  /** The last mapping and its inputs. */
+  mapped:
+    | {
+        readonly facts: ContainerFacts;
+        readonly settings: Settings;
+        readonly hostAddress: HostAddress;
+        readonly mapping: Mapping;
+      }
+    | undefined;
+  /** The `StartedAt` of the last run in which the container was healthy. */
+  healthyRun: string | undefined;
+  /** The service IDs that the container has claimed or is waiting for. */
+  readonly claims: Set<string>;
+  /**
+   * Whether the default service IDs include the engine's endpoint, because a container of another engine already uses
+   * the IDs without it.
+   */
+  hasQualifiedIds: boolean;
+  /** The skipped ports and problems that were last logged, as JSON. They are logged again only if they change. */
+  reported: string;
+  /** The last logged reason for which the backend rejected a service as invalid. */
+  rejection: string | undefined;
+  problems: readonly string[];
+  /** The result of the last step, which `explain` returns. */
+  explanation: ContainerExplanation | undefined;
+  /** The wall-clock time of the event that is being processed, in ms. */
+  eventMs: number | undefined;
+}
+
+export function createRecord(id: string, random: Random): ContainerRecord {
+  return {
+    id,
+    lifecycle: new ContainerState(),
+    backoff: new Backoff(random, retryFirstMs, retryMaxMs),
+    working: undefined,
+    again: false,
+    timer: undefined,
+    name: shortId(id),
+    inspect: undefined,
+    ended: undefined,
+    isSignalled: false,
+    hasFailed: false,
+    writtenRun: undefined,
+    facts: undefined,
+    mapped: undefined,
+    healthyRun: undefined,
+    claims: new Set(),
+    hasQualifiedIds: false,
+    reported: '',
+    rejection: undefined,
+    problems: [],
+    explanation: undefined,
+    eventMs: undefined,
+  };
+}
+
+/**
+ * Builds an inspect response from a `die` event, so that the services can be removed without waiting for the engine.
+ * The engine blocks inspect requests for about 100 ms after the event while it tears down the container's network,
+ * and clients would still be sent to the dead service. A real inspection always follows.
+ * Returns undefined if the event belongs to an earlier run, because events are replayed after a reconnect. It also
+ * returns undefined in `on-success` mode, which needs to know whether the engine will restart the container.
+ */
+export function takeEnded(
+  record: ContainerRecord,
+  deregister: DeregisterMode,
+  wallMs: number,
+): ContainerInspect | undefined {
+  const { ended, inspect } = record;
+  record.ended = undefined;
+  if (ended === undefined || inspect?.State?.Running !== true) return undefined;
+  if (ended.atMs < Date.parse(inspect.State.StartedAt ?? '')) return undefined;
+  if (deregister.kind === 'on-success') return undefined;
+  record.again = true;
+  return {
+    ...inspect,
+    State: {
+      ...inspect.State,
+      Status: 'exited',
+      Running: false,
+      Paused: false,
+      Restarting: false,
+      ExitCode: ended.exitCode,
+      FinishedAt: new Date(wallMs).toISOString(),
+    },
+  };
+}
+
+/**
+ * Returns the last inspect response after a stop signal. A new request would block while the engine tears down a
+ * container that exits quickly, which would delay both the drain and the deregistration.
+ */
+export function takeSignalled(record: ContainerRecord): ContainerInspect | undefined {
+  const { isSignalled, inspect } = record;
+  record.isSignalled = false;
+  // After a failed step, the last response may be outdated.
+  const isCurrent = inspect !== undefined && isRunning(inspect) && !record.hasFailed;
+  return isSignalled && isCurrent ? inspect : undefined;
+}

@@ -1,0 +1,167 @@
+/** Applies a container's mapping to the backend. It decides which container may write each service ID. */
+import { type Clock, type Logger, pacer } from '../../interfaces/index.ts';
+import type { RegisteredService } from '../backend.ts';
+import { shortId } from '../engine/container-facts.ts';
+import type { DesiredService } from '../mapping/desired-service.ts';
+import type { Mapping } from '../mapping/map-container.ts';
+import { Notes } from '../mapping/notes.ts';
+import { notPublished } from '../mapping/ports/unpublished.ts';
+import { SharedNames } from '../mapping/shared-names.ts';
+import type { RegistratorOptions } from '../options.ts';
+import { BackendUnavailableError, type BackendWriter } from './backend-writer.ts';
+import { Claims } from './claims.ts';
+import type { ContainerRecord } from './container-record.ts';
+import type { Verdict } from './container-state.ts';
+
+interface ContainerServicesDeps {
+  readonly writer: BackendWriter;
+  /** The IDs that the engine has had. The reconciler adds to this set. */
+  readonly engineIds: ReadonlySet<string>;
+  readonly options: RegistratorOptions;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Schedules a step for another container that a change affects. */
+  readonly enqueue: (id: string, urgent: boolean) => void;
+  readonly nameOf: (id: string) => string | undefined;
+}
+
+export class ContainerServices {
+  readonly #deps: ContainerServicesDeps;
+  readonly #writer: BackendWriter;
+  readonly #claims = new Claims();
+  readonly #sharedNames = new SharedNames((id) => this.#deps.enqueue(id, false));
+
+  constructor(deps: ContainerServicesDeps) {
+    this.#deps = deps;
+    this.#writer = deps.writer;
+  }
+
+  /** Returns the IDs of the container's registered services. */
+  idsOf(record: ContainerRecord): readonly string[] {
+    return this.#writer.cache.ownedBy(record.id, this.#deps.engineIds);
+  }
+
+  registeredOf(record: ContainerRecord): readonly RegisteredService[] {
+    return this.idsOf(record).map((id) => this.#writer.cache.get(id)!);
+  }
+
+  isClaimed(serviceId: string): boolean {
+    return this.#claims.holder(serviceId) !== undefined;
+  }
+
+  /** Claims a service ID. Returns undefined on success, or the container that holds the claim. */
+  claim(record: ContainerRecord, id: string, weak: boolean): string | undefined {
+    record.claims.add(id);
+    return this.#claims.take(id, record.id, weak);
+  }
+
+  /** Releases everything that is held for a container whose record is dropped. */
+  release(record: ContainerRecord): void {
+    for (const id of record.claims) {
+      for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
+    }
+    this.#writer.pruneCheckUpdates(record.id, []);
+    this.#sharedNames.remove(record.id);
+  }
+
+  /**
+   * Registers the mapped services and removes the container's other services.
+   * @param canQualifyIds Whether a conflict of default IDs can be resolved by adding the engine's endpoint to them.
+   */
+  async apply(
+    record: ContainerRecord,
+    mapping: Mapping,
+    verdict: Verdict,
+    canQualifyIds: boolean,
+  ): Promise<{ hasConflict: boolean }> {
+    const weak = verdict.kind === 'kept';
+    const startedAt = record.inspect?.State?.StartedAt ?? '';
+    const found: string[] = [];
+    const wanted = new Map<string, DesiredService>();
+    const awaited = new Set<string>();
+    for (const service of mapping.services) {
+      const holder = this.claim(record, service.id, weak);
+      if (holder === undefined) {
+        wanted.set(service.id, service);
+        continue;
+      }
+      awaited.add(service.id);
+      const other = this.#deps.nameOf(holder) ?? shortId(holder);
+      found.push(
+        `service ID ${service.id} is already used by container ${other}; set a different SERVICE_ID on one of them`,
+      );
+    }
+    const writing = {
+      container: record.id,
+      containerName: record.name,
+      eventMs: record.eventMs,
+      startedAt,
+      hasRestarted: record.writtenRun !== undefined && record.writtenRun !== startedAt,
+      isStopping: verdict.kind === 'present' && verdict.isStopping === true,
+      engines: this.#deps.engineIds,
+      importsLeftovers: this.#deps.options.importLeftovers,
+      yieldsToOtherEngines: this.#deps.options.isAdditionalEngine,
+      obsoleteIds: this.idsOf(record).filter((id) => !wanted.has(id)),
+    };
+    // Yield between writes, because the in-process agent may respond without yielding to the event loop.
+    const paced = pacer(this.#deps.clock);
+    let failure: Error | undefined;
+    let hasConflict = false;
+    for (const service of wanted.values()) {
+      await paced();
+      try {
+        const conflict = await this.#writer.write(writing, service, found);
+        if (conflict === undefined) continue;
+        if (service.hasDefaultId && canQualifyIds && !record.hasQualifiedIds) {
+          record.hasQualifiedIds = true;
+          record.again = true;
+          return { hasConflict };
+        }
+        hasConflict = true;
+        found.push(conflict);
+        wanted.delete(service.id);
+      } catch (error) {
+        if (error instanceof BackendUnavailableError) throw error;
+        failure ??= error as Error;
+      }
+    }
+    // Old services are removed last, so that after an ID change the new service exists before the old one is removed.
+    for (const id of this.idsOf(record)) {
+      if (wanted.has(id) || awaited.has(id)) continue;
+      if (this.claim(record, id, false) !== undefined) continue;
+      await paced();
+      if (!(await this.#writer.deregister(id, record.id))) continue;
+      this.#deps.logger.info('deregistered', { service: id, container: record.name });
+    }
+    for (const id of record.claims) {
+      if (wanted.has(id) || awaited.has(id)) continue;
+      record.claims.delete(id);
+      for (const waiting of this.#claims.release(id, record.id)) this.#deps.enqueue(waiting, true);
+    }
+    this.#writer.pruneCheckUpdates(record.id, mapping.services);
+    const notes = new Notes();
+    notes.addAll(found);
+    notes.addAll(this.#sharedNames.update(record.id, record.inspect, mapping.services));
+    const problems = [...mapping.notes, ...notes.list()];
+    record.problems = problems;
+    this.#report(record, mapping, problems);
+    if (failure !== undefined) throw failure;
+    record.writtenRun = startedAt;
+    return { hasConflict };
+  }
+
+  /** Logs skipped ports and problems once, and again only if they change. */
+  #report(record: ContainerRecord, mapping: Mapping, problems: readonly string[]): void {
+    const text = JSON.stringify([mapping.skipped, problems]);
+    if (text === record.reported) return;
+    record.reported = text;
+    const image = record.inspect?.Config?.Image;
+    for (const problem of problems) this.#deps.logger.warn(problem, { container: record.name, image });
+    for (const { port, reason, hint, set, meant } of mapping.skipped) {
+      const fields = { container: record.name, ...(port === '' ? {} : { port }), hint };
+      // Unpublished ports, and intentional skips that no setting changes, are logged at debug level.
+      const isNotable = !reason.startsWith(notPublished) && !(meant && set.length === 0);
+      this.#deps.logger[isNotable ? 'info' : 'debug'](`not registered: ${reason}`, fields);
+    }
+  }
+}

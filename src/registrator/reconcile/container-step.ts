@@ -1,0 +1,177 @@
+/** Runs one reconciliation step for one container: it inspects the container, maps it and applies the result. */
+import { isDeepStrictEqual } from 'node:util';
+import { type Clock, type ContainerInspect, runSliced } from '../../interfaces/index.ts';
+import { deepEqualSliced } from '../deep-equal.ts';
+import { type ContainerFacts, containerName } from '../engine/container-facts.ts';
+import { asRestarted } from '../engine/inferred-state.ts';
+import type { EngineInspector } from '../engine/inspector.ts';
+import { explainMapping, explainRegistered } from '../explain.ts';
+import { managedCheckId } from '../mapping/checks/checks.ts';
+import { type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
+import type { Settings } from '../settings.ts';
+import { type ContainerRecord, takeEnded, takeSignalled } from './container-record.ts';
+import type { ContainerServices } from './container-services.ts';
+import type { Verdict } from './container-state.ts';
+
+/**
+ * The retry delay for a service whose ID another owner holds, in ms. Polling is needed because removing that service
+ * causes no event.
+ */
+const conflictRetryMs = 5_000;
+
+export interface EngineSettings {
+  readonly plain: Settings;
+  /**
+   * The settings that add the engine's endpoint to default service IDs, for containers whose IDs conflict with another
+   * engine's. They are undefined for the agent's first engine.
+   */
+  readonly qualified: Settings | undefined;
+}
+
+export interface StepResult {
+  readonly kind: Verdict['kind'];
+  /** The delay before the next step, in ms. Undefined if only an event or a full reconciliation needs one. */
+  readonly recheckMs: number | undefined;
+  /** The monotonic time of the inspection, in ms. */
+  readonly inspectedMs: number;
+}
+
+export class ContainerStep {
+  readonly #inspector: EngineInspector;
+  readonly #services: ContainerServices;
+  readonly #clock: Clock;
+  readonly #changed: () => void;
+
+  /** @param changed Called when a container's explanation has changed. */
+  constructor(inspector: EngineInspector, services: ContainerServices, clock: Clock, changed: () => void) {
+    this.#inspector = inspector;
+    this.#services = services;
+    this.#clock = clock;
+    this.#changed = changed;
+  }
+
+  /** Inspects a container once and applies the result. */
+  async run(record: ContainerRecord, engineSettings: EngineSettings): Promise<StepResult> {
+    const settings = this.#settingsFor(record, engineSettings);
+    const inspect =
+      takeEnded(record, settings.deregister, this.#clock.wallMs()) ??
+      takeSignalled(record) ??
+      (await this.#inspector.inspect(record.id));
+    const nowMs = this.#clock.monotonicMs();
+    record.inspect = inspect;
+    if (inspect !== undefined) record.name = containerName(inspect);
+    const wallMs = this.#clock.wallMs();
+    record.lifecycle.observe(inspect, settings, nowMs, wallMs);
+    if (record.facts === undefined) this.#restoreSignals(record, nowMs, wallMs);
+    const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs, record.facts?.serviceLabels);
+    let mapping: Mapping | undefined = { services: [], skipped: [], notes: [] };
+    if (verdict.kind === 'present') {
+      this.#noteHealth(record, inspect!);
+      record.facts = await this.#inspector.factsOf(inspect!, record.healthyRun, verdict.note);
+      mapping = await this.#map(record, record.facts, settings);
+    } else if (verdict.kind === 'kept') {
+      const { facts } = record;
+      // The services of a stopped container stay unchanged. If the verdict has a note, they are mapped again from the
+      // last facts, which adds the critical check with that note.
+      if (verdict.note === undefined) mapping = undefined;
+      else if (facts !== undefined) mapping = await this.#map(record, { ...facts, note: verdict.note }, settings);
+      else if (this.#haveStateCheck(record)) mapping = undefined;
+      else {
+        // The registrator has never seen this container running, so its services are mapped from its configured ports.
+        const restarted = inspect && asRestarted(inspect);
+        if (restarted !== undefined) {
+          mapping = await this.#map(
+            record,
+            await this.#inspector.factsOf(restarted, undefined, verdict.note),
+            settings,
+          );
+        }
+      }
+    }
+    let recheckMs = verdict.recheckMs;
+    if (mapping === undefined) {
+      for (const id of this.#services.idsOf(record)) this.#services.claim(record, id, true);
+    } else {
+      const { hasConflict } = await this.#services.apply(
+        record,
+        mapping,
+        verdict,
+        engineSettings.qualified !== undefined,
+      );
+      if (hasConflict) recheckMs = Math.min(recheckMs ?? Infinity, conflictRetryMs);
+    }
+    this.#storeExplanation(record, verdict.kind, mapping);
+    return { kind: verdict.kind, recheckMs, inspectedMs: nowMs };
+  }
+
+  /** Keeps the services of a stopping container critical across a restart of the registrator. */
+  #restoreSignals(record: ContainerRecord, nowMs: number, wallMs: number): void {
+    for (const { id, checks } of this.#services.registeredOf(record)) {
+      const output = checks.get(managedCheckId.state(id))?.output;
+      if (output !== undefined) record.lifecycle.signals.restore(output, nowMs, wallMs);
+    }
+  }
+
+  /**
+   * Returns the settings for mapping a container. Once its service IDs include the engine's endpoint, they keep it,
+   * even across restarts of the registrator.
+   */
+  #settingsFor(record: ContainerRecord, { plain, qualified }: EngineSettings): Settings {
+    if (qualified === undefined) return plain;
+    record.hasQualifiedIds ||= this.#services.idsOf(record).some((id) => id.startsWith(`${qualified.idPrefix}:`));
+    return record.hasQualifiedIds ? qualified : plain;
+  }
+
+  /**
+   * Returns whether the container has services and all of them already have a container state check from before the
+   * registrator restarted.
+   */
+  #haveStateCheck(record: ContainerRecord): boolean {
+    const owned = this.#services.registeredOf(record);
+    return owned.length > 0 && owned.every(({ id, checks }) => checks.has(managedCheckId.state(id)));
+  }
+
+  /**
+   * Maps a container, reusing the last mapping if its inputs are equal. A periodic reconciliation then costs only a
+   * comparison per unchanged container.
+   */
+  async #map(record: ContainerRecord, facts: ContainerFacts, settings: Settings): Promise<Mapping> {
+    const hostAddress = settings.hostAddress();
+    const last = record.mapped;
+    const comparing = deepEqualSliced([last?.facts, last?.hostAddress], [facts, hostAddress]);
+    if (last?.settings === settings && (await runSliced(this.#clock, comparing))) {
+      // The newer facts replace the equal older ones, so that only one copy stays in memory.
+      record.mapped = { ...last, facts };
+      return last.mapping;
+    }
+    const mapping = await runSliced(this.#clock, mapContainerSliced(facts, settings));
+    record.mapped = { facts, settings, hostAddress, mapping };
+    return mapping;
+  }
+
+  /** Stores the explanation of the step. */
+  #storeExplanation(record: ContainerRecord, kind: Verdict['kind'], mapping: Mapping | undefined): void {
+    const { explanation: before, problems } = record;
+    // A removed container is described by its last known facts.
+    const inspect = record.inspect ?? (kind === 'kept' ? record.facts?.inspect : undefined);
+    const after = inspect && explainMapping(inspect, kind === 'absent' ? undefined : mapping, problems);
+    if (after === undefined) record.explanation = undefined;
+    else if (kind === 'kept') {
+      const registered = this.#services.registeredOf(record).map(explainRegistered);
+      const services = mapping === undefined ? (before?.services ?? registered) : after.services;
+      const isUnexplained = services.length === 0 && record.facts === undefined && inspect?.State?.Restarting === true;
+      const skipped = isUnexplained ? explainMapping(inspect, undefined, problems).skipped : (mapping?.skipped ?? []);
+      const state = record.inspect === undefined ? 'removed' : after.state;
+      record.explanation = { ...after, state, startedAt: '', services, skipped };
+    } else record.explanation = after;
+    if (record.inspect === undefined || !isDeepStrictEqual(record.explanation, before)) this.#changed();
+  }
+
+  #noteHealth(record: ContainerRecord, inspect: ContainerInspect): void {
+    const status = inspect.State?.Health?.Status;
+    const run = inspect.State?.StartedAt ?? '';
+    // After a registrator restart, a container that is already registered must have been healthy earlier.
+    const inherited = status !== 'starting' && this.#services.idsOf(record).length > 0;
+    if (status === 'healthy' || (record.facts === undefined && inherited)) record.healthyRun = run;
+  }
+}

@@ -1,0 +1,67 @@
+/** Defines the registrator's public interface. `reconcile/reconciler.ts` implements it. */
+import type { Clock, DockerEngine, EngineEvent, Logger, Metrics, Random } from '../interfaces/index.ts';
+import type { RegistrationBackend } from './backend.ts';
+import type { TaskAddressLookup } from './engine/inspector.ts';
+import type { Explanation } from './explain.ts';
+import type { RegistratorOptions } from './options.ts';
+import type { ConnectionStatus } from './reconcile/connection-status.ts';
+
+export interface RegistratorDeps {
+  readonly engine: DockerEngine;
+  readonly backend: RegistrationBackend;
+  readonly options: RegistratorOptions;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** Looks up the address of a container whose network the engine does not manage, such as an ECS awsvpc task. */
+  readonly taskAddress?: TaskAddressLookup;
+  /** Called for each engine event as it arrives. */
+  readonly onEngineEvent?: (event: EngineEvent) => void;
+  /** Called when the engine connects or reconnects. */
+  readonly onEngineUp?: () => void;
+  /** Called for each failed attempt to reach the engine. */
+  readonly onEngineDown?: (error: Error) => void;
+  /** Called after a service of another engine's container has been replaced. That engine must then be reconciled. */
+  readonly onServiceTakenOver?: () => void;
+}
+
+export interface RegistratorStatus {
+  readonly engine: ConnectionStatus;
+  readonly backend: ConnectionStatus;
+  /** The engine ID in the ownership metadata. It is "" until the engine has been reached. */
+  readonly engineId: string;
+  /** The number of tracked containers, whether running or not. */
+  readonly containers: number;
+  readonly services: readonly { readonly id: string; readonly name: string; readonly container: string }[];
+  /** The current problems, each with its container ("" if it affects all) and a message. */
+  readonly problems: readonly { readonly container: string; readonly text: string }[];
+  /** The wall-clock time of the last full reconciliation, in ms. Undefined before the first one. */
+  readonly reconciledMs: number | undefined;
+}
+
+/** What {@link Registrator.stop} does with the services. */
+export type StopMode = 'leave-services' | 'deregister-all';
+
+export interface Registrator {
+  /** Starts the loop and returns immediately. The engine and the backend do not have to be reachable yet. */
+  start(): void;
+  /** Stops the loop. With `deregister-all`, it also removes the services of this engine and logs any failure. */
+  stop(mode: StopMode): Promise<void>;
+  /** Schedules a full reconciliation, for example after the advertised address has changed. */
+  reconcile(): void;
+  /**
+   * Explains the registrations of one container (by ID or name), or of all containers, including stopped ones.
+   * @throws EngineError if the engine is unreachable or the container does not exist.
+   */
+  explain(containerRef?: string): Promise<Explanation>;
+  /** Returns the names of containers that have services or were skipped unintentionally. It sends no request. */
+  containerNames(): readonly string[];
+  status(): RegistratorStatus;
+  /**
+   * Increases whenever the result of {@link status} or {@link explain} changes. It is reset when the process restarts.
+   */
+  readonly index: number;
+  /** Resolves as soon as {@link index} differs from the given value. Rejects when `signal` aborts. */
+  changed(index: number, signal: AbortSignal): Promise<void>;
+}
