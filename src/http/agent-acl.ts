@@ -2,12 +2,14 @@
  * ACL guards for the endpoints of the agent and of its local services and checks, one table entry per endpoint. No
  * guard is installed while ACLs are disabled.
  */
-import type { HealthCheck } from '../model/index.ts';
+import { runSliced } from '../interfaces/index.ts';
+import { type HealthCheck, isAnonymousToken } from '../model/index.ts';
 import type { Authorizer } from '../server/index.ts';
 import type { EndpointContext } from './endpoint-context.ts';
 import type { Endpoint } from './endpoint.ts';
+import { filteredByAclsHeader } from './read-options.ts';
 import type { ApiRequest } from './request.ts';
-import { HttpError } from './response.ts';
+import { type Header, HttpError } from './response.ts';
 
 /**
  * Resolves the caller's permissions. Null means that everything is allowed.
@@ -112,6 +114,27 @@ export function guardOf(
     const authorizer = await authorize(api, request);
     if (authorizer !== null) guard(api, authorizer, request);
   };
+}
+
+/**
+ * Returns the header that reports hidden records, for lists that the agent filters itself. Anonymous requests never get
+ * it.
+ */
+export async function aclFilterHeaders<T>(
+  request: ApiRequest,
+  records: Iterable<T>,
+  isReadable: (record: T) => boolean,
+): Promise<readonly Header[]> {
+  if (isAnonymousToken(request.token)) return [];
+  return (await runSliced(request.clock, everySliced(records, isReadable))) ? [] : [filteredByAclsHeader];
+}
+
+function* everySliced<T>(items: Iterable<T>, test: (item: T) => boolean): Generator<void, boolean> {
+  for (const item of items) {
+    if (!test(item)) return false;
+    yield;
+  }
+  return true;
 }
 
 export function mayReadLocalCheck(authorizer: Authorizer, check: HealthCheck): boolean {

@@ -190,8 +190,8 @@ let lastMeta: Pick<QueryMeta, 'Index' | 'KnownLeader' | 'LastContact'> = {
 let lastMetaHeaders: readonly Header[] = [];
 
 /**
- * Returns the headers of a read response: the index (never 0), the leader status, the staleness and, if given, the
- * consistency mode.
+ * Returns the headers of a read response: the index (never 0), the leader status, the staleness, whether ACLs
+ * removed results and, if given, the consistency mode.
  */
 export function metaHeaders(meta: QueryMeta, consistency: Consistency | null): readonly Header[] {
   const { Index, KnownLeader, LastContact } = meta;
@@ -203,8 +203,12 @@ export function metaHeaders(meta: QueryMeta, consistency: Consistency | null): r
     ];
     lastMeta = { Index, KnownLeader, LastContact };
   }
-  return consistency === null ? lastMetaHeaders : [...lastMetaHeaders, effective[consistency]];
+  const headers = consistency === null ? lastMetaHeaders : [...lastMetaHeaders, effective[consistency]];
+  return meta.ResultsFilteredByACLs === true ? [...headers, filteredByAclsHeader] : headers;
 }
+
+/** The name is spelled as Go's HTTP server sends it. */
+export const filteredByAclsHeader: Header = ['X-Consul-Results-Filtered-By-Acls', 'true'];
 
 const effective: Readonly<Record<Consistency, Header>> = {
   leader: ['X-Consul-Effective-Consistency', 'leader'],

@@ -96,7 +96,14 @@ export interface Calls
   'Catalog.Deregister': { request: DeregisterRequest; reply: null };
   'Catalog.ListDatacenters': { request: QueryOptions; reply: readonly string[] };
   'Catalog.ListNodes': { request: DCSpecificRequest; reply: QueryMeta & { readonly Nodes: readonly Node[] } };
-  'Catalog.ListServices': { request: DCSpecificRequest; reply: QueryMeta & { readonly Services: TagsByService } };
+  'Catalog.ListServices': {
+    request: DCSpecificRequest;
+    reply: QueryMeta & {
+      readonly Services: TagsByService;
+      /** Confirms that the request's `Filter` was evaluated. Only Portolan sets it; Consul 1.8 ignores the filter. */
+      readonly FilterApplied?: boolean;
+    };
+  };
   'Catalog.ServiceNodes': {
     request: ServiceSpecificRequest;
     reply: QueryMeta & { readonly ServiceNodes: readonly ServiceNode[] };

@@ -148,6 +148,38 @@ export interface ServiceNode extends RaftIndex {
   readonly ServiceConnect: ServiceConnect;
 }
 
+const noTags: readonly string[] = Object.freeze([]);
+const noMeta: Readonly<Record<string, string>> = Object.freeze({});
+const defaultWeights: Weights = Object.freeze({ Passing: 1, Warning: 1 });
+
+/** Joins a service with its node. */
+export function serviceNodeOf(node: Node, service: NodeService): ServiceNode {
+  return {
+    ID: node.ID,
+    Node: node.Node,
+    Address: node.Address,
+    Datacenter: node.Datacenter,
+    TaggedAddresses: node.TaggedAddresses,
+    NodeMeta: node.Meta,
+    ServiceKind: service.Kind,
+    ServiceID: service.ID,
+    ServiceName: service.Service,
+    ServiceTags: service.Tags ?? noTags,
+    ServiceAddress: service.Address,
+    ServiceTaggedAddresses: service.TaggedAddresses,
+    ServiceWeights: service.Weights ?? defaultWeights,
+    ServiceMeta: service.Meta ?? noMeta,
+    ServicePort: service.Port,
+    ...(service.SocketPath && { ServiceSocketPath: service.SocketPath }),
+    ...(service.Locality && { ServiceLocality: service.Locality }),
+    ServiceEnableTagOverride: service.EnableTagOverride,
+    ServiceProxy: service.Proxy,
+    ServiceConnect: service.Connect,
+    CreateIndex: service.CreateIndex,
+    ModifyIndex: service.ModifyIndex,
+  };
+}
+
 export const checkStatuses = ['passing', 'warning', 'critical'] as const;
 export type CheckStatus = (typeof checkStatuses)[number];
 

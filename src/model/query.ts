@@ -1,4 +1,6 @@
 /** The options and metadata that all reads share. Durations are in nanoseconds, as on the wire. */
+import { anonymousTokenSecret } from './acl.ts';
+
 export interface QueryOptions {
   readonly Token?: string;
   /** If this is above 0, the query blocks until the result's index exceeds it. */
@@ -25,6 +27,13 @@ export interface QueryMeta {
   /** The time since the responding server's last contact with the leader, in ns. */
   readonly LastContact: number;
   readonly KnownLeader: boolean;
+  /** Whether ACLs removed records from the result. Consul 1.8 never sets it, and anonymous requests never get it. */
+  readonly ResultsFilteredByACLs?: boolean;
+}
+
+/** Returns whether a request with this token is anonymous. */
+export function isAnonymousToken(secret: string): boolean {
+  return secret === '' || secret === anonymousTokenSecret;
 }
 
 /** Where a client is, for sorting by network distance. */

@@ -20,6 +20,7 @@ import { kvsHandlers } from './endpoints/kvs.ts';
 import { operatorHandlers } from './endpoints/operator.ts';
 import { preparedQueryHandlers } from './endpoints/prepared-query.ts';
 import type { OtherDatacenters } from './endpoints/query-failover.ts';
+import { withServiceNameFilter } from './endpoints/service-names.ts';
 import { sessionHandlers, sessionTtlMinMsDefault } from './endpoints/session.ts';
 import { statusHandlers } from './endpoints/status.ts';
 import { txnHandlers } from './endpoints/txn.ts';
@@ -62,7 +63,7 @@ export function createHandlerTable(options: ServerOptions, deps: HandlerTableDep
   const { resolver, store } = endpoint;
   const limited = withFieldLimits(unguardedHandlers(options, deps));
   return {
-    ...filterAfterAcl(enforceAcls(limited, { resolver, store }), resolver),
+    ...withServiceNameFilter(filterAfterAcl(enforceAcls(limited, { resolver, store }), resolver), endpoint.clock),
     ...serverCallHandlers(endpoint, connectCa),
   };
 }

@@ -27,6 +27,7 @@ beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'portolan-golden-'));
   cpSync(join(fixtures, 'http'), join(directory, 'http'), { recursive: true });
   expectChunkedValuesToBeLimited(join(directory, 'http/size-limits.json'));
+  expectServiceFilterToBeValidated(join(directory, 'http/catalog-bad-requests.json'));
   const output = await replay();
   for (const block of output.split(/^(?=FAIL )/m)) {
     const name = /^FAIL (\S+)/.exec(block)?.[1];
@@ -47,6 +48,26 @@ function expectChunkedValuesToBeLimited(file: string): void {
     text: 'Request body too large, max size: 100 bytes. See https://www.consul.io/docs/agent/options.html#kv_max_value_size.',
   };
   listing.expect.json = ['limits/a', 'limits/b'];
+  writeFileSync(file, JSON.stringify(scenario));
+}
+
+/** Consul 1.8.7 ignores `filter` on the list of services. Portolan evaluates it, as later versions do. */
+function expectServiceFilterToBeValidated(file: string): void {
+  const scenario = JSON.parse(readFileSync(file, 'utf8'));
+  const step = scenario.steps.find(
+    ({ request }: { request?: { path: string } }) => request?.path === '/v1/catalog/services?filter=Bogus==1',
+  );
+  step.expect = {
+    status: 500,
+    headers: {
+      'Content-Type': 'text/plain; charset=utf-8',
+      Vary: 'Accept-Encoding',
+      'X-Consul-Index': '1',
+      'X-Consul-Knownleader': 'false',
+      'X-Consul-Lastcontact': '0',
+    },
+    text: 'Failed to create boolean expression evaluator: Selector "Bogus" is not valid',
+  };
   writeFileSync(file, JSON.stringify(scenario));
 }
 

@@ -45,6 +45,12 @@ const disabledUiIsExplained = {
   '  step 31: GET /ui': expect.objectContaining({ status: '404', 'body text': expect.stringContaining('with -ui') }),
 };
 
+/** Consul 1.8.7 ignores `filter` on the list of services. Portolan evaluates it, as later versions do. */
+const serviceFilterIsValidated = {
+  '  step 36: GET /v1/catalog/services?filter=Bogus==1  (no filter support here in this version: ignored)':
+    expect.objectContaining({ status: '500' }),
+};
+
 const scenarios = readdirSync(join(fixtures, 'http'))
   .map((file) => file.replace(/\.json$/, ''))
   .filter((name) => !notForClients.has(name));
@@ -73,7 +79,11 @@ describeWith('client agents of a Consul server', { consul: realConsul() }, ({ co
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   test.each(scenarios)('the responses of %s match those of a Consul client', (name) => {
-    const expected = { ...plain(real.get(name)), ...(name === 'http-basics' && disabledUiIsExplained) };
+    const expected = {
+      ...plain(real.get(name)),
+      ...(name === 'http-basics' && disabledUiIsExplained),
+      ...(name === 'catalog-bad-requests' && serviceFilterIsValidated),
+    };
     expect(plain(ours.get(name))).toEqual(name === 'size-limits' ? chunkedValueIsRefused : expected);
   });
 });

@@ -9,13 +9,14 @@ import {
   type HealthCheck,
   healthCheckFilterFields,
   isCheckStatus,
+  type Member,
   type NodeService,
   nodeServiceFilterFields,
   type ServiceDefinition,
   serviceDefinitionProblem,
 } from '../../model/index.ts';
 import type { Authorizer } from '../../server/index.ts';
-import { authorize, permissionDenied, guardOf, mayReadLocalCheck } from '../agent-acl.ts';
+import { aclFilterHeaders, authorize, permissionDenied, guardOf, mayReadLocalCheck } from '../agent-acl.ts';
 import type { LocalRecords, Requester } from '../agent-api.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
@@ -131,8 +132,9 @@ async function listMembers(api: EndpointContext, request: ApiRequest): Promise<H
   if (wan && !isServer) return json(request, null);
   const authorizer = await authorize(api, request);
   const members = api.agent.members({ wan });
-  const readable = members.filter(({ Name }) => authorizer === null || authorizer.may('node:read', Name));
-  return jsonList(request, readable, memberView);
+  const isReadable = ({ Name }: Member): boolean => authorizer === null || authorizer.may('node:read', Name);
+  const headers = await aclFilterHeaders(request, members, isReadable);
+  return jsonList(request, members.filter(isReadable), memberView, headers);
 }
 
 function metrics(api: EndpointContext, request: ApiRequest): HttpResponse {
@@ -230,9 +232,7 @@ function listServices(
   const passes = withFilterErrors(() => (filter === '' ? always : compileFilter(filter, nodeServiceFilterFields)));
   const isReadable = (service: NodeService): boolean =>
     authorizer === null || authorizer.may('service:read', service.Service);
-  return jsonBody(
-    localServices.bodyOf(all, request, (service) => isReadable(service) && withFilterErrors(() => passes(service))),
-  );
+  return filteredList(request, localServices, all, isReadable, passes);
 }
 
 function listChecks(
@@ -253,9 +253,20 @@ function listChecks(
       return withFilterErrors(() => raise(error));
     passes = () => raise(new HttpError(500, error.message));
   }
-  return jsonBody(
-    localChecks.bodyOf(all, request, (check) => isReadable(check) && withFilterErrors(() => passes(check))),
-  );
+  return filteredList(request, localChecks, all, isReadable, passes);
+}
+
+/** Responds with the readable records that pass the request's filter. The filter never sees an unreadable record. */
+async function filteredList<T extends object>(
+  request: ApiRequest,
+  encoder: MapEncoder<T>,
+  all: LocalRecords<T>,
+  isReadable: (record: T) => boolean,
+  passes: (record: T) => boolean,
+): Promise<HttpResponse> {
+  const headers = await aclFilterHeaders(request, all.values(), isReadable);
+  const keep = (record: T): boolean => isReadable(record) && withFilterErrors(() => passes(record));
+  return jsonBody(encoder.bodyOf(all, request, keep), headers);
 }
 
 const always = (): boolean => true;

@@ -8,6 +8,7 @@ import type {
   RegisterRequest,
   ServiceSpecificRequest,
 } from '../../model/index.ts';
+import { listMatchingServices } from '../../server/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import { deregisterBody, registerBody } from '../json/catalog-body.ts';
@@ -22,6 +23,7 @@ import {
   parseReadOptions,
   parseSource,
   readMaybeCached,
+  type ReadOptions,
   readSignal,
   readWithMeta,
 } from '../read-options.ts';
@@ -104,18 +106,39 @@ async function listNodes(api: EndpointContext, request: ApiRequest): Promise<Htt
 
 async function listServices(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
   const options = parseReadOptions(request, api.options());
-  // The `filter` parameter is dropped, because Consul 1.8 ignores it on this endpoint.
-  const { Filter: _, ...unfiltered } = options.query;
   const filters = parseNodeMeta(request);
   const signal = readSignal(request, options);
-  const { reply, consistency, headers } = await readMaybeCached(
-    api,
-    { ...options, query: unfiltered },
-    'Catalog.ListServices',
-    (query) => ({ ...query, ...filters }),
-    signal,
-  );
+  const read = (query: ReadOptions['query']): Promise<ServiceNamesRead> =>
+    readMaybeCached(api, { ...options, query }, 'Catalog.ListServices', (sent) => ({ ...sent, ...filters }), signal);
+  const filterOnAgent = async (): Promise<ServiceNamesRead> => ({
+    ...(await readWithMeta(options, (query) =>
+      listMatchingServices(api.clock, { ...query, ...filters }, (sent) =>
+        api.caller.call('Internal.ServiceDump', sent, signal),
+      ),
+    )),
+    headers: options.cached ? cacheHeaders({ hit: false, ageMs: 0 }) : [],
+  });
+  const { reply, consistency, headers } = options.query.Filter
+    ? ((await filterOnServers(options.query, read)) ?? (await filterOnAgent()))
+    : await read(options.query);
   return jsonBody(tagsByService.body(reply.Services, request), [...metaHeaders(reply, consistency), ...headers]);
+}
+
+type ServiceNamesRead = Awaited<ReturnType<typeof readMaybeCached<'Catalog.ListServices'>>>;
+
+/**
+ * Reads the filtered service names, or returns undefined if the server ignored the filter, as Consul 1.8 does. The
+ * first request never blocks, because such a server would not wake it for every change that affects the filter.
+ */
+async function filterOnServers(
+  query: ReadOptions['query'],
+  read: (query: ReadOptions['query']) => Promise<ServiceNamesRead>,
+): Promise<ServiceNamesRead | undefined> {
+  const { MinQueryIndex, ...nonBlocking } = query;
+  let result = await read(nonBlocking);
+  const mustWait = MinQueryIndex !== undefined && result.reply.Index <= MinQueryIndex;
+  if (mustWait && result.reply.FilterApplied === true) result = await read(query);
+  return result.reply.FilterApplied === true ? result : undefined;
 }
 
 async function listServiceNodes(api: EndpointContext, request: ApiRequest, connect: boolean): Promise<HttpResponse> {

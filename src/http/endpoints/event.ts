@@ -4,7 +4,7 @@
  * one.
  */
 import type { UserEvent } from '../../model/index.ts';
-import { authorize } from '../agent-acl.ts';
+import { aclFilterHeaders, authorize } from '../agent-acl.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { parseIndex, parseTarget, parseWaitMs } from '../read-options.ts';
@@ -59,10 +59,9 @@ async function listEvents(api: EndpointContext, request: ApiRequest): Promise<Ht
   const known = parseIndex(request.query.get('index'));
   const name = request.query.get('name');
   let authorizer = await authorize(api, request);
-  const read = (): readonly UserEvent[] =>
-    api.agent.events.events.filter(
-      ({ Name }) => (name === '' || Name === name) && (authorizer === null || authorizer.may('event:read', Name)),
-    );
+  const named = (): readonly UserEvent[] => api.agent.events.events.filter(({ Name }) => name === '' || Name === name);
+  const isReadable = ({ Name }: UserEvent): boolean => authorizer === null || authorizer.may('event:read', Name);
+  const read = (): readonly UserEvent[] => named().filter(isReadable);
   if (known > 0n && indexOf(read()) === known) {
     const { maxQueryTimeMs } = api.options();
     await waitForEvent(
@@ -74,7 +73,8 @@ async function listEvents(api: EndpointContext, request: ApiRequest): Promise<Ht
     authorizer = await authorize(api, request);
   }
   const events = read();
-  return json(request, events.map(eventView), [['X-Consul-Index', String(indexOf(events))]]);
+  const headers = await aclFilterHeaders(request, named(), isReadable);
+  return json(request, events.map(eventView), [['X-Consul-Index', String(indexOf(events))], ...headers]);
 }
 
 /** Waits until `hasChanged` returns true or the timeout expires. Rejects if the client disconnects. */

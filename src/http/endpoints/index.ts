@@ -54,7 +54,7 @@ export function apiEndpoints(api: EndpointContext, snapshots: Snapshots | undefi
     ...configEntryEndpoints(api),
     ...operatorEndpoints(api),
     ...usageEndpoints(api),
-    ...peeringStubEndpoints(),
+    ...peeringStubEndpoints(api),
     ...(snapshots === undefined ? [] : snapshotEndpoints(api, snapshots)),
     ...keyringEndpoints(api),
     ...federationStateEndpoints(api),

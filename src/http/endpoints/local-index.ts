@@ -27,6 +27,11 @@ export async function waitForLocalIndex(
   return ['X-Consul-Index', String(indexOf(sources))];
 }
 
+/** Blocks until the wait time expires, for data that never changes. Rejects if the client disconnects. */
+export function waitForTimeout(api: EndpointContext, request: ApiRequest): Promise<void> {
+  return waitForChange(api, request, [], parseWaitMs(request));
+}
+
 /**
  * Combines the indexes of several sources into one by adding them. Each index only increases, so any change increases
  * the sum.

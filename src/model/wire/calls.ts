@@ -1,7 +1,7 @@
 /**
  * The wire shapes of the request and reply of every RPC. The tables are exhaustive, so a missing RPC does not compile.
  */
-import { empty, nil, opt, record, type Shape, shapes } from '../../codec/index.ts';
+import { empty, nil, opt, optOmitEmpty, record, type Shape, shapes } from '../../codec/index.ts';
 import type { ByName, CallName, CallReply, CallRequest, Calls } from '../calls.ts';
 import type { ReplicationState } from '../replication-status.ts';
 import type { QueryOptions } from '../query.ts';
@@ -92,6 +92,11 @@ function byName<T>(item: Shape<T>): Shape<ByName<T>> {
   };
 }
 
+const serviceNames = record<CallReply<'Catalog.ListServices'>>(
+  { Services: byName(fullList(str)), ...parts.queryMetaFields, FilterApplied: optOmitEmpty(bool) },
+  parts.metaOnWire,
+);
+
 /** The RPCs that the HTTP and DNS APIs use. */
 export const callShapes: { readonly [M in CallName]: CallShape<CallRequest<M>, CallReply<M>> } = {
   'Status.Ping': { request: noArguments, reply: empty },
@@ -101,7 +106,7 @@ export const callShapes: { readonly [M in CallName]: CallShape<CallRequest<M>, C
   'Catalog.Deregister': { request: catalog.deregisterRequest, reply: empty },
   'Catalog.ListDatacenters': { request: queryOptions, reply: replyList(str) },
   'Catalog.ListNodes': { request: dcSpecific, reply: replyOf('Nodes', rows(catalog.node)) },
-  'Catalog.ListServices': { request: dcSpecific, reply: replyOf('Services', byName(fullList(str))) },
+  'Catalog.ListServices': { request: dcSpecific, reply: serviceNames },
   'Catalog.ServiceNodes': { request: serviceSpecific, reply: replyOf('ServiceNodes', rows(catalog.serviceNode)) },
   'Catalog.NodeServices': {
     request: nodeSpecific,

@@ -49,7 +49,12 @@ export const queryOptions = record<QueryOptions>(queryOptionsFields);
 
 /** `ConsistencyLevel` exists only on the wire. Servers send it empty, because the calling agent sets it. */
 export const metaOnWire = { ConsistencyLevel: str };
-export const queryMetaFields = { Index: index, LastContact: durationNs, KnownLeader: bool };
+export const queryMetaFields = {
+  Index: index,
+  LastContact: durationNs,
+  KnownLeader: bool,
+  ResultsFilteredByACLs: optOmitEmpty(bool),
+};
 export const queryMeta = record<QueryMeta>(queryMetaFields, metaOnWire);
 
 export const writeFields = { Datacenter: str, Token: opt(str) };

@@ -7,18 +7,17 @@ import {
   type CallRequest,
   type Node,
   nodeFilterFields,
-  type NodeInfo,
   type NodeService,
   nodeServiceFilterFields,
   type QueryMeta,
   type QueryOptions,
   serviceNodeFilterFields,
-  type TagsByService,
 } from '../../model/index.ts';
 import { type IndexedResult, meshNodes } from '../../state/index.ts';
 import { type Endpoint, type Handlers, queryMeta, requireDatacenter, timed } from '../endpoint-context.ts';
 import { validatedRegister } from './register-validation.ts';
 import { filterOf, hasPairs, hasTags, metaPairs, select } from './result-filter.ts';
+import { mergeServiceTags } from './service-names.ts';
 import { sortNear } from './sort-by-distance.ts';
 
 const registerSample: readonly string[] = ['catalog', 'register'];
@@ -107,7 +106,8 @@ function listHandlers(
         signal,
         { read: 'nodeInfos' },
       );
-      return { ...meta, Services: await runSliced(clock, mergeServiceTags(nodes, pairs)) };
+      const merging = mergeServiceTags(nodes, ({ Meta, Services }) => (hasPairs(Meta, pairs) ? Services : []));
+      return { ...meta, Services: await runSliced(clock, merging) };
     },
     'Catalog.ServiceNodes': async (request, signal) => {
       requireDatacenter(endpoint, request);
@@ -206,34 +206,6 @@ function nodeHandlers(endpoint: Endpoint): Handlers<'Catalog.NodeServices' | 'Ca
       return { ...meta, NodeServices: { Node: found?.Node ?? null, Services: found?.list ?? null } };
     },
   };
-}
-
-/** Returns the services on the nodes whose metadata matches `pairs`, each with the union of its tags. */
-function* mergeServiceTags(
-  nodes: readonly NodeInfo[],
-  pairs: readonly (readonly [string, string])[],
-): Generator<void, TagsByService> {
-  const names: string[] = [];
-  const tags = new Map<string, Set<string>>();
-  for (const { Meta, Services } of nodes) {
-    yield;
-    if (!hasPairs(Meta, pairs)) continue;
-    for (const { Service, Tags } of Services) {
-      let union = tags.get(Service);
-      if (union === undefined) {
-        names.push(Service);
-        tags.set(Service, (union = new Set()));
-      }
-      for (const tag of Tags ?? []) union.add(tag);
-      yield;
-    }
-  }
-  const inOrder = new Map<string, readonly string[]>();
-  for (const name of yield* sortSliced(names, (a, b) => (a < b ? -1 : 1))) {
-    inOrder.set(name, Object.freeze([...tags.get(name)!]));
-    yield;
-  }
-  return inOrder;
 }
 
 function* byId(services: readonly NodeService[]): Generator<void, ByName<NodeService>> {

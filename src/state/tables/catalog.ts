@@ -19,6 +19,7 @@ import {
   type NodeInfo,
   type NodeService,
   type ServiceNode,
+  serviceNodeOf,
 } from '../../model/index.ts';
 import { joinKey } from '../join-key.ts';
 import { type RowMapping, ListCache, longListMin, noRows } from '../storage/list-cache.ts';
@@ -193,32 +194,7 @@ export class Instance {
   }
 
   get catalog(): ServiceNode {
-    const { node } = this.on;
-    const { service } = this;
-    return (this.#catalog ??= Object.freeze({
-      ID: node.ID,
-      Node: node.Node,
-      Address: node.Address,
-      Datacenter: node.Datacenter,
-      TaggedAddresses: node.TaggedAddresses,
-      NodeMeta: node.Meta,
-      ServiceKind: service.Kind,
-      ServiceID: service.ID,
-      ServiceName: service.Service,
-      ServiceTags: service.Tags ?? noTags,
-      ServiceAddress: service.Address,
-      ServiceTaggedAddresses: service.TaggedAddresses,
-      ServiceWeights: service.Weights ?? defaultWeights,
-      ServiceMeta: service.Meta ?? noMeta,
-      ServicePort: service.Port,
-      ...(service.SocketPath && { ServiceSocketPath: service.SocketPath }),
-      ...(service.Locality && { ServiceLocality: service.Locality }),
-      ServiceEnableTagOverride: service.EnableTagOverride,
-      ServiceProxy: service.Proxy,
-      ServiceConnect: service.Connect,
-      CreateIndex: service.CreateIndex,
-      ModifyIndex: service.ModifyIndex,
-    }));
+    return (this.#catalog ??= Object.freeze(serviceNodeOf(this.on.node, this.service)));
   }
 
   /** Invalidates only the health row, because the catalog row contains no checks. */
@@ -309,8 +285,6 @@ export class ServiceGroup {
 }
 
 const noTags: readonly string[] = Object.freeze([]);
-const noMeta: Readonly<Record<string, string>> = Object.freeze({});
-const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
 
 /** The pseudo-state under which every check is listed, whatever its status. */
 const anyState = 'any';

@@ -2,7 +2,7 @@
  * Enforces ACLs on RPC handlers. The token is resolved when the call begins and again before the response is sent,
  * because a blocking query may have waited for minutes. If ACLs are disabled, the handlers are not wrapped.
  */
-import type { CallName, CallReply, CallRequest } from '../../../model/index.ts';
+import { type CallName, type CallReply, type CallRequest, isAnonymousToken } from '../../../model/index.ts';
 import { callKinds, isBlockingRequest } from '../../../rpc/index.ts';
 import type { StateStore } from '../../../state/index.ts';
 import type { Handler, Handlers } from '../../endpoint-context.ts';
@@ -57,6 +57,14 @@ function guarded<M extends CallName>(
       const substitute = guard.substitute?.(caller, request);
       if (substitute !== undefined) return substitute;
     }
-    return guard.filterResponse === undefined ? unfiltered : guard.filterResponse(caller, unfiltered, request);
+    if (guard.filterResponse === undefined) return unfiltered;
+    const filtered = guard.filterResponse(caller, unfiltered, request);
+    return isAnonymousToken(tokenOf(request)) ? withoutFilteredFlag(await filtered) : filtered;
   };
+}
+
+/** Removes the flag for anonymous callers, who could otherwise use it to find out which hidden records exist. */
+function withoutFilteredFlag<R>(reply: R): R {
+  const isFlagged = typeof reply === 'object' && reply !== null && 'ResultsFilteredByACLs' in reply;
+  return isFlagged ? { ...reply, ResultsFilteredByACLs: undefined } : reply;
 }

@@ -12,6 +12,7 @@ import {
   type NodeInfo,
   type NodeService,
   type PreparedQuery,
+  type ServiceInfo,
   type ServiceNode,
   type TxnResult,
 } from '../../../model/index.ts';
@@ -45,6 +46,13 @@ export const canReadGatewayService: ReadFilter<GatewayService> =
   (authorizer) =>
   ({ Service }) =>
     authorizer.may('service:read', Service.Name);
+
+export const canReadServiceInfo: ReadFilter<ServiceInfo> =
+  (authorizer) =>
+  ({ Node, Service, GatewayService }) =>
+    (Node === undefined || canReadNode(authorizer)(Node)) &&
+    (Service === undefined || canReadService(authorizer)(Service)) &&
+    (GatewayService === undefined || canReadGatewayService(authorizer)(GatewayService));
 
 export const canReadSession: ReadFilter<{ readonly Node: string }> = (authorizer) => (session) =>
   authorizer.may('session:read', session.Node);

@@ -9,7 +9,6 @@ import {
   type CallRequest,
   type CheckServiceNode,
   type ConfigEntryBody,
-  type HealthCheck,
   isConfigEntryKind,
   type NodeInfo,
   type PreparedQuery,
@@ -34,6 +33,7 @@ import {
   canReadNode,
   canReadQuery,
   canReadService,
+  canReadServiceInfo,
   canReadServiceNode,
   canReadSession,
   canReadTxnResult,
@@ -83,23 +83,46 @@ const operatorWrite = { allows: ({ authorizer }: Caller): boolean => authorizer.
 const readableRows = <T>({ authorizer, resolver }: Caller, rows: readonly T[], canRead: ReadFilter<T>) =>
   runSliced(resolver.clock, authorizer.keeping(rows, canRead(authorizer)));
 
-const filterChecks = async <R extends { readonly HealthChecks: readonly HealthCheck[] }>(
-  caller: Caller,
-  reply: R,
-): Promise<R> => ({ ...reply, HealthChecks: await readableRows(caller, reply.HealthChecks, canReadCheck) });
+/** Sets `ResultsFilteredByACLs` on a response from which records were removed. */
+function flagIf<R extends object>(wasFiltered: boolean, reply: R): R {
+  return wasFiltered ? { ...reply, ResultsFilteredByACLs: true } : reply;
+}
+
+/** Creates a `filterResponse` function that removes the unreadable rows from the list in `field`. */
+function filterList<K extends string, T>(field: K, canRead: ReadFilter<T>) {
+  return async <R extends Readonly<Record<K, readonly T[] | null>>>(caller: Caller, reply: R): Promise<R> => {
+    const rows: readonly T[] | null = reply[field];
+    if (rows === null) return reply;
+    const readable = await readableRows(caller, rows, canRead);
+    return flagIf(readable.length < rows.length, { ...reply, [field]: readable });
+  };
+}
+
+const filterChecks = filterList('HealthChecks', canReadCheck);
+const filterInstances = filterList('Nodes', canReadInstance);
+const filterSessions = filterList('Sessions', canReadSession);
+const filterConfigEntries = filterList('Entries', canReadConfigEntry);
 
 const filterDump = async <R extends { readonly Dump: readonly NodeInfo[] }>(
   { authorizer, resolver }: Caller,
   reply: R,
-): Promise<R> => ({ ...reply, Dump: await runSliced(resolver.clock, filterNodeDump(authorizer, reply.Dump)) });
+): Promise<R> => {
+  const Dump = await runSliced(resolver.clock, filterNodeDump(authorizer, reply.Dump));
+  const wasFiltered = reply.Dump.some((info, at) => info !== Dump[at]);
+  return flagIf(wasFiltered, { ...reply, Dump });
+};
 
-const filterSessions = async <R extends { readonly Sessions: readonly { readonly Node: string }[] | null }>(
-  caller: Caller,
-  reply: R,
-): Promise<R> => ({
-  ...reply,
-  Sessions: reply.Sessions === null ? null : await readableRows(caller, reply.Sessions, canReadSession),
-});
+/** Filters the result of a prepared query with the query's own token, or with the caller's if the query has none. */
+async function filterQueryResult(
+  { authorizer, resolver }: Caller,
+  reply: CallReply<'PreparedQuery.Execute'>,
+  token: string,
+): Promise<CallReply<'PreparedQuery.Execute'>> {
+  await resolver.prefetch(token);
+  const queryAuthorizer = token === '' ? authorizer : (resolver.resolve(token) ?? authorizer);
+  const Nodes = await runSliced(resolver.clock, filterSliced(reply.Nodes, canReadInstance(queryAuthorizer)));
+  return flagIf(Nodes.length < reply.Nodes.length, { ...reply, Nodes });
+}
 
 export const guards: Guards = {
   'Status.Ping': unguarded,
@@ -108,16 +131,12 @@ export const guards: Guards = {
   'Catalog.ListDatacenters': unguarded,
   'Catalog.Register': { allows: mayRegister },
   'Catalog.Deregister': { allows: mayDeregister },
-  'Catalog.ListNodes': {
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      Nodes: await readableRows(caller, reply.Nodes, canReadNode),
-    }),
-  },
+  'Catalog.ListNodes': { filterResponse: filterList('Nodes', canReadNode) },
   'Catalog.ListServices': {
     filterResponse: async ({ authorizer, resolver }, reply) => {
       const canRead = ([name]: readonly [string, unknown]): boolean => authorizer.may('service:read', name);
-      return { ...reply, Services: await runSliced(resolver.clock, filterMap(reply.Services, canRead)) };
+      const Services = await runSliced(resolver.clock, filterMap(reply.Services, canRead));
+      return flagIf(Services.size < reply.Services.size, { ...reply, Services });
     },
   },
   'Catalog.ServiceNodes': {
@@ -125,22 +144,20 @@ export const guards: Guards = {
       if (request.Connect !== true || authorizer.may('service:read', request.ServiceName)) return undefined;
       return { Index: 0, LastContact: 0, KnownLeader: true, ServiceNodes: [] };
     },
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      ServiceNodes: await readableRows(caller, reply.ServiceNodes, canReadServiceNode),
-    }),
+    filterResponse: filterList('ServiceNodes', canReadServiceNode),
   },
   'Catalog.NodeServices': {
     filterResponse: async ({ authorizer, resolver }, reply) => {
       const { NodeServices } = reply;
       if (NodeServices === null) return reply;
-      if (!authorizer.may('node:read', NodeServices.Node.Node)) return { ...reply, NodeServices: null };
+      if (!authorizer.may('node:read', NodeServices.Node.Node)) return flagIf(true, { ...reply, NodeServices: null });
       const canRead = canReadService(authorizer);
       const Services = await runSliced(
         resolver.clock,
         filterMap(NodeServices.Services, ([, service]) => canRead(service)),
       );
-      return { ...reply, NodeServices: { ...NodeServices, Services } };
+      const wasFiltered = Services.size < NodeServices.Services.size;
+      return flagIf(wasFiltered, { ...reply, NodeServices: { ...NodeServices, Services } });
     },
   },
   'Catalog.NodeServiceList': {
@@ -148,8 +165,11 @@ export const guards: Guards = {
       const { authorizer } = caller;
       const { Node, Services } = reply.NodeServices;
       if (Node === null || Services === null) return reply;
-      if (!authorizer.may('node:read', Node.Node)) return { ...reply, NodeServices: { Node: null, Services: null } };
-      return { ...reply, NodeServices: { Node, Services: await readableRows(caller, Services, canReadService) } };
+      if (!authorizer.may('node:read', Node.Node)) {
+        return flagIf(true, { ...reply, NodeServices: { Node: null, Services: null } });
+      }
+      const readable = await readableRows(caller, Services, canReadService);
+      return flagIf(readable.length < Services.length, { ...reply, NodeServices: { Node, Services: readable } });
     },
   },
   'Health.ChecksInState': { filterResponse: filterChecks },
@@ -160,18 +180,15 @@ export const guards: Guards = {
       if ((Connect !== true && Ingress !== true) || authorizer.may('service:read', ServiceName)) return undefined;
       return { Index: 0, LastContact: 0, KnownLeader: true, Nodes: [] };
     },
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      Nodes: await readableRows(caller, reply.Nodes, canReadInstance),
-    }),
+    filterResponse: filterInstances,
   },
   'KVS.Apply': { allows: ({ authorizer }, { Op, DirEnt }) => mayWriteKey(authorizer, Op, DirEnt.Key) },
   'KVS.Get': { allows: ({ authorizer }, { Key }) => authorizer.may('key:read', Key) },
   'KVS.List': {
     allows: (caller, { Key }) => mayListKeys(caller, Key),
     filterResponse: async (caller, reply) => {
-      const readableItems = await readableRows(caller, reply.Entries ?? [], canReadEntry);
-      return { ...reply, Entries: readableItems.length === 0 ? null : readableItems };
+      const filtered = await filterList('Entries', canReadEntry)(caller, reply);
+      return filtered.Entries?.length === 0 ? { ...filtered, Entries: null } : filtered;
     },
   },
   'KVS.ListKeys': {
@@ -180,9 +197,12 @@ export const guards: Guards = {
     // `filterResponse` truncates the keys at the separator after filtering.
     rewrite: (request) => ({ ...request, Seperator: '' }),
     filterResponse: async (caller, reply, { Prefix, Seperator }) => {
-      const readableItems = await readableRows(caller, reply.Keys ?? [], canReadKey);
-      if (!Seperator) return { ...reply, Keys: readableItems };
-      return { ...reply, Keys: await runSliced(caller.resolver.clock, listKeyNames(readableItems, Prefix, Seperator)) };
+      const all = reply.Keys ?? [];
+      const readable = await readableRows(caller, all, canReadKey);
+      const Keys = Seperator
+        ? await runSliced(caller.resolver.clock, listKeyNames(readable, Prefix, Seperator))
+        : readable;
+      return flagIf(readable.length < all.length, { ...reply, Keys });
     },
   },
   'Session.Apply': {
@@ -216,16 +236,14 @@ export const guards: Guards = {
       const Errors = txnErrors(caller, Ops ?? []);
       return Errors.length === 0 ? undefined : { Results: null, Errors, Index: 0, LastContact: 0, KnownLeader: true };
     },
-    filterResponse: filterTxnResults,
+    filterResponse: (caller, reply) => {
+      const filtered = filterTxnResults(caller, reply);
+      return flagIf(filtered.Results?.length !== reply.Results?.length, filtered);
+    },
   },
   'Coordinate.Update': { allows: (caller, { Node }) => mayWriteOnNode(caller, 'node:write', Node) },
   'Coordinate.ListDatacenters': unguarded,
-  'Coordinate.ListNodes': {
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      Coordinates: await readableRows(caller, reply.Coordinates, canReadNode),
-    }),
-  },
+  'Coordinate.ListNodes': { filterResponse: filterList('Coordinates', canReadNode) },
   'Coordinate.Node': { allows: ({ authorizer }, { Node }) => authorizer.may('node:read', Node) },
   'PreparedQuery.Apply': {
     allows: ({ authorizer, store }, { Op, Query }) => {
@@ -249,7 +267,11 @@ export const guards: Guards = {
       const { authorizer } = caller;
       const readableItems = await readableRows(caller, reply.Queries, canReadQuery);
       const redacted = readableItems.map((query) => redactToken(authorizer, query));
-      return { ...reply, Queries: redacted.every((query, i) => query === readableItems[i]) ? readableItems : redacted };
+      const Queries = redacted.every((query, i) => query === readableItems[i]) ? readableItems : redacted;
+      // Unnamed queries do not count, because no `query` rule can make them visible.
+      const canRead = canReadQuery(authorizer);
+      const wasFiltered = reply.Queries.some((query) => queryName(query) !== null && !canRead(query));
+      return flagIf(wasFiltered, { ...reply, Queries });
     },
   },
   'PreparedQuery.Explain': {
@@ -259,26 +281,11 @@ export const guards: Guards = {
     },
   },
   'PreparedQuery.Execute': {
-    filterResponse: async ({ authorizer, resolver, store }, reply, { QueryIDOrName, Agent }) => {
-      // If the query has its own token, the results are filtered with that token.
-      const token = store.queries.resolve(QueryIDOrName, Agent.Segment ?? '')?.Token ?? '';
-      await resolver.prefetch(token);
-      const queryAuthorizer = token === '' ? authorizer : (resolver.resolve(token) ?? authorizer);
-      return {
-        ...reply,
-        Nodes: await runSliced(resolver.clock, filterSliced(reply.Nodes, canReadInstance(queryAuthorizer))),
-      };
-    },
+    filterResponse: (caller, reply, { QueryIDOrName, Agent }) =>
+      filterQueryResult(caller, reply, caller.store.queries.resolve(QueryIDOrName, Agent.Segment ?? '')?.Token ?? ''),
   },
   'PreparedQuery.ExecuteRemote': {
-    filterResponse: async ({ authorizer, resolver }, reply, { Query }) => {
-      await resolver.prefetch(Query.Token);
-      const queryAuthorizer = Query.Token === '' ? authorizer : (resolver.resolve(Query.Token) ?? authorizer);
-      return {
-        ...reply,
-        Nodes: await runSliced(resolver.clock, filterSliced(reply.Nodes, canReadInstance(queryAuthorizer))),
-      };
-    },
+    filterResponse: (caller, reply, { Query }) => filterQueryResult(caller, reply, Query.Token),
   },
   'Intention.Apply': {
     allows: ({ authorizer, store }, { Op, Intention }) => {
@@ -297,12 +304,7 @@ export const guards: Guards = {
       return { ...reply, Intentions };
     },
   },
-  'Intention.List': {
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      Intentions: await readableRows(caller, reply.Intentions, canReadIntention),
-    }),
-  },
+  'Intention.List': { filterResponse: filterList('Intentions', canReadIntention) },
   'Intention.Match': {
     allows: ({ authorizer }, { Match }) =>
       (Match?.Entries ?? []).every(({ Name }) => authorizer.may('intention:read', Name)),
@@ -316,18 +318,8 @@ export const guards: Guards = {
     allows: ({ authorizer }, { Kind, Name = '' }) =>
       Kind === 'proxy-defaults' || !isConfigEntryKind(Kind) || authorizer.may('service:read', Name),
   },
-  'ConfigEntry.List': {
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      Entries: await readableRows(caller, reply.Entries, canReadConfigEntry),
-    }),
-  },
-  'ConfigEntry.ListAll': {
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      Entries: await readableRows(caller, reply.Entries, canReadConfigEntry),
-    }),
-  },
+  'ConfigEntry.List': { filterResponse: filterConfigEntries },
+  'ConfigEntry.ListAll': { filterResponse: filterConfigEntries },
   'ConfigEntry.ResolveServiceConfig': { allows: ({ authorizer }, { Name }) => authorizer.may('service:read', Name) },
   'FederationState.Apply': operatorWrite,
   'FederationState.Get': operatorRead,
@@ -335,11 +327,13 @@ export const guards: Guards = {
   'FederationState.ListMeshGateways': {
     filterResponse: async (caller, reply) => {
       const readable = new Map<string, readonly CheckServiceNode[]>();
+      let wasFiltered = false;
       for (const [datacenter, all] of Object.entries(reply.DatacenterNodes)) {
         const nodes = await readableRows(caller, all, canReadInstance);
         if (nodes.length > 0) readable.set(datacenter, nodes);
+        wasFiltered ||= nodes.length < all.length;
       }
-      return { ...reply, DatacenterNodes: Object.fromEntries(readable) };
+      return flagIf(wasFiltered, { ...reply, DatacenterNodes: Object.fromEntries(readable) });
     },
   },
   'Internal.KeyringOperation': {
@@ -353,17 +347,9 @@ export const guards: Guards = {
   },
   'Catalog.GatewayServices': {
     allows: ({ authorizer }, { ServiceName }) => authorizer.may('service:read', ServiceName),
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      Services: await readableRows(caller, reply.Services, canReadGatewayService),
-    }),
+    filterResponse: filterList('Services', canReadGatewayService),
   },
-  'Internal.ServiceDump': {
-    filterResponse: async (caller, reply) => ({
-      ...reply,
-      Nodes: await readableRows(caller, reply.Nodes, canReadInstance),
-    }),
-  },
+  'Internal.ServiceDump': { filterResponse: filterInstances },
   // A summary aggregates all instances and nodes. A caller that may not read all of them must request the individual
   // records.
   'Internal.Summary': {
@@ -372,15 +358,7 @@ export const guards: Guards = {
   'Internal.Copies': unguarded,
   'Internal.GatewayServiceDump': {
     allows: ({ authorizer }, { ServiceName }) => authorizer.may('service:read', ServiceName),
-    filterResponse: ({ authorizer }, reply) => ({
-      ...reply,
-      Dump: reply.Dump.filter(
-        ({ Node, Service, GatewayService }) =>
-          (Node === undefined || authorizer.may('node:read', Node.Node)) &&
-          (Service === undefined || authorizer.may('service:read', Service.Service)) &&
-          (GatewayService === undefined || authorizer.may('service:read', GatewayService.Service.Name)),
-      ),
-    }),
+    filterResponse: filterList('Dump', canReadServiceInfo),
   },
   'Operator.RaftGetConfiguration': operatorRead,
   'Operator.RaftRemovePeerByAddress': operatorWrite,

@@ -320,7 +320,7 @@ describe('catalog', () => {
     expect((await get('/v1/catalog/node-services/n2')).body).toBe('{"Node":null,"Services":null}');
   });
 
-  test('catalog/services returns the services with their tags and ignores ?filter', async () => {
+  test('catalog/services returns the services with their tags', async () => {
     const { get, calls } = await start({
       'Catalog.ListServices': () => ({
         ...meta,
@@ -330,7 +330,7 @@ describe('catalog', () => {
         ]),
       }),
     });
-    expect((await get('/v1/catalog/services?filter=Bogus==')).body).toBe('{"consul":[],"web":["a"]}');
+    expect((await get('/v1/catalog/services')).body).toBe('{"consul":[],"web":["a"]}');
     expect(calls[0]!.request).toEqual({ Datacenter: 'dc1' });
   });
 

@@ -20,6 +20,7 @@ beforeEach(async () => {
     'Catalog.ListNodes',
     'Internal.NodeDump',
     'Operator.ServerHealth',
+    'Status.Leader',
   ];
   const reply = (name: CallName): FakeReply => {
     return (request: never, signal) => single.server.caller.call(name, request, signal);
