@@ -39,6 +39,24 @@ export interface DockerEngine {
    * @throws EngineError (404 unknown container, 409 not running or paused, …)
    */
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult>;
+  /** Returns the last `lines` log lines of a container. The caller limits the duration with `signal`. */
+  logs?(container: string, lines: number, signal: AbortSignal): Promise<ContainerLogs>;
+}
+
+export interface ContainerLogs {
+  /** The lines, oldest first. */
+  readonly lines: readonly LogLine[];
+  /** Whether a size limit has shortened or removed lines. */
+  readonly truncated: boolean;
+}
+
+export interface LogLine {
+  /** The time in RFC 3339 format, or "" if the engine reported none. */
+  readonly time: string;
+  /** All output of a container with a terminal is `stdout`. */
+  readonly stream: 'stdout' | 'stderr';
+  /** The text without escape sequences and control characters. */
+  readonly text: string;
 }
 
 export interface EngineVersion {

@@ -1,6 +1,6 @@
 /**
  * A Docker engine in memory on a Unix socket, so that tests can give containers to the built agent without Docker.
- * It implements what the registrator reads: version, info, list, inspect and events. Commands in containers
+ * It implements what the registrator reads: version, info, list, inspect, events and logs. Commands in containers
  * exit at once with `execExitCode`.
  */
 import { createHash } from 'node:crypto';
@@ -25,6 +25,10 @@ export interface MockContainer {
   /** The default is `bridge`. */
   readonly network?: 'bridge' | 'host' | 'none';
   readonly stopSignal?: string;
+  /** The log lines. A line that starts with `stderr:` is written to that stream, without the prefix. */
+  readonly logs?: readonly string[];
+  /** Whether the container has a terminal, so that its logs are not multiplexed. */
+  readonly tty?: boolean;
   /** Replaces top-level fields of the inspect document. */
   readonly inspect?: Partial<ContainerInspect>;
 }
@@ -34,9 +38,12 @@ export class MockEngine {
   readonly #server = createServer((request, response) => this.#handle(request, response));
   readonly #containers = new Map<string, ContainerInspect>();
   readonly #subscribers = new Set<ServerResponse>();
+  readonly #logs = new Map<string, Pick<MockContainer, 'logs' | 'tty'>>();
   #started = 0;
   id = 'mock-engine';
   execExitCode = 0;
+  /** Replaces the response to log requests. */
+  onLogs: ((response: ServerResponse) => void) | undefined;
   readonly socketPath = join(this.#directory, 'docker.sock');
   /** The value for `DOCKER_HOST` or `-docker-host`. */
   readonly host = `unix://${this.socketPath}`;
@@ -67,6 +74,7 @@ export class MockEngine {
       .digest('hex');
     const inspect = inspectDocument(id, container);
     this.#containers.set(id, inspect);
+    this.#logs.set(id, container);
     this.#emit('start', inspect);
     return id;
   }
@@ -76,6 +84,7 @@ export class MockEngine {
     const inspect = this.#find(reference);
     if (inspect === undefined) throw new Error(`there is no container ${reference}`);
     this.#containers.delete(inspect.Id);
+    this.#logs.delete(inspect.Id);
     this.#emit('die', inspect, { exitCode: '0' });
     this.#emit('destroy', inspect);
   }
@@ -131,7 +140,10 @@ export class MockEngine {
     const event = JSON.stringify({
       Type: 'container',
       Action: action,
-      Actor: { ID: inspect.Id, Attributes: { name: inspect.Name?.slice(1), ...attributes } },
+      Actor: {
+        ID: inspect.Id,
+        Attributes: { name: inspect.Name?.slice(1), image: inspect.Config?.Image, ...attributes },
+      },
       time: Math.floor(nowMs / 1000),
     });
     // The time in nanoseconds exceeds the safe integers, so it is appended as text.
@@ -146,6 +158,12 @@ export class MockEngine {
       this.#subscribers.add(response);
       response.on('close', () => this.#subscribers.delete(response));
       response.flushHeaders();
+      return;
+    }
+    const logged = this.#logs.get(this.#find(/^\/containers\/([^/]+)\/logs$/.exec(path)?.[1] ?? '')?.Id ?? '');
+    if (logged !== undefined) {
+      if (this.onLogs === undefined) response.end(logBody(logged, Number(/tail=(\d+)/.exec(request.url!)?.[1])));
+      else this.onLogs(response);
       return;
     }
     const [, container = '', action] = /^\/containers\/([^/]+)\/(exec|archive)$/.exec(path) ?? [];
@@ -175,6 +193,17 @@ export class MockEngine {
     const reference = /^\/containers\/([^/]+)\/json$/.exec(path)?.[1];
     return reference === undefined ? undefined : this.#find(decodeURIComponent(reference));
   }
+}
+
+function logBody({ logs = [], tty = false }: Pick<MockContainer, 'logs' | 'tty'>, tail: number): Buffer {
+  const messages = logs.slice(-tail).map((line) => {
+    const payload = Buffer.from(`${new Date().toISOString()} ${line.replace(/^stderr:/, '')}${tty ? '\r' : ''}\n`);
+    if (tty) return payload;
+    const header = Buffer.from([line.startsWith('stderr:') ? 2 : 1, 0, 0, 0, 0, 0, 0, 0]);
+    header.writeUInt32BE(payload.length, 4);
+    return Buffer.concat([header, payload]);
+  });
+  return Buffer.concat(messages);
 }
 
 function inspectDocument(id: string, container: MockContainer): ContainerInspect {

@@ -15,6 +15,7 @@ import type Dockerode from 'dockerode';
 import {
   type Clock,
   type ContainerInspect,
+  type ContainerLogs,
   type ContainerSummary,
   type DockerEngine,
   EngineError,
@@ -36,6 +37,7 @@ import type { EngineEndpoint } from './endpoint.ts';
 import { EventStreamParser } from './events.ts';
 import { DockerExec, type EngineRequest, type EngineTransport } from './exec.ts';
 import { EngineAgent } from './http-agent.ts';
+import { readLogs } from './logs.ts';
 import { remoteAddressOf } from './remote-address.ts';
 
 /** The request timeout, in ms. A busy engine needs a few seconds to list 1,000 containers. */
@@ -144,6 +146,20 @@ export class DockerodeEngine implements DockerEngine, EngineTransport {
 
   exec(containerId: string, options: ExecOptions, signal?: AbortSignal): Promise<ExecResult> {
     return this.#exec.run(containerId, options, signal);
+  }
+
+  async logs(container: string, lines: number, signal: AbortSignal): Promise<ContainerLogs> {
+    const path = `/containers/${encodeURIComponent(container)}/logs?`;
+    const query = { stdout: 1, stderr: 1, timestamps: 1, tail: lines };
+    const stream = await this.stream({ method: 'GET', path, query, success: [200] }, signal);
+    try {
+      return await readLogs(stream, lines);
+    } catch (error) {
+      signal.throwIfAborted();
+      throw this.#toEngineError(error);
+    } finally {
+      stream.destroy();
+    }
   }
 
   async events(
