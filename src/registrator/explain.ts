@@ -5,7 +5,15 @@
  */
 import { type ContainerInspect, type ContainerSummary, EngineError } from '../interfaces/index.ts';
 import type { RegisteredService } from './backend.ts';
-import { composeLabels, containerName, isRunning, labelsOf, shortId, shortIdLength } from './engine/container-facts.ts';
+import {
+  composeLabels,
+  containerName,
+  ecsLabels,
+  isRunning,
+  labelsOf,
+  shortId,
+  shortIdLength,
+} from './engine/container-facts.ts';
 import type { EngineInspector } from './engine/inspector.ts';
 import type { Decision, Skipped } from './mapping/decisions.ts';
 import { mapContainer, type Mapping } from './mapping/map-container.ts';
@@ -29,6 +37,8 @@ export interface ContainerExplanation {
    * The container's Compose project and service, used to suggest lines for the Compose file. Undefined outside Compose.
    */
   readonly compose?: { readonly project: string; readonly service: string };
+  /** The ID and the task definition family of the container's ECS task. Undefined outside ECS. */
+  readonly ecs?: { readonly task: string; readonly family: string };
   readonly services: readonly ServiceExplanation[];
   readonly skipped: readonly Skipped[];
   readonly notes: readonly string[];
@@ -124,6 +134,7 @@ export function explainMapping(
     state: state?.Status ?? 'unknown',
     startedAt: state?.Running === true ? (state.StartedAt ?? '') : '',
     ...composeOf(labelsOf(inspect)),
+    ...ecsOf(labelsOf(inspect)),
     services: (mapping?.services ?? []).map(({ id, definition, port, decisions }) => ({
       id,
       name: definition.name,
@@ -157,6 +168,7 @@ function explainStopped(summary: ContainerSummary): ContainerExplanation | undef
     state,
     startedAt: '',
     ...composeOf(summary.Labels ?? {}),
+    ...ecsOf(summary.Labels ?? {}),
     services: [],
     skipped: [notRunning(name, state, exitCode === undefined ? undefined : Number(exitCode))],
     notes: [],
@@ -166,6 +178,11 @@ function explainStopped(summary: ContainerSummary): ContainerExplanation | undef
 function composeOf(labels: Readonly<Record<string, string>>): Pick<ContainerExplanation, 'compose'> {
   const { [composeLabels.project]: project, [composeLabels.service]: service } = labels;
   return project === undefined || service === undefined ? {} : { compose: { project, service } };
+}
+
+function ecsOf(labels: Readonly<Record<string, string>>): Pick<ContainerExplanation, 'ecs'> {
+  const { [ecsLabels.task]: arn, [ecsLabels.family]: family = '' } = labels;
+  return arn === undefined ? {} : { ecs: { task: arn.slice(arn.lastIndexOf('/') + 1), family } };
 }
 
 function notRunning(name: string, state: string, exitCode: number | undefined): Skipped {

@@ -56,6 +56,7 @@ export const swarmLabels = {
 } as const;
 export const ecsLabels = {
   task: 'com.amazonaws.ecs.task-arn',
+  family: 'com.amazonaws.ecs.task-definition-family',
   container: 'com.amazonaws.ecs.container-name',
 } as const;
 
