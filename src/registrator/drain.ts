@@ -5,8 +5,9 @@
 
 const prefix = 'Drained with "portolan drain" at ';
 
-export function drainReason(atMs: number): string {
-  return `${prefix}${new Date(atMs).toISOString()}`;
+/** The web UI writes the same format (`src/ui/pages/catalog/maintenance.ts`). @param note The operator's reason, or "". */
+export function drainReason(atMs: number, note = ''): string {
+  return `${prefix}${new Date(atMs).toISOString()}${note === '' ? '' : `: ${note}`}`;
 }
 
 export function isDrainReason(reason: string): boolean {
@@ -16,5 +17,5 @@ export function isDrainReason(reason: string): boolean {
 /** Returns whether the maintenance reason belongs to a drain that preceded the given start of a container. */
 export function isObsoleteDrain(reason: string | undefined, startedAt: string): boolean {
   if (reason === undefined || !isDrainReason(reason)) return false;
-  return Date.parse(reason.slice(prefix.length)) < Date.parse(startedAt);
+  return Date.parse(reason.slice(prefix.length).split(': ', 1)[0]!) < Date.parse(startedAt);
 }

@@ -34,6 +34,7 @@ export const drain = command({
   flags: {
     ...clientFlags,
     undo: { kind: 'bool', help: 'Put the services back into service.' },
+    reason: { kind: 'string', value: 'TEXT', help: 'Reason for the drain, which the web UI shows.' },
     wait: {
       kind: 'duration',
       value: 'DURATION',
@@ -52,6 +53,7 @@ export const drain = command({
     }
     const misplaced = args.find((arg) => arg.startsWith('-'));
     if (misplaced !== undefined) throw new CliError(`The option ${misplaced} must come before the container names`);
+    if (undo && values.reason !== undefined) throw new CliError('-reason cannot be used with -undo');
     if (waitMs < 0) throw new CliError('-wait must not be negative');
     if (timeoutMs <= 0) throw new CliError('-timeout must be greater than 0');
 
@@ -67,7 +69,7 @@ export const drain = command({
     const clock = new SystemClock();
     for (const container of containers) {
       // The drain's timestamp must not precede the container's start, even if this host's clock is behind the engine's.
-      const reason = drainReason(Math.max(clock.wallMs(), Date.parse(container.startedAt) || 0));
+      const reason = drainReason(Math.max(clock.wallMs(), Date.parse(container.startedAt) || 0), values.reason);
       for (const { ID } of container.services) {
         await setMaintenance(agent, ID, { enable: 'true', reason });
         out(`Draining ${printable(ID)}`);

@@ -110,6 +110,14 @@ describe('portolan drain', () => {
     await waitForPassing('restarted', [id]);
   });
 
+  test('-reason is stored with the drain, and a restart still ends it', async () => {
+    const id = await run('explained');
+    await cli('drain', '-wait=0s', '-reason=ticket 42: slow disk', 'explained');
+    expect((await host.checks())[`_service_maintenance:${id}`]?.Notes).toMatch(/Z: ticket 42: slow disk$/);
+    host.engine.restart('explained');
+    await waitForPassing('explained', [id]);
+  });
+
   test("neither -undo nor a restart ends an operator's maintenance", async () => {
     const id = await run('repair');
     await host.agent.put(`/v1/agent/service/maintenance/${id}?enable=true&reason=disk`);
