@@ -1,11 +1,20 @@
-// `npm run screenshots` captures the README's images, docs/images/screenshot-*.png, from a real run. It requires root, a
-// Docker engine binary and Chromium (test/engine/support/install.sh, test/browser/install.sh). The images use the fonts
-// from the packages fonts-inter and fonts-urw-base35 if they are installed.
+// `npm run screenshots` captures the README's images, docs/images/screenshot-*.png, from three agents with mock Docker
+// engines (test/browser/stack/). `npm run screenshots -- FOLDER [PATH...]` instead captures the main pages, or the given
+// paths below /ui/, in light mode, in dark mode and at a width of 360 px.
+//
+// It requires Chromium (test/browser/install.sh) and runs in a new network namespace, so that the agents can use the
+// default ports. The images use the fonts from the packages fonts-inter and fonts-urw-base35 if they are installed.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { bundle, launch } from '../bench/support/launch.mjs';
+import { bundle } from '../bench/support/launch.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
-spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], { cwd: root, stdio: 'inherit' });
-launch(join(await bundle({ screenshots: 'test/browser/screenshots.ts' }), 'screenshots.mjs'));
+const options = { cwd: root, stdio: 'inherit' };
+if (process.env.PORTOLAN_TEST_BUNDLE === undefined) {
+  spawnSync(process.execPath, ['deploy/build/setup.mjs', '--build'], options);
+}
+const script = join(await bundle({ screenshots: 'test/browser/screenshots.ts' }), 'screenshots.mjs');
+const command = ['--net', '--map-root-user', process.execPath, script, ...process.argv.slice(2)];
+const env = { PORTOLAN_TEST_BUNDLE: join(root, 'dist', 'portolan.js'), ...process.env };
+process.exit(spawnSync('unshare', command, { ...options, env }).status ?? 1);

@@ -1,55 +1,86 @@
-/** Takes screenshots of a typical host with one failing service and one unregistered container. */
-import { startEngine } from '../engine/support/dockerd.ts';
-import { AgentProcess } from '../helpers/agents/agent-process.ts';
-import { freePort } from '../helpers/free-ports.mjs';
+/** Takes screenshots of the sample stack. `screenshots.mjs` describes the arguments. */
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import { Stack, useStackToken } from './stack/stack.ts';
 import { openBrowser } from './support.ts';
 
-const failing = 'echo "503 Service Unavailable: password authentication failed for user web"; exit 2';
-/** The name, image, published port and environment variables of each container, oldest first. */
-const containers: readonly (readonly [name: string, image: string, port: string, ...more: string[]])[] = [
-  ['sessions', 'cache:7', '6379:80', 'SERVICE_NAME=cache', 'SERVICE_CHECK_TCP=true'],
-  ['edge', 'proxy:1.27', '8081:80', 'SERVICE_NAME=edge', 'SERVICE_TAGS=public', 'SERVICE_CHECK_TCP=true'],
-  ['stock', 'stock:1.9', '8082:80', 'SERVICE_NAME=stock', 'SERVICE_TAGS=v1', 'SERVICE_CHECK_DOCKER=true'],
-  ['db', 'postgres:16', '5432:80', 'SERVICE_NAME=postgres', 'SERVICE_TAGS=primary', 'SERVICE_CHECK_TCP=true'],
-  ['mailer', 'mailer:0.8', '2525:80', 'SERVICE_NAME=mailer', 'SERVICE_CHECK_TCP=true'],
-  ['shop', 'web:2.3', '8080:80', 'SERVICE_NAME=web', 'SERVICE_TAGS=v2,public', `SERVICE_CHECK_DOCKER=${failing}`],
+const addresses = ['10.0.1.11', '10.0.1.12', '10.0.1.13'];
+/** The pages to review, relative to `/ui/`. The prefix `host-3:` opens a page on that node instead of the first. */
+const defaultPaths = [
+  '',
+  'host-3:',
+  'dc1/services',
+  'dc1/services/api',
+  'dc1/services/api/instances/host-1/host-1:shop-api-1:3000',
+  'dc1/services/api/instances/host-2/host-2:shop-api-2:3000',
+  'dc1/nodes',
+  'dc1/nodes/host-3',
+  'dc1/nodes/host-1/timeline',
+  'dc1/kv',
+  'dc1/operate',
+  'dc1/acls/tokens',
 ];
-/** The time for every check to run at least once, in ms. */
-const settleMs = 12_000;
-const viewport = { width: 1440, height: 810 };
+const desktop = { width: 1440, height: 900 };
+const variants: Readonly<Record<string, BrowserContextOptions>> = {
+  light: { viewport: desktop, colorScheme: 'light' },
+  dark: { viewport: desktop, colorScheme: 'dark' },
+  phone: { viewport: { width: 360, height: 760 }, colorScheme: 'light' },
+};
+/** The time for the secondary queries of a page, in ms. */
+const settleMs = 700;
 /** Debian has no dedicated `system-ui` font. Inter is similar to the fonts of other systems. */
 const fontStyle = ':root { --sans: Inter, system-ui, sans-serif }';
 
-const engine = await startEngine();
-const ports = { http: await freePort(), dns: await freePort() };
-const agent = new AgentProcess({
-  ports,
-  env: { DOCKER_HOST: engine.host },
-  args: [`-advertise=${engine.hostAddress}`, '-node=host-1', `-hcl=registrator { hostname = "host-1" }`],
-});
-const browser = await openBrowser();
-try {
-  await agent.start();
-  for (const [name, image, port, ...variables] of containers) {
-    await engine.docker('tag', 'acme/one', image);
-    const env = [...variables, 'SERVICE_CHECK_INTERVAL=5s'].flatMap((variable) => ['-e', variable]);
-    await engine.run('--name', name, '-p', port, ...env, image);
-  }
-  await engine.docker('tag', 'acme/plain', 'worker:5.1');
-  await engine.run('--name', 'worker', '--expose', '9000', 'worker:5.1');
+async function newPage(browser: Browser, options: BrowserContextOptions): Promise<Page> {
+  const page = await browser.newPage({ ...options, bypassCSP: true });
+  await useStackToken(page);
+  return page;
+}
+
+async function open(page: Page, stack: Stack, target: string): Promise<void> {
+  const [, name = 'host-1', path = ''] = /^(?:(host-\d):)?(.*)$/.exec(target)!;
+  await page.goto(`${stack.nodes.find((node) => node.name === name)!.url}/ui/${path}`);
+  await page.addStyleTag({ content: fontStyle });
+  await page.locator('main h1').waitFor({ state: 'attached' });
+  await page.waitForTimeout(settleMs);
+}
+
+async function captureReadme(browser: Browser, stack: Stack): Promise<void> {
   for (const colorScheme of ['light', 'dark'] as const) {
-    const page = await browser.newPage({ viewport, colorScheme, deviceScaleFactor: 1.5, bypassCSP: true });
-    await page.goto(`http://127.0.0.1:${ports.http}/ui/`);
-    await page.addStyleTag({ content: fontStyle });
-    await page.getByRole('link', { name: 'web', exact: true }).click();
-    await page.getByRole('complementary').getByText('password authentication failed').first().waitFor();
-    await page.waitForTimeout(colorScheme === 'light' ? settleMs : 1_000);
+    const page = await newPage(browser, { viewport: desktop, colorScheme, deviceScaleFactor: 1.5 });
+    await open(page, stack, '');
     const path = `docs/images/screenshot-${colorScheme}.png`;
     await page.screenshot({ path });
     console.log(path);
   }
+}
+
+async function capturePages(browser: Browser, stack: Stack, folder: string, targets: readonly string[]): Promise<void> {
+  for (const [variant, options] of Object.entries(variants)) {
+    const page = await newPage(browser, options);
+    for (const target of targets) {
+      await open(page, stack, target);
+      const path = join(folder, `${target.replaceAll(/\W+/g, '-').replace(/-$/, '') || 'host-1'}.${variant}.png`);
+      await page.screenshot({ path, fullPage: true });
+      console.log(path);
+    }
+    await page.close();
+  }
+}
+
+execFileSync('ip', ['link', 'set', 'lo', 'up']);
+for (const address of addresses) execFileSync('ip', ['address', 'add', `${address}/32`, 'dev', 'lo']);
+const [folder, ...paths] = process.argv.slice(2);
+const stack = await Stack.start(addresses);
+try {
+  const browser = await openBrowser();
+  try {
+    if (folder === undefined) await captureReadme(browser, stack);
+    else await capturePages(browser, stack, folder, paths.length > 0 ? paths : defaultPaths);
+  } finally {
+    await browser.close();
+  }
 } finally {
-  await browser.close();
-  await agent.close();
-  await engine.close();
+  await stack.close();
 }
