@@ -1,23 +1,26 @@
 /** The application shell and the mapping from URLs to pages. The URLs of Consul's UI open the equivalent page. */
-import type { JSX } from 'preact';
+import { Fragment, type JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { AgentSelf } from '../http/index.ts';
-import { Dialogs, openDialog } from './components/dialogs.tsx';
+import { Dialogs } from './components/dialogs.tsx';
+import { DraftBanner } from './components/draft-banner.tsx';
 import { Announcer } from './components/live-region.tsx';
+import { LoginControl } from './components/login.tsx';
+import { openDialog } from './components/open-dialog.ts';
 import { ProblemBanner } from './components/problem-banner.tsx';
-import { token } from './data/api.ts';
 import { useLive } from './data/live-query.ts';
 import { HostPage } from './pages/host.tsx';
-import { KvPage } from './pages/kv.tsx';
+import { KvPage } from './pages/kv/kv.tsx';
+import { ManualPage } from './pages/manual/manual.tsx';
 import { NodePage, NodesPage } from './pages/nodes.tsx';
-import { OperatePage } from './pages/operations.tsx';
-import { kinds } from './pages/record-kinds.tsx';
-import { RecordsPage } from './pages/records.tsx';
+import { OperatePage } from './pages/operations/operations.tsx';
+import { kinds } from './pages/records/record-kinds.tsx';
+import { RecordsPage } from './pages/records/records.tsx';
 import { ServicePage } from './pages/service.tsx';
 import { ServicesPage } from './pages/services.tsx';
+import { SettingsPage } from './pages/settings.tsx';
 import { TimelinePage } from './pages/timeline.tsx';
-import { SettingPage } from './pages/token.tsx';
-import { datacenter, navigate, pathSegments, rawKey, pageUrl } from './router.ts';
+import { datacenter, manualUrl, navigate, pathSegments, rawKey, pageUrl } from './router.ts';
 import { settings } from './settings.ts';
 
 interface Page {
@@ -40,7 +43,7 @@ function navigation(self: string): readonly (readonly [string, string, string])[
 
 function pageOf(self: string): Page {
   const [first, section = '', ...rest] = pathSegments.value;
-  if (first === 'setting') return { navIndex: -1, title: 'Settings', body: <SettingPage /> };
+  if (first === 'setting') return { navIndex: -1, title: 'Settings', body: <SettingsPage /> };
   const [name = '', what = '', ...more] = rest;
   const isLocalDatacenter = datacenter.value === settings.datacenter;
   switch (section) {
@@ -59,21 +62,37 @@ function pageOf(self: string): Page {
     }
     case 'kv':
       return { navIndex: 4, title: 'Key/Value', body: <KvPage path={rawKey.value} /> };
+    case 'manual':
+      return { navIndex: -1, title: 'Manual', body: <ManualPage key={rest.join('/')} page={rest.join('/')} /> };
     case '':
       if (isLocalDatacenter) return { navIndex: 0, title: self, body: <HostPage node={self} selected="" /> };
       return { navIndex: 1, title: 'Services', body: <ServicesPage /> };
     default: {
       const path = section === 'acls' ? `acls/${name || 'tokens'}` : section;
-      const kind = kinds[path];
+      const kind = kinds.find((each) => each.path === path);
       if (kind === undefined) return { navIndex: 5, title: 'Operations', body: <OperatePage /> };
       const selected = (section === 'acls' ? rest.slice(1) : rest).join('/');
       return {
         navIndex: 5,
         title: kind.title,
-        body: <RecordsPage key={path} path={path} kind={kind} selected={selected} />,
+        body: <RecordsPage key={path} kind={kind} selected={selected} />,
       };
     }
   }
+}
+
+/** The section of the web UI guide for each entry of the navigation bar. */
+const guideSections = ['this-host', 'services', 'nodes', 'timeline', 'keyvalue', 'operations'];
+
+/** Returns the part of the manual that describes the current page. */
+function helpUrl(navIndex: number): string {
+  const [first, section, , what] = pathSegments.value;
+  const guide = (anchor: string): string => manualUrl(`guides/web-ui.md#${anchor}`);
+  if (first === 'setting') return guide('login');
+  if (section === 'manual') return manualUrl('README.md');
+  if (section === 'acls') return guide('tokens-policies-and-roles');
+  if (section === 'intentions') return guide('intentions');
+  return guide(section === 'services' && what === 'instances' ? 'instances' : guideSections[navIndex]!);
 }
 
 export function App(): JSX.Element {
@@ -109,10 +128,16 @@ export function App(): JSX.Element {
           <kbd>/</kbd>
         </button>
         <Datacenters />
+        <a class="help" href={helpUrl(navIndex)}>
+          Help
+        </a>
+        <LoginControl />
       </header>
       <ProblemBanner />
+      <DraftBanner />
       <main id="page" tabIndex={-1}>
-        {body}
+        {/* A page's state belongs to one datacenter. */}
+        <Fragment key={datacenter.value}>{body}</Fragment>
       </main>
       <footer>
         <span>Portolan {settings.version}</span>
@@ -126,9 +151,10 @@ export function App(): JSX.Element {
         <span class="touch">
           <kbd>?</kbd>keyboard shortcuts
         </span>
-        <a class="last" href={`${settings.contentPath}setting`}>
-          {token.value === '' ? 'Log in / Settings' : 'Settings'}
+        <a class="last" href={manualUrl('README.md')}>
+          Manual
         </a>
+        <a href={`${settings.contentPath}setting`}>Settings</a>
       </footer>
       <Dialogs />
       <Announcer />
@@ -140,9 +166,10 @@ export function App(): JSX.Element {
 function Datacenters(): JSX.Element {
   const all = useLive<readonly string[]>('/v1/catalog/datacenters');
   const names = all.data ?? [];
-  if (names.length < 2) return <span class="muted">{datacenter.value}</span>;
+  if (names.length < 2) return <span class="datacenter muted">{datacenter.value}</span>;
   return (
     <select
+      class="datacenter"
       aria-label="Datacenter"
       value={datacenter.value}
       onChange={(event) => navigate(`${settings.contentPath}${encodeURIComponent(event.currentTarget.value)}/services`)}

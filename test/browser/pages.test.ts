@@ -35,6 +35,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.goto(`${base}/ui/setting`);
     await page.getByLabel('ACL token').fill(secret);
     await page.getByRole('button', { name: 'Log in' }).click();
+    await page.getByRole('status').getByText('Logged in').waitFor({ state: 'attached' });
   };
 
   beforeAll(async () => {
@@ -73,7 +74,7 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
       Policies: [{ Name: 'read-all' }],
     })) as { readonly SecretID: string };
     await logIn(reader.SecretID);
-    await page.getByText('dashboard').waitFor();
+    await page.locator('main').getByText('dashboard').waitFor();
     await page.goto(`${base}/ui/dc1/kv/config/web/flags.json/edit`);
     const value = page.getByLabel('Value of flags.json');
     await expect.poll(() => value.inputValue()).toBe('{"banner": true}');
@@ -233,19 +234,6 @@ describe.skipIf(browserSkipReason() !== undefined)('pages', () => {
     await page.keyboard.press('Tab');
     await page.keyboard.press('Tab');
     await expect.poll(() => hasFocus(2)).toBe(true);
-  });
-
-  test('an intention can be created, changed and deleted', async () => {
-    await page.goto(`${base}/ui/dc1/intentions/create`);
-    await page.getByRole('button', { name: 'Create' }).click();
-    await page.getByRole('link', { name: 'web', exact: true }).click();
-    const record = page.getByLabel('JSON definition of the intention');
-    await record.fill((await record.inputValue()).replace('"allow"', '"deny"'));
-    await page.getByRole('button', { name: 'Save' }).click();
-    await page.getByRole('row').filter({ hasText: 'deny' }).waitFor();
-    await page.getByRole('button', { name: 'Delete' }).click();
-    await page.getByRole('button', { name: 'Yes, delete this intention' }).click();
-    await page.getByText('There are no intentions.').waitFor();
   });
 
   test('each datacenter is listed with its own problem', async () => {

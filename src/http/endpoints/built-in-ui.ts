@@ -1,6 +1,6 @@
 /**
- * Serves the built-in web UI: the same page for every path below `ui_content_path`, and its assets. Files are loaded
- * lazily, so an agent whose UI is unused keeps none in memory.
+ * Serves the built-in web UI: the same page for every path below `ui_content_path`, its assets and the manual. Files
+ * are loaded lazily, so an agent whose UI is unused keeps none in memory.
  */
 import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
@@ -9,9 +9,12 @@ import type { HttpOptions, UiOptions } from '../options.ts';
 import { type HttpResponse, Body, type Header, text } from '../response.ts';
 
 const assets = 'assets/';
+/** The path of a page of the manual. It has no dots except in its extension, so it cannot leave its folder. */
+const manualPage = /^manual(?:\/[\w-]+)+\.md$/;
 const types: Readonly<Record<string, string>> = {
   '.css': 'text/css; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
+  '.md': 'text/plain; charset=utf-8',
   '.svg': 'image/svg+xml',
 };
 /**
@@ -44,11 +47,12 @@ export class BuiltInUi {
 
   async serve(suffix: ByteString): Promise<HttpResponse> {
     const path = byteStringToUtf8(suffix);
-    const isAsset = path.startsWith(assets);
+    const isManual = manualPage.test(path);
+    const isAsset = isManual || path.startsWith(assets);
     const name = isAsset ? path : 'index.html';
     // Only a plain file name with one extension is accepted, so that a request cannot read files outside the assets
     // folder.
-    if (isAsset && !/^assets\/[\w-]+\.\w+$/.test(path)) return text(404, '404 page not found');
+    if (isAsset && !isManual && !/^assets\/[\w-]+\.\w+$/.test(path)) return text(404, '404 page not found');
     let body = this.#files.get(name);
     if (body === undefined) {
       try {
@@ -63,7 +67,7 @@ export class BuiltInUi {
     if (!isAsset) return { status: 200, headers: pageHeaders, body };
     const type = types[extname(path)] ?? 'application/octet-stream';
     // Browsers may cache an asset forever, because its name contains a hash of its content.
-    const cache: Header = ['Cache-Control', 'public, max-age=31536000, immutable'];
+    const cache: Header = ['Cache-Control', isManual ? 'no-cache' : 'public, max-age=31536000, immutable'];
     return { status: 200, headers: [['Content-Type', type], cache, ['X-Content-Type-Options', 'nosniff']], body };
   }
 

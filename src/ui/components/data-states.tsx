@@ -7,8 +7,8 @@ import { useContext } from 'preact/hooks';
 import { token } from '../data/api.ts';
 import type { Staleness } from '../data/live-query.ts';
 import { type Permission, ruleOf } from '../data/permissions.ts';
-import { settings } from '../settings.ts';
 import { clock } from './live-time.ts';
+import { invalidTokenText, LoginLink } from './login-link.tsx';
 
 const iconPaths = {
   denied: 'M3.5 7.5h9v6.5h-9ZM5.5 7.5V4.5a2.5 2.5 0 0 1 5 0v3',
@@ -33,10 +33,6 @@ function Notice(props: {
   );
 }
 
-function LoginLink(): JSX.Element {
-  return <a href={`${settings.contentPath}setting`}>{token.value === '' ? 'Log in' : 'Log in with another token'}</a>;
-}
-
 /** @param what The denied action, such as `view services`. */
 export function Denied({ what, needs }: { readonly what: string; readonly needs: readonly Permission[] }): JSX.Element {
   return (
@@ -57,8 +53,7 @@ export function InvalidToken(): JSX.Element {
   return (
     <Notice state="denied">
       <p>
-        <b>{token.value === '' ? "The agent's default token is not valid." : 'Your token is no longer valid.'}</b> It
-        has expired or was deleted.
+        <b>{invalidTokenText()}</b>
       </p>
       <p>
         <LoginLink />

@@ -1,38 +1,41 @@
-/** The modal dialogs for search and for the list of keyboard shortcuts. */
-import { signal } from '@preact/signals';
+/** The modal dialogs of the application shell: search, login and the list of keyboard shortcuts. */
 import type { JSX } from 'preact';
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
 import type { SummaryView } from '../../http/index.ts';
 import { useSummary } from '../data/catalog-summary.ts';
 import { keyList } from '../keyboard-shortcuts.ts';
 import { navigate, pageUrl } from '../router.ts';
-
-type DialogName = 'find' | 'keys';
-export const openDialog = signal<DialogName | undefined>(undefined);
+import { LoginForm } from './login.tsx';
+import { Modal } from './modal.tsx';
+import { openDialog } from './open-dialog.ts';
 
 /** The maximum number of search results. */
 const hitsMax = 9;
 
+const labels = { find: 'Search', keys: 'Keyboard shortcuts', login: 'Login' };
+
 export function Dialogs(): JSX.Element | null {
-  const dialogName = openDialog.value;
-  const dialog = useRef<HTMLDialogElement>(null);
-  // A layout effect opens the dialog before the next key event, so that text typed right after `/` reaches the input.
-  useLayoutEffect(() => {
-    if (dialogName !== undefined) dialog.current?.showModal();
-  }, [dialogName]);
-  if (dialogName === undefined) return null;
-  const close = (): void => {
-    openDialog.value = undefined;
+  const name = openDialog.value;
+  if (name === undefined) return null;
+  const onClose = (): void => {
+    if (openDialog.peek() === name) openDialog.value = undefined;
   };
   return (
-    <dialog
-      ref={dialog}
-      aria-label={dialogName === 'find' ? 'Search' : 'Keyboard shortcuts'}
-      onClose={close}
-      onClick={(event) => event.target === dialog.current && dialog.current?.close()}
-    >
-      {dialogName === 'find' ? <Find close={() => dialog.current?.close()} /> : <Keys />}
-    </dialog>
+    <Modal key={name} kind={name === 'login' ? 'form' : 'list'} label={labels[name]} onClose={onClose}>
+      {(close) => (name === 'find' ? <Find close={close} /> : name === 'keys' ? <Keys /> : <Login close={close} />)}
+    </Modal>
+  );
+}
+
+function Login({ close }: { readonly close: () => void }): JSX.Element {
+  return (
+    <div class="stack">
+      <h2>Login</h2>
+      <LoginForm onDone={close} />
+      <button class="close" type="button" aria-label="Close" onClick={close}>
+        ×
+      </button>
+    </div>
   );
 }
 
@@ -65,6 +68,11 @@ interface Hit {
 const pages = (): readonly Hit[] => [
   { name: 'Key/Value', kind: 'page', target: pageUrl('kv') },
   { name: 'Operations', kind: 'page', target: pageUrl('operate') },
+  { name: 'Tokens', kind: 'page', target: pageUrl('acls', 'tokens') },
+  { name: 'Policies', kind: 'page', target: pageUrl('acls', 'policies') },
+  { name: 'Roles', kind: 'page', target: pageUrl('acls', 'roles') },
+  { name: 'Intentions', kind: 'page', target: pageUrl('intentions') },
+  { name: 'Manual', kind: 'page', target: pageUrl('manual') },
 ];
 
 const hitsOf = ({ Services, Nodes, Containers }: SummaryView): readonly Hit[] => [
@@ -93,7 +101,7 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
   const [at, setAt] = useState(0);
   /** Whether Enter was pressed, possibly before the names were loaded. */
   const [isEntered, setEntered] = useState(false);
-  const { data, error, refetch: renew } = useSummary();
+  const { data, error, stale, refetch: renew } = useSummary();
   // The summary is fetched again when the dialog opens, because its blocking query does not return when only containers
   // change.
   useEffect(renew, []);
@@ -105,7 +113,7 @@ function Find({ close }: { readonly close: () => void }): JSX.Element {
     close();
     navigate(hit.target);
   };
-  const isWaiting = data === undefined && error === undefined;
+  const isWaiting = data === undefined && error === undefined && stale === undefined;
   useEffect(() => {
     if (isEntered && !isWaiting) open(hits[at]);
   }, [isEntered, isWaiting]);

@@ -13,6 +13,8 @@ export const requestTimeoutMs = 20_000;
 /** The token is stored for the lifetime of the tab and is sent in a header, never in a URL. */
 export const token = signal(sessionStorage.getItem(tokenKey) ?? '');
 
+export const tokenSelfPath = '/v1/acl/token/self';
+
 export function setToken(secret: string): void {
   if (secret === '') sessionStorage.removeItem(tokenKey);
   else sessionStorage.setItem(tokenKey, secret);
@@ -22,11 +24,14 @@ export function setToken(secret: string): void {
 /** The agent returned an error response. */
 export class ApiError extends Error {
   readonly status: number;
+  /** It is undefined if the request was rejected before it was sent. */
+  readonly response: ApiResponse | undefined;
 
-  constructor(status: number, text: string) {
+  constructor(status: number, text: string, response?: ApiResponse) {
     super(text.trim() || `The request failed with HTTP status ${status}.`);
     this.name = 'ApiError';
     this.status = status;
+    this.response = response;
   }
 
   /** Whether the token lacks permission for the request. */
@@ -83,13 +88,14 @@ export async function apiRequest(
   }
   const headers = secret === '' ? {} : { 'X-Consul-Token': secret };
   const { response, text } = await fetchText(path, { method, headers, body: body ?? null }, timeoutMs, abort);
-  if (!response.ok) throw new ApiError(response.status, text);
-  return {
+  const result = {
     text,
     index: Number(response.headers.get('X-Consul-Index') ?? 0),
     isFiltered: response.headers.get('X-Consul-Results-Filtered-By-ACLs') === 'true',
     isLeaderless: response.headers.get('X-Consul-KnownLeader') === 'false',
   };
+  if (!response.ok) throw new ApiError(response.status, text, result);
+  return result;
 }
 
 /** The timeout ends when the headers arrive, so that a large body can load over a slow connection. */

@@ -5,7 +5,16 @@
  */
 import { effect, type Signal, signal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
-import { apiRequest, ApiError, type ApiResponse, ConnectionError, requestTimeoutMs, token, withQuery } from './api.ts';
+import {
+  apiRequest,
+  ApiError,
+  type ApiResponse,
+  ConnectionError,
+  requestTimeoutMs,
+  token,
+  tokenSelfPath,
+  withQuery,
+} from './api.ts';
 
 /**
  * The `wait` parameter of blocking queries, in seconds. It is under a minute, because proxies often close idle
@@ -45,7 +54,7 @@ export interface Staleness {
 export interface Live<T> {
   readonly data?: T | undefined;
   /** The agent's error response. If it is set, there is no data. */
-  readonly error?: ApiError;
+  readonly error?: ApiError | undefined;
   /** Whether the agent reported that ACLs removed results. */
   readonly isFiltered?: boolean | undefined;
   readonly stale?: Staleness | undefined;
@@ -53,7 +62,8 @@ export interface Live<T> {
 
 /** A connection failure of one query applies to all of them, including those that are waiting for their next poll. */
 const connectionLoss = signal<Staleness | undefined>(undefined);
-const isLeaderless = signal(false);
+/** Whether the agent reports that the cluster has no leader. */
+export const isLeaderless = signal(false);
 
 class LiveQuery {
   readonly live: Signal<Live<unknown>> = signal({});
@@ -103,9 +113,10 @@ class LiveQuery {
   /**
    * Queries again immediately and keeps the current data meanwhile. It detects changes that do not wake a blocking
    * query.
+   * @param force Whether to restart a query that has no data yet.
    */
-  refetch(): void {
-    if (this.live.peek().data === undefined) return;
+  refetch(force = false): void {
+    if (this.live.peek().data === undefined && !force) return;
     this.#stop();
     this.updateRunning();
   }
@@ -130,9 +141,10 @@ class LiveQuery {
       try {
         const response = await this.#request(index, needsStaleRead || isLeaderless.peek(), abort);
         if (abort.aborted) return;
-        const data = this.#parse(response.text);
         const stale = response.isLeaderless ? this.#staleness('leader') : undefined;
-        this.live.value = { data, isFiltered: response.isFiltered, stale };
+        const result =
+          response.notFound === undefined ? { data: this.#parse(response.text) } : { error: response.notFound };
+        this.live.value = { ...result, isFiltered: response.isFiltered, stale };
         reportConnected();
         retryMs = retryFirstMs;
         needsStaleRead = response.isLeaderless;
@@ -145,6 +157,9 @@ class LiveQuery {
         if (abort.aborted) return;
         index = 0;
         if (error instanceof ApiError && error.status < 500) {
+          // The login control shows an invalid token at once, instead of after its next poll.
+          if (error.isAclNotFound && this.#path !== tokenSelfPath && this.live.peek().data !== undefined)
+            refresh(tokenSelfPath);
           this.live.value = { error };
           reportConnected();
           pauseMs = errorRetryMs;
@@ -163,12 +178,22 @@ class LiveQuery {
     }
   }
 
-  #request(index: number, isStaleRead: boolean, abort: AbortSignal): Promise<ApiResponse> {
+  /** A 404 response is a result, because its headers allow waiting until the missing key or folder is created. */
+  async #request(
+    index: number,
+    isStaleRead: boolean,
+    abort: AbortSignal,
+  ): Promise<ApiResponse & { readonly notFound?: ApiError }> {
     // The agent's own endpoints do not depend on a leader.
     const path = isStaleRead && !this.#path.startsWith('/v1/agent/') ? withQuery(this.#path, 'stale', '') : this.#path;
-    if (index === 0) return apiRequest(path, { signal: abort });
     const blocking = withQuery(withQuery(path, 'index', index), 'wait', `${waitS}s`);
-    return apiRequest(blocking, { signal: abort, timeoutMs: waitS * 1_000 + requestTimeoutMs });
+    try {
+      if (index === 0) return await apiRequest(path, { signal: abort });
+      return await apiRequest(blocking, { signal: abort, timeoutMs: waitS * 1_000 + requestTimeoutMs });
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.status !== 404 || error.response === undefined) throw error;
+      return { ...error.response, notFound: error };
+    }
   }
 
   #staleness(cause: Staleness['cause'], message = ''): Staleness {
@@ -232,7 +257,7 @@ function reportConnected(): void {
 export function reportLeaderless(value: boolean): void {
   if (isLeaderless.peek() === value) return;
   isLeaderless.value = value;
-  for (const query of queries.values()) query.refetch();
+  for (const query of queries.values()) query.refetch(true);
 }
 
 type LiveResult<T> = Live<T> & { refresh(): void; readonly refetch: () => void };

@@ -62,6 +62,9 @@ describe('the built-in UI', () => {
     );
     writeFileSync(join(builtInDir, 'assets/a.js'), 'run()');
     writeFileSync(join(builtInDir, 'secret'), 'for no eyes');
+    writeFileSync(join(builtInDir, 'secret.md'), 'for no eyes');
+    mkdirSync(join(builtInDir, 'manual/guides'), { recursive: true });
+    writeFileSync(join(builtInDir, 'manual/guides/web-ui.md'), '# Web UI');
   });
   const look = (contentPath = '/ui/') =>
     start({}, { datacenter: 'a"><b>', ui: { contentPath, dir: '', ...own, builtInDir } });
@@ -93,6 +96,16 @@ describe('the built-in UI', () => {
       expect(got.body).not.toContain('for no eyes');
       expect(got.status).not.toBe(200);
     }
+  });
+
+  test('the built-in UI serves the pages of the manual as text, and no files outside it', async () => {
+    const { get } = await look();
+    expect(await get('/ui/manual/guides/web-ui.md')).toMatchObject({
+      body: '# Web UI',
+      headers: { 'Content-Type': 'text/plain; charset=utf-8', 'Cache-Control': 'no-cache' },
+    });
+    expect((await get('/ui/manual/guides/missing.md')).status).toBe(404);
+    expect((await get('/ui/manual/..%2fsecret.md')).body).not.toContain('for no eyes');
   });
 
   test('the built-in UI reports the expected directory if its files are missing', async () => {

@@ -1,0 +1,34 @@
+/** A link that opens the login dialog on the current page. In a new tab it opens the settings page. */
+import type { ComponentChildren, JSX } from 'preact';
+import { token } from '../data/api.ts';
+import { expiredAtMs } from '../data/login.ts';
+import { isPlainClick } from '../router.ts';
+import { settings } from '../settings.ts';
+import { clock } from './live-time.ts';
+import { openDialog } from './open-dialog.ts';
+
+export function LoginLink(props: { readonly class?: string; readonly children?: ComponentChildren }): JSX.Element {
+  return (
+    <a
+      class={props.class}
+      href={`${settings.contentPath}setting`}
+      aria-haspopup="dialog"
+      onClick={(event) => {
+        if (!isPlainClick(event)) return;
+        event.preventDefault();
+        openDialog.value = 'login';
+      }}
+    >
+      {props.children ?? (token.value === '' ? 'Log in' : 'Log in with another token')}
+    </a>
+  );
+}
+
+/** Explains why the servers no longer accept the token of this tab's requests. */
+export function invalidTokenText(): string {
+  if (token.value === '') return "The agent's default token does not exist.";
+  const expiredMs = expiredAtMs();
+  return expiredMs === undefined
+    ? 'Your token no longer exists. It was probably deleted.'
+    : `Your token expired at ${clock(expiredMs)}.`;
+}

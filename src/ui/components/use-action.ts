@@ -1,0 +1,30 @@
+/** Runs the requests of a form one at a time, so that a double click does not create two records. */
+import { useRef, useState } from 'preact/hooks';
+
+export interface Action {
+  /** The message of the last action's error, or "". */
+  readonly problem: string;
+  readonly isBusy: boolean;
+  readonly run: (action: () => Promise<void>) => void;
+  readonly clearProblem: () => void;
+}
+
+export function useAction(): Action {
+  const [problem, setProblem] = useState('');
+  const [isBusy, setBusy] = useState(false);
+  // State changes only with the next render, which can be later than the second click.
+  const isRunning = useRef(false);
+  const run = (action: () => Promise<void>): void => {
+    if (isRunning.current) return;
+    isRunning.current = true;
+    setBusy(true);
+    setProblem('');
+    void action()
+      .catch((error: unknown) => setProblem((error as Error).message.replaceAll('rpc error making call: ', '')))
+      .finally(() => {
+        isRunning.current = false;
+        setBusy(false);
+      });
+  };
+  return { problem, isBusy, run, clearProblem: () => setProblem('') };
+}

@@ -1,0 +1,213 @@
+/**
+ * The editor for one KV value. It saves with compare-and-set, and shows a concurrent change instead of overwriting it.
+ */
+import type { JSX } from 'preact';
+import { useRef, useState } from 'preact/hooks';
+import { bytes, shellQuote } from '../../../views/index.ts';
+import { ActionError } from '../../components/action-error.tsx';
+import { ConfirmButton } from '../../components/confirm-button.tsx';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { Denied, Empty } from '../../components/data-states.tsx';
+import { FormHeading } from '../../components/form-fields.tsx';
+import { announce } from '../../components/live-region.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { useAction } from '../../components/use-action.ts';
+import { apiRequest } from '../../data/api.ts';
+import { useDraft } from '../../data/drafts.ts';
+import { refresh, useLive } from '../../data/live-query.ts';
+import { useCanWrite } from '../../data/permissions.ts';
+import { navigate } from '../../router.ts';
+import { folderOf, keyUrl, kvApi, kvPath } from './kv-paths.ts';
+import { describe, type KvRecord, parseKv } from './kv-record.ts';
+
+/** The number of bytes of a binary value that are shown. */
+const hexBytes = 256;
+
+interface Draft {
+  readonly text: string;
+  /** The modify index of the value that editing started from. */
+  readonly version: number;
+}
+
+const useValueDraft = (key: string): ReturnType<typeof useDraft<Draft>> => useDraft(keyUrl(key), `key ${key}`);
+
+export function KvEditor({ name }: { readonly name: string }): JSX.Element {
+  const live = useLive<KvRecord>(kvApi(name), parseKv);
+  return (
+    <Loaded live={live} what={`read ${name}`} needs={[{ resource: 'key', name }]} notFound={<MissingKey name={name} />}>
+      {(record) => <Value watched={record} />}
+    </Loaded>
+  );
+}
+
+function MissingKey({ name }: { readonly name: string }): JSX.Element {
+  const [draft, setDraft] = useValueDraft(name);
+  return (
+    <div class="stack">
+      <Empty title={`The key ${name} does not exist.`}>It may have been deleted.</Empty>
+      {draft !== undefined && (
+        <>
+          <p>This is your unsaved value:</p>
+          <div class="snip">
+            <CopyButton text={draft.text} />
+          </div>
+          <p>
+            <button class="button quiet" type="button" onClick={() => setDraft(undefined)}>
+              Discard changes
+            </button>
+          </p>
+        </>
+      )}
+    </div>
+  );
+}
+
+function Value({ watched }: { readonly watched: KvRecord }): JSX.Element {
+  /** The result of the last save. It is shown until the live query has caught up. */
+  const [saved, setSaved] = useState<KvRecord>();
+  const record = saved !== undefined && saved.version > watched.version ? saved : watched;
+  const { key } = record;
+  const [draft, setDraft] = useValueDraft(key);
+  const latestDraft = useRef(draft);
+  latestDraft.current = draft;
+  const action = useAction();
+  const canWrite = useCanWrite({ resource: 'key', name: key });
+  const short = key.slice(folderOf(key).length);
+  const hasConflict = draft !== undefined && draft.version !== record.version && !action.isBusy;
+  const put = (body: string | Uint8Array<ArrayBuffer>, version: number): void =>
+    action.run(async () => {
+      const { text } = await apiRequest(`${kvApi(key)}&cas=${version}&flags=${record.flags}`, { method: 'PUT', body });
+      if (text.trim() !== 'true') {
+        refresh(kvApi(key));
+        throw new Error('The key was not saved because another client modified it. Review the new value.');
+      }
+      const current = parseKv((await apiRequest(kvApi(key))).text);
+      setSaved(current);
+      // Text that was typed during the request stays unsaved.
+      const later = latestDraft.current === draft ? undefined : latestDraft.current;
+      setDraft(later && { text: later.text, version: current.version });
+      announce('Saved');
+    });
+  const remove = async (): Promise<void> => {
+    const { text } = await apiRequest(`${kvApi(key)}&cas=${record.version}`, { method: 'DELETE' });
+    if (text.trim() !== 'true') throw new Error('The key was not deleted because another client modified it.');
+    setDraft(undefined);
+    navigate(kvPath(folderOf(key)));
+  };
+  return (
+    <div class="stack">
+      <div>
+        <FormHeading>{short}</FormHeading>
+        <p class="muted">
+          {describe(record)}, modify index {record.version}
+          {record.flags !== '0' && `, flags ${record.flags}`}
+          {record.session !== '' && ', locked by a session'}
+        </p>
+      </div>
+      {!canWrite && <Denied what="edit this key" needs={[{ resource: 'key', access: 'write', name: key }]} />}
+      {hasConflict && (
+        <div class="note stack" role="alert">
+          <p>
+            <b>This key was modified while you were editing it.</b> Current value (modify index {record.version}):
+          </p>
+          <pre>{record.text ?? `Binary data (${bytes(record.bytes.length)})`}</pre>
+          <p>
+            <button class="button quiet" type="button" onClick={() => put(draft.text, record.version)}>
+              Overwrite
+            </button>
+          </p>
+        </div>
+      )}
+      {record.text === undefined && draft === undefined ? (
+        <Binary record={record} canWrite={canWrite} put={put} />
+      ) : (
+        <textarea
+          aria-label={`Value of ${short}`}
+          spellcheck={false}
+          readOnly={!canWrite}
+          value={draft?.text ?? record.text}
+          onInput={({ currentTarget: { value: text } }) =>
+            setDraft(text === record.text ? undefined : { text, version: draft?.version ?? record.version })
+          }
+        />
+      )}
+      <ActionError text={action.problem} />
+      <div class="bar">
+        {canWrite && record.text !== undefined && (
+          <button
+            class="button"
+            type="button"
+            disabled={draft === undefined || hasConflict}
+            onClick={() => put(draft!.text, draft!.version)}
+          >
+            Save
+          </button>
+        )}
+        {draft !== undefined && (
+          <button class="button quiet" type="button" onClick={() => setDraft(undefined)}>
+            Discard changes
+          </button>
+        )}
+        {draft === undefined && saved?.version === record.version && <span class="ok">Saved</span>}
+        {canWrite && (
+          <ConfirmButton
+            label="Delete"
+            question={`Delete the key ${key}?`}
+            confirmLabel="Yes, delete this key"
+            onConfirm={() => action.run(remove)}
+          >
+            {record.session !== '' && 'A session holds a lock on it. '}This cannot be undone.
+          </ConfirmButton>
+        )}
+      </div>
+      <section>
+        <h3>CLI command</h3>
+        <ul class="lines">
+          <li>
+            <CopyButton text={`portolan kv get ${shellQuote(key)}`} />
+          </li>
+        </ul>
+      </section>
+    </div>
+  );
+}
+
+/** Shows a binary value, which a textarea would corrupt, as hex. The user can download it or replace it with a file. */
+function Binary(props: {
+  readonly record: KvRecord;
+  readonly canWrite: boolean;
+  readonly put: (body: Uint8Array<ArrayBuffer>, version: number) => void;
+}): JSX.Element {
+  const { record, canWrite, put } = props;
+  const hex = Array.from(record.bytes.slice(0, hexBytes), (byte) => byte.toString(16).padStart(2, '0')).join(' ');
+  const save = (): void => {
+    const url = URL.createObjectURL(new Blob([record.bytes]));
+    const link = document.createElement('a');
+    link.href = url;
+    link.download = record.key.slice(folderOf(record.key).length);
+    link.click();
+    URL.revokeObjectURL(url);
+  };
+  const replace = async (file: File | undefined): Promise<void> => {
+    if (file !== undefined) put(new Uint8Array(await file.arrayBuffer()), record.version);
+  };
+  return (
+    <>
+      <pre class="quote calm">
+        {hex}
+        {record.bytes.length > hexBytes ? ' …' : ''}
+      </pre>
+      <p class="bar">
+        <button class="button quiet" type="button" onClick={save}>
+          Download
+        </button>
+        {canWrite && (
+          <label>
+            Replace with a file:{' '}
+            <input type="file" onChange={(event) => void replace(event.currentTarget.files?.[0])} />
+          </label>
+        )}
+      </p>
+    </>
+  );
+}

@@ -1,0 +1,147 @@
+/** The KV page, with a folder view of the keys on the left and the selected value on the right. */
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import { count } from '../../../views/index.ts';
+import { Empty } from '../../components/data-states.tsx';
+import { Loaded } from '../../components/loaded.tsx';
+import { useLive } from '../../data/live-query.ts';
+import { datacenter, navigate } from '../../router.ts';
+import { KvEditor } from './kv-editor.tsx';
+import { folderOf, keyUrl, kvApi, kvPath } from './kv-paths.ts';
+import { NewKey } from './new-key.tsx';
+
+/** The maximum number of keys listed for one folder. The filter finds the others. */
+const shownMax = 1_000;
+
+/** @param path The decoded path after `/kv/`. A trailing `/edit` or `/create` selects the action. */
+export function KvPage({ path }: { readonly path: string }): JSX.Element {
+  const action = /(?:^|\/)(edit|create)$/.exec(path)?.[1];
+  const place = action === undefined ? path : path.slice(0, -action.length).replace(/\/$/, '');
+  const folder = action === 'edit' ? folderOf(place) : place === '' || place.endsWith('/') ? place : `${place}/`;
+  return (
+    <div class={action === undefined ? 'split even' : 'split even detail'}>
+      <Folder key={folder} folder={folder} selected={action === 'edit' ? place : ''} />
+      <section class={action === undefined ? 'panel follows' : 'panel'} aria-label="Selected key">
+        <p class="back">
+          <a href={kvPath(folder)}>Back to folder</a>
+        </p>
+        {action === 'edit' ? (
+          <KvEditor key={place} name={place} />
+        ) : action === 'create' ? (
+          <NewKey key={folder} folder={folder} />
+        ) : (
+          <p class="muted">Select a key to view or edit its value.</p>
+        )}
+      </section>
+    </div>
+  );
+}
+
+function Folder({ folder, selected }: { readonly folder: string; readonly selected: string }): JSX.Element {
+  const keys = useLive<readonly string[]>(kvApi(folder, '&keys&separator=/'));
+  const [filter, setFilter] = useState('');
+  // A listing fails only if `acl.enable_key_list_policy` is set. Otherwise the servers omit the unreadable keys.
+  const access = keys.error?.isDenied === true ? 'list' : 'read';
+  const empty = (
+    <div class="pad">
+      <Empty title="This folder has no keys." />
+    </div>
+  );
+  return (
+    <div class="list">
+      <div class="title">
+        <div class="heading-bar">
+          <h1>Key/Value</h1>
+          <a class="button quiet" href={`${kvPath(folder)}create`}>
+            New key
+          </a>
+        </div>
+        <p>
+          <Crumbs folder={folder} />
+        </p>
+      </div>
+      {/* A token can have access to a key without seeing its parent folders, so the field also opens a path. */}
+      <form
+        class="filter"
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (filter !== '') navigate(keyUrl(folder + filter));
+        }}
+      >
+        <input
+          aria-label="Filter keys, or open a path"
+          placeholder="Filter, or type a path and press Enter"
+          value={filter}
+          onInput={(event) => setFilter(event.currentTarget.value)}
+        />
+      </form>
+      <Loaded
+        live={keys}
+        what="list the keys in this folder"
+        needs={[{ resource: 'key', access, prefix: folder }]}
+        isEmpty={(found) => found.every((key) => key === folder)}
+        notFound={empty}
+      >
+        {(found) =>
+          found.every((key) => key === folder) ? (
+            empty
+          ) : (
+            <Keys folder={folder} keys={found} filter={filter} selected={selected} />
+          )
+        }
+      </Loaded>
+    </div>
+  );
+}
+
+function Crumbs({ folder }: { readonly folder: string }): JSX.Element {
+  const names = folder.split('/').slice(0, -1);
+  return (
+    <>
+      <a href={kvPath('')}>{datacenter.value}</a>
+      {names.map((name, index) => (
+        <span key={index}>
+          {' / '}
+          {index === names.length - 1 ? (
+            <b>{name}</b>
+          ) : (
+            <a href={kvPath(`${names.slice(0, index + 1).join('/')}/`)}>{name}</a>
+          )}
+        </span>
+      ))}
+    </>
+  );
+}
+
+function Keys(props: {
+  readonly folder: string;
+  readonly keys: readonly string[];
+  readonly filter: string;
+  readonly selected: string;
+}): JSX.Element {
+  const { folder, selected } = props;
+  const term = props.filter.toLowerCase();
+  const keys = props.keys.filter((key) => key !== folder && key.slice(folder.length).toLowerCase().includes(term));
+  return (
+    <div class="pad">
+      {keys.length === 0 ? (
+        <Empty title="No keys in this folder match the filter." />
+      ) : (
+        <table class="plain records">
+          <tbody>
+            {keys.slice(0, shownMax).map((key) => (
+              <tr key={key} aria-current={key === selected ? 'true' : undefined}>
+                <td>
+                  <a href={keyUrl(key)}>{key.slice(folder.length)}</a>
+                </td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      )}
+      {keys.length > shownMax && (
+        <p class="muted above">Use the filter to find {count(keys.length - shownMax, 'more key')}.</p>
+      )}
+    </div>
+  );
+}

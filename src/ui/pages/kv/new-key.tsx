@@ -1,0 +1,77 @@
+/** The form that creates a key or a folder. */
+import type { JSX } from 'preact';
+import { ActionError } from '../../components/action-error.tsx';
+import { Denied } from '../../components/data-states.tsx';
+import { FormHeading, TextField } from '../../components/form-fields.tsx';
+import { useAction } from '../../components/use-action.ts';
+import { apiRequest } from '../../data/api.ts';
+import { useDraft } from '../../data/drafts.ts';
+import { useCanWrite } from '../../data/permissions.ts';
+import { navigate } from '../../router.ts';
+import { keyUrl, kvApi, kvPath } from './kv-paths.ts';
+
+interface Input {
+  readonly name: string;
+  readonly value: string;
+}
+
+export function NewKey({ folder }: { readonly folder: string }): JSX.Element {
+  const place = folder === '' ? '' : ` in ${folder}`;
+  const [draft, setDraft] = useDraft<Input>(`${kvPath(folder)}create`, `new key${place}`);
+  const { name, value } = draft ?? { name: '', value: '' };
+  const change = (input: Input): void => setDraft(input.name === '' && input.value === '' ? undefined : input);
+  const action = useAction();
+  const key = folder + name;
+  const canWrite = useCanWrite({ resource: 'key', name: key });
+  const create = async (): Promise<void> => {
+    // `cas=0` creates the key only if it does not exist.
+    const { text } = await apiRequest(`${kvApi(key)}&cas=0`, { method: 'PUT', body: value });
+    if (text.trim() !== 'true') throw new Error(`The key ${key} already exists.`);
+    setDraft(undefined);
+    navigate(keyUrl(key));
+  };
+  return (
+    <form
+      class="stack"
+      onSubmit={(event) => {
+        event.preventDefault();
+        action.run(create);
+      }}
+    >
+      <FormHeading>New key{place}</FormHeading>
+      <TextField
+        label="Key or folder"
+        hint="To create a folder, end the name with a slash."
+        isRequired
+        value={name}
+        onInput={(text) => change({ name: text, value })}
+      />
+      <div class="form-field">
+        <label for="new-value">Value</label>
+        <textarea
+          id="new-value"
+          spellcheck={false}
+          value={value}
+          onInput={(event) => change({ name, value: event.currentTarget.value })}
+        />
+      </div>
+      <ActionError text={action.problem} />
+      <div class="bar">
+        <button class="button" type="submit" aria-disabled={action.isBusy}>
+          Create
+        </button>
+        {draft !== undefined && (
+          <button class="button quiet" type="button" onClick={() => setDraft(undefined)}>
+            Discard changes
+          </button>
+        )}
+      </div>
+      {!canWrite && (
+        <Denied
+          what={name === '' ? 'create every key in this folder' : 'create this key'}
+          needs={[{ resource: 'key', access: 'write', ...(name === '' ? { prefix: folder } : { name: key }) }]}
+        />
+      )}
+    </form>
+  );
+}

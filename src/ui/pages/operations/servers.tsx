@@ -1,0 +1,247 @@
+/** Lists the servers with their health. Without a leader, it lists the Raft configuration and the quorum instead. */
+import type { ComponentChildren, JSX } from 'preact';
+import { count, formatList, type State } from '../../../views/index.ts';
+import { Empty } from '../../components/data-states.tsx';
+import { clock } from '../../components/live-time.ts';
+import { Loaded } from '../../components/loaded.tsx';
+import { Row, SplitTable } from '../../components/split-table.tsx';
+import { DividerIcon, Health } from '../../components/status-icon.tsx';
+import { isLeaderless, type Live, useLive, usePolled } from '../../data/live-query.ts';
+import { datacenter, inDatacenter, manualUrl } from '../../router.ts';
+import { settings } from '../../settings.ts';
+
+interface Peer {
+  readonly ID: string;
+  readonly Address: string;
+  readonly Voter: boolean;
+}
+
+interface ServerHealth extends Peer {
+  readonly Name: string;
+  readonly SerfStatus: string;
+  readonly Leader: boolean;
+  readonly Healthy: boolean;
+  readonly LastContact: string;
+  readonly LastIndex: number;
+  readonly StableSince: string;
+}
+
+/** The response of `/v1/operator/autopilot/health`. */
+interface Autopilot {
+  readonly FailureTolerance: number;
+  /** It is null until autopilot has run its first health check. */
+  readonly Servers: readonly ServerHealth[] | null;
+}
+
+/** The response of `/v1/operator/raft/configuration`. */
+interface RaftConfiguration {
+  readonly Servers: readonly (Peer & { readonly Node: string })[];
+}
+
+/** The gossip status of a running member in `/v1/agent/members`. */
+const aliveStatus = 1;
+const needs = [{ resource: 'operator' }] as const;
+
+export function Servers(): JSX.Element {
+  const title = `Operations in ${datacenter.value}`;
+  const isLocal = datacenter.value === settings.datacenter;
+  const isKnownLeaderless = isLocal && isLeaderless.value;
+  const health = useLive<Autopilot>(isKnownLeaderless ? undefined : inDatacenter('/v1/operator/autopilot/health'));
+  if (isKnownLeaderless || health.stale?.cause === 'leader') return <Quorum title={title} isLocal={isLocal} />;
+  // An unhealthy cluster returns its report with status 429, so the body of that error is used as the data.
+  const report = health.error?.status === 429 && health.error.message.startsWith('{') ? health.error.message : '';
+  const live: Live<Autopilot> = report === '' ? health : { data: JSON.parse(report) as Autopilot, stale: health.stale };
+  return (
+    <Loaded live={live} title={title} what="view the servers" needs={needs}>
+      {(data) => <HealthReport title={title} health={data} />}
+    </Loaded>
+  );
+}
+
+/** Rounds a Go duration, such as `32.835445ms`. */
+function rounded(duration: string): string {
+  if (/[nµ]s$/.test(duration)) return 'under 1 ms';
+  return duration.replaceAll(/([\d.]+)([a-z]+)/g, (_, value, unit) => `${Math.round(Number(value))} ${unit} `).trim();
+}
+
+function roleOf({ Leader, Voter, LastContact }: ServerHealth): string {
+  if (Leader) return 'leader';
+  const role = Voter ? 'follower' : 'non-voter';
+  // A negative duration means that the server has not had contact with the leader.
+  return LastContact.startsWith('-') ? `${role}, no contact` : `${role}, last contact ${rounded(LastContact)} ago`;
+}
+
+function HealthReport({ title, health }: { readonly title: string; readonly health: Autopilot }): JSX.Element {
+  const { FailureTolerance: tolerance } = health;
+  const servers = health.Servers ?? [];
+  const leader = servers.find(({ Leader }) => Leader);
+  const newest = Math.max(...servers.map(({ LastIndex }) => LastIndex));
+  const unhealthy = servers.filter(({ Healthy }) => !Healthy).map(({ Name }) => Name);
+  if (servers.length === 0) {
+    return (
+      <div class="title">
+        <h1>{title}</h1>
+        <Empty title="There is no health report yet.">The leader checks the servers shortly after its election.</Empty>
+      </div>
+    );
+  }
+  return (
+    <>
+      <div class="title">
+        <h1>{title}</h1>
+        <p class="say">
+          {count(servers.length, 'server')}. {leader !== undefined && `The leader is ${leader.Name}. `}
+          {unhealthy.length > 0 && (
+            <b class="crit">
+              {formatList(unhealthy)} {unhealthy.length === 1 ? 'is' : 'are'} unhealthy.{' '}
+            </b>
+          )}
+          <b>
+            {tolerance === 0
+              ? 'The cluster cannot tolerate a server failure.'
+              : `The cluster can tolerate ${count(tolerance, 'server failure')}.`}
+          </b>
+        </p>
+      </div>
+      <ServerTable detail="Raft index">
+        {servers.map((server) => (
+          <ServerRow
+            key={server.ID}
+            peer={server}
+            name={server.Name}
+            state={server.Healthy ? 'passing' : 'critical'}
+            reason={server.SerfStatus === 'alive' ? '' : `gossip status: ${server.SerfStatus}`}
+            role={
+              <>
+                {roleOf(server)}
+                <small>
+                  {server.Healthy ? 'healthy' : 'unhealthy'} since {clock(Date.parse(server.StableSince))}
+                </small>
+              </>
+            }
+            detail={`${server.LastIndex.toLocaleString('en')}${
+              server.LastIndex < newest ? `, ${count(newest - server.LastIndex, 'entry', 'entries')} behind` : ''
+            }`}
+          />
+        ))}
+      </ServerTable>
+    </>
+  );
+}
+
+/** Only a leader reports server health. Any server reports its Raft configuration, and gossip shows who is running. */
+function Quorum({ title, isLocal }: { readonly title: string; readonly isLocal: boolean }): JSX.Element {
+  const configuration = usePolled<RaftConfiguration>(inDatacenter('/v1/operator/raft/configuration?stale'));
+  const members = usePolled<readonly { readonly Name: string; readonly Status: number }[]>(
+    isLocal ? '/v1/agent/members' : undefined,
+  );
+  const stale = configuration.stale ?? { cause: 'leader', message: '', sinceMs: 0 };
+  /** Returns undefined for a server that ACLs hide or that gossip has forgotten. */
+  const isAlive = (name: string): boolean | undefined => {
+    const member = members.data?.find(({ Name }) => Name === name);
+    return member && member.Status === aliveStatus;
+  };
+  return (
+    <Loaded
+      live={configuration.data === undefined ? { ...configuration, stale } : configuration}
+      title={title}
+      what="view the servers"
+      needs={needs}
+    >
+      {({ Servers: peers }) => {
+        const voters = peers.filter(({ Voter }) => Voter);
+        const failed = voters.filter(({ Node }) => isAlive(Node) === false).map(({ Node }) => Node);
+        return (
+          <>
+            <div class="title">
+              <h1>{title}</h1>
+              <p class="say">
+                <b class="crit">The cluster has no leader.</b>{' '}
+                {voters.length === 0
+                  ? 'This server has not joined a Raft cluster yet.'
+                  : `An election needs ${Math.floor(voters.length / 2) + 1} of ${count(voters.length, 'voter')}.`}{' '}
+                {failed.length > 0 && <b>{`${formatList(failed)} ${failed.length === 1 ? 'is' : 'are'} down. `}</b>}
+                See the <a href={manualUrl('operations/runbook.md#no-cluster-leader')}>runbook</a>.
+              </p>
+            </div>
+            <ServerTable detail="Gossip status">
+              {peers.map((peer) => {
+                const alive = isAlive(peer.Node);
+                return (
+                  <ServerRow
+                    key={peer.ID}
+                    peer={peer}
+                    name={peer.Node}
+                    state={alive === undefined ? 'unchecked' : alive ? 'warning' : 'critical'}
+                    reason={alive === true ? 'waiting for a quorum' : ''}
+                    role={peer.Voter ? 'voter' : 'non-voter'}
+                    detail={alive === undefined ? 'unknown' : alive ? 'alive' : 'down'}
+                  />
+                );
+              })}
+            </ServerTable>
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function ServerTable(props: { readonly detail: string; readonly children: ComponentChildren }): JSX.Element {
+  return (
+    <SplitTable
+      kind="nodes short servers"
+      label="Servers"
+      head={[
+        { place: 'land', children: 'Server' },
+        { place: 'port', children: 'Voter' },
+        { place: 'name', children: 'Role' },
+        { place: 'addr', children: props.detail },
+        { place: 'health last', children: 'Health' },
+      ]}
+    >
+      {props.children}
+    </SplitTable>
+  );
+}
+
+function ServerRow(props: {
+  readonly peer: Peer;
+  readonly name: string;
+  readonly state: State;
+  readonly reason: string;
+  readonly role: ComponentChildren;
+  readonly detail: string;
+}): JSX.Element {
+  const { peer, state } = props;
+  return (
+    <Row
+      cells={[
+        {
+          place: 'land',
+          children: (
+            <>
+              <b>{props.name}</b>
+              <small>
+                <span class="again">, </span>
+                {peer.Address}
+              </small>
+            </>
+          ),
+        },
+        { place: 'port', children: peer.Voter ? 'yes' : 'no' },
+        {
+          place: 'name',
+          children: (
+            <>
+              <DividerIcon state={state} />
+              {props.role}
+            </>
+          ),
+        },
+        { place: 'addr', children: props.detail },
+        { place: 'health last', children: <Health state={state} line={props.reason} /> },
+      ]}
+    />
+  );
+}

@@ -1,0 +1,181 @@
+/**
+ * Creates, edits and deletes one record. The API replaces whole records and has no compare-and-set for most of them, so
+ * the editor reads the record again before it saves, and replaces only the fields that the user changed.
+ */
+import type { JSX } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { ActionError } from '../../components/action-error.tsx';
+import { ConfirmButton } from '../../components/confirm-button.tsx';
+import { Denied } from '../../components/data-states.tsx';
+import { FormHeading, ReadOnly } from '../../components/form-fields.tsx';
+import { announce } from '../../components/live-region.tsx';
+import { useAction } from '../../components/use-action.ts';
+import { apiRequest } from '../../data/api.ts';
+import { useDraft } from '../../data/drafts.ts';
+import { refresh } from '../../data/live-query.ts';
+import { useLogin } from '../../data/login.ts';
+import { useMissingPermissions } from '../../data/permissions.ts';
+import { currentPath, inDatacenter, navigate } from '../../router.ts';
+import { applyChanges, conflictsOf, type Edit, type Entry, isBlank, textOf, without } from './entry.ts';
+import { newToken } from './new-secret.tsx';
+import { type RecordKind, recordUrl } from './record-kinds.tsx';
+
+export function RecordEditor(props: {
+  readonly kind: RecordKind;
+  /** The record's key, or "" for a new record. */
+  readonly id: string;
+  /** The stored record, or the initial values of a new one. It is undefined if another client deleted the record. */
+  readonly record: Entry | undefined;
+}): JSX.Element {
+  const { kind, id, record } = props;
+  const { form, singular } = kind;
+  const isNew = id === '';
+  const url = recordUrl(kind, id || 'create');
+  const name = isNew ? `New ${singular}` : (record && kind.nameOf(record)) || id;
+  const [edit, setEdit] = useDraft<Edit>(url, isNew ? `new ${singular}` : `${singular} ${name}`);
+  const latestEdit = useRef(edit);
+  latestEdit.current = edit;
+  /** A record from this form's own requests. It is shown until the live query delivers a newer one. */
+  const [fetched, setFetched] = useState<Entry>();
+  useEffect(() => setFetched(undefined), [record]);
+  const [isSaved, setSaved] = useState(false);
+  const action = useAction();
+  const login = useLogin();
+
+  const stored = record === undefined ? (edit?.base ?? {}) : form.fromRecord(fetched ?? record);
+  const entry = { ...stored, ...edit?.changes };
+  const conflicts = conflictsOf(edit, stored);
+  const permission = kind.writeNeeds(isNew ? undefined : record);
+  const missing = useMissingPermissions(permission === undefined ? [] : [permission]);
+  const isDenied = typeof missing !== 'string' && missing.length > 0;
+  const target = isNew ? kind.create : kind.update?.(id);
+  const isReadOnly = isDenied || target === undefined;
+  const removal = isNew || isDenied || record === undefined ? undefined : kind.remove(id);
+  const isOwnToken = 'token' in login && login.token.AccessorID === id;
+  const otherFields = Object.entries(without(entry, form.knownFields)).filter(([, value]) => !isBlank(value));
+
+  const readRecord = async (): Promise<Entry> => {
+    const { text } = await apiRequest(inDatacenter(kind.read(id)));
+    // The endpoint for a prepared query returns a list with one item.
+    return [JSON.parse(text) as Entry].flat()[0]!;
+  };
+  const write = async (values: Entry): Promise<string> => {
+    const { method, path } = target!;
+    const { text } = await apiRequest(inDatacenter(path), { method, body: form.toBody(values) });
+    refresh(inDatacenter(kind.list));
+    return text;
+  };
+  const showList = (): void => {
+    if (currentPath.peek() === url) navigate(recordUrl(kind));
+  };
+  const create = async (): Promise<void> => {
+    const created = JSON.parse(await write(entry)) as Entry;
+    setEdit(undefined);
+    announce(`The ${singular} was created.`);
+    if (created['SecretID'] === undefined) return showList();
+    newToken.value = created;
+    navigate(recordUrl(kind, kind.keyOf(created)));
+  };
+  /** @param accepted The edit to save. Its base decides which changes by other clients are conflicts. */
+  const save = async (accepted: Edit | undefined): Promise<void> => {
+    const current = await readRecord();
+    setFetched(current);
+    if (conflictsOf(accepted, form.fromRecord(current)).length > 0) return;
+    await write({ ...form.fromRecord(current), ...accepted?.changes });
+    // A token that removed its own permissions cannot read the record any more, although the write succeeded.
+    const saved = await readRecord().catch(() => current);
+    setFetched(saved);
+    // Input that was typed during the request stays unsaved.
+    const later = latestEdit.current === edit ? undefined : latestEdit.current;
+    setEdit(later && applyChanges(undefined, form.fromRecord(saved), later.changes));
+    setSaved(true);
+    announce('Saved');
+  };
+  const remove = async (): Promise<void> => {
+    await apiRequest(inDatacenter(removal!.path), { method: removal!.method });
+    refresh(inDatacenter(kind.list));
+    setEdit(undefined);
+    announce(`The ${singular} was deleted.`);
+    showList();
+  };
+  const change = (fields: Entry): void => {
+    latestEdit.current = applyChanges(latestEdit.current, stored, fields);
+    setEdit(latestEdit.current);
+    setSaved(false);
+    action.clearProblem();
+  };
+
+  return (
+    <form
+      class="stack"
+      aria-label={name}
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (!isReadOnly && record !== undefined) action.run(isNew ? create : () => save(edit));
+      }}
+    >
+      <FormHeading>{name}</FormHeading>
+      {record === undefined && (
+        <p class="note crit" role="alert">
+          <b>This {singular} was deleted while you were editing it.</b> Copy the input that you want to keep.
+        </p>
+      )}
+      {isDenied && (
+        <Denied what={isNew ? `create ${kind.title.toLowerCase()}` : `change this ${singular}`} needs={missing} />
+      )}
+      <ReadOnly.Provider value={isReadOnly}>
+        <form.Fields entry={entry} change={change} isNew={isNew} problem={action.problem} />
+      </ReadOnly.Provider>
+      {otherFields.length > 0 && (
+        <section>
+          <h3>Other fields, which saving does not change</h3>
+          <pre class="snip">{JSON.stringify(Object.fromEntries(otherFields), null, 2)}</pre>
+        </section>
+      )}
+      {conflicts.length > 0 && (
+        <div class="note stack" role="alert">
+          <p>
+            <b>This {singular} was modified while you were editing it.</b> These are the current values:
+          </p>
+          {conflicts.map((field) => (
+            <pre key={field}>{`${field}: ${textOf(stored, field)}`}</pre>
+          ))}
+          <p>
+            <button
+              class="button quiet"
+              type="button"
+              onClick={() => action.run(() => save({ base: stored, changes: edit!.changes }))}
+            >
+              Overwrite
+            </button>
+          </p>
+        </div>
+      )}
+      {form.showsProblem?.(entry, action.problem) !== true && <ActionError text={action.problem} />}
+      <div class="bar">
+        {!isReadOnly && record !== undefined && (
+          <button class="button" type="submit" disabled={conflicts.length > 0} aria-disabled={action.isBusy}>
+            {isNew ? 'Create' : 'Save'}
+          </button>
+        )}
+        {edit !== undefined && (
+          <button class="button quiet" type="button" onClick={() => setEdit(undefined)}>
+            Discard changes
+          </button>
+        )}
+        {isSaved && <span class="ok">Saved</span>}
+        {removal !== undefined && !isOwnToken && (
+          <ConfirmButton
+            label="Delete"
+            question={`Delete the ${singular} ${name}?`}
+            confirmLabel={`Yes, delete this ${singular}`}
+            onConfirm={() => action.run(remove)}
+          >
+            {kind.consequence(id)} This cannot be undone.
+          </ConfirmButton>
+        )}
+        {isOwnToken && <span class="muted">This tab uses this token, so it cannot delete it.</span>}
+      </div>
+    </form>
+  );
+}

@@ -1,0 +1,282 @@
+/** Defines each kind of datacenter-wide record, with its API endpoints, its list columns and its form. */
+import type { ComponentChildren, JSX } from 'preact';
+import { count } from '../../../views/index.ts';
+import { clock } from '../../components/live-time.ts';
+import { anonymousTokenAccessor, globalManagementPolicyId } from '../../data/acl-constants.ts';
+import { usePolled } from '../../data/live-query.ts';
+import type { Permission } from '../../data/permissions.ts';
+import { inDatacenter, pageUrl } from '../../router.ts';
+import { type Entry, listOf, textOf } from './entry.ts';
+import { intentionForm, jsonForm, policyForm, type RecordForm, roleForm, tokenForm } from './record-forms.tsx';
+
+export interface RecordKind {
+  /** The path of the page below the datacenter. */
+  readonly path: string;
+  readonly title: string;
+  readonly about: string;
+  /** The singular name, for buttons and sentences. */
+  readonly singular: string;
+  readonly list: string;
+  /** The first column links to the record. The filter searches the text of all columns. */
+  readonly columns: readonly (readonly [string, (entry: Entry) => string])[];
+  /** Returns the record's unique key, which is used in the URL of its page. */
+  readonly keyOf: (entry: Entry) => string;
+  readonly nameOf: (entry: Entry) => string;
+  /** Returns the endpoint of one record. */
+  readonly read: (key: string) => string;
+  /** Whether the list contains only some fields of each record. */
+  readonly listsStubs?: boolean;
+  readonly create?: { readonly method: 'PUT' | 'POST'; readonly path: string; readonly template: Entry };
+  readonly update?: (key: string) => { readonly method: 'PUT'; readonly path: string };
+  /** Returns undefined for a built-in record. */
+  readonly remove: (key: string) => { readonly method: 'PUT' | 'DELETE'; readonly path: string } | undefined;
+  /** Describes the effect of a deletion. */
+  readonly consequence: (key: string) => ComponentChildren;
+  readonly form: RecordForm;
+  readonly readNeeds: Permission;
+  /** Returns the permission to change a record, or to create one. The latter is undefined if it depends on the input. */
+  readonly writeNeeds: (record: Entry | undefined) => Permission | undefined;
+}
+
+export const recordUrl = (kind: RecordKind, key = ''): string =>
+  pageUrl(...kind.path.split('/'), ...(key === '' ? [] : [key]));
+
+const text =
+  (field: string) =>
+  (entry: Entry): string =>
+    textOf(entry, field);
+const nameOrId = (entry: Entry): string => textOf(entry, 'Name') || textOf(entry, 'ID');
+const tokenName = (entry: Entry): string => textOf(entry, 'Description') || textOf(entry, 'AccessorID');
+
+/** Lists everything that gives a token or a role its permissions. */
+function grants(entry: Entry): string {
+  const names = (field: string, nameField: string, prefix: string): readonly string[] =>
+    listOf(entry, field).map((item) => prefix + textOf(item, nameField));
+  const all = [
+    ...names('Policies', 'Name', ''),
+    ...names('Roles', 'Name', 'role '),
+    ...names('ServiceIdentities', 'ServiceName', 'service '),
+    ...names('NodeIdentities', 'NodeName', 'node '),
+    ...names('TemplatedPolicies', 'TemplateName', 'template '),
+  ];
+  return all.join(', ') || (entry['Legacy'] === true ? 'legacy rules' : 'none');
+}
+
+/** The endpoints of records that are read, updated and deleted at `BASE/KEY`. */
+function endpointsAt(
+  base: string,
+  builtInKey?: string,
+): Pick<RecordKind, 'read' | 'remove'> & Required<Pick<RecordKind, 'update'>> {
+  const read = (key: string): string => `${base}/${encodeURIComponent(key)}`;
+  return {
+    read,
+    update: (key) => ({ method: 'PUT', path: read(key) }),
+    remove: (key) => (key === builtInKey ? undefined : { method: 'DELETE', path: read(key) }),
+  };
+}
+
+const acl = {
+  listsStubs: true,
+  readNeeds: { resource: 'acl' },
+  writeNeeds: () => ({ resource: 'acl', access: 'write' }),
+} as const satisfies Partial<RecordKind>;
+
+/** Counts the tokens and roles that link to a policy or a role. */
+function Users({ link, id }: { readonly link: 'policy' | 'role'; readonly id: string }): JSX.Element {
+  const query = `?${link}=${encodeURIComponent(id)}`;
+  const tokens = usePolled<readonly Entry[] | null>(inDatacenter(`/v1/acl/tokens${query}`));
+  const roles = usePolled<readonly Entry[] | null>(link === 'role' ? undefined : inDatacenter(`/v1/acl/roles${query}`));
+  const isCounted = tokens.data !== undefined && (link === 'role' || roles.data !== undefined);
+  const roleCount = link === 'role' ? '' : ` and ${count(roles.data?.length ?? 0, 'role')}`;
+  return (
+    <>
+      {isCounted && <b>{`It is used by ${count(tokens.data?.length ?? 0, 'token')}${roleCount}. `}</b>}
+      Its permissions are revoked immediately.
+    </>
+  );
+}
+
+/** A config entry's key is `KIND/NAME`. */
+const configPath = (key: string): string => `/v1/config/${key.split('/').map(encodeURIComponent).join('/')}`;
+const configKey = (entry: Entry): string => `${textOf(entry, 'Kind')}/${textOf(entry, 'Name')}`;
+
+export const kinds: readonly RecordKind[] = [
+  {
+    path: 'acls/tokens',
+    title: 'Tokens',
+    about: 'ACL tokens that authenticate clients and agents',
+    singular: 'token',
+    list: '/v1/acl/tokens',
+    columns: [
+      ['Token', tokenName],
+      ['Permissions', grants],
+      [
+        'Scope',
+        (entry) =>
+          (entry['Local'] === true ? 'local' : 'global') +
+          (entry['ExpirationTime'] ? `, expires ${clock(Date.parse(textOf(entry, 'ExpirationTime')))}` : ''),
+      ],
+    ],
+    keyOf: text('AccessorID'),
+    nameOf: tokenName,
+    create: { method: 'PUT', path: '/v1/acl/token', template: { Local: false } },
+    ...endpointsAt('/v1/acl/token', anonymousTokenAccessor),
+    consequence: () => 'Clients and agents that use it lose their access immediately.',
+    form: tokenForm,
+    ...acl,
+  },
+  {
+    path: 'acls/policies',
+    title: 'Policies',
+    about: 'Sets of ACL rules for tokens and roles',
+    singular: 'policy',
+    list: '/v1/acl/policies',
+    columns: [
+      ['Policy', text('Name')],
+      ['Description', text('Description')],
+    ],
+    keyOf: text('ID'),
+    nameOf: text('Name'),
+    create: { method: 'PUT', path: '/v1/acl/policy', template: {} },
+    ...endpointsAt('/v1/acl/policy', globalManagementPolicyId),
+    consequence: (id) => <Users link="policy" id={id} />,
+    form: policyForm,
+    ...acl,
+  },
+  {
+    path: 'acls/roles',
+    title: 'Roles',
+    about: 'Named sets of policies that tokens can share',
+    singular: 'role',
+    list: '/v1/acl/roles',
+    columns: [
+      ['Role', text('Name')],
+      ['Permissions', grants],
+    ],
+    keyOf: text('ID'),
+    nameOf: text('Name'),
+    create: { method: 'PUT', path: '/v1/acl/role', template: {} },
+    ...endpointsAt('/v1/acl/role'),
+    consequence: (id) => <Users link="role" id={id} />,
+    form: roleForm,
+    ...acl,
+  },
+  {
+    path: 'acls/auth-methods',
+    title: 'Auth methods',
+    about: 'External identity providers that clients can log in with',
+    singular: 'auth method',
+    list: '/v1/acl/auth-methods',
+    columns: [
+      ['Name', text('Name')],
+      ['Type', text('Type')],
+    ],
+    keyOf: text('Name'),
+    nameOf: text('Name'),
+    read: endpointsAt('/v1/acl/auth-method').read,
+    remove: endpointsAt('/v1/acl/auth-method').remove,
+    consequence: () => 'Its binding rules and all tokens that were created with it are also deleted.',
+    form: jsonForm,
+    ...acl,
+  },
+  {
+    path: 'intentions',
+    title: 'Intentions',
+    about: 'Rules that allow or deny connections between services',
+    singular: 'intention',
+    list: '/v1/connect/intentions',
+    columns: [
+      ['Source', text('SourceName')],
+      ['Destination', text('DestinationName')],
+      ['Action', text('Action')],
+      ['Description', text('Description')],
+    ],
+    keyOf: text('ID'),
+    nameOf: (entry) => `${textOf(entry, 'SourceName')} → ${textOf(entry, 'DestinationName')}`,
+    create: { method: 'POST', path: '/v1/connect/intentions', template: { Action: 'allow' } },
+    ...endpointsAt('/v1/connect/intentions'),
+    consequence: () => 'A less specific intention or the default ACL policy then applies to these connections.',
+    form: intentionForm,
+    readNeeds: { resource: 'intention' },
+    writeNeeds: (record) => {
+      if (record === undefined) return undefined;
+      const name = textOf(record, 'DestinationName');
+      return { resource: 'intention', access: 'write', ...(name === '*' ? {} : { name }) };
+    },
+  },
+  {
+    path: 'sessions',
+    title: 'Sessions',
+    about: 'Sessions that clients use to hold locks',
+    singular: 'session',
+    list: '/v1/session/list',
+    columns: [
+      ['Session', nameOrId],
+      ['Node', text('Node')],
+      [
+        'Expires',
+        (entry) => (entry['TTL'] ? `${textOf(entry, 'TTL')} after the last renewal` : 'when a health check fails'),
+      ],
+    ],
+    keyOf: text('ID'),
+    nameOf: nameOrId,
+    read: endpointsAt('/v1/session/info').read,
+    remove: (key) => ({ method: 'PUT', path: `/v1/session/destroy/${encodeURIComponent(key)}` }),
+    consequence: () => 'Its locks are released. If its behavior is "delete", the locked keys are deleted.',
+    form: jsonForm,
+    readNeeds: { resource: 'session' },
+    writeNeeds: (record) => record && { resource: 'session', access: 'write', name: textOf(record, 'Node') },
+  },
+  {
+    path: 'queries',
+    title: 'Prepared queries',
+    about: 'Stored service queries with failover, tag filters and sorting by latency',
+    singular: 'query',
+    list: '/v1/query',
+    columns: [
+      ['Name', nameOrId],
+      ['Service', (entry) => textOf(entry['Service'] as Entry, 'Service')],
+    ],
+    keyOf: text('ID'),
+    nameOf: nameOrId,
+    create: {
+      method: 'POST',
+      path: '/v1/query',
+      template: { Name: 'nearest-web', Service: { Service: 'web', OnlyPassing: true, Near: '_agent' } },
+    },
+    ...endpointsAt('/v1/query'),
+    consequence: () => 'DNS and HTTP lookups of this query then fail.',
+    form: jsonForm,
+    readNeeds: { resource: 'query' },
+    writeNeeds: (record) => record && { resource: 'query', access: 'write', name: textOf(record, 'Name') },
+  },
+  {
+    path: 'config-entries',
+    title: 'Config entries',
+    about: 'Service mesh configuration: defaults, routers, splitters and gateways',
+    singular: 'config entry',
+    list: '/v1/config/',
+    columns: [
+      ['Kind', text('Kind')],
+      ['Name', text('Name')],
+    ],
+    keyOf: configKey,
+    nameOf: configKey,
+    read: configPath,
+    create: {
+      method: 'PUT',
+      path: '/v1/config',
+      template: { Kind: 'service-defaults', Name: 'web', Protocol: 'http' },
+    },
+    update: () => ({ method: 'PUT', path: '/v1/config' }),
+    remove: (key) => ({ method: 'DELETE', path: configPath(key) }),
+    consequence: () => 'The default configuration then applies.',
+    form: jsonForm,
+    readNeeds: { resource: 'service' },
+    writeNeeds: (record) =>
+      record &&
+      (textOf(record, 'Kind').startsWith('service-')
+        ? { resource: 'service', access: 'write', name: textOf(record, 'Name') }
+        : { resource: 'operator', access: 'write' }),
+  },
+];
