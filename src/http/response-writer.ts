@@ -24,8 +24,8 @@ import { SlowReaders } from './transport/slow-readers.ts';
 /** If a stream has more unsent bytes than this, further lines are dropped. */
 const streamBacklogBytesMax = 1024 * 1024;
 /**
- * The smallest response body, in bytes, for which a slow client is timed out (slow-readers.ts). Smaller responses
- * cannot accumulate in memory, because Node.js stops reading requests once this many bytes are unsent.
+ * The smallest response body, in bytes, for which a slow HTTP/1.1 client is timed out (slow-readers.ts). Smaller
+ * responses cannot accumulate in memory, because Node.js stops reading requests once this many bytes are unsent.
  */
 const watchedBytesMin = 16 * 1024;
 
@@ -153,8 +153,10 @@ export class ResponseWriter {
     });
     response.writeHead(status, headers);
     const body = method === 'HEAD' ? null : fullBody;
-    if (body !== null && body.length >= watchedBytesMin) this.#slowReaders.watch(socket, response, body);
-    if (close === true)
+    const isHttp2 = incoming.httpVersionMajor === 2;
+    if (body !== null && (isHttp2 || body.length >= watchedBytesMin)) this.#slowReaders.watch(socket, response, body);
+    // An HTTP/2 response ends at once, because the unread rest of its request does not affect other streams.
+    if (close === true && !isHttp2)
       return respondAndClose(exchange, body?.bytes ?? null, { clock: this.#clock, onDisconnect: this.#onDisconnect });
     if (body === null) response.end();
     else if (isLong) this.#writeChunks(response, slicesOf(body, this.#clock));

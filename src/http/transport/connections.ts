@@ -6,6 +6,10 @@ import { hostPort } from '../../lib/index.ts';
 
 /** The idle timeout of a keep-alive connection. It is longer than that of clients, so that the client closes first. */
 export const keepAliveTimeoutMs = 600_000;
+/** The timeout for receiving the headers of a request. */
+export const headersTimeoutMs = 60_000;
+/** The timeout for receiving a whole request. It does not limit the response time. */
+export const requestTimeoutMs = 300_000;
 /**
  * The maximum number of connections that exceed their client's limit but are kept open to receive a 429 response.
  * Further ones are closed immediately.
@@ -36,7 +40,7 @@ export class Connections {
   readonly #clock: Clock;
   readonly #logger: Logger;
   /** The maximum number of connections per address, or 0 for no limit. After a reload it applies to new connections. */
-  readonly #perClientMax: () => number;
+  readonly perClientMax: () => number;
   readonly #clients = new Map<string, Client>();
   /**
    * The over-limit connections. They are keyed by {@link remoteEndpointOf}, because a TLS socket is a different object
@@ -47,7 +51,7 @@ export class Connections {
   #ended = false;
 
   constructor(deps: { readonly perClientMax: () => number; readonly clock: Clock; readonly logger: Logger }) {
-    this.#perClientMax = deps.perClientMax;
+    this.perClientMax = deps.perClientMax;
     this.#clock = deps.clock;
     this.#logger = deps.logger;
   }
@@ -58,7 +62,7 @@ export class Connections {
     if (address === '') return;
     let client = this.#clients.get(address);
     if (client === undefined) this.#clients.set(address, (client = { open: 0, warnedAtMs: -Infinity }));
-    const max = this.#perClientMax();
+    const max = this.perClientMax();
     if (max > 0 && client.open >= max) return this.#refuse(socket, client, max);
     client.open++;
     socket.once('close', () => {
@@ -135,6 +139,11 @@ export function addressOf({ remoteAddress = '' }: Socket): string {
 /** Returns the client's address and port for the log, or "" if the socket has none or is closed. */
 export function remoteEndpointOf(socket: Socket): string {
   return socket.remoteAddress === undefined ? '' : hostPort(addressOf(socket), socket.remotePort ?? 0);
+}
+
+/** Returns the text of the 429 response on a connection that exceeds its client's limit. */
+export function tooManyConnectionsMessage(socket: Socket): string {
+  return `Too many connections from ${addressOf(socket)}: more than limits.http_max_conns_per_client allows`;
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Opens and closes the listeners of the HTTP API: TCP or Unix sockets, each with optional TLS. */
+/** Opens and closes the listeners of the HTTP API: TCP or Unix sockets, each with optional TLS and HTTP/2. */
 import { chmod, unlink } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type RequestListener, type Server, type ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
@@ -7,7 +7,15 @@ import type { Clock, Logger } from '../../interfaces/index.ts';
 import { invariant } from '../../lib/index.ts';
 import type { FastPath } from '../cache/fast-path-interface.ts';
 import { textType } from '../response.ts';
-import { addressOf, type Connections, keepAliveTimeoutMs } from './connections.ts';
+import {
+  type Connections,
+  headersTimeoutMs,
+  keepAliveTimeoutMs,
+  requestTimeoutMs,
+  tooManyConnectionsMessage,
+} from './connections.ts';
+import { serveHttp2 } from './http2/connection.ts';
+import { StreamQuota } from './http2/limits.ts';
 import { respondAndClose } from './lingering-close.ts';
 import { Pipelining } from './pipelining.ts';
 import { TlsAcceptor, type TlsOptions } from './tls-acceptor.ts';
@@ -27,10 +35,6 @@ export type HttpParseError = Error & { readonly code?: string; readonly rawPacke
 
 /** The maximum size of the request line and headers, which is Go's default. */
 const headerBytesMax = 1024 * 1024;
-/** The timeout for receiving the headers of a request. */
-const headersTimeoutMs = 60_000;
-/** The timeout for receiving a whole request. It does not limit the response time. */
-const requestTimeoutMs = 300_000;
 /** The interval at which Node.js checks connections against `headersTimeoutMs` and `requestTimeoutMs`. */
 const timeoutCheckMs = 5_000;
 /** The idle time before TCP keep-alive probes start. */
@@ -42,8 +46,10 @@ export class Listeners {
   readonly #deps: ConstructorParameters<typeof Listeners>[0];
   readonly #servers: Server[] = [];
   readonly #tlsAcceptors: TlsAcceptor[] = [];
+  readonly #streamQuota: StreamQuota;
 
   #first: Server | null = null;
+  #router: RequestListener = () => undefined;
   #onRequest: RequestListener = () => undefined;
   #pipelining: Pipelining | null = null;
   readonly #failedSockets = new WeakSet<Duplex>();
@@ -58,6 +64,7 @@ export class Listeners {
     readonly logger: Logger;
   }) {
     this.#deps = deps;
+    this.#streamQuota = new StreamQuota(deps.connections.perClientMax);
   }
 
   /** Creates the first listener's server for fastify, which installs its own `clientError` handler on it. */
@@ -67,6 +74,7 @@ export class Listeners {
         this.#rejectMissingHost(incoming, response);
       else onRequest(incoming, response);
     });
+    this.#router = onRequest;
     this.#pipelining = pipelining;
     this.#onRequest = (incoming, response) => {
       if (this.#deps.connections.isRefused(incoming.socket)) this.#rejectOverLimit(incoming, response);
@@ -186,19 +194,21 @@ export class Listeners {
     return server;
   }
 
-  /** Inserts TLS, so that the HTTP server receives the decrypted connections. */
+  /** Inserts TLS, so that the HTTP server receives the decrypted connections that did not negotiate HTTP/2. */
   #addTls(server: Server): void {
     const { connections, clock, logger } = this.#deps;
     const options = this.#deps.tls();
     invariant(options !== null, 'an HTTPS listener must have TLS settings');
     const listeners = server.listeners('connection');
     server.removeAllListeners('connection');
+    const http2Deps = { connections, clock, logger, onRequest: this.#router, quota: this.#streamQuota };
     const acceptor = new TlsAcceptor({
       options,
       clock,
       logger,
       onSecure: (socket) => {
-        for (const listener of listeners) Reflect.apply(listener, server, [socket]);
+        if (socket.alpnProtocol === 'h2') serveHttp2(socket, http2Deps);
+        else for (const listener of listeners) Reflect.apply(listener, server, [socket]);
       },
     });
     this.#tlsAcceptors.push(acceptor);
@@ -221,9 +231,7 @@ export class Listeners {
   #rejectOverLimit(incoming: IncomingMessage, response: ServerResponse): void {
     const { socket } = incoming;
     const { clock, connections } = this.#deps;
-    const reason = Buffer.from(
-      `Too many connections from ${addressOf(socket)}: more than limits.http_max_conns_per_client allows`,
-    );
+    const reason = Buffer.from(tooManyConnectionsMessage(socket));
     response.writeHead(429, { 'Content-Type': textType, 'Content-Length': reason.length, Connection: 'close' });
     respondAndClose({ incoming, response, socket }, reason, { clock, onDisconnect: connections.onDisconnect });
   }

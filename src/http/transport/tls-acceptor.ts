@@ -112,7 +112,7 @@ export class TlsAcceptor {
       honorCipherOrder: preferServerCipherSuites,
       requestCert: verifyIncoming,
       rejectUnauthorized: verifyIncoming,
-      ALPNProtocols: ['http/1.1'],
+      ALPNProtocols: ['h2', 'http/1.1'],
       handshakeTimeout: handshakeTimeoutMs,
     });
     server.on('secureConnection', this.#onSecure);

@@ -74,10 +74,13 @@ describe('the HTTPS listener', () => {
     expect(await get(port)).toBe('200 "192.0.2.1:8300"');
   });
 
-  test('the HTTPS listener negotiates HTTP/1.1 with a client that also offers HTTP/2', async () => {
+  test.each([
+    [['http/1.1', 'h2'], 'h2'],
+    [['http/1.1'], 'http/1.1'],
+  ])('a client that offers %j negotiates %s', async (ALPNProtocols, negotiated) => {
     const { port } = await serve();
-    const socket = await handshake(port, { ALPNProtocols: ['h2', 'http/1.1'] });
-    expect(socket.alpnProtocol).toBe('http/1.1');
+    const socket = await handshake(port, { ALPNProtocols });
+    expect(socket.alpnProtocol).toBe(negotiated);
     socket.destroy();
   });
 

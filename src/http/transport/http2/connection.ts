@@ -1,0 +1,151 @@
+/** Serves one HTTP/2 connection: it admits streams, passes them to the router and closes the connection with GOAWAY. */
+import { type IncomingMessage, METHODS, type RequestListener, type ServerResponse } from 'node:http';
+import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from 'node:http2';
+import type { TLSSocket } from 'node:tls';
+import type { Clock, Logger, Timer } from '../../../interfaces/index.ts';
+import { textType } from '../../response.ts';
+import {
+  addressOf,
+  type Connections,
+  headersTimeoutMs,
+  keepAliveTimeoutMs,
+  remoteEndpointOf,
+  requestTimeoutMs,
+  tooManyConnectionsMessage,
+} from '../connections.ts';
+import { connectionWindowBytes, ResetLimit, sessionOptions, type StreamQuota } from './limits.ts';
+import { StreamSocket } from './stream-messages.ts';
+
+/** The time that a client has to read a GOAWAY frame or a rejection before the agent closes the connection or stream. */
+const lingerMs = 2_000;
+/** The error code of a GOAWAY frame for a client that causes excessive load (RFC 9113 §7). */
+const enhanceYourCalm = 0xb;
+/** The methods that the HTTP/1.1 parser passes on. Others must not reach the router, which creates a metric for each. */
+const routedMethods: ReadonlySet<string> = new Set(METHODS.filter((method) => method !== 'CONNECT'));
+
+interface Deps {
+  readonly onRequest: RequestListener;
+  readonly connections: Pick<Connections, 'isRefused' | 'onDisconnect'>;
+  readonly quota: StreamQuota;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export function serveHttp2(socket: TLSSocket, deps: Deps): void {
+  const connection = new Http2Connection(socket, deps);
+  // Subscribers are notified in order when the server stops, so GOAWAY precedes the resets of blocking queries. Clients
+  // therefore do not retry them on this connection.
+  deps.connections.onDisconnect(socket, () => connection.close());
+}
+
+class Http2Connection {
+  readonly #deps: Deps;
+  readonly #socket: TLSSocket;
+  readonly #session: ServerHttp2Session;
+  readonly #resets: ResetLimit;
+  #openStreams = 0;
+  #isClosing = false;
+  #hasWarnedOfQuota = false;
+  /** The idle timeout, or the deadline for closing after GOAWAY. */
+  #timer: Timer;
+
+  constructor(socket: TLSSocket, deps: Deps) {
+    const { clock, logger } = deps;
+    this.#deps = deps;
+    this.#socket = socket;
+    this.#resets = new ResetLimit(clock);
+    // The HTTP/2 module is loaded lazily, because most agents have no HTTPS listener.
+    this.#session = process.getBuiltinModule('node:http2').performServerHandshake(socket, sessionOptions);
+    this.#session.setLocalWindowSize(connectionWindowBytes);
+    this.#session.on('stream', this.#onStream);
+    const from = remoteEndpointOf(socket);
+    this.#session.on('error', (error) => logger.debug('HTTP/2 connection error', { from, error }));
+    this.#timer = clock.after(headersTimeoutMs, () => this.close());
+    socket.once('close', () => {
+      this.#isClosing = true;
+      this.#timer.cancel();
+    });
+  }
+
+  /** Sends GOAWAY. Requests in progress have a short time to finish. */
+  close(): void {
+    if (this.#isClosing) return;
+    this.#isClosing = true;
+    this.#session.close();
+    this.#timer.cancel();
+    this.#timer = this.#deps.clock.after(lingerMs, () => this.#socket.destroy());
+  }
+
+  readonly #onStream = (
+    stream: ServerHttp2Stream,
+    headers: IncomingHttpHeaders,
+    _flags: number,
+    rawHeaders: readonly string[] = [],
+  ): void => {
+    // A stream error concerns only its request, which is cancelled when the stream closes.
+    stream.on('error', () => undefined);
+    if (stream.closed || stream.destroyed) return this.#onReset();
+    this.#track(stream);
+    const { connections, quota } = this.#deps;
+    const { ':method': method = '' } = headers;
+    if (connections.isRefused(this.#socket)) return this.#reject(stream, 429, tooManyConnectionsMessage(this.#socket));
+    if (!routedMethods.has(method)) return this.#reject(stream, 405, `method ${method} not allowed`);
+    const release = quota.acquire(addressOf(this.#socket), rawHeaders, !stream.endAfterHeaders);
+    if (release === null) return this.#rejectOverQuota(stream);
+    stream.once('close', release);
+    this.#serve(stream, headers);
+  };
+
+  /** Suspends the idle timeout while the stream is open, and counts the stream if it is reset. */
+  #track(stream: ServerHttp2Stream): void {
+    if (this.#openStreams++ === 0 && !this.#isClosing) this.#timer.cancel();
+    stream.once('close', () => {
+      if (stream.aborted || stream.rstCode !== 0) this.#onReset();
+      if (--this.#openStreams > 0 || this.#isClosing) return;
+      this.#timer = this.#deps.clock.after(keepAliveTimeoutMs, () => this.close());
+    });
+  }
+
+  #serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    const socket = new StreamSocket(stream, headers, this.#socket);
+    if (!stream.endAfterHeaders) {
+      const timeout = this.#deps.clock.after(requestTimeoutMs, () => {
+        if (!stream.headersSent) socket.response.writeHead(408, ['Content-Length', '0']);
+        stream.close();
+        socket.destroy();
+      });
+      stream.once('end', () => timeout.cancel()).once('close', () => timeout.cancel());
+      if (headers.expect?.toLowerCase() === '100-continue') stream.additionalHeaders({ ':status': 100 });
+    }
+    // The router is typed for `node:http`. These objects have the members that the router and the handlers use.
+    this.#deps.onRequest(socket.request as unknown as IncomingMessage, socket.response as unknown as ServerResponse);
+  }
+
+  #rejectOverQuota(stream: ServerHttp2Stream): void {
+    const limit = this.#deps.quota.streamsMax;
+    if (!this.#hasWarnedOfQuota) {
+      this.#hasWarnedOfQuota = true;
+      const from = remoteEndpointOf(this.#socket);
+      this.#deps.logger.warn('Rejected a request because the client has too many open HTTP/2 streams', { from, limit });
+    }
+    const reason = `Too many concurrent requests from ${addressOf(this.#socket)}: the limit is ${limit}`;
+    this.#reject(stream, 429, `${reason}. Raise limits.http_max_conns_per_client to allow more.`);
+  }
+
+  #reject(stream: ServerHttp2Stream, status: number, reason: string): void {
+    stream.respond({ ':status': status, 'content-type': textType, 'content-length': Buffer.byteLength(reason) });
+    // Node.js has already ended the response to a HEAD request.
+    if (!stream.writableEnded) stream.end(reason);
+    stream.resume();
+    const timeout = this.#deps.clock.after(lingerMs, () => stream.destroy());
+    stream.once('close', () => timeout.cancel());
+  }
+
+  #onReset(): void {
+    if (this.#isClosing || this.#session.destroyed || this.#resets.allow()) return;
+    const from = remoteEndpointOf(this.#socket);
+    this.#deps.logger.warn('Closed the HTTP/2 connection of a client that resets too many streams', { from });
+    this.#session.goaway(enhanceYourCalm);
+    this.close();
+  }
+}
