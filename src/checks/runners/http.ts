@@ -3,9 +3,15 @@
  * other is critical. The output is the end of the body. The request headers match Consul's, because servers log and
  * filter by them.
  */
-import { request as httpRequest, type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
+import {
+  request as httpRequest,
+  type ClientRequest,
+  type IncomingMessage,
+  type OutgoingHttpHeaders,
+  type RequestOptions,
+} from 'node:http';
 import { request as httpsRequest } from 'node:https';
-import { isIP } from 'node:net';
+import { connect, isIP } from 'node:net';
 import type { Duplex, Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import type { Clock } from '../../interfaces/index.ts';
@@ -37,6 +43,15 @@ export interface HttpCheckOptions {
   readonly clock: Clock;
 }
 
+/**
+ * The request in progress of one run. The run destroys it directly, because an AbortSignal would create two errors with
+ * stack traces after every successful check.
+ */
+interface Run {
+  request?: ClientRequest;
+  isEnded: boolean;
+}
+
 export function httpRunner(options: HttpCheckOptions): CheckRunner {
   const { method } = options;
   const url = redactUrl(options.url);
@@ -61,16 +76,19 @@ export function httpRunner(options: HttpCheckOptions): CheckRunner {
         };
       };
       return runProbe({ ...options, onTimeout: result, report, signal }, (end) => {
-        const abort = new AbortController();
+        const run: Run = { isEnded: false };
         const exchange = async (): Promise<void> => {
-          response = await requestWithRedirects(options, abort.signal);
+          response = await requestWithRedirects(options, run);
           await readTail(response, tail);
         };
         exchange().then(
           () => end(result()),
           (error: Error) => end(failure(error.message)),
         );
-        return () => abort.abort();
+        return () => {
+          run.isEnded = true;
+          run.request?.destroy();
+        };
       });
     },
   };
@@ -81,16 +99,15 @@ function statusOf(code: number): CheckStatus {
   return code === 429 ? 'warning' : 'critical';
 }
 
-async function requestWithRedirects(options: HttpCheckOptions, signal: AbortSignal): Promise<IncomingMessage> {
+async function requestWithRedirects(options: HttpCheckOptions, run: Run): Promise<IncomingMessage> {
   let url = parseUrl(options.url);
   let { method, body } = options;
   const first = url;
   for (let redirects = 0; redirects <= redirectsMax; redirects++) {
-    const response = await send({ ...options, method, body }, url, url.host === first.host, signal);
+    const response = await send({ ...options, method, body }, url, url.host === first.host, run);
     const code = response.statusCode ?? 0;
-    const { location } = response.headers;
-    const isRedirect = [301, 302, 303, 307, 308].includes(code) && location !== undefined;
-    if (!isRedirect || options.disableRedirects === true) return response;
+    const location = [301, 302, 303, 307, 308].includes(code) ? response.headers.location : undefined;
+    if (location === undefined || options.disableRedirects === true || run.isEnded) return response;
     response.destroy();
     url = parseUrl(new URL(location, url).href);
     if (code < 307) {
@@ -107,34 +124,26 @@ function parseUrl(text: string): URL {
   throw new Error(`unsupported protocol scheme ${JSON.stringify(url.protocol.slice(0, -1))}`);
 }
 
-function send(options: HttpCheckOptions, url: URL, sameHost: boolean, signal: AbortSignal): Promise<IncomingMessage> {
+function send(options: HttpCheckOptions, url: URL, sameHost: boolean, run: Run): Promise<IncomingMessage> {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const secure = url.protocol === 'https:';
+  const port = url.port === '' ? (secure ? 443 : 80) : Number(url.port);
   return new Promise((resolve, reject) => {
-    let request: ClientRequest;
-    try {
-      request = (secure ? httpsRequest : httpRequest)({
-        host,
-        port: url.port === '' ? (secure ? 443 : 80) : Number(url.port),
-        path: `${url.pathname}${url.search}`,
-        method: options.method,
-        headers: headersOf(options, url, sameHost),
-        agent: false,
-        signal,
-        ...(url.username === ''
-          ? {}
-          : { auth: `${decodeURIComponent(url.username)}:${decodeURIComponent(url.password)}` }),
-        ...(secure
-          ? { secureContext: secureContextOf(options.tls, options.skipVerify), rejectUnauthorized: !options.skipVerify }
-          : {}),
-        // SNI uses the host of the URL, even if a Host header names another.
-        ...(secure ? { servername: options.serverName ?? (isIP(host) === 0 ? host : '') } : {}),
-      });
-    } catch (error) {
-      reject(error);
-      return;
-    }
-    request.once('response', resolve);
+    const target: RequestOptions = {
+      host,
+      port,
+      path: `${url.pathname}${url.search}`,
+      method: options.method,
+      headers: headersOf(options, url, sameHost),
+      auth: url.username === '' ? null : `${decodeURIComponent(url.username)}:${decodeURIComponent(url.password)}`,
+    };
+    const request = secure ? requestOverTls(target, host, options) : requestOverTcp(target, host, port);
+    run.request = request;
+    const onClose = (): void => reject(new Error('EOF'));
+    request.once('close', onClose).once('response', (response) => {
+      request.off('close', onClose);
+      resolve(response);
+    });
     // Node.js emits these events instead of `response` for status 101 and for the CONNECT method.
     for (const event of ['upgrade', 'connect']) {
       request.once(event, (response: IncomingMessage, socket: Duplex) => {
@@ -142,13 +151,24 @@ function send(options: HttpCheckOptions, url: URL, sameHost: boolean, signal: Ab
         resolve(response.destroy());
       });
     }
-    request.once('close', () => reject(new Error('EOF')));
-    request.on('error', (error) => {
-      const target = hostPort(host, url.port === '' ? (secure ? 443 : 80) : Number(url.port));
-      reject(new Error(dialErrorText(error, target), { cause: error }));
-    });
+    request.on('error', (error) => reject(new Error(dialErrorText(error, hostPort(host, port)), { cause: error })));
     request.end(options.body);
   });
+}
+
+/** Opens the socket directly, because a connection pool for a single request costs CPU time and has no use. */
+function requestOverTcp(target: RequestOptions, host: string, port: number): ClientRequest {
+  return httpRequest({ ...target, createConnection: () => connect({ host, port, noDelay: true }) });
+}
+
+function requestOverTls(target: RequestOptions, host: string, options: HttpCheckOptions): ClientRequest {
+  const tls = {
+    secureContext: secureContextOf(options.tls, options.skipVerify),
+    rejectUnauthorized: !options.skipVerify,
+    // SNI uses the host of the URL, even if a Host header names another.
+    servername: options.serverName ?? (isIP(host) === 0 ? host : ''),
+  };
+  return httpsRequest({ ...target, ...tls, agent: false });
 }
 
 function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): OutgoingHttpHeaders {
@@ -173,18 +193,19 @@ function headersOf(options: HttpCheckOptions, url: URL, sameHost: boolean): Outg
 }
 
 /** Reads the end of the body. As in Consul, a truncated body does not change the status. */
-async function readTail(response: IncomingMessage, tail: TailBuffer): Promise<void> {
-  if (response.destroyed) return;
+function readTail(response: IncomingMessage, tail: TailBuffer): Promise<void> {
+  if (response.destroyed) return Promise.resolve();
   const zipped = response.headers['content-encoding'] === 'gzip';
   const body: Readable = zipped ? response.pipe(createGunzip()) : response;
   // An error of the response is passed to the gunzip stream explicitly, because `pipe` does not forward errors.
   if (zipped) response.once('error', (error) => body.destroy(error));
-  try {
-    for await (const chunk of body as AsyncIterable<Buffer>) {
+  return new Promise((resolve) => {
+    body.on('data', (chunk: Buffer) => {
       tail.push(chunk);
-      if (tail.bytesTotal >= bodyBytesMax) return;
-    }
-  } catch {
-    // A read error is ignored, and the bytes received so far become the check's output.
-  }
+      if (tail.bytesTotal >= bodyBytesMax) body.destroy();
+    });
+    // After a read error, the bytes received so far become the check's output.
+    const done = (): void => resolve();
+    body.on('end', done).on('error', done).on('close', done);
+  });
 }
