@@ -20,6 +20,7 @@ import {
   type NamedCaller,
   type QueryOptions,
 } from '../model/index.ts';
+import { isServerFault } from '../router/index.ts';
 import { type Authorizer, callPermissions } from '../server/index.ts';
 import { isAclDenial } from './security/acl.ts';
 
@@ -56,6 +57,8 @@ const refreshWaitNs = 600e9;
 /** The backoff after a failed refresh, in ms. It doubles with each failure, up to the maximum. */
 const retryMs = 1_000;
 const retryMsMax = 60_000;
+/** The maximum backoff while the servers are unavailable, in ms. It is short so that their recovery is noticed soon. */
+const outageRetryMsMax = 3_000;
 /** The delay before the next refresh if a blocking query returned no change, in ms. */
 const idlePauseMs = 1_000;
 const nsPerMs = 1e6;
@@ -320,7 +323,10 @@ export class AgentCache implements CachedCaller {
     return { reply: entry.value!.reply, hit: false, ageMs: 0 };
   }
 
-  /** Waits until the entry's index exceeds `index` or the wait times out. @throws if the entry is evicted meanwhile. */
+  /**
+   * Waits until the entry's index exceeds `index` or decreases, or the wait times out.
+   * @throws if the entry is evicted meanwhile.
+   */
   async #waitForIndex(
     entry: Entry,
     index: number,
@@ -330,10 +336,11 @@ export class AgentCache implements CachedCaller {
     const { clock, defaultQueryTimeMs, maxQueryTimeMs } = this.#options;
     const wantedMs = maxQueryTimeNs <= 0 ? defaultQueryTimeMs : maxQueryTimeNs / nsPerMs;
     signal?.throwIfAborted();
+    const startIndex = entry.value!.index;
     await new Promise<void>((resolve, reject) => {
       const checkIndex = (): void => {
         if (entry.dropped.signal.aborted) settle(() => reject(entry.dropped.signal.reason as Error));
-        else if (entry.value!.index > index) settle(resolve);
+        else if (entry.value!.index > index || entry.value!.index < startIndex) settle(resolve);
       };
       const onAbort = (): void => settle(() => reject(signal!.reason as Error));
       const settle = (outcome: () => void): void => {
@@ -371,13 +378,19 @@ export class AgentCache implements CachedCaller {
     wake(entry);
   }
 
-  /** Refreshes the entry until it is evicted. Never rejects. */
+  /**
+   * Refreshes the entry until it is evicted. Never rejects.
+   *
+   * After a failure or a reply without a change, the next query has no index. The cluster may have been rebuilt or
+   * restored with lower indexes, and a query with the old index would then block although the result has changed.
+   */
   async #refresh(entry: Entry, options: QueryOptions): Promise<void> {
     const { clock, random } = this.#options;
     const { signal } = entry.dropped;
     const backoff = new Backoff(random, retryMs, retryMsMax);
+    let mayBlock = true;
     while (!signal.aborted) {
-      const MinQueryIndex = entry.value!.index;
+      const MinQueryIndex: number = mayBlock ? entry.value!.index : 0;
       let pauseMs = 0;
       try {
         await this.#waitForRateLimit(entry);
@@ -386,13 +399,16 @@ export class AgentCache implements CachedCaller {
         if (signal.aborted) return;
         backoff.reset();
         this.#store(entry, reply);
-        if (entry.value!.index <= MinQueryIndex) pauseMs = idlePauseMs;
+        mayBlock = entry.value!.index > MinQueryIndex;
+        if (!mayBlock) pauseMs = idlePauseMs;
       } catch (error) {
         if (signal.aborted) return;
         // If the servers reject the token, the entry is dropped, so that the token cannot read the cached value either.
         if (isAclDenial(error as Error)) return this.#drop(entry, error as Error);
         entry.lostContactMs ??= clock.monotonicMs();
+        mayBlock = false;
         pauseMs = backoff.next();
+        if (isServerFault(error)) pauseMs = Math.min(pauseMs, outageRetryMsMax * (0.5 + random.next() / 2));
       }
       if (pauseMs > 0) await sleep(clock, pauseMs, signal).catch(() => undefined);
     }
@@ -435,7 +451,14 @@ function isCached(method: CallName): method is CachedCall {
  * that executes a prepared query are excluded.
  */
 function keyOf(method: CachedCall, request: CallRequest<CachedCall>): string {
-  const excluded = new Set(['MinQueryIndex', 'MaxQueryTime', 'AllowStale', 'RequireConsistent', 'Agent']);
+  const excluded = new Set([
+    'MinQueryIndex',
+    'MaxQueryTime',
+    'MaxStaleDuration',
+    'AllowStale',
+    'RequireConsistent',
+    'Agent',
+  ]);
   const { Source, ...rest } = request as { readonly Source?: { readonly Node: string } };
   const fields = Object.entries(rest)
     .filter(([name, value]) => value !== undefined && value !== '' && value !== false && !excluded.has(name))

@@ -70,6 +70,11 @@ export const defaultDnsOptions: Omit<DnsOptions, 'nodeName' | 'datacenter'> = Ob
   translateWanAddrs: false,
 });
 
+/** Returns `max_stale` in ms, or Infinity for its default of ten years. */
+export function staleLimitMs({ maxStaleMs }: DnsOptions): number {
+  return maxStaleMs < defaultDnsOptions.maxStaleMs ? maxStaleMs : Infinity;
+}
+
 /**
  * Returns the TTL of a service in whole seconds. It uses the exact key, or else the longest matching prefix that ends
  * in `*`, or else 0.

@@ -5,14 +5,14 @@
 import { formatGoDurationMs } from '../codec/index.ts';
 import type { Clock, Logger, Metrics } from '../interfaces/index.ts';
 import type { DnsOptions } from './options.ts';
-import { type Domains, domainsOf, lookupLabels, zoneOf } from './parse-query-name.ts';
+import { type Domains, domainsOf, lookupLabels, lookupOf, zoneOf } from './parse-query-name.ts';
 import { Forwarder, type ForwarderDependencies } from './recursion/forwarder.ts';
 import type { Recursor } from './recursion/recursor.ts';
 import { DnsResponseCache, type DnsResponseCacheDependencies } from './response-cache.ts';
 import { type DnsResponse, emptyResponse } from './response.ts';
 import { isReverseBranch } from './wire/address.ts';
 import { optRecord, replyFlags, writeMessage } from './wire/message-writer.ts';
-import { type Edns, type Query, receive, recordType, type ResourceRecord, responseCode } from './wire/message.ts';
+import { type Edns, type Query, receive, recordType, responseCode } from './wire/message.ts';
 import { isAddress } from './wire/records.ts';
 import type { Transport } from './wire/truncate.ts';
 import { Authority } from './zones/authority.ts';
@@ -24,7 +24,6 @@ import { ReverseZone } from './zones/reverse-zone.ts';
 export type ResponderDependencies = CatalogDependencies & ForwarderDependencies & DnsResponseCacheDependencies;
 
 const domainQueryMetric: readonly string[] = ['dns', 'domain_query'];
-const isSoa = ({ type }: ResourceRecord): boolean => type === recordType.SOA;
 
 export class Responder {
   readonly #forwarder: Forwarder;
@@ -101,17 +100,14 @@ export class Responder {
 
   async #respondConsul(query: Query, labels: readonly string[], transport: Transport, client: string): Promise<Buffer> {
     const startedMs = this.#clock.monotonicMs();
-    const since = transport === 'udp' ? this.#cache.begin() : undefined;
+    const generation = transport === 'udp' ? this.#cache.begin(lookupOf(labels, query.type, this.#domains)) : undefined;
     const response = await this.#consulZone.answer(query, labels, transport, client);
     const reply = this.#write(query, response, {
       authoritative: true,
       recursionAvailable: this.#forwarder.available,
       edns: query.edns,
     });
-    if (since !== undefined && response.isCacheable) {
-      const hasVariants = response.answer.length + response.additional.length > 0;
-      this.#cache.store(query.packet, reply, { since, hasVariants, hasTimestamp: response.authority.some(isSoa) });
-    }
+    if (generation !== undefined && response.isCacheable) this.#cache.store(query, response, reply, generation);
     const latencyMs = this.#clock.monotonicMs() - startedMs;
     this.#metrics.sample(domainQueryMetric, latencyMs, this.#metricLabels);
     this.#logger.debug('request served from client', {

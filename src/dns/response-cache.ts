@@ -1,27 +1,35 @@
 /**
- * Caches encoded responses by the bytes of their query, so that a repeated query costs little more than sending.
- * lib/cache-generation.ts determines how long a response is valid, and the zone marks which responses are cacheable
- * (response.ts).
+ * Caches encoded responses by their query (query-key.ts), so that a repeated query costs little more than sending. A
+ * hit copies the response and fills in the query's ID and spelling and the current SOA serial. lib/cache-generation.ts
+ * determines how long a response is valid, and the zone marks which responses are cacheable (response.ts).
  *
- * Clients balance load through the random order of records. The cache therefore holds several independently built
- * responses per query. It picks one at random and replaces each after a number of uses.
+ * Clients balance load through the random order of records. For A and AAAA queries, each hit therefore draws new
+ * addresses. Other records differ in size or refer to each other, so the cache holds several independently built
+ * responses for them. It picks one at random and replaces each after a number of uses.
  */
 import type { Clock, Logger, Random } from '../interfaces/index.ts';
-import type { CacheGeneration } from '../lib/index.ts';
-import { type DnsOptions, defaultDnsOptions } from './options.ts';
+import { BoundedMap, type CacheGeneration, type Generation } from '../lib/index.ts';
+import { type DnsOptions, staleLimitMs } from './options.ts';
+import type { Lookup } from './parse-query-name.ts';
+import { queryKeyOf, questionNameEnd, questionTailBytes } from './query-key.ts';
+import type { DnsResponse } from './response.ts';
+import { headerBytes, type Query, recordType } from './wire/message.ts';
 
-/** The number of responses cached for a query whose response has records. */
-const repliesPerQuery = 16;
+/** The number of responses cached for a query whose records cannot be drawn again. */
+const variantsPerQuery = 16;
 /** How often each of those responses is used before it is replaced. */
 const usesMax = 64;
 /** The maximum number of cached queries. The oldest is evicted first. */
-const queriesMax = 4096;
-/** The longest query whose response is cached: the longest name with EDNS cookie, subnet and padding (bytes). */
-const queryBytesMax = 512;
+const queriesMax = 16_384;
 /** The total size limit of all cached queries and responses, in bytes. */
 const bytesMax = 16 * 1024 * 1024;
-/** The size of the query ID, which each client chooses, in bytes. */
-const idBytes = 2;
+/** The size of an OPT record without options, and of an SOA record's serial and timers, in bytes. */
+const optBytes = 11;
+const soaNumbersBytes = 20;
+/** The size of a record without its data if its owner is a compression pointer, in bytes. */
+const recordHeadBytes = 12;
+/** The offset of the number of answer records in the header. */
+const answerCountOffset = 6;
 
 interface CachedReply {
   /**
@@ -29,151 +37,153 @@ interface CachedReply {
    * need its own allocation.
    */
   readonly text: string;
+  /** The offset of the SOA serial, or 0 if the response has none. */
+  readonly serialOffset: number;
   usesLeft: number;
 }
 
 interface CacheEntry {
+  readonly generation: Generation;
   readonly replies: CachedReply[];
-  /** The number of response variants that must be cached for this query before the cache serves any of them. */
+  /** The number of responses that must be cached for this query before the cache serves any of them. */
   readonly targetCount: number;
-  /**
-   * If the responses contain a timestamp (the SOA serial), this is the only Unix second in which they are valid.
-   * Otherwise it is null.
-   */
-  readonly second: number | null;
+  /** The address of each instance, one character per byte, if the answer is drawn for each hit. */
+  readonly addresses: string[] | undefined;
+  /** Whether several instances have the same address. An answer lists such an address once. */
+  readonly hasDuplicates: boolean;
 }
 
-/** The cache generation and time, captured before a response is built. */
-export interface CacheStamp {
-  readonly generation: number;
-  readonly second: number;
-}
+export type DnsCacheGeneration = Pick<CacheGeneration, 'ofCluster' | 'ofService' | 'ofView'>;
 
 export interface DnsResponseCacheDependencies {
   /** If this is omitted, caching is disabled. */
-  readonly cacheGeneration?: Pick<CacheGeneration, 'ofCluster'>;
+  readonly cacheGeneration?: DnsCacheGeneration;
+  readonly token?: () => string;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
 }
 
 export class DnsResponseCache {
-  readonly #cacheGeneration: Pick<CacheGeneration, 'ofCluster'> | undefined;
-  readonly #clock: Clock;
-  readonly #random: Random;
-  readonly #logger: Logger;
-  readonly #allowStale: boolean;
-  readonly #byQuery = new Map<string, CacheEntry>();
-  /** The generation of all cached entries. */
-  #generation = -1;
-  #size = 0;
+  readonly #dependencies: DnsResponseCacheDependencies;
+  readonly #options: DnsOptions;
+  readonly #entries = new BoundedMap<CacheEntry>({ entriesMax: queriesMax, bytesMax });
 
   constructor(dependencies: DnsResponseCacheDependencies, options: DnsOptions) {
-    // Response caching is disabled with `useCache`, because entries of the agent's cache expire without changing the
-    // cache generation.
-    this.#cacheGeneration = options.useCache ? undefined : dependencies.cacheGeneration;
-    this.#clock = dependencies.clock;
-    this.#random = dependencies.random;
-    this.#logger = dependencies.logger;
-    // If `max_stale` is below its default, responses are cached only on the leader, because no other agent can
-    // guarantee that they meet the limit.
-    this.#allowStale = options.allowStale && options.maxStaleMs >= defaultDnsOptions.maxStaleMs;
+    this.#dependencies = dependencies;
+    this.#options = options;
   }
 
-  /** Returns a cached response with the query's ID, or undefined on a miss. */
+  /** Returns the cached response to a query, or undefined on a miss. */
   find(query: Buffer): Buffer | undefined {
-    if (query.length > queryBytesMax) return undefined;
-    if (this.#byQuery.size === 0 || this.#currentGeneration() !== this.#generation) return undefined;
-    const found = this.#byQuery.get(keyOf(query));
-    if (found === undefined || found.replies.length < found.targetCount) return undefined;
-    if (found.second !== null && found.second !== this.#currentSecond()) return undefined;
-    const { replies } = found;
-    const at = Math.floor(this.#random.next() * replies.length);
-    const reply = replies[at]!;
-    if (reply.usesLeft === 0) {
-      replies[at] = replies.at(-1)!;
-      replies.pop();
-      this.#size -= reply.text.length;
-      return undefined;
-    }
-    reply.usesLeft--;
+    if (this.#entries.size === 0) return undefined;
+    const nameEnd = questionNameEnd(query);
+    const entry = this.#entries.get(this.#keyOf(query, nameEnd) ?? '');
+    if (entry === undefined || entry.replies.length < entry.targetCount) return undefined;
+    if (!this.#isEnabled() || !entry.generation.isCurrent()) return undefined;
+    const reply = this.#takeReply(entry);
+    if (reply === undefined) return undefined;
+    entry.generation.onHit?.();
     const bytes = Buffer.from(reply.text, 'latin1');
     bytes[0] = query[0]!;
     bytes[1] = query[1]!;
+    for (let at = headerBytes; at < nameEnd; at++) bytes[at] = query[at]!;
+    if (reply.serialOffset > 0) {
+      bytes.writeUInt32BE(Math.floor(this.#dependencies.clock.wallMs() / 1000) % 2 ** 32, reply.serialOffset);
+    }
+    if (entry.addresses !== undefined) this.#drawAddresses(entry.addresses, entry.hasDuplicates, bytes, nameEnd);
     return bytes;
   }
 
   /** Call this before reading any data for a response. Returns undefined if the response will not be cached. */
-  begin(): CacheStamp | undefined {
-    const generation = this.#currentGeneration();
-    return generation === undefined ? undefined : { generation, second: this.#currentSecond() };
+  begin(lookup: Lookup): Generation | undefined {
+    const { cacheGeneration, token } = this.#dependencies;
+    if (cacheGeneration === undefined || !this.#isEnabled()) return undefined;
+    const { allowStale, useCache, datacenter } = this.#options;
+    const maxStaleMs = staleLimitMs(this.#options);
+    const isService = lookup.kind === 'service' && !lookup.connect && !lookup.ingress;
+    if (isService && lookup.datacenter !== '' && lookup.datacenter !== datacenter) return undefined;
+    if (isService && allowStale) {
+      const viewed = cacheGeneration.ofView({ service: lookup.service, token: token?.() ?? '', maxStaleMs });
+      if (viewed !== undefined) return viewed;
+    }
+    // Entries of the agent cache change without ending a generation.
+    if (useCache) return undefined;
+    // With a `max_stale` limit, a server caches responses only while it is the leader, because a follower cannot
+    // guarantee that they meet the limit.
+    const acceptsFollower = allowStale && maxStaleMs === Infinity;
+    return isService
+      ? cacheGeneration.ofService(lookup.service, { allowStale: acceptsFollower, usesIndex: false })
+      : cacheGeneration.ofCluster(acceptsFollower);
   }
 
   /**
    * Caches a response, unless it has become outdated while it was built.
-   * @param details.since the result of {@link begin}.
-   * @param details.hasVariants whether another response to the same query may differ.
-   * @param details.hasTimestamp whether the response is valid only in the second in which it was built.
+   * @param generation the result of {@link begin}.
    */
-  store(
-    query: Buffer,
-    reply: Buffer,
-    details: { readonly since: CacheStamp; readonly hasVariants: boolean; readonly hasTimestamp: boolean },
-  ): void {
-    if (query.length > queryBytesMax) return;
-    const { generation, second } = details.since;
-    if (generation !== this.#currentGeneration() || (details.hasTimestamp && second !== this.#currentSecond())) return;
-    if (generation !== this.#generation) {
-      this.#byQuery.clear();
-      this.#size = 0;
-      this.#generation = generation;
-    }
-    const key = keyOf(query);
-    let entry = this.#byQuery.get(key);
-    if (entry === undefined || (entry.second !== null && entry.second !== second)) {
-      this.#remove(key);
-      const targetCount = details.hasVariants ? repliesPerQuery : 1;
-      entry = { replies: [], targetCount, second: details.hasTimestamp ? second : null };
-      this.#byQuery.set(key, entry);
-      this.#size += key.length;
-    }
+  store(query: Query, response: DnsResponse, reply: Buffer, generation: Generation): void {
+    const key = this.#keyOf(query.packet, questionNameEnd(query.packet));
+    // The client subnet is echoed in the response, and queries rarely repeat it.
+    if (key === undefined || query.edns?.clientSubnet || !generation.isCurrent()) return;
+    this.#entries.sweep((entry) => !entry.generation.isCurrent());
+    const known = this.#entries.get(key);
+    const entry = known?.generation.isCurrent() === true ? known : this.#createEntry(response, generation);
     // The entry can already be full, because several responses may have been built concurrently.
     if (entry.replies.length >= entry.targetCount) return;
-    entry.replies.push({ text: reply.toString('latin1'), usesLeft: details.hasVariants ? usesMax : Infinity });
-    this.#size += reply.length;
-    while (this.#size > bytesMax || this.#byQuery.size > queriesMax) {
-      const [oldest = ''] = this.#byQuery.keys();
-      this.#remove(oldest);
+    const hasSoa = response.authority.at(-1)?.type === recordType.SOA;
+    if (hasSoa && response.additional.length > 0) return;
+    entry.replies.push({
+      text: reply.toString('latin1'),
+      serialOffset: hasSoa ? reply.length - (query.edns === null ? 0 : optBytes) - soaNumbersBytes : 0,
+      usesLeft: entry.targetCount > 1 ? usesMax : Infinity,
+    });
+    const texts = [key, ...entry.replies.map(({ text }) => text), ...(entry.addresses ?? [])];
+    const bytes = texts.reduce((sum, text) => sum + text.length, 0);
+    this.#entries.set(key, entry, bytes);
+  }
+
+  #createEntry({ answer, additional, candidateAddresses }: DnsResponse, generation: Generation): CacheEntry {
+    const canDraw = answer.length > 0 && !this.#options.disableCompression;
+    const addresses = canDraw ? candidateAddresses?.().map((address) => String.fromCharCode(...address)) : undefined;
+    const hasVariants = addresses === undefined && answer.length + additional.length > 0;
+    const hasDuplicates = addresses !== undefined && new Set(addresses).size < addresses.length;
+    return { generation, replies: [], targetCount: hasVariants ? variantsPerQuery : 1, addresses, hasDuplicates };
+  }
+
+  /** Picks one of an entry's responses. A response that is used up is removed, so that a new one is built. */
+  #takeReply({ replies }: CacheEntry): CachedReply | undefined {
+    const at = replies.length === 1 ? 0 : Math.floor(this.#dependencies.random.next() * replies.length);
+    const reply = replies[at]!;
+    if (reply.usesLeft-- > 0) return reply;
+    replies[at] = replies.at(-1)!;
+    replies.pop();
+    return undefined;
+  }
+
+  /** Overwrites the answer's addresses with a random selection, using a partial Fisher-Yates shuffle in place. */
+  #drawAddresses(addresses: string[], hasDuplicates: boolean, reply: Buffer, nameEnd: number): void {
+    const { random } = this.#dependencies;
+    const written = hasDuplicates ? new Set<string>() : undefined;
+    let offset = nameEnd + questionTailBytes;
+    for (let at = 0, left = reply.readUInt16BE(answerCountOffset); left > 0; at++) {
+      const other = at + Math.floor(random.next() * (addresses.length - at));
+      const address = addresses[other]!;
+      addresses[other] = addresses[at]!;
+      addresses[at] = address;
+      if (written?.has(address) === true) continue;
+      written?.add(address);
+      offset += recordHeadBytes;
+      for (let byte = 0; byte < address.length; byte++) reply[offset++] = address.charCodeAt(byte);
+      left--;
     }
   }
 
-  /**
-   * Returns the current cache generation, or undefined while caching is disabled. Debug logging disables it, because
-   * every query must then be logged.
-   */
-  #currentGeneration(): number | undefined {
-    return this.#cacheGeneration === undefined || this.#logger.wants?.('debug') !== false
-      ? undefined
-      : this.#cacheGeneration.ofCluster(this.#allowStale);
+  #keyOf(query: Buffer, nameEnd: number): string | undefined {
+    return queryKeyOf(query, nameEnd, !this.#options.disableCompression);
   }
 
-  #currentSecond(): number {
-    return Math.floor(this.#clock.wallMs() / 1000);
+  /** Debug logging disables the cache, because every query must then be logged. */
+  #isEnabled(): boolean {
+    return this.#dependencies.logger.wants?.('debug') === false;
   }
-
-  #remove(key: string): void {
-    const entry = this.#byQuery.get(key);
-    if (entry === undefined) return;
-    this.#size -= key.length;
-    for (const { text } of entry.replies) this.#size -= text.length;
-    this.#byQuery.delete(key);
-  }
-}
-
-/**
- * Returns the cache key, which is the query without its ID. It includes the flags, the name in its exact case, the type
- * and EDNS.
- */
-function keyOf(query: Buffer): string {
-  return query.toString('latin1', idBytes);
 }

@@ -6,7 +6,7 @@ export interface MutableSections {
   answer: ResourceRecord[];
   authority: ResourceRecord[];
   additional: ResourceRecord[];
-  /** Whether the response depends on a resolved host name or on another datacenter's state. */
+  /** Whether the response depends on a host name or on another datacenter's state. */
   usesExternalData?: boolean;
 }
 
@@ -22,6 +22,11 @@ export interface DnsResponse extends MutableSections {
    * Whether the response depends only on this datacenter's replicated state, so it can be cached until that changes.
    */
   isCacheable?: boolean;
+  /**
+   * If the answer consists of randomly chosen addresses of one family, this function lists the address of every
+   * candidate instance. The response cache uses them to choose again for each hit.
+   */
+  candidateAddresses?: () => readonly Uint8Array[];
 }
 
 export function emptyResponse(code: number): DnsResponse {

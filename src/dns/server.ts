@@ -1,10 +1,10 @@
 /** The DNS server, which manages the listeners and the responder for the current options. */
 import { isIPv4 } from 'node:net';
 import type { Clock, Logger, Metrics, Random } from '../interfaces/index.ts';
-import type { CacheGeneration } from '../lib/index.ts';
 import type { DnsOptions } from './options.ts';
 import { messageOf } from './recursion/forwarder.ts';
 import { type Recursor, RecursorClient, resolveRecursors } from './recursion/recursor.ts';
+import type { DnsCacheGeneration } from './response-cache.ts';
 import { Responder } from './responder.ts';
 import { listenTcp } from './transport/tcp-listener.ts';
 import { type Listener, type ListenerDependencies, listenUdp } from './transport/udp-listener.ts';
@@ -20,7 +20,7 @@ export interface DnsAddress {
 export interface DnsServerDependencies extends CatalogDependencies {
   readonly options: DnsOptions;
   /** Determines how long cached responses are valid. If it is omitted, caching is disabled. */
-  readonly cacheGeneration?: Pick<CacheGeneration, 'ofCluster'>;
+  readonly cacheGeneration?: DnsCacheGeneration;
   readonly clock: Clock;
   readonly random: Random;
   /** The logger named `agent.dns`. */

@@ -31,9 +31,12 @@ interface EndpointFields {
   readonly anyMethod?: Handler;
   /**
    * Makes GET responses cacheable (response-cache.ts). The value names the only state that the responses depend on:
-   * `cluster` is the replicated state, and `agent` is the agent's local registrations.
+   * - `cluster`: the replicated state.
+   * - `service`: the service that the path names.
+   * - `service-health`: like `service`, but a client agent can also build the response from its service view.
+   * - `agent`: the agent's local registrations.
    */
-  readonly cacheScope?: 'cluster' | 'agent';
+  readonly cacheScope?: 'cluster' | 'service' | 'service-health' | 'agent';
   /** Restricts the endpoint to requests with matching headers. Other requests get a 404. */
   readonly matchesHeaders?: (headers: IncomingHttpHeaders) => boolean;
   /** Whether `ns` and `X-Consul-Namespace` are ignored instead of rejected. */

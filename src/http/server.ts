@@ -63,8 +63,6 @@ const noSchemas = (): never => {
   throw new Error('an endpoint with a JSON schema needs a compiler for it');
 };
 
-const cachingDisabled: HttpCacheGeneration = { ofCluster: () => undefined, ofAgent: () => undefined };
-
 class FastifyHttpServer implements HttpServer {
   readonly #app: FastifyInstance;
   readonly #dispatch: Dispatcher;
@@ -82,11 +80,7 @@ class FastifyHttpServer implements HttpServer {
       clock,
       logger,
     });
-    const fastPath = new CachingFastPath({
-      ...deps,
-      cacheGeneration: deps.cacheGeneration ?? cachingDisabled,
-      options: api.options,
-    });
+    const fastPath = new CachingFastPath({ ...deps, options: api.options });
     const writer = new ResponseWriter({ ...deps, onDisconnect: connections.onDisconnect });
     const dispatch = new Dispatcher({
       options: api.options,

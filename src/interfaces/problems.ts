@@ -16,6 +16,8 @@ export type ProblemCode =
   | 'no_known_server'
   /** A client agent knows servers, but its requests reach none of them. This problem has no subject. */
   | 'servers_unreachable'
+  /** A client agent serves last known results because no server responds. This problem has no subject. */
+  | 'last_known_results'
   /** The subject of the three certificate problems identifies the certificate. */
   | 'certificate_expired'
   | 'certificate_not_yet_valid'

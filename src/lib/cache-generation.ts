@@ -2,73 +2,122 @@
  * Determines how long a cached response is valid. HTTP and DNS both cache encoded responses by the bytes of the
  * request, and both use this class for invalidation.
  *
- * A response belongs to the generation that was current when its request arrived, and can be reused while that
- * generation is current. A cache must therefore read the generation first, then read the data, and store nothing if the
- * generation has changed meanwhile. Responses that depend on the time, other datacenters or other agents must not be
- * cached, because the generation does not track them. The client's token is part of the cache key, and its permissions
- * are part of the replicated state.
+ * A generation is a period in which the data behind a response does not change. A cache must obtain the generation
+ * first, then read the data, and store nothing if the generation has ended meanwhile. Responses that depend on the
+ * time, other datacenters or other agents must not be cached, because no generation tracks them. The client's token is
+ * part of the cache key, and a change of its permissions ends the generation.
  */
-export class CacheGeneration {
-  readonly #isEnabled: () => boolean;
-  readonly #canServeReads: (allowStale: boolean) => boolean;
-  readonly #aclGeneration: (() => number | undefined) | undefined;
-  #ofCluster = 0;
-  #ofAgent = 0;
 
-  constructor(deps: {
-    /** Whether response caching is enabled. */
-    readonly isEnabled: () => boolean;
-    /** Whether this agent can currently serve a read of the replicated state without an RPC. */
-    readonly canServeReads: (allowStale: boolean) => boolean;
-    /**
-     * Returns a counter that increases whenever ACL permissions may have changed, or undefined while tokens are
-     * resolved by RPC.
-     */
-    readonly aclGeneration?: () => number | undefined;
-  }) {
-    this.#isEnabled = deps.isEnabled;
-    this.#canServeReads = deps.canServeReads;
-    this.#aclGeneration = deps.aclGeneration;
+export interface Generation {
+  /** Whether a response that was built in this generation may be served now. */
+  isCurrent(): boolean;
+  /** The cache calls this for each response that it serves. */
+  onHit?(): void;
+}
+
+/** A read of one service's instances that a client agent may serve from its service view. */
+export interface ViewRead {
+  readonly service: string;
+  readonly token: string;
+  /** The maximum staleness that the read accepts in ms, or Infinity. */
+  readonly maxStaleMs: number;
+}
+
+interface GenerationSources {
+  /** Whether response caching is enabled. */
+  readonly isEnabled: () => boolean;
+  /** Whether this agent can currently serve a read of the replicated state without an RPC. */
+  readonly canServeReads: (allowStale: boolean) => boolean;
+  /**
+   * Returns a counter that increases whenever ACL permissions may have changed, or undefined while tokens are resolved
+   * by RPC.
+   */
+  readonly aclGeneration?: () => number | undefined;
+  /** Returns the generation of one service in the replicated state, or undefined if it cannot be tracked separately. */
+  readonly ofStoredService?: (service: string, usesIndex: boolean) => Generation | undefined;
+  /** Returns the generation of a service in the service view, or undefined if the view does not serve the read. */
+  readonly ofViewedService?: (read: ViewRead) => Generation | undefined;
+}
+
+export class CacheGeneration {
+  readonly #sources: GenerationSources;
+  #clusterChanges = 0;
+  #agentChanges = 0;
+  #settingsChanges = 0;
+
+  constructor(sources: GenerationSources) {
+    this.#sources = sources;
   }
 
   /**
-   * Returns the generation for responses that are built from the replicated state.
+   * Returns the generation for responses that may depend on any part of the replicated state. Like the other methods,
+   * it returns undefined if the response must not be cached.
    * @param allowStale whether the request accepts a follower's data.
-   * @returns undefined while the cache must be neither read nor written.
    */
-  ofCluster(allowStale: boolean): number | undefined {
-    if (!this.#isEnabled() || !this.#canServeReads(allowStale)) return undefined;
-    return this.#withAclGeneration(this.#ofCluster);
+  ofCluster(allowStale: boolean): Generation | undefined {
+    const { canServeReads } = this.#sources;
+    const changes = this.#clusterChanges;
+    return this.#ofLocalData(() => changes === this.#clusterChanges && canServeReads(allowStale));
+  }
+
+  /**
+   * Returns the generation for responses that depend only on one service in the replicated state.
+   * @param read.usesIndex whether the response contains the query index.
+   */
+  ofService(
+    service: string,
+    read: { readonly allowStale: boolean; readonly usesIndex: boolean },
+  ): Generation | undefined {
+    const { isEnabled, canServeReads, ofStoredService } = this.#sources;
+    const { allowStale, usesIndex } = read;
+    if (!isEnabled() || !canServeReads(allowStale)) return undefined;
+    const stored = ofStoredService?.(service, usesIndex);
+    if (stored === undefined) return this.ofCluster(allowStale);
+    return this.#ofLocalData(() => stored.isCurrent() && canServeReads(allowStale));
+  }
+
+  /** Returns the generation for responses that a client agent builds from its service view. */
+  ofView(read: ViewRead): Generation | undefined {
+    const { isEnabled, ofViewedService } = this.#sources;
+    const viewed = isEnabled() ? ofViewedService?.(read) : undefined;
+    if (viewed === undefined) return undefined;
+    const settings = this.#settingsChanges;
+    return {
+      isCurrent: () => settings === this.#settingsChanges && isEnabled() && viewed.isCurrent(),
+      onHit: () => viewed.onHit?.(),
+    };
   }
 
   /** Returns the generation for responses about this agent's local registrations. */
-  ofAgent(): number | undefined {
-    return this.#isEnabled() ? this.#withAclGeneration(this.#ofAgent) : undefined;
+  ofAgent(): Generation | undefined {
+    const changes = this.#agentChanges;
+    return this.#ofLocalData(() => changes === this.#agentChanges);
   }
 
-  /**
-   * Adds the ACL generation to `generation`. Neither counter ever decreases, so the sum changes whenever either one
-   * does.
-   */
-  #withAclGeneration(generation: number): number | undefined {
-    if (this.#aclGeneration === undefined) return generation;
-    const aclGeneration = this.#aclGeneration();
-    return aclGeneration === undefined ? undefined : generation + aclGeneration;
+  /** Returns a generation that also ends when the settings or the permissions in the local ACL tables change. */
+  #ofLocalData(isUnchanged: () => boolean): Generation | undefined {
+    const { isEnabled, aclGeneration } = this.#sources;
+    if (!isEnabled() || !isUnchanged()) return undefined;
+    const acl = aclGeneration?.();
+    if (aclGeneration !== undefined && acl === undefined) return undefined;
+    const settings = this.#settingsChanges;
+    return {
+      isCurrent: () => settings === this.#settingsChanges && isUnchanged() && isEnabled() && acl === aclGeneration?.(),
+    };
   }
 
   /** Call this when the replicated state is written or replaced, or the leader changes. */
   readonly clusterChanged = (): void => {
-    this.#ofCluster++;
+    this.#clusterChanges++;
   };
 
   /** Call this when a local registration or its status changes. */
   readonly agentChanged = (): void => {
-    this.#ofAgent++;
+    this.#agentChanges++;
   };
 
   /** Call this when the config or the tokens change. It invalidates all cached responses. */
   readonly allChanged = (): void => {
-    this.#ofCluster++;
-    this.#ofAgent++;
+    this.#settingsChanges++;
   };
 }

@@ -38,6 +38,8 @@ import { rebalanceDelayMs, ServerList } from './server-list.ts';
  * error.
  */
 const retryPauseFraction = 1 / 16;
+/** The timeout for pinging a server that has open watches, in ms. */
+const watchPingTimeoutMs = 2000;
 /** The prefix of an error returned by a server. */
 const callErrorPrefix = 'rpc error making call: ';
 
@@ -65,6 +67,16 @@ export interface RouterOptions {
 export interface Router {
   /** Sends each call to a server. */
   readonly caller: ServersCaller;
+  /**
+   * Like `caller`, but a failed blocking query is not retried. Caches use it, because the server that receives a retry
+   * may belong to a rebuilt cluster with lower indexes, where the query would block although its result has changed.
+   */
+  readonly watchCaller: ServersCaller;
+  /**
+   * Returns whether every server with an open query of `watchCaller` responds and has a leader. A blocking query alone
+   * cannot distinguish a frozen server from an unchanged result. Never rejects.
+   */
+  pingWatchedServers(): Promise<boolean>;
   /** The known servers, in order of preference. */
   readonly servers: readonly ConsulServer[];
   /** Adds a server or updates its tags and address. Servers of other datacenters are ignored. */
@@ -95,6 +107,7 @@ export function createRouter(options: RouterOptions): Router {
 
 class ClientRouter implements Router {
   readonly caller: ServersCaller;
+  readonly watchCaller: ServersCaller;
   readonly #options: RouterOptions;
   readonly #logger: Logger;
   readonly #managerLogger: Logger;
@@ -102,6 +115,8 @@ class ClientRouter implements Router {
   readonly #limit: RateLimit;
   /** The servers with a liveness ping in flight. */
   readonly #pinging = new Set<string>();
+  /** The number of open queries of `watchCaller` on each server. */
+  readonly #watchCounts = new Map<ConsulServer, number>();
   readonly #stopped = new AbortController();
   #rebalanceTimer: Timer | undefined;
 
@@ -112,6 +127,10 @@ class ClientRouter implements Router {
     this.#list = new ServerList(options.random);
     this.#limit = new RateLimit(options.clock, options.limits);
     this.caller = new ReadCoalescer({ call: (method, request, signal) => this.#call(method, request, signal) });
+    this.watchCaller = {
+      call: (method, request, signal) =>
+        isBlockingRequest(request) ? this.#watch(method, request, signal) : this.caller.call(method, request, signal),
+    };
   }
 
   get servers(): readonly ConsulServer[] {
@@ -148,6 +167,12 @@ class ClientRouter implements Router {
     this.#rebalanceTimer?.cancel();
     this.#list.clear();
     this.#stopped.abort(new CallError('the agent is shutting down'));
+  }
+
+  async pingWatchedServers(): Promise<boolean> {
+    const servers = this.#watchCounts.size > 0 ? [...this.#watchCounts.keys()] : this.#list.all.slice(0, 1);
+    const results = await Promise.all(servers.map((server) => this.#hasLeader(server)));
+    return results.length > 0 && !results.includes(false);
   }
 
   async snapshot(
@@ -209,6 +234,41 @@ class ClientRouter implements Router {
       tried.clear();
       await sleep(clock, random.next() * pauseMsMax, signal);
     }
+  }
+
+  async #watch<M extends ServersCallName>(
+    method: M,
+    request: AnyCallRequest<M>,
+    signal: AbortSignal | undefined,
+  ): Promise<AnyCallReply<M>> {
+    rejectCrashingRequest(method, request);
+    this.#stopped.signal.throwIfAborted();
+    const server = this.#selectServer(new Set());
+    this.#watchCounts.set(server, (this.#watchCounts.get(server) ?? 0) + 1);
+    try {
+      return await this.#attempt(server, method, request, signal);
+    } catch (error) {
+      signal?.throwIfAborted();
+      throw this.#recordFailure(server, method, error);
+    } finally {
+      const count = this.#watchCounts.get(server)! - 1;
+      if (count === 0) this.#watchCounts.delete(server);
+      else this.#watchCounts.set(server, count);
+    }
+  }
+
+  /** Asks a server for its leader. If it fails or has none, later calls prefer another server. */
+  async #hasLeader(server: ConsulServer): Promise<boolean> {
+    const { callServer, datacenter } = this.#options;
+    try {
+      const options = { timeoutMs: watchPingTimeoutMs };
+      if ((await callServer(addressOf(server), 'Status.Leader', { Datacenter: datacenter }, options)) !== '')
+        return true;
+    } catch (error) {
+      this.#managerLogger.debug('pinging server failed', { server: describe(server), error });
+    }
+    this.#list.failed(server.name);
+    return false;
   }
 
   /** Selects a server and consumes a rate limit token. @throws CallError */

@@ -27,6 +27,10 @@ export interface ServerMonitorOptions {
   readonly servers: () => readonly ConsulServer[];
   /** Returns the size of the LAN pool. */
   readonly memberCount: () => number;
+  /** Called after each probe in which a server reported a leader. */
+  readonly onLeader?: () => void;
+  /** Called after each probe in which no server responded. */
+  readonly onUnreachable?: () => void;
 }
 
 interface Probe {
@@ -65,6 +69,8 @@ export class ServerMonitor {
     const probes = await this.#probeServers();
     if (this.#isStopped) return;
     this.#hasLeader = probes.some(({ hasLeader }) => hasLeader);
+    if (this.#hasLeader) this.#options.onLeader?.();
+    else if (probes.every(({ error }) => error !== undefined)) this.#options.onUnreachable?.();
     this.#report(this.#hasLeader ? undefined : diagnose(probes, this.#options.datacenter));
     const intervalMs = this.#hasLeader ? probeIntervalMs : outageProbeIntervalMs;
     const { clock, memberCount } = this.#options;

@@ -298,6 +298,11 @@ export class StateStore {
     return this.#indexed(this.#rows.max('services', 'nodes'), this.#catalog.nodeInfos);
   }
 
+  /** Returns whether a service has an instance. The result has no query index. */
+  hasService(name: string): boolean {
+    return this.#catalog.service(name) !== undefined;
+  }
+
   /** Returns the instances of a service in the catalog format. */
   serviceNodes(name: string, watch?: WatchList): IndexedResult<readonly ServiceNode[]> {
     watch?.push(watchKeys.service(name));

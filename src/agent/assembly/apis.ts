@@ -3,6 +3,7 @@ import { debugConfigSliced } from '../../config/index.ts';
 import { createDnsServer } from '../../dns/index.ts';
 import { createHttpServer } from '../../http/index.ts';
 import { portolanRevision } from '../../lib/index.ts';
+import type { NamedCaller } from '../../model/index.ts';
 import { SystemProcessRunner } from '../../platform/process-runner.ts';
 import { uiDirectory } from '../../platform/ui-directory.ts';
 import { Agent, type AgentHooks } from '../agent.ts';
@@ -75,9 +76,10 @@ export function assembleApis(
     logger: logger.named('http'),
     metrics,
   });
+  const throughView = (caller: NamedCaller): NamedCaller => role.serviceView?.dnsCaller(caller) ?? caller;
   const dns = createDnsServer({
-    caller: role.caller,
-    cachedCaller: cache.asCaller(() => settings.config.dns.cacheMaxAgeMs),
+    caller: throughView(role.caller),
+    cachedCaller: throughView(cache.asCaller(() => settings.config.dns.cacheMaxAgeMs)),
     token: () => tokens.dns,
     options: dnsOptions(config),
     cacheGeneration,

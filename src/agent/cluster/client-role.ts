@@ -93,6 +93,9 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
   };
   return {
     caller: router.caller,
+    watchCaller: router.watchCaller,
+    serviceView: undefined,
+    serviceGeneration: () => undefined,
     snapshots,
     hasLeader: () => monitor.hasLeader,
     servesReadsLocally: () => false,

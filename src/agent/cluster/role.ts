@@ -4,12 +4,20 @@
  */
 import type { MemberEvent } from '../../gossip/index.ts';
 import type { AgentSelf } from '../../http/index.ts';
+import type { Generation } from '../../lib/index.ts';
 import type { NamedCaller } from '../../model/index.ts';
 import type { Authorizer, Snapshots } from '../../server/index.ts';
+import type { ServiceView } from '../service-view/service-view.ts';
 import type { PoolKind } from './gossip-pool.ts';
 
 export interface ClusterRole {
   readonly caller: NamedCaller;
+  /** The caller for the agent cache. It bypasses the service view and reports every failure of a blocking query. */
+  readonly watchCaller: NamedCaller;
+  /** A client's local view of the services that it looks up. A server has none, because it has the whole state. */
+  readonly serviceView: ServiceView | undefined;
+  /** Returns the cache generation of one service in this agent's copy of the replicated state, if it has one. */
+  serviceGeneration(service: string, usesIndex: boolean): Generation | undefined;
   readonly snapshots: Snapshots;
   /** Whether this agent knows a leader of its datacenter. On a client, the value can be a few seconds old. */
   hasLeader(): boolean;

@@ -49,6 +49,7 @@ import type { Membership } from './membership.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
 import { type LogBacking, openRaftBacking } from './raft-backing.ts';
 import type { ClusterRole } from './role.ts';
+import { ServiceGenerations } from './service-generations.ts';
 import { WanMap } from './wan-map.ts';
 
 interface ServerRoleOptions {
@@ -97,6 +98,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
   const { config, nodeId, address, clock, random, logger, metrics, streams, tls } = options;
   const { datacenter, ports } = config;
   const store = new StateStore(options.onClusterChange);
+  const serviceGenerations = new ServiceGenerations(store);
   const rpc = createOutgoingRpc(config, { clock, streams, tls: tls.client });
   const wan = new WanMap({ pool: () => options.membership()?.wan, datacenter, random });
   const localAddress = hostPort(address, options.advertisePort);
@@ -236,6 +238,9 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
 
   return {
     caller: server.caller,
+    watchCaller: server.caller,
+    serviceView: undefined,
+    serviceGeneration: (service, usesIndex) => serviceGenerations.of(service, usesIndex),
     snapshots: server.snapshots,
     hasLeader: () => backing.log.leaderAddress !== '',
     servesReadsLocally: (allowStale) => server.servesReads(allowStale),

@@ -465,9 +465,9 @@ export class AntiEntropy {
     // The checks are sent with the service, so that it never appears in the catalog without them.
     const checks = [...state.checkIdsOf(id)]
       .map((checkId) => state.checks.get(checkId)!)
-      .filter((entry) => !entry.inSync && this.#tokenOf(entry) === this.#tokenOf(local))
+      .filter((entry) => !entry.inSync && this.tokenOf(entry) === this.tokenOf(local))
       .map((entry) => entry.check);
-    const token = this.#tokenOf(local);
+    const token = this.tokenOf(local);
     const rejection = await this.#attempt(() => this.#register({ Service: service, Checks: checks }, token));
     state.markServiceInSync(id, service);
     // If the service was rejected as invalid, its checks stay unsynced and are sent separately later, because the
@@ -492,7 +492,7 @@ export class AntiEntropy {
     // A check is skipped while its service is unsynced, which happens if the service was registered during this round.
     // The next round sends both.
     if (state.services.get(check.ServiceID)?.inSync === false) return;
-    const token = this.#tokenOf(local);
+    const token = this.tokenOf(local);
     // The check is sent without its service, because the service's tags may have been overridden in the catalog.
     const rejection = await this.#attempt(() => this.#register({ Checks: [check] }, token));
     if (rejection?.message.includes(missingService) === true && state.services.get(check.ServiceID)?.inSync === true) {
@@ -534,7 +534,7 @@ export class AntiEntropy {
       });
       return rejection !== undefined && /Unknown (?:service|check)/.test(rejection.message) ? undefined : rejection;
     };
-    const token = this.#tokenOf(removal);
+    const token = this.tokenOf(removal);
     const agentToken = this.#agentToken();
     const rejection = await deregisterWith(token);
     const isRemoved =
@@ -621,7 +621,7 @@ export class AntiEntropy {
   }
 
   /** Returns the registration's token, or the agent's default token for its origin. */
-  #tokenOf({ token, origin }: { readonly token: string; readonly origin: Origin }): string {
+  tokenOf({ token, origin }: { readonly token: string; readonly origin: Origin }): string {
     return token || ((origin === 'file' ? this.#acl?.files() : this.#acl?.user()) ?? '');
   }
 

@@ -55,6 +55,12 @@ export type LocalStateEvent =
   | { readonly kind: 'registered' | 'moved' | 'gone'; readonly service: NodeService }
   | { readonly kind: 'turned'; readonly check: HealthCheck; readonly before: HealthCheck };
 
+/**
+ * @param serviceId the changed service or the service of the changed check, or "" for a node check.
+ * @param needsSync whether anti-entropy must send the change to the servers now.
+ */
+type ChangeListener = (serviceId: string, needsSync: boolean) => void;
+
 export class LocalState {
   readonly #clock: Clock;
   readonly #random: Random;
@@ -76,7 +82,7 @@ export class LocalState {
   readonly dirtyChecks = new Set<string>();
   readonly removedServices = new Map<string, Removal>();
   readonly removedChecks = new Map<string, Removal>();
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<ChangeListener>();
   readonly #listenersOf = new Map<string, Set<() => void>>();
   readonly #onDirty: () => void;
   readonly #onEvent: (change: LocalStateEvent) => void;
@@ -143,7 +149,7 @@ export class LocalState {
   }
 
   /** Calls back after every change, until the returned function is called. */
-  onChange(callback: () => void): () => void {
+  onChange(callback: ChangeListener): () => void {
     this.#listeners.add(callback);
     return () => this.#listeners.delete(callback);
   }
@@ -348,7 +354,7 @@ export class LocalState {
 
   /** @param serviceId "" for the node */
   #changed(dirty: boolean, serviceId: string): void {
-    for (const listener of [...this.#listeners]) listener();
+    for (const listener of [...this.#listeners]) listener(serviceId, dirty);
     this.#notifyServiceListeners(serviceId);
     if (dirty) this.#onDirty();
   }

@@ -11,9 +11,10 @@ import {
   type Calls,
   type NamedCaller,
   type QueryMeta,
+  type QueryOptions,
   queryNotFound,
 } from '../../model/index.ts';
-import type { DnsOptions } from '../options.ts';
+import { type DnsOptions, staleLimitMs } from '../options.ts';
 
 /** Results that are staler than this are counted in the `dns.stale_queries` metric. */
 const staleCountedMs = 5000;
@@ -36,12 +37,16 @@ export class Catalog {
   readonly #dependencies: CatalogDependencies;
   readonly #allowStale: boolean;
   readonly #maxStaleNs: number;
+  /** Tells a client's service view which results are too stale. It is empty without a limit. */
+  readonly #staleLimit: Pick<QueryOptions, 'MaxStaleDuration'>;
   readonly #cached: NamedCaller;
 
   constructor(dependencies: CatalogDependencies, options: DnsOptions) {
     this.#dependencies = dependencies;
     this.#allowStale = options.allowStale;
     this.#maxStaleNs = options.maxStaleMs * 1e6;
+    const isLimited = options.allowStale && staleLimitMs(options) < Infinity;
+    this.#staleLimit = isLimited ? { MaxStaleDuration: Math.max(1, Math.round(this.#maxStaleNs)) } : {};
     this.#cached = (options.useCache ? dependencies.cachedCaller : undefined) ?? dependencies.caller;
   }
 
@@ -131,7 +136,7 @@ export class Catalog {
   }
 
   async #read<M extends Reads>(caller: NamedCaller, method: M, request: CallRequest<M>): Promise<CallReply<M>> {
-    const reply = await caller.call(method, request);
+    const reply = await caller.call(method, { ...request, ...this.#staleLimit });
     const { LastContact } = reply;
     if (!this.#allowStale || LastContact === 0) return reply;
     if (LastContact > this.#maxStaleNs) {

@@ -46,6 +46,9 @@ const resolvedRecordsMax = 5;
 /** The maximum number of host names resolved for one SRV response. Further targets are returned without addresses. */
 const resolutionsMax = 64;
 
+/** The largest service whose addresses the response cache keeps. For a larger one it keeps several responses. */
+const candidatesMax = 1024;
+
 /** The client's question, or an internal lookup of a CNAME target. */
 interface Question extends LimitedQuestion {
   /** The client's original query. */
@@ -221,7 +224,13 @@ export class ConsulZone {
         question.edns !== null && found.length === 0 && (await this.#emptyNonTerminals.ofService(datacenter, lookup));
       return isBranch ? emptyResponse(responseCode.NOERROR) : this.#authority.notFound(responseCode.NXDOMAIN);
     }
-    return await this.#respondWithInstances(question, drawn, ttl, transport, depth);
+    const response = await this.#respondWithInstances(question, drawn, ttl, transport, depth);
+    if (isAddress(question.type) && found.length <= candidatesMax) {
+      const { onlyPassing } = this.#options;
+      response.candidateAddresses = () =>
+        addressesOf(this.#instances.draw(found, onlyPassing, question.type, ttl, settings, this.#random) ?? []);
+    }
+    return response;
   }
 
   /**
@@ -309,7 +318,7 @@ export class ConsulZone {
     let hostName: HostName | null = null;
     let instances = 0;
     for (const instance of prepared) {
-      const target = targetFor(instance, question.name);
+      const target = targetFor(instance, question.name, into);
       if (target.kind === 'hostName') {
         hostName ??= target;
         continue;
@@ -338,7 +347,7 @@ export class ConsulZone {
     for (const instance of prepared) {
       if (seen.has(instance.srvKey)) continue;
       seen.add(instance.srvKey);
-      const target = targetFor(instance, question.name);
+      const target = targetFor(instance, question.name, into);
       if (target.kind === 'address') {
         into.answer.push(...target.answer);
         into.additional.push(...target.additional);
@@ -429,8 +438,16 @@ function hostOf(client: string): string {
   return client.replace(/:\d+$/, '').replace(/^::ffff:(?=\d+\.)/i, '');
 }
 
-function targetFor({ target }: Instance, questionName: Name): Instance['target'] {
-  return target.kind === 'hostName' && target.self !== null && target.name.text === questionName.text
-    ? target.self
-    : target;
+function addressesOf(instances: Iterable<Instance>): Uint8Array[] {
+  return [...instances].flatMap(({ target }) =>
+    target.kind === 'address' ? target.answer.map(({ head }) => head) : [],
+  );
+}
+
+/** Returns the node's address for an instance whose host name is the queried name, because a CNAME would be a loop. */
+function targetFor({ target }: Instance, questionName: Name, into: MutableSections): Instance['target'] {
+  if (target.kind !== 'hostName' || target.self === null) return target;
+  // The result depends on the letter case of the query, which is not part of the cache key.
+  if (target.name.text.toLowerCase() === questionName.text.toLowerCase()) into.usesExternalData = true;
+  return target.name.text === questionName.text ? target.self : target;
 }

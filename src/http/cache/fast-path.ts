@@ -15,7 +15,14 @@ import type { ApiRequest } from '../request.ts';
 import { singleWriteBytesMax } from '../response.ts';
 import type { FastPath } from './fast-path-interface.ts';
 import { type Waiter, type Flight, QueryCoalescer } from './query-coalescer.ts';
-import { isOnlyInputSoFar, matchesParsed, mayBeSingleGet, type RawRequest, singleGetText } from './raw-request.ts';
+import {
+  isOnlyInputSoFar,
+  matchesParsed,
+  mayBeSingleGet,
+  type RawRequest,
+  requestKeyOf,
+  singleGetText,
+} from './raw-request.ts';
 import { serializeResponse } from './raw-response.ts';
 import { type CacheableRequest, type CacheEntry, ResponseCache } from './response-cache.ts';
 
@@ -46,7 +53,7 @@ export class CachingFastPath implements FastPath {
   ) {
     const { clock, metrics } = deps;
     const cache = new ResponseCache(deps);
-    this.#deps = { cache, coalescer: new QueryCoalescer({ cache, clock }), clock, metrics };
+    this.#deps = { cache, coalescer: new QueryCoalescer(clock), clock, metrics };
     this.#batch = new WriteBatch(this.#deps);
   }
 
@@ -57,15 +64,15 @@ export class CachingFastPath implements FastPath {
   onRequest(exchange: Exchange, request: ApiRequest): ResponseObserver | null {
     const { incoming, response, method, endpoint } = exchange;
     const { cache, coalescer: queries } = this.#deps;
-    const kind = endpoint?.cacheScope;
-    if (kind === undefined || method !== 'GET') return null;
+    const scope = endpoint?.cacheScope;
+    if (scope === undefined || method !== 'GET') return null;
     const rawRequest = cache.rawRequestOf(incoming);
     if (rawRequest === undefined) {
-      if (cache.generation(kind) !== undefined) this.#attach(exchange);
+      if (cache.mayCache(scope, request)) this.#attach(exchange);
       return null;
     }
     request.waitedMs = rawRequest.waitedMs;
-    const cacheable = cache.begin(rawRequest, kind, request, incoming.headers);
+    const cacheable = cache.begin(rawRequest, scope, request, incoming.headers);
     if (cacheable === null) return null;
     queries.begin(cacheable, response);
     return new ResponseSharer(cacheable, this.#deps);
@@ -130,7 +137,7 @@ class ResponseSharer implements ResponseObserver {
     if (serialized !== null) cache.store(request, serialized, metric);
     const waitsMs = queries.respond(request, serialized);
     for (const waitedMs of waitsMs) metrics.sample(metric, waitedMs);
-    if (waitsMs.length > 0) metrics.count(queryCounter, waitsMs.length);
+    if (waitsMs.length > 0 && request.isServerQuery) metrics.count(queryCounter, waitsMs.length);
   }
 }
 
@@ -159,7 +166,7 @@ class WriteBatch {
     const tookMs = clock.monotonicMs() - this.#startedMs;
     let queries = 0;
     for (const { line: connection, answer: entry } of ready) {
-      if (entry.kind === 'cluster') queries++;
+      if (entry.isServerQuery) queries++;
       metrics.sample(entry.metric, tookMs);
       connection.hasQueuedResponse = false;
       connection.respond(cache.bytesOf(entry));
@@ -235,12 +242,13 @@ class FastPathConnection implements Waiter {
     // Pipelined requests must be handled in order, so the waiting request goes to the parser first.
     if (waitingRequest !== undefined) this.passToParser(waitingRequest);
     else if (mayBeSingleGet(chunk) && this.#isIdle()) {
-      const cached = this.#cache.find(chunk);
+      const key = requestKeyOf(chunk.toString('latin1'));
+      const cached = this.#cache.find(key);
       if (cached !== undefined) {
         this.#batch.push(this, cached);
         return;
       }
-      if (!this.hasQueuedResponse && this.#coalescer.join(this, chunk)) return;
+      if (!this.hasQueuedResponse && this.#coalescer.join(this, key)) return;
     }
     const text = singleGetText(chunk);
     this.#parseNext(chunk, text === null ? null : { bytes: chunk, text, waitedMs: 0, wasWaiter: false });

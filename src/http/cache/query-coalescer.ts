@@ -9,9 +9,10 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../interfaces/index.ts';
+import type { Generation } from '../../lib/index.ts';
 import type { RawRequest } from './raw-request.ts';
 import type { RawResponse } from './raw-response.ts';
-import type { CacheableRequest, ResponseCache } from './response-cache.ts';
+import type { CacheableRequest } from './response-cache.ts';
 
 /** A connection whose request can wait for the response to an identical request. */
 export interface Waiter {
@@ -30,16 +31,18 @@ export interface Waiter {
 
 /** A blocking query in progress whose response is shared with its waiters. */
 export class Flight {
+  readonly key: string;
   readonly rawRequest: RawRequest;
   readonly waitMs: number;
   /** The cache generation when the query started. */
-  readonly generation: number;
+  readonly generation: Generation;
   /** When the leader's client began to wait (monotonic ms). */
   readonly sinceMs: number;
   /** The time at which each waiter began to wait, in arrival order. */
   readonly waiters = new Map<Waiter, number>();
 
-  constructor({ rawRequest, waitMs, generation }: CacheableRequest, sinceMs: number) {
+  constructor({ key, rawRequest, waitMs, generation }: CacheableRequest, sinceMs: number) {
+    this.key = key;
     this.rawRequest = rawRequest;
     this.waitMs = waitMs;
     this.generation = generation;
@@ -48,30 +51,29 @@ export class Flight {
 }
 
 export class QueryCoalescer {
-  readonly #cache: Pick<ResponseCache, 'generation'>;
   readonly #clock: Clock;
-  /** The flights that still accept waiters, by request text. */
+  /** The flights that still accept waiters, by request key. */
   readonly #open = new Map<string, Flight>();
   readonly #flightsByRequest = new WeakMap<CacheableRequest, Flight>();
   /** The flights that have no response yet. */
   readonly #flights = new Set<Flight>();
   #ended = false;
 
-  constructor(deps: { readonly cache: Pick<ResponseCache, 'generation'>; readonly clock: Clock }) {
-    this.#cache = deps.cache;
-    this.#clock = deps.clock;
+  constructor(clock: Clock) {
+    this.#clock = clock;
   }
 
   /** Opens a flight for a blocking query that is about to run. */
   begin(request: CacheableRequest, response: ServerResponse): void {
-    const { text, waitedMs, wasWaiter } = request.rawRequest;
-    if (request.index === 0 || request.kind !== 'cluster') return;
+    const { key } = request;
+    const { waitedMs, wasWaiter } = request.rawRequest;
+    if (request.index === 0 || request.scope === 'agent') return;
     // No new flight is opened if an identical request already has one in the same cache generation. A former waiter is
     // the exception. It opens a new flight for the waiters left over from its old one, because they time out before the
     // newer requests do.
-    if (!wasWaiter && this.#open.get(text)?.generation === request.generation) return;
+    if (!wasWaiter && this.#open.get(key)?.generation.isCurrent() === true) return;
     const flight = new Flight(request, this.#clock.monotonicMs() - waitedMs);
-    this.#open.set(text, flight);
+    this.#open.set(key, flight);
     this.#flightsByRequest.set(request, flight);
     this.#flights.add(flight);
     // If the leader's client disconnects, a waiter takes over. The `close` event also fires after a normal response, in
@@ -80,12 +82,11 @@ export class QueryCoalescer {
   }
 
   /** Adds a waiter to the open flight of an identical request. Returns false if there is none. */
-  join(waiter: Waiter, bytes: Buffer): boolean {
-    if (this.#open.size === 0) return false;
-    const flight = this.#open.get(bytes.toString('latin1'));
+  join(waiter: Waiter, key: string): boolean {
+    const flight = this.#open.get(key);
     // A flight from an older cache generation cannot be joined, because its response may predate a write that this
     // client has seen, or the token may have been deleted since.
-    if (flight === undefined || flight.generation !== this.#cache.generation('cluster')) return false;
+    if (flight === undefined || !flight.generation.isCurrent()) return false;
     this.#addWaiter(flight, waiter, this.#clock.monotonicMs());
     return true;
   }
@@ -109,8 +110,8 @@ export class QueryCoalescer {
   close(request: CacheableRequest): void {
     const flight = this.#flightsByRequest.get(request);
     if (flight === undefined) return;
-    const { text } = flight.rawRequest;
-    if (this.#open.get(text) === flight) this.#open.delete(text);
+    const { key } = flight;
+    if (this.#open.get(key) === flight) this.#open.delete(key);
   }
 
   /**
@@ -162,7 +163,7 @@ export class QueryCoalescer {
       } else rest.push([waiter, sinceMs]);
     }
     flight.waiters.clear();
-    const { text } = flight.rawRequest;
+    const { key } = flight;
     let next: Flight | undefined;
     for (const [waiter, sinceMs] of rest) {
       if (next !== undefined) {
@@ -170,9 +171,9 @@ export class QueryCoalescer {
         continue;
       }
       // The first remaining waiter runs its request, which opens a flight for the others.
-      const before = this.#open.get(text);
+      const before = this.#open.get(key);
       waiter.passToParser(this.#rawRequestOf(flight, sinceMs));
-      const opened = this.#open.get(text);
+      const opened = this.#open.get(key);
       if (opened !== before) next = opened;
     }
     return waitsMs;

@@ -42,6 +42,38 @@ export function singleGetText(chunk: Buffer): string | null {
   return singleGetPattern.test(text) ? text : null;
 }
 
+/** The headers that tracing libraries and proxies add with a different value in each request. The agent ignores them. */
+const tracingHeaders = [
+  'b3',
+  'baggage',
+  'elastic-apm-traceparent',
+  'newrelic',
+  'ot-tracer-[a-z]+',
+  'request-id',
+  'sentry-trace',
+  'sw8',
+  'traceparent',
+  'tracestate',
+  'uber-trace-id',
+  'x-amzn-trace-id',
+  'x-b3-[a-z]+',
+  'x-cloud-trace-context',
+  'x-correlation-id',
+  'x-datadog-[a-z-]+',
+  'x-request-id',
+  'x-trace-id',
+];
+/** Matches a complete, valid tracing header. The lookbehind excludes text after the empty line that ends a request. */
+const tracingHeaderPattern = new RegExp(`(?<!\\n)\\r\\n(?:${tracingHeaders.join('|')}):[\\t -~]*(?=\\r\\n)`, 'gi');
+
+/**
+ * Returns the key under which identical requests share a response, which is their text without tracing headers. Only
+ * valid header lines are removed, so a text with the key of a single GET is a single GET too.
+ */
+export function requestKeyOf(text: string): string {
+  return text.replace(tracingHeaderPattern, '');
+}
+
 /** Headers that announce a body or a switch to another protocol. */
 const bodyOrUpgradeHeaders = ['content-length', 'transfer-encoding', 'upgrade'] as const;
 

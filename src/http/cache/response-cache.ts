@@ -1,17 +1,17 @@
 /**
- * Caches response bytes by the exact bytes of a GET, so that repeated requests skip the parser and the handler.
+ * Caches response bytes by the bytes of a GET, so that repeated requests skip the parser and the handler.
  * lib/cache-generation.ts decides how long an entry is valid. A response is cacheable only if its endpoint opts in and
  * the request uses only the query parameters listed below. The client's address is not part of the key.
  */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Clock, Logger } from '../../interfaces/index.ts';
-import type { CacheGeneration } from '../../lib/index.ts';
+import { BoundedMap, type CacheGeneration, type Generation } from '../../lib/index.ts';
 import type { Endpoint } from '../endpoint.ts';
 import type { HttpOptions } from '../options.ts';
 import { isBrowser } from '../origin-policy.ts';
 import { parseIndex, parseWaitMs } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
-import type { RawRequest } from './raw-request.ts';
+import { type RawRequest, requestKeyOf } from './raw-request.ts';
 import { httpDate, type RawResponse } from './raw-response.ts';
 
 /**
@@ -44,14 +44,19 @@ const responseBytesMax = 256 * 1024;
 /** The total size limit of all cached requests and responses, in bytes. */
 const bytesMax = 16 * 1024 * 1024;
 
-export type HttpCacheGeneration = Pick<CacheGeneration, 'ofCluster' | 'ofAgent'>;
+export type HttpCacheGeneration = Pick<CacheGeneration, 'ofCluster' | 'ofService' | 'ofView' | 'ofAgent'>;
+type CacheScope = NonNullable<Endpoint['cacheScope']>;
 
 /** A request whose response can be reused for identical requests. */
 export interface CacheableRequest {
+  /** See {@link requestKeyOf}. */
+  readonly key: string;
   readonly rawRequest: RawRequest;
-  readonly kind: NonNullable<Endpoint['cacheScope']>;
+  readonly scope: CacheScope;
   /** The cache generation when the request arrived. */
-  readonly generation: number;
+  readonly generation: Generation;
+  /** Whether the response replaces a query of this agent's replicated state, which the `rpc.query` metric counts. */
+  readonly isServerQuery: boolean;
   readonly settings: HttpOptions;
   /** The `index` of a blocking query, or 0 if the request does not block. */
   readonly index: number;
@@ -59,10 +64,7 @@ export interface CacheableRequest {
   readonly waitMs: number;
 }
 
-export interface CacheEntry {
-  readonly kind: CacheableRequest['kind'];
-  readonly generation: number;
-  readonly settings: HttpOptions;
+export interface CacheEntry extends Pick<CacheableRequest, 'generation' | 'isServerQuery' | 'settings'> {
   readonly metric: readonly string[];
   bytes: Buffer;
   /** The offset of the `Date` value in `bytes`. */
@@ -72,18 +74,16 @@ export interface CacheEntry {
 }
 
 export class ResponseCache {
-  readonly #cacheGeneration: HttpCacheGeneration;
+  readonly #cacheGeneration: HttpCacheGeneration | undefined;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: () => HttpOptions;
-  readonly #byRequest = new Map<string, CacheEntry>();
-  #size = 0;
-  /** The generation of the newest entry of each kind. */
-  #generations = { cluster: 0, agent: 0 };
+  readonly #entries = new BoundedMap<CacheEntry>({ entriesMax, bytesMax });
   readonly #rawRequests = new WeakMap<IncomingMessage, RawRequest>();
 
   constructor(deps: {
-    readonly cacheGeneration: HttpCacheGeneration;
+    /** If this is omitted, caching is disabled. */
+    readonly cacheGeneration?: HttpCacheGeneration;
     readonly clock: Clock;
     readonly logger: Logger;
     readonly options: () => HttpOptions;
@@ -94,24 +94,46 @@ export class ResponseCache {
     this.#options = deps.options;
   }
 
-  /**
-   * Returns the current cache generation, or undefined while caching is disabled. For example, caching is disabled at
-   * debug level, where every request must be logged.
-   */
-  generation(kind: CacheableRequest['kind']): number | undefined {
-    if (this.#logger.wants?.('debug') !== false) return undefined;
-    return kind === 'cluster' ? this.#cacheGeneration.ofCluster(false) : this.#cacheGeneration.ofAgent();
+  /** Returns whether this agent currently caches responses to requests like this one. */
+  mayCache(scope: CacheScope, request: ApiRequest): boolean {
+    return (this.#localGeneration(scope, request) ?? this.#viewGeneration(scope, request)) !== undefined;
   }
 
-  /** Returns the valid entry for exactly these request bytes, if there is one. */
-  find(request: Buffer): CacheEntry | undefined {
-    if (this.#byRequest.size === 0) return undefined;
-    const found = this.#byRequest.get(request.toString('latin1'));
-    return found !== undefined && this.#isValid(found) ? found : undefined;
+  /** Returns the valid entry for a request key, if there is one. The caller must serve it. */
+  find(key: string): CacheEntry | undefined {
+    const found = this.#entries.get(key);
+    if (found === undefined || !this.#isValid(found)) return undefined;
+    found.generation.onHit?.();
+    return found;
   }
 
-  #isValid({ kind, generation, settings }: Pick<CacheableRequest, 'kind' | 'generation' | 'settings'>): boolean {
-    return generation === this.generation(kind) && settings === this.#options();
+  /** Caching is disabled at debug level, where every request must be logged. */
+  get #generations(): HttpCacheGeneration | undefined {
+    return this.#logger.wants?.('debug') === false ? this.#cacheGeneration : undefined;
+  }
+
+  /** Returns the generation of a response that is built from this agent's own state. */
+  #localGeneration(scope: CacheScope, request: ApiRequest): Generation | undefined {
+    const generations = this.#generations;
+    if (scope === 'agent') return generations?.ofAgent();
+    // A follower's responses are not cached, because their `X-Consul-LastContact` header changes constantly.
+    if (scope === 'cluster') return generations?.ofCluster(false);
+    return generations?.ofService(request.name, { allowStale: false, usesIndex: true });
+  }
+
+  /** Returns the generation of a response that a client agent builds from its service view. */
+  #viewGeneration(scope: CacheScope, request: ApiRequest): Generation | undefined {
+    const { query } = request;
+    if (scope !== 'service-health' || query.has('filter') || query.has('node-meta')) return undefined;
+    const { discoveryMaxStaleMs } = this.#options();
+    const maxStaleMs = query.has('stale') ? Infinity : discoveryMaxStaleMs;
+    return maxStaleMs > 0
+      ? this.#generations?.ofView({ service: request.name, token: request.token, maxStaleMs })
+      : undefined;
+  }
+
+  #isValid({ generation, settings }: Pick<CacheableRequest, 'generation' | 'settings'>): boolean {
+    return settings === this.#options() && this.#generations !== undefined && generation.isCurrent();
   }
 
   /** Returns the response bytes with a current `Date` header. */
@@ -119,7 +141,7 @@ export class ResponseCache {
     const second = Math.floor(this.#clock.wallMs() / 1000);
     if (answer.second !== second) {
       // Copy the buffer, because the old one may still be queued for slow clients.
-      answer.bytes = Buffer.from(answer.bytes);
+      answer.bytes = unpooledCopy(answer.bytes);
       answer.bytes.write(httpDate(second), answer.dateOffset, 'latin1');
       answer.second = second;
     }
@@ -138,18 +160,21 @@ export class ResponseCache {
   /** Called before the handler runs. Returns null if the request is not cacheable. */
   begin(
     rawRequest: RawRequest,
-    kind: CacheableRequest['kind'],
+    scope: CacheScope,
     request: ApiRequest,
     headers: IncomingHttpHeaders,
   ): CacheableRequest | null {
-    const generation = this.generation(kind);
+    const local = this.#localGeneration(scope, request);
+    const generation = local ?? this.#viewGeneration(scope, request);
     if (generation === undefined || isBrowser(headers)) return null;
     const { connection } = headers;
     if (connection !== undefined && connection.toLowerCase() !== 'keep-alive') return null;
     const { query } = request;
     const settings = this.#options();
     const { datacenter, defaultQueryTimeMs, maxQueryTimeMs } = settings;
-    const noWait = { rawRequest, kind, generation, settings, index: 0, waitMs: 0 };
+    const key = requestKeyOf(rawRequest.text);
+    const isServerQuery = local !== undefined && scope !== 'agent';
+    const noWait = { key, rawRequest, scope, generation, isServerQuery, settings, index: 0, waitMs: 0 };
     if (query.isEmpty) return noWait;
     if (!query.names.every((name) => cacheableParameters.has(name))) return null;
     if (query.has('dc') && query.get('dc') !== datacenter) return null;
@@ -170,33 +195,23 @@ export class ResponseCache {
 
   /** Stores a response, unless it is already stale or is the timeout response of a blocking query. */
   store(request: CacheableRequest, answer: RawResponse, metric: readonly string[]): void {
-    const { rawRequest, kind, generation, settings, index } = request;
+    const { key, generation, isServerQuery, settings, index } = request;
     if (!this.shouldStore(request, answer.status, answer.bytes) || (index > 0 && answer.index <= index)) return;
-    if (this.#generations[kind] !== generation) {
-      // The generation has changed, so most entries are stale. The rest are cheap to rebuild, so the whole cache is
-      // cleared.
-      this.clear();
-      this.#generations[kind] = generation;
-    }
-    const { bytes, dateOffset, second } = answer;
-    this.#remove(rawRequest.text);
-    this.#byRequest.set(rawRequest.text, { kind, generation, settings, metric, bytes, dateOffset, second });
-    this.#size += rawRequest.text.length + bytes.length;
-    while (this.#size > bytesMax || this.#byRequest.size > entriesMax) {
-      const [oldest = ''] = this.#byRequest.keys();
-      this.#remove(oldest);
-    }
+    const { dateOffset, second } = answer;
+    const bytes = unpooledCopy(answer.bytes);
+    this.#entries.sweep((entry) => !this.#isValid(entry));
+    const entry = { generation, isServerQuery, settings, metric, bytes, dateOffset, second };
+    this.#entries.set(key, entry, key.length + bytes.length);
   }
 
   clear(): void {
-    this.#byRequest.clear();
-    this.#size = 0;
+    this.#entries.clear();
   }
+}
 
-  #remove(text: string): void {
-    const entry = this.#byRequest.get(text);
-    if (entry === undefined) return;
-    this.#byRequest.delete(text);
-    this.#size -= text.length + entry.bytes.length;
-  }
+/** Copies bytes that are kept for long. A slice of Node's shared pool would keep the whole pool in memory. */
+function unpooledCopy(bytes: Buffer): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
 }

@@ -34,7 +34,7 @@ export function healthEndpoints(api: EndpointContext): readonly Endpoint[] {
     get('/v1/health/node/', (request) => nodeChecks(api, request)),
     get('/v1/health/checks/', (request) => serviceChecks(api, request)),
     get('/v1/health/state/', (request) => checksInState(api, request)),
-    get('/v1/health/service/', (request) => serviceNodes(api, request, {})),
+    { ...get('/v1/health/service/', (request) => serviceNodes(api, request, {})), cacheScope: 'service-health' },
     get('/v1/health/connect/', (request) => serviceNodes(api, request, { Connect: true })),
     get('/v1/health/ingress/', (request) => serviceNodes(api, request, { Ingress: true })),
   ];
@@ -80,12 +80,14 @@ async function serviceNodes(
   const options = parseReadOptions(request, api.options());
   const filters = serviceRequest(api, request, kind);
   const passing = parsePassing(request);
+  // A client's service view needs the limit to decide whether its result is recent enough.
+  const staleLimit = options.maxStaleMs > 0 ? { MaxStaleDuration: Math.ceil(options.maxStaleMs * 1e6) } : {};
   const signal = readSignal(request, options);
   const { reply, consistency, headers } = await readMaybeCached(
     api,
     options,
     'Health.ServiceNodes',
-    (query) => ({ ...query, ...filters }),
+    (query) => ({ ...query, ...filters, ...staleLimit }),
     signal,
   );
   const wanted = passing ? await passingOnly(api.clock, reply.Nodes) : reply.Nodes;

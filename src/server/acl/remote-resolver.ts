@@ -43,6 +43,12 @@ export interface RemoteResolver {
    * @throws CallError `ACL not found`, `Permission denied…`.
    */
   resolveToken(secret: string): Promise<Authorizer | null>;
+  /**
+   * Like {@link resolveToken}, but also returns the token's expiry (Unix time in ms, or infinity), and never substitutes
+   * the permissions of the down policy.
+   * @throws CallError also if no server responds and the token is not cached.
+   */
+  resolveWithExpiry(secret: string): Promise<{ readonly authorizer: Authorizer | null; readonly expiresAtMs: number }>;
   /** Returns the token's accessor ID for logging, or "" if it cannot be determined. */
   accessorOf(secret: string): Promise<string>;
 }
@@ -126,21 +132,40 @@ class Resolver implements RemoteResolver {
   }
 
   async resolveToken(secret: string): Promise<Authorizer | null> {
-    if (!this.#settings.enabled || this.#isDisabled()) return null;
+    let token: string | undefined;
+    try {
+      token = await this.#load(secret);
+    } catch (error) {
+      if (isTokenRejection(error)) throw error;
+      return this.#downPolicyAuthorizer();
+    }
+    return token === undefined ? null : this.#authorizerOf(token);
+  }
+
+  async resolveWithExpiry(secret: string): ReturnType<RemoteResolver['resolveWithExpiry']> {
+    const token = await this.#load(secret);
+    if (token === undefined) return { authorizer: null, expiresAtMs: Number.POSITIVE_INFINITY };
+    return { authorizer: this.#authorizerOf(token), expiresAtMs: expiryMs(this.#tokens.get(token)!) };
+  }
+
+  /**
+   * Ensures that a token is cached.
+   * @returns its key in the cache, or undefined if ACLs are disabled.
+   * @throws CallError if the token is rejected, or no server responds and the down policy does not extend the cache.
+   */
+  async #load(secret: string): Promise<string | undefined> {
+    if (!this.#settings.enabled || this.#isDisabled()) return undefined;
     if (rootSecrets.has(secret)) throw rootDenied();
     const token = secret === '' ? anonymousTokenSecret : secret;
     try {
       await this.#refresh(token);
     } catch (error) {
-      if (isTokenRejection(error)) throw error;
-      if (isAclDisabledError(error)) {
-        this.#disabledUntilMs = this.#clock.monotonicMs() + disabledMs;
-        this.#logger.debug('ACLs disabled on servers, will retry', { retry_interval: `${disabledMs / 1000}s` });
-        return null;
-      }
-      return this.#downPolicyAuthorizer();
+      if (!isAclDisabledError(error)) throw error;
+      this.#disabledUntilMs = this.#clock.monotonicMs() + disabledMs;
+      this.#logger.debug('ACLs disabled on servers, will retry', { retry_interval: `${disabledMs / 1000}s` });
+      return undefined;
     }
-    return this.#authorizerOf(token);
+    return token;
   }
 
   async accessorOf(secret: string): Promise<string> {

@@ -24,7 +24,7 @@ export function resolutionFailure(method: string, error: unknown, primary: strin
   return new CallError(`cannot resolve the token: acl.enabled is false in the primary datacenter ${primary}`);
 }
 
-export interface PrimaryTokens extends RemoteResolver {
+export interface PrimaryTokens extends Pick<RemoteResolver, 'resolveToken' | 'accessorOf'> {
   readonly isActive: () => boolean;
 }
 

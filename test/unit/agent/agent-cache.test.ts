@@ -122,16 +122,35 @@ describe('an entry that refreshes in the background', () => {
 
   test('a background-refresh entry keeps its value during an outage, reports its age and retries with backoff', async () => {
     await health();
-    for (let failure = 0; failure < 4; failure++) {
-      calls.at(-1)!.fail('No cluster leader');
-      await tick();
-      await clock.advance(1_000 * 2 ** failure);
-    }
-    expect(calls).toHaveLength(6);
+    calls.at(-1)!.fail('No cluster leader');
+    await clock.advance(1_000);
+    calls.at(-1)!.fail('No cluster leader');
+    await clock.advance(2_000);
+    expect(calls).toHaveLength(4);
+    await clock.advance(12_000);
     expect(await health()).toMatchObject({ hit: true, ageMs: 15_000 });
     calls.at(-1)!.answer({ Index: 6, Nodes: [] });
     await tick();
     expect(await health()).toMatchObject({ reply: { Index: 6 }, hit: true, ageMs: 0 });
+  });
+
+  test.each<[string, (call: Call) => void]>([
+    ['a long outage', (call) => call.fail('No known Consul servers')],
+    ['replies without a change', (call) => call.answer({ Index: 5, Nodes: [] })],
+  ])('a background-refresh entry follows a lower index within 5 s after %s', async (_, end) => {
+    await health();
+    for (let count = 0; count < 9; count++) {
+      const known = calls.length;
+      end(calls.at(-1)!);
+      await clock.advanceUntil(() => calls.length > known, 4_000);
+    }
+    const waiting = health({ MinQueryIndex: 5 });
+    await tick();
+    expect(calls.at(-1)!.request['MinQueryIndex']).toBe(0);
+    calls.at(-1)!.answer({ Index: 2, Nodes: ['rebuilt'] });
+    expect(await waiting).toMatchObject({ reply: { Index: 2, Nodes: ['rebuilt'] } });
+    await tick();
+    expect(calls.at(-1)!.request['MinQueryIndex']).toBe(2);
   });
 
   test('a background-refresh entry delays the next refresh when the server returns no change', async () => {

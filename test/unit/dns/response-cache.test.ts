@@ -205,6 +205,32 @@ describe('cached responses', () => {
     expect(orders.size).toBe(60);
   });
 
+  test('queries that differ in letter case and cookie share a cached response and get their own spelling', async () => {
+    const { caller, ask, hits } = setUp(8);
+    await register(caller, 1, 'web');
+    for (const [at, name] of ['wEb.seRvice.consuL', 'WEB.servicE.Consul', 'web.service.CONSUL'].entries()) {
+      const options = [{ code: 10, data: Buffer.alloc(8 + 8 * at, at) }];
+      const additionals = [{ type: 'OPT', name: '.', udpPayloadSize: 1232, options } as never];
+      const query = packet.encode({ type: 'query', id: at, questions: [{ name, type: 'A' }], additionals });
+      expect(decodeReply(await ask(query))).toMatchObject({ id: at, answer: [{ name, data: '10.0.0.1' }] });
+    }
+    expect(hits()).toBe(2);
+  });
+
+  test('a cached response lists an address once if several instances have it', async () => {
+    const { caller, ask, hits } = setUp(9);
+    await register(caller, 1, 'web');
+    for (const ID of ['a', 'b', 'c']) {
+      const Service = { ID, Service: 'web', Port: 80 };
+      await caller.call('Catalog.Register', { Datacenter: 'dc1', Node: 'n2', Address: '10.0.0.2', Service } as never);
+    }
+    for (let i = 0; i < 50; i++) {
+      const { answer } = decodeReply(await ask(questionFor('web.service.consul', recordType.A)));
+      expect(textOf(answer.map(({ data }) => data))).toEqual(['"10.0.0.1"', '"10.0.0.2"']);
+    }
+    expect(hits()).toBe(49);
+  });
+
   test('cached responses are never older than an acknowledged write', async () => {
     const { caller, ask, hits } = setUp(3);
     const question = questionFor('web.service.consul', recordType.A);
@@ -244,10 +270,10 @@ describe('cached responses', () => {
   test('cached responses are evicted when the cache is full', async () => {
     const { caller, ask, hits } = setUp(6);
     await register(caller, 1, 'web');
-    for (let i = 0; i < 5_000; i++) await ask(questionFor(`x${i}.service.consul`, recordType.A));
+    for (let i = 0; i < 17_000; i++) await ask(questionFor(`x${i}.service.consul`, recordType.A));
     await ask(questionFor('x0.service.consul', recordType.A));
     expect(hits()).toBe(0);
-    await ask(questionFor('x4999.service.consul', recordType.A));
+    await ask(questionFor('x16999.service.consul', recordType.A));
     expect(hits()).toBe(1);
   });
 });

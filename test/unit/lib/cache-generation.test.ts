@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { CacheGeneration } from '../../../src/lib/index.ts';
+import { CacheGeneration, type Generation } from '../../../src/lib/index.ts';
 
 let isEnabled: boolean;
 let localReads: 'all' | 'stale' | 'none';
@@ -14,7 +14,7 @@ beforeEach(() => {
   });
 });
 
-const generations = (): readonly (number | undefined)[] => [
+const generations = (): readonly (Generation | undefined)[] => [
   cacheGeneration.ofCluster(false),
   cacheGeneration.ofCluster(true),
   cacheGeneration.ofAgent(),
@@ -26,9 +26,9 @@ test.each([
   ['allChanged', [true, true, true]],
 ] as const)('%s starts a new cache generation for the affected responses', (change, isNew) => {
   const before = generations();
-  expect(before).toEqual(generations());
+  expect(before.map((generation) => generation?.isCurrent())).toEqual([true, true, true]);
   cacheGeneration[change]();
-  expect(generations().map((generation, at) => generation !== before[at])).toEqual(isNew);
+  expect(before.map((generation) => !generation?.isCurrent())).toEqual(isNew);
 });
 
 test('a read has no cache generation if this server cannot serve it locally', () => {
@@ -52,7 +52,26 @@ test('with ACLs, a permission change starts new cache generations, and caching i
   });
   const before = generations();
   aclGeneration = 2;
-  expect(generations().map((generation, at) => generation !== before[at])).toEqual([true, true, true]);
+  expect(before.map((generation) => !generation?.isCurrent())).toEqual([true, true, true]);
   aclGeneration = undefined;
   expect(generations()).toEqual([undefined, undefined, undefined]);
+});
+
+test('the generation of a service ends with a change of that service, but not with other writes', () => {
+  let isUnchanged = true;
+  cacheGeneration = new CacheGeneration({
+    isEnabled: () => true,
+    canServeReads: () => localReads === 'all',
+    ofStoredService: (service) => (service === 'web' ? { isCurrent: () => isUnchanged } : undefined),
+  });
+  const [web, untracked] = ['web', 'other'].map((name) =>
+    cacheGeneration.ofService(name, { allowStale: false, usesIndex: true }),
+  );
+  cacheGeneration.clusterChanged();
+  expect([web?.isCurrent(), untracked?.isCurrent()]).toEqual([true, false]);
+  localReads = 'none';
+  expect(web?.isCurrent()).toBe(false);
+  localReads = 'all';
+  isUnchanged = false;
+  expect(web?.isCurrent()).toBe(false);
 });

@@ -1,6 +1,7 @@
 // Tests which responses are cached and when they are invalidated. test/chaos/response-cache.test.ts checks that the
 // fast path returns the same bytes for any stream of requests.
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { requestKeyOf } from '../../../../src/http/cache/raw-request.ts';
 import { serializeResponse } from '../../../../src/http/cache/raw-response.ts';
 import { ResponseCache } from '../../../../src/http/cache/response-cache.ts';
 import { type HttpOptions, httpOptionDefaults } from '../../../../src/http/index.ts';
@@ -28,6 +29,7 @@ afterEach(async () => {
 });
 
 const settings = { ...httpOptionDefaults, datacenter: 'dc1' };
+const nonBlocking = { scope: 'cluster', isServerQuery: true, settings, index: 0, waitMs: 0 } as const;
 const meta = { Index: 5, LastContact: 0, KnownLeader: true };
 const entry = { Key: 'a', Flags: 0n, LockIndex: 0, CreateIndex: 5, ModifyIndex: 5 };
 
@@ -161,6 +163,23 @@ describe('cache bypass', () => {
   });
 });
 
+test('requests that differ only in tracing headers share a cached response', async () => {
+  const requester = await client();
+  const before = harness.calls.length;
+  for (const headers of ['traceparent: 00-1\r\n', '', 'X-Request-Id: 2\r\nX-B3-TraceId: 3\r\n']) {
+    expect(bodyOf(await requester.get('/v1/kv/a?raw', headers))).toBe('one');
+  }
+  expect(harness.calls.length).toBe(before + 1);
+});
+
+test.each([
+  ['after the end of the request', 'GET / HTTP/1.1\r\nHost: h\r\n\r\nb3: 1\r\n'],
+  ['with a line feed in its value', 'GET / HTTP/1.1\r\nHost: h\r\nb3: 1\nContent-Length: 5\r\n\r\n'],
+  ['with a longer name', 'GET / HTTP/1.1\r\nHost: h\r\nb3x: 1\r\n\r\n'],
+])('text that resembles a tracing header %s stays in the cache key', (_, text) => {
+  expect(requestKeyOf(text)).toBe(text);
+});
+
 test('a response with a higher index than requested is cached', async () => {
   expect(await countRpcs('/v1/kv/a?index=4')).toBe(1);
 });
@@ -228,9 +247,13 @@ test('the cache holds at most 4,096 responses', () => {
     const bytes = bytesOf(name);
     const rawRequest = { bytes, text: bytes.toString('latin1'), waitedMs: 0, wasWaiter: false };
     const response = serializeResponse(200, ['Content-Length', '0'], null, 0)!;
-    cache.store({ rawRequest, kind: 'cluster', generation, settings, index: 0, waitMs: 0 }, response, []);
+    cache.store({ ...nonBlocking, key: rawRequest.text, rawRequest, generation }, response, []);
   }
-  expect([0, 1, 4096].map((name) => cache.find(bytesOf(name)) !== undefined)).toEqual([false, true, true]);
+  expect([0, 1, 4096].map((name) => cache.find(bytesOf(name).toString('latin1')) !== undefined)).toEqual([
+    false,
+    true,
+    true,
+  ]);
 });
 
 test('the size limit of the cache includes the requests', () => {
@@ -243,7 +266,7 @@ test('the size limit of the cache includes the requests', () => {
     const bytes = bytesOf(name);
     const rawRequest = { bytes, text: bytes.toString('latin1'), waitedMs: 0, wasWaiter: false };
     const response = serializeResponse(200, ['Content-Length', '2000'], Buffer.alloc(2000), 0)!;
-    cache.store({ rawRequest, kind: 'cluster', generation, settings, index: 0, waitMs: 0 }, response, []);
+    cache.store({ ...nonBlocking, key: rawRequest.text, rawRequest, generation }, response, []);
   }
-  expect([0, 3999].map((name) => cache.find(bytesOf(name)) !== undefined)).toEqual([false, true]);
+  expect([0, 3999].map((name) => cache.find(bytesOf(name).toString('latin1')) !== undefined)).toEqual([false, true]);
 });

@@ -1,0 +1,48 @@
+/** Tracks a cache generation for each service on a server, so that a write invalidates only that service's responses. */
+import { BoundedMap, type Generation } from '../../lib/index.ts';
+import { type StateStore, watchKeys } from '../../state/index.ts';
+
+/** The maximum number of tracked services. The oldest generation ends when another one is needed. */
+const servicesMax = 16_384;
+/** The maximum length of a tracked name, in characters. It bounds the memory for names that do not exist. */
+const nameLengthMax = 256;
+
+interface TrackedGeneration extends Generation {
+  end(): void;
+}
+
+export class ServiceGenerations {
+  readonly #store: StateStore;
+  readonly #byName = new BoundedMap<TrackedGeneration>({
+    entriesMax: servicesMax,
+    onEvict: (generation) => generation.end(),
+  });
+
+  constructor(store: StateStore) {
+    this.#store = store;
+  }
+
+  /**
+   * Returns a generation that ends when an instance, check or node of the service changes, or a snapshot is restored.
+   * @param usesIndex whether the response contains the query index. The index of a service without instances changes
+   * with writes to other services, so such a response cannot be tracked by name.
+   */
+  of(service: string, usesIndex: boolean): Generation | undefined {
+    if (service.length > nameLengthMax || (usesIndex && !this.#store.hasService(service))) return undefined;
+    const key = watchKeys.service(service);
+    return this.#byName.get(key) ?? this.#track(key);
+  }
+
+  #track(key: string): Generation {
+    let isCurrent = true;
+    const end = (): void => {
+      isCurrent = false;
+      cancelWatch();
+      this.#byName.delete(key);
+    };
+    const cancelWatch = this.#store.watch([key], end);
+    const generation = { isCurrent: () => isCurrent, end };
+    this.#byName.set(key, generation);
+    return generation;
+  }
+}

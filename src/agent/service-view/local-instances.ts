@@ -1,0 +1,108 @@
+/**
+ * Corrects a result with this agent's own registrations while they cannot be synced to the catalog. The local state is
+ * the source of truth for this node, so a container that stops or fails its check leaves the result.
+ */
+import type { CheckServiceNode, HealthCheck, Node, RaftIndex } from '../../model/index.ts';
+import type { Authorizer } from '../../server/index.ts';
+import type { LocalService, LocalState } from '../local/local-state.ts';
+import { mayReadInstance, type TokenRights } from './token-rights.ts';
+
+/** The node check that the servers maintain. The local state does not contain it. */
+const serfCheckId = 'serfHealth';
+
+export interface LocalHost {
+  readonly state: LocalState;
+  /** Returns this agent's node as anti-entropy registers it. */
+  readonly node: () => Omit<Node, keyof RaftIndex>;
+  /** Returns the token with which anti-entropy registers a service. */
+  readonly tokenOf: (service: LocalService) => string;
+}
+
+interface Correction {
+  readonly service: string | undefined;
+  readonly authorizer: Authorizer | null;
+  readonly rows: readonly CheckServiceNode[];
+}
+
+export class LocalInstances {
+  readonly #host: LocalHost;
+  readonly #rights: TokenRights;
+  /** The corrected lists by their original list. A change to the local state discards them. */
+  #corrections = new WeakMap<readonly CheckServiceNode[], Correction>();
+
+  constructor(host: LocalHost, rights: TokenRights) {
+    this.#host = host;
+    this.#rights = rights;
+    host.state.onChange(() => {
+      this.#corrections = new WeakMap();
+    });
+  }
+
+  get node(): Node {
+    return { ...this.#host.node(), CreateIndex: 0, ModifyIndex: 0 };
+  }
+
+  /** Whether the catalog lacks local changes. Rejected changes do not count, because they are never synced. */
+  get hasUnsyncedChanges(): boolean {
+    const { dirtyServices, dirtyChecks, removedServices, removedChecks } = this.#host.state;
+    if (dirtyServices.size > 0 || dirtyChecks.size > 0) return true;
+    return [...removedServices.values(), ...removedChecks.values()].some(({ isRejected }) => !isRejected);
+  }
+
+  /**
+   * Replaces the rows of this node with the local registrations, and removes the rows that the token may not read.
+   * @param service the lower-case name whose local instances are added. If it is omitted, none are added.
+   */
+  correct(
+    rows: readonly CheckServiceNode[],
+    service: string | undefined,
+    authorizer: Authorizer | null,
+  ): readonly CheckServiceNode[] {
+    const known = this.#corrections.get(rows);
+    if (known !== undefined && known.service === service && known.authorizer === authorizer) return known.rows;
+    const corrected = this.#withLocalRows(rows, service).filter(({ Node, Service }) =>
+      mayReadInstance(authorizer, Node.Node, Service.Service),
+    );
+    this.#corrections.set(rows, { service, authorizer, rows: corrected });
+    return corrected;
+  }
+
+  #withLocalRows(rows: readonly CheckServiceNode[], service: string | undefined): CheckServiceNode[] {
+    const { state } = this.#host;
+    const { node } = this;
+    const result: CheckServiceNode[] = [];
+    const listed = new Set<LocalService>();
+    for (const row of rows) {
+      if (row.Node.Node.toLowerCase() !== node.Node.toLowerCase()) {
+        result.push(row);
+        continue;
+      }
+      const [local] = state.servicesIgnoringCase(row.Service.ID);
+      if (local?.service.Service.toLowerCase() !== row.Service.Service.toLowerCase()) continue;
+      listed.add(local);
+      const serfChecks = row.Checks.filter(({ CheckID }) => CheckID === serfCheckId);
+      result.push({ Node: row.Node, Service: local.service, Checks: [...serfChecks, ...this.#checksOf(local)] });
+    }
+    for (const local of state.services.values()) {
+      if (local.service.Service.toLowerCase() !== service || listed.has(local) || !this.#isAuthorized(local)) continue;
+      result.push({ Node: node, Service: local.service, Checks: this.#checksOf(local) });
+    }
+    return result;
+  }
+
+  /** Returns the node's checks and the service's checks. */
+  #checksOf({ service }: LocalService): HealthCheck[] {
+    const { state } = this.#host;
+    return [...state.checkIdsOf(''), ...state.checkIdsOf(service.ID)].map((id) => state.checks.get(id)!.check);
+  }
+
+  /**
+   * Returns whether the servers would accept a registration. Otherwise a container could use an outage to take over a
+   * name that its token may not register. The HTTP API has already checked the registrations that it received.
+   */
+  #isAuthorized(local: LocalService): boolean {
+    if (local.origin === 'api') return true;
+    const authorizer = this.#rights.of(this.#host.tokenOf(local));
+    return authorizer === null || authorizer?.may('service:write', local.service.Service) === true;
+  }
+}

@@ -1,0 +1,124 @@
+/** Detects that the servers do not respond, and decides when a read gets its last known result instead of waiting. */
+import type { Clock, Metrics, ProblemReporter } from '../../interfaces/index.ts';
+import { type QueryMeta, rpcRateLimitExceeded } from '../../model/index.ts';
+import { isServerFault } from '../../router/index.ts';
+
+/** How long a read waits for a server before an outage is assumed, in ms. DNS clients time out after 2 to 5 s. */
+const slowReadMs = 1000;
+/** During an outage, one read per interval is still sent to the servers to detect their recovery (ms). */
+const trialIntervalMs = 500;
+/** How long such a read waits before it gets the last known result, in ms. Its request continues afterwards. */
+const trialWaitMs = 25;
+/** The problem is reported once last known results have been served for this long, in ms. */
+const problemGraceMs = 3000;
+
+const lastKnownCounter: readonly string[] = ['service_view', 'last_known'];
+const ageSample: readonly string[] = ['service_view', 'last_known_age'];
+
+interface OutageOptions {
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+  readonly problems: ProblemReporter;
+}
+
+export class Outage {
+  readonly #options: OutageOptions;
+  #isActive = false;
+  #isReported = false;
+  #nextTrialMs = 0;
+  #contactMs: number;
+
+  constructor(options: OutageOptions) {
+    this.#options = options;
+    this.#contactMs = options.clock.monotonicMs();
+  }
+
+  /** The last time at which a server responded, or the start of the agent (monotonic ms). */
+  get contactMs(): number {
+    return this.#contactMs;
+  }
+
+  begin(): void {
+    this.#isActive = true;
+  }
+
+  /** Call this when a server has responded or become available. */
+  end(): void {
+    this.#isActive = false;
+    this.#contactMs = this.#options.clock.monotonicMs();
+    if (this.#isReported) this.#options.problems.clear('last_known_results');
+    this.#isReported = false;
+  }
+
+  /**
+   * Returns the reply from a server, or the last known result if no server responds in time.
+   * @param lastKnown returns undefined if there is no usable result. The read then waits for the servers.
+   * @throws the error of `send`, unless the servers caused it and there is a last known result.
+   */
+  read<R extends QueryMeta>(send: () => Promise<R>, lastKnown: () => R | undefined): Promise<R> {
+    const { clock } = this.#options;
+    const startedMs = clock.monotonicMs();
+    if (this.#isActive) {
+      const known = startedMs < this.#nextTrialMs ? this.#serve(lastKnown()) : undefined;
+      if (known !== undefined) return Promise.resolve(known);
+      this.#nextTrialMs = startedMs + trialIntervalMs;
+    }
+    return new Promise((resolve, reject) => {
+      let isServed = false;
+      const fallBack = (): void => {
+        // A failure is not an outage if another request has succeeded since this one was sent.
+        if (this.#contactMs <= startedMs) this.begin();
+        const known = this.#serve(lastKnown());
+        isServed = known !== undefined;
+        if (known !== undefined) resolve(known);
+      };
+      const timer = clock.after(this.#isActive ? trialWaitMs : slowReadMs, fallBack);
+      send().then(
+        (reply) => {
+          timer.cancel();
+          this.end();
+          resolve(reply);
+        },
+        (error: Error) => {
+          timer.cancel();
+          if (!isServed && isOutageError(error)) fallBack();
+          if (!isServed) reject(error);
+        },
+      );
+    });
+  }
+
+  /** Counts a last known result and reports the problem. */
+  #serve<R extends QueryMeta>(known: R | undefined): R | undefined {
+    if (known === undefined) return undefined;
+    const { metrics, problems } = this.#options;
+    metrics.count(lastKnownCounter);
+    metrics.sample(ageSample, known.LastContact / 1e6);
+    if (this.#isActive && !this.#isReported) {
+      this.#isReported = true;
+      problems.raise({
+        code: 'last_known_results',
+        cause:
+          'No server responds, so DNS and stale reads return the last known results. They include changes on this ' +
+          'host, but not changes on other hosts.',
+        remedy: 'Restore the connection to the servers. To limit the age of DNS results, set dns_config.max_stale.',
+        graceMs: problemGraceMs,
+      });
+    }
+    return known;
+  }
+}
+
+/** The agent's own rate limit is excluded, because it says nothing about the servers. */
+function isOutageError(error: Error): boolean {
+  return isServerFault(error) && !error.message.includes(rpcRateLimitExceeded);
+}
+
+/**
+ * Returns the metadata of a last known result.
+ * @param ageMs the time since the result was known to be current.
+ */
+export function asLastKnown<R extends QueryMeta>(reply: R, ageMs: number): R {
+  // `LastContact` is at least 1 ms, because 0 means that the leader has responded.
+  return { ...reply, KnownLeader: false, LastContact: reply.LastContact + Math.max(1, Math.round(ageMs)) * 1e6 };
+}

@@ -1,0 +1,145 @@
+/** Determines which entries a write by this agent affects, so that the agent always reads its own writes. */
+import type { Clock } from '../../interfaces/index.ts';
+import {
+  type CallName,
+  type DeregisterRequest,
+  type HealthCheck,
+  isTxnRead,
+  type RegisterRequest,
+  type TxnOp,
+  type TxnRequest,
+} from '../../model/index.ts';
+import type { ViewEntry } from './entry.ts';
+
+/** For this long after a write, affected entries are read from the leader, because a follower may lag behind (ms). */
+const leaderReadMs = 1000;
+/** The maximum number of recent changes that are tracked. With more changes, all entries are read from the leader. */
+const recentChangesMax = 256;
+
+/** A change on one node. Without `serviceId` and `checkId`, it affects every instance on that node. */
+export interface NodeChange {
+  readonly node: string;
+  /** The node's ID, under which a registration can rename a node. */
+  readonly nodeId?: string | undefined;
+  readonly serviceId?: string | undefined;
+  readonly checkId?: string | undefined;
+  /** The name of a service that may gain an instance. */
+  readonly service?: string | undefined;
+}
+
+/** The changes of a write, or `all` if it can affect any entry. */
+export type Changes = readonly NodeChange[] | 'all';
+
+/** The writes that can change the permissions of an existing token. */
+const aclWrites: ReadonlySet<string> = new Set([
+  'ACL.Apply',
+  'ACL.AuthMethodDelete',
+  'ACL.Logout',
+  'ACL.PolicyDelete',
+  'ACL.PolicySet',
+  'ACL.RoleDelete',
+  'ACL.RoleSet',
+  'ACL.TokenDelete',
+  'ACL.TokenSet',
+]);
+
+/** Returns what a call changes, or undefined if it cannot affect the view. */
+export function changesOf(method: CallName, request: unknown): Changes | undefined {
+  if (method === 'Catalog.Register') return registrationChanges(request as RegisterRequest);
+  if (method === 'Catalog.Deregister') {
+    const { Node, ServiceID, CheckID } = request as DeregisterRequest;
+    return [{ node: Node, serviceId: ServiceID, checkId: CheckID }];
+  }
+  if (method !== 'Txn.Apply') return aclWrites.has(method) ? 'all' : undefined;
+  const changes = ((request as TxnRequest).Ops ?? []).flatMap(operationChanges);
+  return changes.length > 0 ? changes : undefined;
+}
+
+function registrationChanges({ Node, ID, SkipNodeUpdate, Service, Check, Checks }: RegisterRequest): NodeChange[] {
+  const checks = [...(Check ? [Check] : []), ...(Checks ?? [])];
+  return [
+    ...(SkipNodeUpdate === true ? [] : [{ node: Node, nodeId: ID }]),
+    ...(Service ? [{ node: Node, serviceId: Service.ID || Service.Service, service: Service.Service }] : []),
+    ...checks.map((check) => checkChange(Node, check)),
+  ];
+}
+
+function operationChanges(operation: TxnOp): NodeChange[] {
+  const { Node, Service, Check } = operation;
+  if (isTxnRead(operation)) return [];
+  if (Node) return [{ node: Node.Node.Node, nodeId: Node.Node.ID }];
+  if (Service) return [{ node: Service.Node, serviceId: Service.Service.ID, service: Service.Service.Service }];
+  return Check ? [checkChange(Check.Check.Node, Check.Check)] : [];
+}
+
+function checkChange(node: string, check: Pick<HealthCheck, 'CheckID' | 'ServiceID' | 'ServiceName'>): NodeChange {
+  const { CheckID, ServiceID, ServiceName } = check;
+  return ServiceID ? { node, serviceId: ServiceID, checkId: CheckID, service: ServiceName } : { node };
+}
+
+export class OwnWrites {
+  readonly #clock: Clock;
+  readonly #localNode: string;
+  #recent: { readonly change: NodeChange; readonly untilMs: number }[] = [];
+  /** The time until which every entry counts as recently written (monotonic ms). */
+  #allUntilMs = -Infinity;
+  #count = 0;
+
+  constructor(clock: Clock, nodeName: string) {
+    this.#clock = clock;
+    this.#localNode = nodeName.toLowerCase();
+  }
+
+  /** The number of writes so far. A reply may predate a write if this number changed during its request. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Marks the affected entries as outdated. Only watched entries need this, because the others are always fetched. */
+  invalidate(changes: Changes, watched: Iterable<ViewEntry>): void {
+    this.#count++;
+    const lowered = changes === 'all' ? undefined : changes.map(inLowerCase);
+    for (const entry of watched) {
+      if (!entry.isOutdated && (lowered?.some((change) => this.#affects(change, entry)) ?? true)) entry.markOutdated();
+    }
+  }
+
+  /** Records a write that the servers have acknowledged. */
+  recordCommitted(changes: Changes): void {
+    const nowMs = this.#clock.monotonicMs();
+    const untilMs = nowMs + leaderReadMs;
+    this.#recent = this.#recent.filter((recent) => recent.untilMs > nowMs);
+    if (changes === 'all' || this.#recent.length + changes.length > recentChangesMax) this.#allUntilMs = untilMs;
+    else for (const change of changes) this.#recent.push({ change: inLowerCase(change), untilMs });
+  }
+
+  /** Returns whether a follower may not yet have applied a write that affects the entry. */
+  needsLeader(entry: ViewEntry, nowMs: number): boolean {
+    if (nowMs < this.#allUntilMs) return true;
+    // The nodes of an entry without a reply are unknown, so any write may affect it.
+    return this.#recent.some(
+      ({ change, untilMs }) => nowMs < untilMs && (entry.reply === undefined || this.#affects(change, entry)),
+    );
+  }
+
+  #affects({ node, nodeId, serviceId, checkId, service }: NodeChange, entry: ViewEntry): boolean {
+    if (service === entry.name) return true;
+    if (node === this.#localNode && !nodeId && !entry.hasLocalInstance) return false;
+    return (entry.reply?.Nodes ?? []).some(({ Node, Service, Checks }) => {
+      if (Node.Node.toLowerCase() !== node) return Boolean(nodeId) && Node.ID.toLowerCase() === nodeId;
+      if (!serviceId && !checkId) return true;
+      return Service.ID.toLowerCase() === serviceId || Checks.some(({ CheckID }) => CheckID.toLowerCase() === checkId);
+    });
+  }
+}
+
+/** The catalog ignores the case of names and IDs. */
+function inLowerCase({ node, nodeId, serviceId, checkId, service }: NodeChange): NodeChange {
+  return {
+    node: node.toLowerCase(),
+    nodeId: nodeId?.toLowerCase(),
+    serviceId: serviceId?.toLowerCase(),
+    checkId: checkId?.toLowerCase(),
+    service: service?.toLowerCase(),
+  };
+}

@@ -1,0 +1,61 @@
+/** Compares and measures the decoded records that the service view keeps. */
+import type { CheckServiceNode } from '../../model/index.ts';
+
+/** The estimated size of a field apart from its text, in bytes. It is close to the size in an encoded response. */
+const fieldBytes = 16;
+
+/** Estimates the size of a decoded value, in bytes. */
+export function estimateBytes(value: unknown): number {
+  if (typeof value === 'string') return fieldBytes + value.length;
+  if (typeof value !== 'object' || value === null) return fieldBytes;
+  let bytes = fieldBytes;
+  for (const field of Array.isArray(value) ? value : Object.values(value)) bytes += estimateBytes(field);
+  return bytes;
+}
+
+const rowBytes = new WeakMap<CheckServiceNode, number>();
+
+/** Estimates the size of instances. Each row is measured once, because a change usually replaces only one of them. */
+export function estimateRowBytes(rows: readonly CheckServiceNode[]): number {
+  let total = 0;
+  for (const row of rows) {
+    let bytes = rowBytes.get(row);
+    if (bytes === undefined) rowBytes.set(row, (bytes = estimateBytes(row)));
+    total += bytes;
+  }
+  return total;
+}
+
+/**
+ * Returns `next` with each unchanged row replaced by its previous object, or `previous` itself if no row has changed.
+ * JSON, gzip and DNS records are cached by the identity of rows and lists, so they are then not encoded again.
+ *
+ * Rows are compared by content. Indexes are not sufficient, because they stay the same when a token's permissions
+ * change, and a rebuilt cluster uses the same indexes for other data.
+ */
+export function reuseRows(
+  previous: readonly CheckServiceNode[],
+  next: readonly CheckServiceNode[],
+): readonly CheckServiceNode[] {
+  const rows = next.map((row, at) => (isEqual(previous[at], row) ? previous[at]! : row));
+  return rows.length === previous.length && rows.every((row, at) => row === previous[at]) ? previous : rows;
+}
+
+/** Compares arrays and plain objects by content. It is several times faster than `isDeepStrictEqual`. */
+function isEqual(a: unknown, b: unknown): boolean {
+  if (a === b) return true;
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false;
+  if (Array.isArray(a)) return Array.isArray(b) && a.length === b.length && a.every((item, at) => isEqual(item, b[at]));
+  if (Array.isArray(b) || a instanceof Map) return false;
+  const keys = Object.keys(a);
+  if (keys.length !== Object.keys(b).length) return false;
+  const [left, right] = [a as Record<string, unknown>, b as Record<string, unknown>];
+  return keys.every((key) => Object.hasOwn(right, key) && isEqual(left[key], right[key]));
+}
+
+/** Returns the instances that have every tag, ignoring case as the servers do. */
+export function withTags(rows: readonly CheckServiceNode[], tags: readonly string[]): readonly CheckServiceNode[] {
+  if (tags.length === 0) return rows;
+  const wanted = tags.map((tag) => tag.toLowerCase());
+  return rows.filter(({ Service }) => wanted.every((tag) => Service.Tags?.some((own) => own.toLowerCase() === tag)));
+}

@@ -1,0 +1,405 @@
+/**
+ * A client agent's local view of the services that its host looks up. It sits in front of the router and serves the
+ * service reads that allow stale results:
+ *
+ * - A frequently read service is kept current by a blocking query and needs no RPC per read (watches.ts).
+ * - Other services are fetched for each read, and their last result is kept for an outage (outage.ts, last-known.ts).
+ * - A write by this agent sends the next read of each affected service to a server (own-writes.ts).
+ *
+ * Reads with default or strong consistency always go to a server. They only reuse the objects of unchanged instances.
+ */
+import type { Clock, Metrics, ProblemReporter, Random } from '../../interfaces/index.ts';
+import type { Generation, ViewRead } from '../../lib/index.ts';
+import type { CallName, CallReply, CallRequest, DCRequest, NamedCaller } from '../../model/index.ts';
+import { isServerFault } from '../../router/index.ts';
+import { isAclDenial } from '../security/acl.ts';
+import { type DnsMethod, type DnsReply, DnsResults, isDnsMethod } from './dns-results.ts';
+import { EntryTable } from './entry-table.ts';
+import { type ServiceReply, type ServiceRequest, serviceMethod, tagsOf, type ViewEntry } from './entry.ts';
+import { LastKnown, maxStaleMsOf } from './last-known.ts';
+import type { LocalHost } from './local-instances.ts';
+import { Outage } from './outage.ts';
+import { type Changes, changesOf, OwnWrites } from './own-writes.ts';
+import { type ResolvedToken, TokenRights } from './token-rights.ts';
+import { Watches, type WatchesOptions } from './watches.ts';
+
+/**
+ * A watched entry is fetched again at its next read after this time, or after `acl.token_ttl` if that is shorter (ms).
+ * ACL changes wake no blocking query, and neither do some catalog changes on Consul's servers.
+ */
+const refreshMs = 30_000;
+/**
+ * Reads with a lower `max_stale` always go to a server (ms). The view needs up to this long to notice that a watch's
+ * server has lost its leader, because it adds its ping interval to that server's election timeout.
+ */
+const maxStaleMsMin = 15_000;
+/** A read shares a request that was sent at most this long ago, as the A and AAAA queries for one name do (ms). */
+const sharedFetchMs = 50;
+/** The maximum total length of the token, name and tags of a read, in characters. Longer reads bypass the view. */
+const keyLengthMax = 1024;
+/** The maximum jitter of a blocking read as a fraction of its wait time. It is the same as on the servers. */
+const waitJitterFraction = 1 / 16;
+
+const hitCounter: readonly string[] = ['service_view', 'hit'];
+const missCounter: readonly string[] = ['service_view', 'miss'];
+const watchesGauge: readonly string[] = ['service_view', 'watches'];
+const entriesGauge: readonly string[] = ['service_view', 'entries'];
+const bytesGauge: readonly string[] = ['service_view', 'bytes'];
+
+export interface ServiceViewOptions {
+  /** Sends calls to the servers. */
+  readonly caller: NamedCaller;
+  readonly watchCaller: WatchesOptions['caller'];
+  readonly pingWatchedServers: WatchesOptions['ping'];
+  readonly isEnabled: () => boolean;
+  readonly datacenter: string;
+  readonly nodeName: string;
+  readonly acl: {
+    /** Omitted if ACLs are disabled on this agent. */
+    readonly resolve?: ((token: string) => Promise<ResolvedToken>) | undefined;
+    readonly tokenTtlMs: number;
+    /** Whether `acl.down_policy` denies access once the TTL has passed during an outage. */
+    readonly deniesWhenDown: boolean;
+  };
+  /** The default and the maximum wait time of a blocking read, in ms. */
+  readonly defaultQueryTimeMs: number;
+  readonly maxQueryTimeMs: number;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly metrics: Metrics;
+  readonly problems: ProblemReporter;
+}
+
+export class ServiceView implements NamedCaller {
+  readonly #options: ServiceViewOptions;
+  readonly #clock: Clock;
+  readonly #refreshMs: number;
+  readonly #entries: EntryTable;
+  readonly #dnsResults = new DnsResults();
+  readonly #watches: Watches;
+  readonly #rights: TokenRights;
+  readonly #ownWrites: OwnWrites;
+  readonly #outage: Outage;
+  readonly #lastKnown: LastKnown;
+
+  constructor(options: ServiceViewOptions) {
+    const { clock, random, nodeName, acl } = options;
+    this.#options = options;
+    this.#clock = clock;
+    this.#refreshMs = Math.min(refreshMs, acl.tokenTtlMs);
+    this.#entries = new EntryTable(nodeName, (entry) => this.#watches.end(entry));
+    this.#watches = new Watches({
+      caller: options.watchCaller,
+      ping: options.pingWatchedServers,
+      clock,
+      random,
+      onReply: (entry, reply) => this.#store(entry, reply, clock.monotonicMs()),
+      onError: (entry, error) => this.#dropIfRefused(entry.request.Token, error),
+      onCountChange: () => this.#reportSize(),
+    });
+    this.#rights = new TokenRights({
+      resolve: acl.resolve,
+      ttlMs: acl.tokenTtlMs,
+      clock,
+      onChange: (token) => {
+        for (const entry of this.#watches.entries) if (entry.request.Token === token) entry.markOutdated();
+      },
+    });
+    this.#ownWrites = new OwnWrites(clock, nodeName);
+    this.#outage = new Outage(options);
+    this.#lastKnown = new LastKnown({
+      entries: this.#entries,
+      dnsResults: this.#dnsResults,
+      watches: this.#watches,
+      rights: this.#rights,
+      outage: this.#outage,
+      clock,
+      ageMsMax: acl.resolve !== undefined && acl.deniesWhenDown ? acl.tokenTtlMs : Infinity,
+    });
+  }
+
+  call<M extends CallName>(method: M, request: CallRequest<M>, signal?: AbortSignal): Promise<CallReply<M>> {
+    const { caller, isEnabled } = this.#options;
+    if (!isEnabled()) return caller.call(method, request, signal);
+    if (method === serviceMethod && this.#isPlainRead(request as ServiceRequest)) {
+      return this.#read(request as ServiceRequest, signal) as Promise<CallReply<M>>;
+    }
+    const changes = changesOf(method, request);
+    return changes === undefined ? caller.call(method, request, signal) : this.#write(method, request, changes, signal);
+  }
+
+  /**
+   * Returns the caller for DNS. In addition to services, it keeps the last results of other lookups for an outage.
+   * @param fallback handles the calls that the view does not serve.
+   */
+  dnsCaller(fallback: NamedCaller): NamedCaller {
+    return {
+      call: <M extends CallName>(method: M, request: CallRequest<M>, signal?: AbortSignal): Promise<CallReply<M>> => {
+        const { isEnabled, datacenter } = this.#options;
+        const { AllowStale, Datacenter } = request as DCRequest;
+        if (!isEnabled() || AllowStale !== true || Datacenter !== datacenter || !isDnsMethod(method)) {
+          return fallback.call(method, request, signal);
+        }
+        if (method === serviceMethod && this.#isPlainRead(request as ServiceRequest)) return this.call(method, request);
+        return this.#readForDns(fallback, method, request as CallRequest<DnsMethod>) as Promise<CallReply<M>>;
+      },
+    };
+  }
+
+  /** Returns the cache generation of a service, or undefined if a read of it would need a server. */
+  generationOf({ service, token, maxStaleMs }: ViewRead): Generation | undefined {
+    const entry = maxStaleMs < maxStaleMsMin ? undefined : this.#entries.find(token, service);
+    if (entry === undefined || !this.#isServable(entry)) return undefined;
+    const { version } = entry;
+    return { isCurrent: () => entry.version === version && this.#isServable(entry), onHit: () => this.#hit(entry) };
+  }
+
+  /** Connects the agent's own registrations, which are created after the view. */
+  setLocalHost(host: LocalHost): void {
+    const { state } = host;
+    this.#lastKnown.setLocalHost(host);
+    // A change invalidates entries before it is synced, because the sync does not complete during an outage.
+    state.onChange((serviceId, needsSync) => {
+      if (!needsSync) return;
+      const service = state.services.get(serviceId)?.service.Service;
+      this.#ownWrites.invalidate([{ node: this.#options.nodeName, serviceId, service }], this.#watches.entries);
+    });
+  }
+
+  /** Call this when a server has become available or has reported a leader. */
+  serversAvailable(): void {
+    this.#outage.end();
+  }
+
+  /** Call this when no server responds, so that reads get their last known result without waiting first. */
+  serversUnreachable(): void {
+    this.#outage.begin();
+    this.#watches.failAll();
+  }
+
+  /** Call this after a snapshot was restored through this agent. */
+  stateReplaced(): void {
+    this.#ownWrites.recordCommitted('all');
+    this.#ownWrites.invalidate('all', this.#watches.entries);
+  }
+
+  /** Ends all watches and discards all results. Call this when the view is disabled or the agent stops. */
+  clear(): void {
+    this.#entries.drop();
+    this.#dnsResults.drop();
+    this.#outage.end();
+    this.#reportSize();
+  }
+
+  /** Returns whether a request selects the instances of a service in this datacenter by nothing but tags. */
+  #isPlainRead(request: ServiceRequest): boolean {
+    const { Datacenter, Token = '', ServiceName, Connect, Ingress, Filter, NodeMetaFilters, Source } = request;
+    if (Datacenter !== this.#options.datacenter || Connect || Ingress) return false;
+    if (Filter || NodeMetaFilters || Source || request.HealthFilterType) return false;
+    return tagsOf(request).reduce((sum, tag) => sum + tag.length, Token.length + ServiceName.length) <= keyLengthMax;
+  }
+
+  #read(request: ServiceRequest, signal: AbortSignal | undefined): Promise<ServiceReply> {
+    if (request.AllowStale !== true) return this.#readFromLeader(request, signal);
+    if ((request.MinQueryIndex ?? 0) > 0) return this.#readBlocking(request, signal);
+    return this.#readStale(this.#entries.entryFor(request), request);
+  }
+
+  async #readFromLeader(request: ServiceRequest, signal: AbortSignal | undefined): Promise<ServiceReply> {
+    const sentMs = this.#clock.monotonicMs();
+    const reply = await this.#send(this.#options.caller, serviceMethod, request, signal);
+    const entry = this.#entries.entryFor(request);
+    // The reply is not stored if a concurrent request has already delivered newer data.
+    if (entry.fetchedMs >= sentMs && reply.Index < entry.reply!.Index) return reply;
+    this.#store(entry, reply, sentMs);
+    return entry.reply!;
+  }
+
+  #readStale(entry: ViewEntry, request: ServiceRequest): Promise<ServiceReply> {
+    const acceptsWatched = maxStaleMsOf(request) >= maxStaleMsMin;
+    if (acceptsWatched && this.#isServable(entry)) {
+      this.#hit(entry);
+      return Promise.resolve(entry.select(tagsOf(request)));
+    }
+    return this.#outage.read(
+      async () => {
+        // If only the contact with the server is overdue, a ping is enough and is cheaper than a new reply.
+        const canPing = acceptsWatched && this.#isUpToDate(entry);
+        if (canPing && (await this.#watches.ping()) && this.#isUpToDate(entry)) this.#hit(entry);
+        else await this.#fetchShared(entry, acceptsWatched);
+        return this.#lastKnown.correctIfNeeded(entry, request);
+      },
+      () => this.#lastKnown.ofService(entry, request),
+    );
+  }
+
+  /** Waits locally for a change, so that all blocking reads of a service share one query on the servers. */
+  async #readBlocking(request: ServiceRequest, signal: AbortSignal | undefined): Promise<ServiceReply> {
+    const { caller, random, defaultQueryTimeMs, maxQueryTimeMs } = this.#options;
+    const { MinQueryIndex = 0, MaxQueryTime = 0 } = request;
+    const waitMs = Math.min(MaxQueryTime > 0 ? MaxQueryTime / 1e6 : defaultQueryTimeMs, maxQueryTimeMs);
+    const deadlineMs = this.#clock.monotonicMs() + waitMs * (1 + random.next() * waitJitterFraction);
+    if (maxStaleMsOf(request) < maxStaleMsMin || !this.#watches.canWatch(this.#entries.entryFor(request))) {
+      return await this.#send(caller, serviceMethod, request, signal);
+    }
+    for (let previousIndex = 0; ;) {
+      const entry = this.#entries.entryFor(request);
+      const reply = await this.#readStale(entry, request);
+      signal?.throwIfAborted();
+      const remainingMs = deadlineMs - this.#clock.monotonicMs();
+      // A decreasing index means that the state was replaced, which makes the client's index meaningless.
+      if (reply.Index > MinQueryIndex || reply.Index < previousIndex || remainingMs <= 0) return reply;
+      previousIndex = reply.Index;
+      if (!reply.KnownLeader || this.#lastKnown.isCorrecting || !this.#watches.start(entry)) {
+        const rest = { ...request, MaxQueryTime: Math.ceil(remainingMs) * 1e6 };
+        return await this.#send(caller, serviceMethod, rest, signal);
+      }
+      if (entry.reply!.Index === reply.Index) await this.#waitForChange(entry, remainingMs, signal);
+      signal?.throwIfAborted();
+    }
+  }
+
+  #waitForChange(entry: ViewEntry, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel();
+        unsubscribe();
+        signal?.removeEventListener('abort', wake);
+        resolve();
+      };
+      const timer = this.#clock.after(timeoutMs, wake);
+      const unsubscribe = entry.addWaiter(wake);
+      signal?.addEventListener('abort', wake);
+    });
+  }
+
+  #readForDns(caller: NamedCaller, method: DnsMethod, request: CallRequest<DnsMethod>): Promise<DnsReply> {
+    return this.#outage.read(
+      async () => {
+        const sentMs = this.#clock.monotonicMs();
+        const reply = await this.#send(caller, method, request, undefined);
+        this.#dnsResults.store(method, request, reply, sentMs);
+        await this.#rights.check(request.Token ?? '');
+        return reply;
+      },
+      () => this.#lastKnown.ofDnsLookup(method, request),
+    );
+  }
+
+  async #write<M extends CallName>(
+    method: M,
+    request: CallRequest<M>,
+    changes: Changes,
+    signal: AbortSignal | undefined,
+  ): Promise<CallReply<M>> {
+    try {
+      const reply = await this.#options.caller.call(method, request, signal);
+      this.#ownWrites.recordCommitted(changes);
+      const { Node, Token = '', Service } = request as CallRequest<'Catalog.Register'>;
+      // During an outage, this token's permissions decide whether a new local instance is listed.
+      if (method === 'Catalog.Register' && Node === this.#options.nodeName && Service) void this.#rights.check(Token);
+      return reply;
+    } finally {
+      // A failed write may have been applied too.
+      this.#ownWrites.invalidate(changes, this.#watches.entries);
+    }
+  }
+
+  /** Returns whether an entry may be served without any request. */
+  #isServable(entry: ViewEntry): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    return this.#isUpToDate(entry, nowMs) && this.#watches.hasContact(entry, nowMs);
+  }
+
+  /** Returns whether an entry is current for its token, provided that its watch still has a working server. */
+  #isUpToDate(entry: ViewEntry, nowMs = this.#clock.monotonicMs()): boolean {
+    if (entry.watch === undefined || entry.isOutdated || nowMs - entry.fetchedMs >= this.#refreshMs) return false;
+    return this.#rights.of(entry.request.Token) !== undefined;
+  }
+
+  #hit(entry: ViewEntry): void {
+    this.#options.metrics.count(hitCounter);
+    this.#watches.recordHit(entry, this.#clock.monotonicMs());
+  }
+
+  /** Fetches an entry, or joins a request that has just been sent and that no own write has followed. */
+  async #fetchShared(entry: ViewEntry, earnsCredit: boolean): Promise<void> {
+    this.#options.metrics.count(missCounter);
+    const sentMs = this.#clock.monotonicMs();
+    const ownWrites = this.#ownWrites.count;
+    const shared = entry.fetching;
+    if (shared?.ownWrites === ownWrites && sentMs - shared.sentMs <= sharedFetchMs) return await shared.done;
+    const fetching = { done: this.#fetch(entry, earnsCredit), sentMs, ownWrites };
+    entry.fetching = fetching;
+    try {
+      await fetching.done;
+    } finally {
+      if (entry.fetching === fetching) entry.fetching = undefined;
+    }
+  }
+
+  async #fetch(entry: ViewEntry, earnsCredit: boolean): Promise<void> {
+    const sentMs = this.#clock.monotonicMs();
+    const ownWrites = this.#ownWrites.count;
+    const { reply: previous, fetchedMs } = entry;
+    const reply = await this.#request(entry, this.#ownWrites.needsLeader(entry, sentMs));
+    // A lower index is accepted, because the cluster may have been rebuilt, unless a concurrent reply has raised it.
+    if (entry.reply === previous || reply.Index >= entry.reply!.Index) this.#store(entry, reply, sentMs);
+    if (ownWrites === this.#ownWrites.count) entry.isOutdated = false;
+    else entry.markOutdated();
+    if (earnsCredit && !this.#lastKnown.isCorrecting) {
+      const outcome = reply.Index === previous?.Index ? 'unchanged' : 'changed';
+      this.#watches.recordMiss(entry, sentMs - fetchedMs >= this.#refreshMs ? 'expired' : outcome);
+    }
+    await this.#rights.check(entry.request.Token);
+  }
+
+  async #request({ request }: ViewEntry, prefersLeader: boolean): Promise<ServiceReply> {
+    const { caller } = this.#options;
+    if (prefersLeader) {
+      try {
+        return await this.#send(caller, serviceMethod, { ...request, AllowStale: false }, undefined);
+      } catch (error) {
+        if (!isServerFault(error)) throw error;
+      }
+    }
+    return await this.#send(caller, serviceMethod, request, undefined);
+  }
+
+  /** Sends a read. If the servers refuse its token, everything that the token has read before is discarded. */
+  async #send<M extends DnsMethod>(
+    caller: NamedCaller,
+    method: M,
+    request: CallRequest<M>,
+    signal: AbortSignal | undefined,
+  ): Promise<CallReply<M>> {
+    try {
+      return await caller.call(method, request, signal);
+    } catch (error) {
+      this.#dropIfRefused(request.Token ?? '', error);
+      throw error;
+    }
+  }
+
+  #dropIfRefused(token: string, error: unknown): void {
+    if (!(error instanceof Error) || !isAclDenial(error)) return;
+    this.#rights.forget(token);
+    this.#entries.drop(token);
+    this.#dnsResults.drop(token);
+    this.#reportSize();
+  }
+
+  #store(entry: ViewEntry, reply: ServiceReply, fetchedMs: number): void {
+    // A watch that waits for the previous, higher index would miss all changes up to that index.
+    if (reply.Index < (entry.reply?.Index ?? 0) || !reply.KnownLeader) this.#watches.end(entry);
+    this.#entries.store(entry, reply, fetchedMs);
+    this.#reportSize();
+  }
+
+  #reportSize(): void {
+    const { metrics } = this.#options;
+    metrics.gauge(watchesGauge, this.#watches.entries.size);
+    metrics.gauge(entriesGauge, this.#entries.size);
+    metrics.gauge(bytesGauge, this.#entries.bytes);
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Keeps the permissions and the expiry of the tokens that use the service view. An ACL change wakes no blocking query,
+ * and no server can check a token during an outage, so the view needs its own copy.
+ */
+import type { Clock } from '../../interfaces/index.ts';
+import { BoundedMap } from '../../lib/index.ts';
+import type { Authorizer } from '../../server/index.ts';
+import { isAclDenial } from '../security/acl.ts';
+
+/** The maximum number of tokens. Reads with an evicted token go to the servers until it is resolved again. */
+const tokensMax = 4096;
+/** The delay before a token is resolved again after a failure that is not a rejection, in ms. */
+const retryMs = 1000;
+
+export interface ResolvedToken {
+  /** The token's permissions, or null if ACLs are disabled. */
+  readonly authorizer: Authorizer | null;
+  /** The expiry as Unix time in ms, or Infinity. */
+  readonly expiresAtMs: number;
+}
+
+interface TokenState {
+  /** Undefined if the token has been rejected or not been resolved yet. */
+  resolved: ResolvedToken | undefined;
+  nextCheckMs: number;
+}
+
+interface TokenRightsOptions {
+  /** Omitted if ACLs are disabled on this agent. @throws CallError if the token is rejected or no server responds. */
+  readonly resolve: ((token: string) => Promise<ResolvedToken>) | undefined;
+  readonly ttlMs: number;
+  readonly clock: Clock;
+  /** Called when a token's permissions differ from those of its previous check. */
+  readonly onChange: (token: string) => void;
+}
+
+export class TokenRights {
+  readonly #options: TokenRightsOptions;
+  readonly #tokens = new BoundedMap<TokenState>({ entriesMax: tokensMax });
+
+  constructor(options: TokenRightsOptions) {
+    this.#options = options;
+  }
+
+  /** Returns the token's permissions, null if ACLs are disabled, or undefined if it is unknown, rejected or expired. */
+  of(token: string): Authorizer | null | undefined {
+    if (this.#options.resolve === undefined) return null;
+    const resolved = this.#tokens.get(token)?.resolved;
+    if (resolved === undefined) return undefined;
+    const { authorizer, expiresAtMs } = resolved;
+    return expiresAtMs === Infinity || this.#options.clock.wallMs() < expiresAtMs ? authorizer : undefined;
+  }
+
+  /**
+   * Resolves a token that a server has just accepted, at most once per TTL.
+   * @returns a promise for the first check of a token, which never rejects. Later checks run in the background.
+   */
+  check(token: string): Promise<void> | undefined {
+    const { resolve, clock, ttlMs } = this.#options;
+    if (resolve === undefined) return undefined;
+    const known = this.#tokens.get(token);
+    const nowMs = clock.monotonicMs();
+    if (known !== undefined && nowMs < known.nextCheckMs) return undefined;
+    const state = known ?? { resolved: undefined, nextCheckMs: 0 };
+    state.nextCheckMs = nowMs + Math.max(ttlMs, retryMs);
+    this.#tokens.set(token, state);
+    const checking = resolve(token).then(
+      (resolved) => this.#update(token, state, resolved),
+      (error: Error) => {
+        if (isAclDenial(error)) this.#update(token, state, undefined);
+        else state.nextCheckMs = clock.monotonicMs() + retryMs;
+      },
+    );
+    return known === undefined ? checking : undefined;
+  }
+
+  /** Removes a token that a server has rejected. */
+  forget(token: string): void {
+    this.#tokens.delete(token);
+  }
+
+  #update(token: string, state: TokenState, resolved: ResolvedToken | undefined): void {
+    const previous = state.resolved;
+    state.resolved = resolved;
+    // The resolver returns the same object while the permissions are unchanged.
+    if (previous !== undefined && previous.authorizer !== resolved?.authorizer) this.#options.onChange(token);
+  }
+}
+
+/** Returns whether the permissions allow reading an instance of `service` on `node`. */
+export function mayReadInstance(authorizer: Authorizer | null, node: string, service: string): boolean {
+  return authorizer === null || (authorizer.may('node:read', node) && authorizer.may('service:read', service));
+}

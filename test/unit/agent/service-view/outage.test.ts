@@ -1,0 +1,241 @@
+// Tests the last known results that a client serves while no server responds, and the permissions that apply to them.
+import type { RecordType } from 'dns-packet';
+import { beforeEach, describe, expect, test } from 'vitest';
+import type { Origin } from '../../../../src/agent/local/local-state.ts';
+import { emptyService, type HealthCheck } from '../../../../src/model/index.ts';
+import { masterToken, tokenTtlMs, ViewClient, ViewCluster } from '../../../helpers/sim/view-cluster.ts';
+import { healthyNodes, readAll, resolve, timed, watch } from './support.ts';
+
+let cluster: ViewCluster;
+let client: ViewClient;
+
+async function start(hasAcls: boolean): Promise<void> {
+  cluster = await ViewCluster.start({ hasAcls });
+  client = new ViewClient(cluster, { token: masterToken });
+  await cluster.register('web', 1, { tags: ['v1'] });
+  await cluster.register('web', 2);
+  await cluster.register('db', 3);
+}
+
+const lookUp = async (name: string, type?: RecordType): Promise<unknown> =>
+  (await timed(cluster, resolve(client, name, type))).value;
+
+function addLocal(name: string, origin: Origin = 'registrator'): void {
+  const service = { ...emptyService, ID: name, Service: name, Port: 80, CreateIndex: 0, ModifyIndex: 0 };
+  client.state.setService({ service, token: '', origin });
+  setLocalCheck(name, name, 'passing');
+}
+
+function setLocalCheck(CheckID: string, ServiceID: string, Status: string): void {
+  const check = { Node: 'n0', CheckID, ServiceID, Status, Output: '' } as HealthCheck;
+  client.state.setCheck({ check, definition: undefined, token: '', origin: 'registrator' });
+}
+
+describe.each(['kill', 'freeze'] as const)('after the servers %s', (fault) => {
+  beforeEach(() => start(true));
+
+  test('every name that was looked up resolves within 100 ms for ten minutes', async () => {
+    const names: readonly [string, RecordType][] = [
+      ['web.service.consul', 'A'],
+      ['web.service.consul', 'AAAA'],
+      ['v1.web.service.dc1.consul', 'SRV'],
+      ['_db._tcp.service.consul', 'SRV'],
+      ['missing.service.consul', 'A'],
+      ['n3.node.consul', 'A'],
+      ['consul', 'NS'],
+      ['3.0.0.10.in-addr.arpa', 'PTR'],
+    ];
+    const before = [];
+    for (const [name, type] of names) before.push(await lookUp(name, type));
+    expect(before.slice(0, 4)).toEqual([['10.0.0.1', '10.0.0.2'], [], ['n1.node.dc1.consul'], ['n3.node.dc1.consul']]);
+    await watch(client, 'web');
+    cluster[fault]();
+    for (let second = 0; second < 600; second += second < 10 ? 1 : 20) {
+      for (const [at, [name, type]] of names.entries()) {
+        const { value, tookMs } = await timed(cluster, resolve(client, name, type));
+        expect(value, `${name} after ${second} s`).toEqual(before[at]);
+        expect(tookMs, `${name} after ${second} s`).toBeLessThanOrEqual(second === 0 ? 1000 : 100);
+      }
+      await cluster.clock.advance(second < 10 ? 1000 : 20_000);
+    }
+    expect(client.problems.current).toMatchObject([{ code: 'last_known_results' }]);
+
+    await cluster.register('db', 4);
+    cluster.recover();
+    await cluster.clock.advance(1000);
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3', '10.0.0.4']);
+    expect(client.problems.current).toEqual([]);
+  });
+
+  test('a last known result reports its age and no leader', async () => {
+    await watch(client, 'web');
+    cluster[fault]();
+    await cluster.clock.advance(60_000);
+    const { value } = await timed(cluster, client.read('web'));
+    expect(value.KnownLeader).toBe(false);
+    expect(value.LastContact / 1e9).toBeGreaterThanOrEqual(60);
+    expect(value.LastContact / 1e9).toBeLessThanOrEqual(61);
+  });
+
+  test('local changes apply to the last known results at once', async () => {
+    addLocal('web');
+    await cluster.register('web', 0);
+    await watch(client, 'web');
+    const [remote, all] = [
+      ['10.0.0.1', '10.0.0.2'],
+      ['10.0.0.0', '10.0.0.1', '10.0.0.2'],
+    ];
+    expect(await lookUp('web.service.consul')).toEqual(all);
+    cluster[fault]();
+    const steps: readonly [() => unknown, string[]][] = [
+      [() => client.state.updateCheck('web', 'critical', 'down'), remote],
+      [() => client.state.updateCheck('web', 'passing', 'up'), all],
+      [() => setLocalCheck('_node_maintenance', '', 'critical'), remote],
+      [() => client.state.removeCheck('_node_maintenance'), all],
+      [() => client.state.removeService('web'), remote],
+      [() => addLocal('web'), all],
+    ];
+    for (const [change, expected] of steps) {
+      change();
+      expect(await lookUp('web.service.consul'), String(change)).toEqual(expected);
+    }
+    addLocal('new');
+    expect(await lookUp('new.service.consul', 'SRV')).toEqual(['n0.node.dc1.consul']);
+    expect(await lookUp('n0.node.dc1.consul')).toEqual(['10.0.0.0']);
+  });
+});
+
+describe('without ACLs', () => {
+  beforeEach(() => start(false));
+
+  test('the targets of SRV records resolve without an earlier lookup, and unknown names fail', async () => {
+    await lookUp('web.service.consul', 'SRV');
+    cluster.kill();
+    expect(await lookUp('n2.node.dc1.consul')).toEqual(['10.0.0.2']);
+    expect(await lookUp('n3.node.consul')).toBe('SERVFAIL');
+    expect(await lookUp('db.service.consul')).toBe('SERVFAIL');
+  });
+
+  test('a result that is older than max_stale is not served', async () => {
+    client = new ViewClient(cluster, { dns: { maxStaleMs: 60_000 } });
+    await lookUp('db.service.consul');
+    cluster.kill();
+    await cluster.clock.advance(59_000);
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3']);
+    await cluster.clock.advance(2000);
+    expect(await lookUp('db.service.consul')).toBe('SERVFAIL');
+  });
+
+  test('reads that do not allow stale results fail', async () => {
+    client = new ViewClient(cluster, { dns: { allowStale: false } });
+    await watch(client, 'web');
+    await lookUp('web.service.consul');
+    cluster.kill();
+    expect(await lookUp('web.service.consul')).toBe('SERVFAIL');
+    await expect(client.read('web', { AllowStale: false })).rejects.toThrow('connection refused');
+  });
+
+  test('a flood of missing names does not evict an existing service', async () => {
+    await client.read('db');
+    for (let name = 0; name < 20_000; name++) await client.read(`missing-${name}`);
+    cluster.kill();
+    expect(healthyNodes(await client.read('db'))).toEqual(['n3']);
+  });
+
+  test('a stopped local instance stays absent while there is no leader and until its removal is synced', async () => {
+    addLocal('web');
+    await cluster.register('web', 0);
+    await watch(client, 'web');
+    cluster.hasLeader = false;
+    client.state.removeService('web');
+    expect(await lookUp('web.service.consul')).toEqual(['10.0.0.1', '10.0.0.2']);
+    cluster.hasLeader = true;
+    await watch(client, 'web');
+    expect(await lookUp('web.service.consul')).toEqual(['10.0.0.1', '10.0.0.2']);
+  });
+
+  test('a watch ends within 5 s when its server loses the leader, so that reads report it', async () => {
+    await watch(client, 'web');
+    cluster.hasLeader = false;
+    await cluster.clock.advance(5000);
+    expect((await client.read('web')).KnownLeader).toBe(false);
+    expect(client.metrics['watches']).toBe(0);
+  });
+});
+
+describe('permissions', () => {
+  beforeEach(() => start(true));
+
+  async function clientWith(rules: string, lifetimeMs = 0): ReturnType<ViewCluster['createToken']> {
+    const token = await cluster.createToken(rules, lifetimeMs);
+    client = new ViewClient(cluster, { token: token.secret });
+    await watch(client, 'web');
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3']);
+    return token;
+  }
+
+  /** Looks up `web` once per second, so that its watch and its cached DNS response stay in use. */
+  async function keepReading(durationMs: number): Promise<void> {
+    for (let ms = 0; ms < durationMs; ms += 1000) {
+      await lookUp('web.service.consul');
+      await cluster.clock.advance(1000);
+    }
+  }
+
+  test('a deleted token loses access within the TTL and gets no last known result afterwards', async () => {
+    await (await clientWith(readAll)).delete();
+    await keepReading(tokenTtlMs);
+    await expect(client.read('web')).rejects.toThrow('ACL not found');
+    cluster.kill();
+    expect([await lookUp('web.service.consul'), await lookUp('db.service.consul')]).toEqual(['SERVFAIL', 'SERVFAIL']);
+  });
+
+  test('a narrowed policy applies within the TTL, and also to results that were not fetched again', async () => {
+    await (await clientWith(readAll)).setRules('node "n1" { policy = "read" } service "web" { policy = "read" }');
+    await keepReading(tokenTtlMs);
+    expect(await lookUp('web.service.consul')).toEqual(['10.0.0.1']);
+    await cluster.clock.advance(0);
+    cluster.kill();
+    expect(await lookUp('db.service.consul')).toBe('NXDOMAIN');
+  });
+
+  test('a token that is deleted through this agent loses access at once', async () => {
+    const { accessor } = await clientWith(readAll);
+    await client.view.call('ACL.TokenDelete', { Datacenter: 'dc1', Token: masterToken, TokenID: accessor });
+    await expect(client.read('web')).rejects.toThrow('ACL not found');
+  });
+
+  test.each(['up', 'down'])('a token loses access when it expires while the servers are %s', async (state) => {
+    await clientWith(readAll, 70_000);
+    await keepReading(69_000);
+    if (state === 'down') cluster.kill();
+    expect(await lookUp('web.service.consul')).toEqual(['10.0.0.1', '10.0.0.2']);
+    await cluster.clock.advance(1000);
+    expect(await lookUp('web.service.consul')).toBe('SERVFAIL');
+  });
+
+  test("a token gets no result from another token's entry", async () => {
+    await watch(client, 'web');
+    expect((await client.read('web', { Token: '' })).Nodes).toEqual([]);
+    cluster.kill();
+    await expect(client.read('web', { Token: 'unknown' })).rejects.toThrow('connection refused');
+  });
+
+  test('the down policy "deny" ends the last known results after the TTL', async () => {
+    client = new ViewClient(cluster, { token: masterToken, downPolicy: 'deny' });
+    await lookUp('db.service.consul');
+    cluster.kill();
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3']);
+    await cluster.clock.advance(tokenTtlMs + 1);
+    expect(await lookUp('db.service.consul')).toBe('SERVFAIL');
+  });
+
+  test('a container cannot use an outage to take over a name that its token may not register', async () => {
+    await clientWith(`${readAll} service "web" { policy = "write" }`);
+    cluster.kill();
+    addLocal('db');
+    addLocal('web');
+    expect(await lookUp('db.service.consul')).toEqual(['10.0.0.3']);
+    expect(await lookUp('web.service.consul')).toContain('10.0.0.0');
+  });
+});
