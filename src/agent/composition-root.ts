@@ -7,6 +7,7 @@ import { sourceWarnings } from '../environment/index.ts';
 import type { Clock, Logger } from '../interfaces/index.ts';
 import { compatibleVersion, portolanVersion } from '../lib/index.ts';
 import { containedClock } from '../platform/contained-clock.ts';
+import { clusterSecretReader } from '../platform/fs/cluster-secret-file.ts';
 import { readConfig, readConfigSliced } from '../platform/fs/config-sources.ts';
 import { lockDataDirectory } from '../platform/fs/data-directory-lock.ts';
 import { createLogger, type LogSystem } from '../platform/log/logger.ts';
@@ -61,8 +62,9 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
   const paths = parsed.given
     .filter(({ name }) => name === 'config-file' || name === 'config-dir')
     .map(({ text }) => text);
+  const readSecret = clusterSecretReader(parsed.values['cluster-secret-file'], io.env);
   try {
-    loaded = readAtStart(parsed.values, paths);
+    loaded = readAtStart(parsed.values, paths, readSecret());
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     io.stderr.write(`==> ${error.message}\n`);
@@ -73,7 +75,7 @@ export async function runAgent(argv: readonly string[], io: AgentIo, onStarted?:
     return 1;
   }
   try {
-    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(parsed.values, paths);
+    const read = (): Iterator<void, LoadedConfig> => readConfigSliced(parsed.values, paths, readSecret());
     // The data directory is locked before the logger is created, because the log file can be in that directory.
     const lock = loaded.config.dataDir === null ? undefined : await lockDataDirectory(loaded.config.dataDir);
     if (lock?.warning !== undefined) loaded = { ...loaded, warnings: [...loaded.warnings, lock.warning] };

@@ -15,6 +15,9 @@ import { agent } from './commands/agent.ts';
 import { catalogDatacenters } from './commands/catalog-datacenters.ts';
 import { catalogNodes } from './commands/catalog-nodes.ts';
 import { catalogServices } from './commands/catalog-services.ts';
+import { clusterExport } from './commands/cluster-export.ts';
+import { clusterInit } from './commands/cluster-init.ts';
+import { clusterSecrets } from './commands/cluster-secrets.ts';
 import { compare } from './commands/compare.ts';
 import { completion } from './commands/completion.ts';
 import { configDelete } from './commands/config-delete.ts';
@@ -91,6 +94,9 @@ export const commands: readonly Command[] = [
   catalogDatacenters,
   catalogNodes,
   catalogServices,
+  clusterExport,
+  clusterInit,
+  ...clusterSecrets,
   compare,
   completion(completionNodes),
   configDelete,
@@ -179,6 +185,11 @@ const groups: Readonly<Record<string, { readonly summary: string; readonly descr
   catalog: {
     summary: 'List datacenters, nodes and services',
     description: 'Queries the catalog, which holds all nodes and services that are registered in a datacenter.',
+  },
+  cluster: {
+    summary: 'Create a secure cluster and manage its secrets',
+    description:
+      'Creates and revokes cluster secrets. A cluster secret is one line that gives an agent its certificates, gossip key and ACL token.',
   },
   config: {
     summary: 'Read, write and delete config entries',

@@ -8,6 +8,8 @@ import { frozenList, invariant } from '../lib/index.ts';
 import { metaProblem } from '../model/index.ts';
 import { buildAddresses, joinAddresses } from './addresses.ts';
 import { caSettings } from './ca-settings.ts';
+import type { ClusterSecret } from './cluster-secret/format.ts';
+import { embeddedFilesOf } from './cluster-secret/settings.ts';
 import type { Config, GossipConfig } from './config.ts';
 import { Problems } from './conversions.ts';
 import { registratorConfig } from './registrator-config.ts';
@@ -51,6 +53,7 @@ export interface BuildInput {
   /** `given` merged over the defaults. */
   readonly merged: RawConfig;
   readonly devMode: boolean;
+  readonly secret?: ClusterSecret | undefined;
   readonly host: ConfigHost;
   /** The source locations of the settings in `given`. */
   readonly origins: Origins;
@@ -62,6 +65,7 @@ export function* buildConfigSliced({
   given,
   merged,
   devMode,
+  secret,
   host,
   origins,
   warn,
@@ -279,6 +283,7 @@ export function* buildConfigSliced({
       caPath: c.ca_path ?? '',
       certFile: c.cert_file ?? '',
       keyFile: c.key_file ?? '',
+      ...(secret && { embeddedFiles: embeddedFilesOf(secret) }),
       verifyIncoming: c.verify_incoming ?? false,
       verifyIncomingRpc: c.verify_incoming_rpc ?? false,
       verifyIncomingHttps: c.verify_incoming_https ?? false,
@@ -315,7 +320,9 @@ export function* buildConfigSliced({
         dns: c.acl.tokens?.dns ?? '',
         fileRegistration: c.acl.tokens?.config_file_service_registration ?? '',
         containers: c.registrator?.tokens ?? {},
+        containerDefault: c.registrator?.default_token ?? '',
       },
+      ...(secret?.kind === 'server' && { initialTokens: secret.tokens }),
     },
     connect: {
       // `auto_encrypt.allow_tls` also enables the mesh CA, as in Consul, because that CA signs the certificates of

@@ -1,5 +1,5 @@
 /** The agent's merged and validated configuration, with defaults applied. It is frozen, and durations are in ms. */
-import type { CheckDefinition, ServiceDefinition } from '../model/index.ts';
+import type { CheckDefinition, InitialTokens, ServiceDefinition } from '../model/index.ts';
 import type { RegistratorConfig } from './registrator-config.ts';
 import type { WatchDefinition } from './service-definitions.ts';
 
@@ -200,6 +200,8 @@ export interface Config {
     readonly caPath: string;
     readonly certFile: string;
     readonly keyFile: string;
+    /** The PEM files in the cluster secret, by the paths that the settings above use for them. */
+    readonly embeddedFiles?: ReadonlyMap<string, string>;
     readonly verifyIncoming: boolean;
     readonly verifyIncomingRpc: boolean;
     readonly verifyIncomingHttps: boolean;
@@ -242,7 +244,11 @@ export interface Config {
        * those settings.
        */
       readonly containers: Readonly<Record<string, string>>;
+      /** The token for containers that select none. */
+      readonly containerDefault: string;
     };
+    /** The tokens in a server's cluster secret, which the first leader creates. */
+    readonly initialTokens?: InitialTokens;
   };
   readonly connect: {
     readonly enabled: boolean;

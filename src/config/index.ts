@@ -1,4 +1,11 @@
 export { type AgentFlags, agentFlags } from './sources/agent-flags.ts';
+export {
+  type ClusterSecret,
+  clusterSecretLengthMax,
+  decodeClusterSecret,
+  encodeClusterSecret,
+} from './cluster-secret/format.ts';
+export { filesOfSecret, portableSettingsOf } from './cluster-secret/settings.ts';
 export { type Config, logLevelProblem } from './config.ts';
 export { debugConfigSliced } from './debug-config.ts';
 export type { WatchDefinition, WatchHandler } from './service-definitions.ts';

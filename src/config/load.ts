@@ -1,10 +1,12 @@
 /**
- * Merges all sources into one configuration. From lowest to highest precedence they are: defaults, dev defaults, list
- * flags, files in order, scalar and map flags, `-hcl` fragments and `-hcl-env` fragments. The caller reads the files,
- * so this module does no I/O.
+ * Merges all sources into one configuration. From lowest to highest precedence they are: defaults, dev defaults, the
+ * cluster secret, list flags, files in order, scalar and map flags, `-hcl` fragments and `-hcl-env` fragments. The
+ * caller reads the files, so this module does no I/O.
  */
 import { runSync } from '../interfaces/index.ts';
 import { buildConfigSliced } from './build.ts';
+import type { ClusterSecret } from './cluster-secret/format.ts';
+import { agentSettingsOf, requireMatchingSettings } from './cluster-secret/settings.ts';
 import type { Config } from './config.ts';
 import { type RestartSettings, restartSettingsOf } from './restart-settings.ts';
 import { defaults, devDefaults } from './schema/defaults.ts';
@@ -22,6 +24,7 @@ export interface ConfigInput {
   readonly files: readonly (ConfigFile & { readonly format: ConfigFormat })[];
   /** The contents of the variables that `-hcl-env` names. */
   readonly environmentFragments?: readonly ConfigFile[];
+  readonly secret?: ClusterSecret | undefined;
   readonly host: ConfigHost;
 }
 
@@ -46,6 +49,7 @@ export function* loadConfigSliced({
   flags,
   files,
   environmentFragments = [],
+  secret,
   host,
 }: ConfigInput): Generator<void, LoadedConfig> {
   const devMode = flags.dev ?? false;
@@ -67,15 +71,19 @@ export function* loadConfigSliced({
     fromEnvironment.push(yield* parseConfigFileSliced({ ...fragment, isSecret: true }, 'hcl', origins, warn));
   }
   const redact = (message: string): string => redactValues(message, fromEnvironment);
-  const given = merge(agentKeys, [lists, ...fromFiles, scalars, ...fromFragments, ...fromEnvironment], origins);
+  const fromSecret = secret === undefined ? [] : agentSettingsOf(secret);
+  const layers = [...fromSecret, lists, ...fromFiles, scalars, ...fromFragments, ...fromEnvironment];
+  const given = merge(agentKeys, layers, origins);
   yield;
   const merged = merge(agentKeys, [defaults, ...(devMode ? [devDefaults] : []), given], origins);
   const locationOf = (key: string): string => origins.at(given, key);
   try {
+    if (secret !== undefined) requireMatchingSettings(secret, given, devMode);
     const config = yield* buildConfigSliced({
       given,
       merged,
       devMode,
+      secret,
       host,
       origins,
       warn: (text, key) => {

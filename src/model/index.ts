@@ -1,5 +1,6 @@
 export * from './acl.ts';
 export * from './acl-calls.ts';
+export * from './initial-acl.ts';
 export type * from './cached-caller.ts';
 export * from './catalog.ts';
 export * from './call-errors.ts';

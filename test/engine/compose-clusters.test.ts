@@ -18,13 +18,16 @@ const settleMs = 90_000;
 const limitMs = 240_000;
 
 describe.each([
-  { folder: 'cluster', program: 'portolan', skip: noEngine !== undefined },
-  { folder: 'consul-servers', program: 'consul', skip: 'reason' in consul },
-])('compose/$folder', ({ folder, program, skip }) => {
+  { folder: 'cluster', files: 'compose.yaml', program: 'portolan', skip: noEngine !== undefined },
+  { folder: 'cluster', files: 'compose.yaml:secure.yaml', program: 'portolan', skip: noEngine !== undefined },
+  { folder: 'consul-servers', files: 'compose.yaml', program: 'consul', skip: 'reason' in consul },
+])('compose/$folder with $files', ({ folder, files, program, skip }) => {
+  const isSecure = files.includes('secure');
   describe.skipIf(skip)('after startup', { timeout: limitMs }, () => {
     let build: BuildEngine;
     let environment: Readonly<Record<string, string>>;
     let firstResponse: string;
+    let token = '';
 
     const compose = (...args: string[]): Promise<string> =>
       build.cli(['compose', '--progress', 'quiet', ...args], {
@@ -32,7 +35,7 @@ describe.each([
         env: environment,
       });
     const inside = (service: string, ...command: string[]): Promise<string> =>
-      compose('exec', '-T', service, ...command);
+      compose('exec', '-T', '-e', `CONSUL_HTTP_TOKEN=${token}`, service, ...command);
 
     beforeAll(async () => {
       build = await BuildEngine.start();
@@ -46,10 +49,12 @@ describe.each([
         DOCKER_SOCKET_DIR: build.socketDir,
         DOCKER_GID: await build.socketGroup(),
         CONSUL_IMAGE: consulImage,
+        COMPOSE_FILE: files,
       };
       // Run the commands from the file's header comment without a delay between them.
       await compose('up', '-d', '--build', '--wait');
       firstResponse = await inside('stock', 'wget', '-q', '-O', '-', 'http://shop.service.consul:8080/').catch(String);
+      if (isSecure) token = (await compose('run', '--rm', '-T', 'init', 'cat', '/secrets/admin.token')).trim();
     }, limitMs);
 
     afterAll(async () => {
@@ -88,6 +93,11 @@ describe.each([
 
     test('the shop service resolves as soon as the cluster is up', () => {
       expect(firstResponse).toBe('the shop is open');
+    });
+
+    test('a write without a token is denied only in the secure variant', async () => {
+      const write = compose('exec', '-T', 'client', 'portolan', 'kv', 'put', 'a', 'b').catch(String);
+      expect(await write).toContain(isSecure ? 'Permission denied' : 'Success');
     });
 
     test('without DOCKER_GID, the error shows the command to run', async () => {

@@ -84,6 +84,8 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     ...tokens.secrets,
     settings.config.acl.tokens.master,
     ...Object.values(settings.config.acl.tokens.containers),
+    settings.config.acl.tokens.containerDefault,
+    ...Object.values(settings.config.acl.initialTokens ?? {}).map(({ secret }) => secret),
     settings.config.gossip.encrypt,
   ]);
 

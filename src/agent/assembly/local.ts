@@ -132,7 +132,8 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
       sidecarPorts: { min: config.ports.sidecarMin, max: config.ports.sidecarMax },
     },
   });
-  const registrators = createRegistrators(context, createLocalBackend(state, registry), timeline);
+  const backend = createLocalBackend(state, registry, config.acl.tokens.containerDefault);
+  const registrators = createRegistrators(context, backend, timeline);
   return { timeline, state, remoteExec, events, sync, registry, registrators };
 }
 

@@ -5,7 +5,8 @@ import type { RegisteredService, RegistrationBackend } from '../../registrator/i
 import type { LocalState } from './local-state.ts';
 import type { Registry } from './registry.ts';
 
-export function createLocalBackend(state: LocalState, registry: Registry): RegistrationBackend {
+/** @param defaultToken the token for containers that select none, or "" for the agent's default token. */
+export function createLocalBackend(state: LocalState, registry: Registry, defaultToken = ''): RegistrationBackend {
   const registeredService = (id: string): RegisteredService => {
     const { service, origin } = state.services.get(id)!;
     const checks = new Map(
@@ -52,7 +53,7 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
     },
     async register(definition: ServiceDefinition, _signal, others) {
       const registering = registry.registerService(definition, {
-        token: definition.token ?? '',
+        token: definition.token ?? defaultToken,
         replaceExistingChecks: true,
         origin: 'registrator',
         keepsCheck: (id) => others?.keep.includes(id) === true || state.checks.get(id)?.origin === 'file',
@@ -70,7 +71,7 @@ export function createLocalBackend(state: LocalState, registry: Registry): Regis
     async deregister(serviceId: string) {
       await registry.deregisterService(serviceId, 'registrator').catch(rethrowWithStatus);
     },
-    async endMaintenance({ id, token = '' }) {
+    async endMaintenance({ id, token = defaultToken }) {
       await registry.setServiceMaintenance(id, false, '', token).catch(rethrowWithStatus);
     },
     async setCheckStatus(checkId: string, status: CheckStatus, output: string) {

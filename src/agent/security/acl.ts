@@ -13,6 +13,7 @@ export function aclOptions({ acl }: Config): NonNullable<ServerOptions['acl']> {
     defaultPolicy: acl.defaultPolicy === 'deny' ? 'deny' : 'allow',
     keyListPolicy: acl.enableKeyListPolicy,
     masterToken: acl.tokens.master,
+    ...(acl.initialTokens && { initialTokens: acl.initialTokens }),
   };
 }
 

@@ -150,7 +150,7 @@ export class AutoEncrypt {
       } catch (error) {
         if (this.#stop.signal.aborted) return false;
         const isDenied = error instanceof Error && /Permission denied|ACL not found/.test(error.message);
-        const fix = `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}"`;
+        const fix = `set acl.tokens.agent in the configuration to a token with node:write on "${nodeName}", or use a cluster secret that has not been revoked`;
         logger.warn('auto_encrypt: a certificate request to a server failed', {
           server: address,
           error,

@@ -19,7 +19,8 @@ export interface TlsFiles {
  * its files.
  */
 export function readTlsFiles({ tls }: Config): TlsFiles {
-  const { caFile, caPath, certFile, keyFile } = tls;
+  const { caFile, caPath, certFile, keyFile, embeddedFiles } = tls;
+  const read = (setting: string, path: string): string => embeddedFiles?.get(path) ?? readPemFile(setting, path);
   if ((certFile === '') !== (keyFile === '')) {
     throw new ConfigError('cert_file and key_file must be set together');
   }
@@ -90,7 +91,7 @@ function problemOf(setting: 'ca_file' | 'cert_file' | 'key_file', path: string, 
   return 'contains no private key in PEM format (-----BEGIN PRIVATE KEY-----)';
 }
 
-function read(setting: string, path: string): string {
+function readPemFile(setting: string, path: string): string {
   try {
     const bytes = readFileSync(path);
     // A file that starts with an ASN.1 sequence is binary (DER), as Windows exports it, and is rejected below. The

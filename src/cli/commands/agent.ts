@@ -3,7 +3,7 @@ import { hasHelpFlag, type Command, formatHelp, formatFlagError } from '../comma
 
 const summary = 'Run an agent';
 
-/** One line of help for each flag. All flags except the first six correspond to a configuration key. */
+/** One line of help for each flag. All flags except the first seven correspond to a configuration key. */
 const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   dev: 'Run a single in-memory server for development. No state is saved.',
   'config-file': 'Configuration file. Can be repeated; later files take precedence.',
@@ -11,6 +11,8 @@ const flagHelp: Readonly<Record<keyof typeof agentFlags, string>> = {
   'config-format': 'Format of all configuration files: json, hcl or yaml.',
   hcl: 'Inline HCL configuration, which overrides files. Can be repeated.',
   'hcl-env': 'Name of an environment variable that holds HCL configuration, such as secrets. It overrides -hcl.',
+  'cluster-secret-file':
+    'File with a secret from "portolan cluster init", which enables TLS, gossip encryption and ACLs. Environment: PORTOLAN_CLUSTER_SECRET_FILE, or PORTOLAN_CLUSTER_SECRET for the secret itself.',
   advertise: 'Address that other agents use to reach this agent. Default: detected (see "portolan doctor").',
   'advertise-wan': 'Address that servers in other datacenters use to reach this server.',
   'allow-write-http-from': 'Network (CIDR) from which HTTP write requests are allowed.',
@@ -81,6 +83,7 @@ const mostUsed: readonly (keyof typeof agentFlags)[] = [
   'data-dir',
   'config-file',
   'config-dir',
+  'cluster-secret-file',
   'registrator',
   'retry-join',
   'server',

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { command } from '../command.ts';
 
 /** The length of a gossip key (AES-256), in bytes. */
-const keyBytes = 32;
+export const gossipKeyBytes = 32;
 
 export const keygen = command({
   name: 'keygen',
@@ -12,7 +12,7 @@ export const keygen = command({
   ],
   flags: {},
   run({ out }) {
-    out(randomBytes(keyBytes).toString('base64'));
+    out(randomBytes(gossipKeyBytes).toString('base64'));
     return 0;
   },
 });

@@ -8,7 +8,7 @@ const path = '/v1/operator/keyring';
 const relayFactorMax = 5;
 
 /** The keys of one gossip pool, with the number of members that have each key. */
-interface KeyringPool {
+export interface KeyringPool {
   readonly WAN: boolean;
   readonly Datacenter: string;
   readonly Segment?: string;

@@ -1,17 +1,11 @@
 /** The `tls` commands create a private certificate authority and agent certificates. They do not need an agent. */
-import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { goFileError } from '../../api-client/index.ts';
-import { makeCertificate, requireSigningKey } from '../../codec/index.ts';
 import { parseIp } from '../../config/index.ts';
-import { SystemClock } from '../../platform/system-clock.ts';
-import { SystemRandom } from '../../platform/system-random.ts';
 import { CliError, command } from '../command.ts';
+import { createAuthority, issueCertificate, type KeyedCertificate, readAuthority } from '../shared/certificates.ts';
 import { createFileDurably } from '../shared/durable-file.ts';
 
-const dayMs = 24 * 3600 * 1000;
-/** Certificates are backdated by this time, for machines whose clocks are behind. */
-const backdatingMs = 60_000;
 const caDaysDefault = 1825;
 const certificateDaysDefault = 365;
 /** Certificates are public, but only the owner may read a key. */
@@ -48,21 +42,8 @@ const createCa = command({
     const { domain = 'consul', days = caDaysDefault, 'additional-name-constraint': extraDomains = [] } = values;
     const files = [`${domain}-agent-ca.pem`, `${domain}-agent-ca-key.pem`] as const;
     for (const file of files) if (existsSync(file)) throw new CliError(`${file} already exists.`);
-    const key = newKey();
-    const serial = newSerial();
-    const name = `Portolan Agent CA ${serial}`;
-    const startMs = new SystemClock().wallMs() - backdatingMs;
-    const certificate = await makeCertificate({
-      serial,
-      commonName: name,
-      notBeforeMs: startMs,
-      notAfterMs: startMs + days * dayMs,
-      publicKey: createPublicKey(key),
-      signingKey: key,
-      isAuthority: true,
-      ...(values['name-constraint'] && { permittedDomains: [...extraDomains, domain, 'localhost'] }),
-    });
-    save(files, certificate, key, out);
+    const permittedDomains = values['name-constraint'] ? [...extraDomains, domain, 'localhost'] : undefined;
+    save(files, await createAuthority(days, permittedDomains), out);
     return 0;
   },
 });
@@ -102,48 +83,20 @@ const createCert = command({
         '==> WARNING: Anyone with this certificate and its key can act as a server and\n    access all cluster data, including root keys and ACL tokens. Install it only\n    on servers, and protect its key as carefully as the CA key.',
       );
     }
-    const issuer = read('CA', ca);
-    if (!isCertificate(issuer)) throw new CliError(`Error reading CA: ${ca} does not contain a certificate`);
-    const signingKey = readKey(caKey);
-    checkIssuer(new X509Certificate(issuer), signingKey, ca, caKey);
-    const addresses = [...(values['additional-ipaddress'] ?? []), ...(kind === 'cli' ? [] : ['127.0.0.1'])];
-    const host = `${kind}.${dc}.${domain}`;
-    const key = newKey();
-    const startMs = new SystemClock().wallMs() - backdatingMs;
+    const authority = readAuthority(ca, caKey);
     out(`==> Using ${ca} and ${caKey}`);
-    const certificate = await makeCertificate({
-      serial: newSerial(),
-      commonName: host,
-      issuer,
-      notBeforeMs: startMs,
-      notAfterMs: startMs + days * dayMs,
-      publicKey: createPublicKey(key),
-      signingKey,
-      isAuthority: false,
-      dnsNames: [
-        ...(values['additional-dnsname'] ?? []),
-        ...(node === '' ? [] : [`${node}.${host}`]),
-        host,
-        'localhost',
-      ],
-      ipAddresses: addresses.map(checkedAddress),
-      purposes: purposesOf[kind],
+    const certificate = await issueCertificate(authority, {
+      kind,
+      datacenter: dc,
+      domain,
+      days,
+      dnsNames: [...(values['additional-dnsname'] ?? []), ...(node === '' ? [] : [`${node}.${kind}.${dc}.${domain}`])],
+      ipAddresses: (values['additional-ipaddress'] ?? []).map(checkedAddress),
     });
-    save(files, certificate, key, out);
+    save(files, certificate, out);
     return 0;
   },
 });
-
-const purposesOf = { server: ['server', 'client'], client: ['client', 'server'], cli: [] } as const;
-
-function newKey(): KeyObject {
-  return generateKeyPairSync('ec', { namedCurve: 'prime256v1' }).privateKey;
-}
-
-/** Returns a random 128-bit serial number. */
-function newSerial(): bigint {
-  return BigInt(`0x${Buffer.from(new SystemRandom().bytes(16)).toString('hex')}`);
-}
 
 type FilePair = readonly [certificate: string, key: string];
 
@@ -156,46 +109,9 @@ function unusedFileNames(prefix: string): FilePair {
   throw new CliError(`could not find a filename that doesn't already exist: ${prefix}-0 to -${certificatesMax - 1}`);
 }
 
-function read(what: string, path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new CliError(`Error reading ${what}: ${goFileError('open', path, error)}`, { cause: error });
-  }
-}
-
-function readKey(path: string): KeyObject {
-  const pem = read('CA key', path);
-  let key: KeyObject;
-  try {
-    key = createPrivateKey(pem);
-  } catch (error) {
-    throw new CliError(`Error reading CA key: ${path} does not contain a private key`, { cause: error });
-  }
-  try {
-    requireSigningKey(key);
-  } catch (error) {
-    throw new CliError(`Error reading CA key: ${path}: ${(error as Error).message}`, { cause: error });
-  }
-  return key;
-}
-
-/** @throws CliError if a certificate that is signed with this CA and key would fail verification. */
-function checkIssuer(issuer: X509Certificate, key: KeyObject, caFile: string, keyFile: string): void {
-  if (!issuer.checkPrivateKey(key)) {
-    throw new CliError(`The key in ${keyFile} does not belong to the CA in ${caFile}. Check -ca and -key.`);
-  }
-  // A self-signed certificate is accepted without the CA flag, because X.509 version 1 has no extension to hold it.
-  if (!issuer.ca && !issuer.checkIssued(issuer)) throw new CliError(`${caFile} is not a CA certificate. Check -ca.`);
-  if (Date.parse(issuer.validTo) < new SystemClock().wallMs()) {
-    throw new CliError(`The CA in ${caFile} expired on ${issuer.validTo}. Create a new CA.`);
-  }
-}
-
 function save(
   [certificateFile, keyFile]: FilePair,
-  certificate: string,
-  key: KeyObject,
+  { certificate, key }: KeyedCertificate,
   out: (line: string) => void,
 ): void {
   const write = (path: string, text: string, mode: number): void => {
@@ -207,22 +123,13 @@ function save(
     out(`==> Saved ${path}`);
   };
   write(certificateFile, certificate, certificateMode);
-  write(keyFile, key.export({ type: 'sec1', format: 'pem' }) as string, keyMode);
+  write(keyFile, key, keyMode);
 }
 
 /** @throws CliError if `text` is not an IP address. */
 function checkedAddress(text: string): string {
   if (parseIp(text) === undefined) throw new CliError(`-additional-ipaddress must be an IP address, not "${text}"`);
   return text;
-}
-
-function isCertificate(pem: string): boolean {
-  try {
-    void new X509Certificate(pem);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 export const tls = [createCa, createCert];

@@ -21,6 +21,9 @@ export const environmentHelp: Readonly<Record<string, Readonly<Record<string, st
   },
   Agent: {
     PORTOLAN_ADVERTISE_ADDR: 'The address at which other hosts reach this host. `-advertise` overrides it.',
+    PORTOLAN_CLUSTER_SECRET: 'A secret from `portolan cluster init`, with which the agent joins a secure cluster.',
+    PORTOLAN_CLUSTER_SECRET_FILE:
+      'A file that contains such a secret. `-cluster-secret-file` overrides both variables.',
     'HOST_IP, NODE_IP': "The host's address. The agent uses it only when it runs in a container.",
     POD_IP: "The pod's address. An agent in a container advertises it if `HOST_IP` and `NODE_IP` are not set.",
     PORTOLAN_GC_TUNING: "Set it to `off` to use V8's default garbage collection settings.",

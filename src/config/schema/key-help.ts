@@ -343,6 +343,7 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
   flap_window: 'The period in which starts are counted for `flap_count`.',
   hostname: 'The first part of every service ID. Default: the host name.',
   tokens: 'ACL tokens by name. A container selects one with `SERVICE_TOKEN`.',
+  default_token: 'The ACL token for containers that select none. Default: `acl.tokens.default`.',
 };
 
 export const serviceKeyHelp: Readonly<Record<string, string>> = {

@@ -172,6 +172,7 @@ const registratorKeys = {
   flap_window: 'string',
   hostname: 'string',
   tokens: 'map',
+  default_token: 'string',
 } as const satisfies Schema;
 
 /** The settings of one listener in the `tls` block of newer Consul versions. */

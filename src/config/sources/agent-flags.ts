@@ -73,6 +73,7 @@ export const agentFlags = {
   registrator: 'bool',
   'docker-host': 'list',
   'hcl-env': 'list',
+  'cluster-secret-file': 'string',
 } as const satisfies FlagTable;
 
 export type AgentFlags = FlagValues<typeof agentFlags>;
@@ -104,7 +105,15 @@ const flagKeys: Readonly<Record<string, string>> = {
   'docker-host': 'registrator.docker_hosts',
 };
 
-const sourceFlags = new Set(['dev', 'config-file', 'config-dir', 'config-format', 'hcl', 'hcl-env']);
+const sourceFlags = new Set([
+  'dev',
+  'config-file',
+  'config-dir',
+  'config-format',
+  'hcl',
+  'hcl-env',
+  'cluster-secret-file',
+]);
 
 /**
  * Converts flags to two layers of settings. List flags are merged before the files. All other flags, and

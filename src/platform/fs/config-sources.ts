@@ -6,6 +6,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import {
   type AgentFlags,
+  type ClusterSecret,
   ConfigError,
   configFormatOf,
   type LoadedConfig,
@@ -21,12 +22,16 @@ import { readConfigFilesSliced } from './config-files.ts';
  * @param paths files and directories, in merge order.
  * @throws ConfigError
  */
-export function readConfig(flags: AgentFlags, paths: readonly string[]): LoadedConfig {
-  return runSync(readConfigSliced(flags, paths));
+export function readConfig(flags: AgentFlags, paths: readonly string[], secret?: ClusterSecret): LoadedConfig {
+  return runSync(readConfigSliced(flags, paths, secret));
 }
 
 /** The time-sliced variant of {@link readConfig}, for a running agent. */
-export function* readConfigSliced(flags: AgentFlags, paths: readonly string[]): Generator<void, LoadedConfig> {
+export function* readConfigSliced(
+  flags: AgentFlags,
+  paths: readonly string[],
+  secret?: ClusterSecret,
+): Generator<void, LoadedConfig> {
   const format = flags['config-format'];
   const known = format === undefined || format === '' ? undefined : configFormatOf(`x.${format}`);
   if (format && known === undefined)
@@ -36,6 +41,7 @@ export function* readConfigSliced(flags: AgentFlags, paths: readonly string[]): 
   const loaded = yield* loadConfigSliced({
     flags,
     files,
+    secret,
     environmentFragments: (flags['hcl-env'] ?? []).map(readEnvironmentFragment),
     host: {
       hostname: hostname(),

@@ -1,6 +1,6 @@
 /**
  * The leader's ACL duties. Before it serves requests, the leader creates the global-management policy, the configured
- * master token and the anonymous token. Afterwards it periodically deletes expired tokens.
+ * tokens and the anonymous token. Afterwards it periodically deletes expired tokens.
  */
 import type { Logger, Timer } from '../../interfaces/index.ts';
 import {
@@ -12,6 +12,8 @@ import {
 } from '../../model/index.ts';
 import { aclPolicyHash, aclTokenHash, isUuid } from '../../state/index.ts';
 import type { AclEndpoint } from './endpoint-context.ts';
+import { createInitialTokens } from './initial-tokens.ts';
+import type { AclSettings } from './resolver.ts';
 import { managementToken, nowTimestamp } from './tokens.ts';
 
 /** The interval between scans for expired tokens, in ms. An expired token is rejected even before it is deleted. */
@@ -46,8 +48,16 @@ session_prefix "" {
 	policy = "write"
 }`;
 
-/** @param masterToken the secret of the initial management token, or "" for none. */
-export async function initialiseAcl(endpoint: AclEndpoint, masterToken: string, logger: Logger): Promise<void> {
+interface InitialAcl extends AclSettings {
+  /** The secret of the initial management token, or "" for none. */
+  readonly masterToken: string;
+}
+
+export async function initialiseAcl(
+  endpoint: AclEndpoint,
+  { masterToken, initialTokens }: InitialAcl,
+  logger: Logger,
+): Promise<void> {
   const { store, log } = endpoint;
   const before = store.acl.policyRecord(globalManagementPolicyId);
   if (before === undefined || before.Rules !== managementRules) {
@@ -62,6 +72,7 @@ export async function initialiseAcl(endpoint: AclEndpoint, masterToken: string, 
     await log.propose({ type: 'ACLPolicySet', request: { Policies: [{ ...policy, Hash: aclPolicyHash(policy) }] } });
     logger.info('Created ACL policy', { policy: policy.Name });
   }
+  if (initialTokens !== undefined) await createInitialTokens(endpoint, initialTokens, logger);
   if (masterToken !== '' && store.acl.tokenRecord(masterToken) === undefined) {
     if (!isUuid(masterToken)) logger.warn('Configuring a non-UUID master token is deprecated');
     const token = managementToken(endpoint, masterToken, 'Master Token');

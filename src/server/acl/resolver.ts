@@ -4,8 +4,9 @@
  * map lookups.
  */
 import type { Clock } from '../../interfaces/index.ts';
-import { type ACLToken, anonymousTokenSecret, CallError } from '../../model/index.ts';
+import { type ACLToken, anonymousTokenSecret, CallError, type InitialTokens } from '../../model/index.ts';
 import type { StateStore } from '../../state/index.ts';
+import { noClusterLeader } from '../log/raft-log.ts';
 import type { Authorizer, DefaultPolicy } from './policy/authorizer.ts';
 import { AuthorizerCache, type GrantLookup } from './policy/grants.ts';
 
@@ -17,6 +18,8 @@ export interface AclSettings {
   readonly defaultPolicy: DefaultPolicy;
   /** Whether listing keys requires `key:list` (`acl.enable_key_list_policy`). */
   readonly keyListPolicy: boolean;
+  /** The tokens from the cluster secret, which the first leader creates. */
+  readonly initialTokens?: InitialTokens;
 }
 
 export const aclSettingsOff: AclSettings = { enabled: false, defaultPolicy: 'allow', keyListPolicy: false };
@@ -174,7 +177,11 @@ export class AclResolver {
     }
     const { acl } = this.#store;
     const token = acl.tokenRecord(secret === '' ? anonymousTokenSecret : secret);
-    if (token === undefined) throw tokenNotFound();
+    if (token === undefined) {
+      // The first leader is about to create the token, so callers must retry instead of reporting a wrong token.
+      const isPending = this.settings.initialTokens !== undefined && acl.bootstrapIndex === 0;
+      throw isPending ? new CallError(noClusterLeader) : tokenNotFound();
+    }
     const { grantsIndex } = acl;
     let resolved = this.#resolved.get(token);
     if (resolved === undefined || resolved.grantsIndex !== grantsIndex) {

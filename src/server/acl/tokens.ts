@@ -170,10 +170,15 @@ function* listTokens(
 }
 
 /** Creates a token with the global-management policy. */
-export function managementToken(endpoint: AclEndpoint, secret: string, description: string): ACLToken {
+export function managementToken(
+  endpoint: AclEndpoint,
+  secret: string,
+  description: string,
+  accessor = endpoint.random.uuid(),
+): ACLToken {
   const token: ACLToken = {
     ...emptyToken,
-    AccessorID: endpoint.random.uuid(),
+    AccessorID: accessor,
     SecretID: secret,
     Description: description,
     Policies: [{ ID: globalManagementPolicyId, Name: '' }],

@@ -81,7 +81,7 @@ export class LeaderDuties implements Duties<MemberChange> {
     // them.
     const isPrimary = endpoint.primary.isLocal;
     if (acl?.enabled === true) {
-      if (isPrimary) await initialiseAcl(endpoint, acl.masterToken, endpoint.logger);
+      if (isPrimary) await initialiseAcl(endpoint, acl, endpoint.logger);
       this.#tokenReaper.start();
     }
     this.#tombstoneGc.start();

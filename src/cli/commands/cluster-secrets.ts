@@ -1,0 +1,150 @@
+/** The `cluster` commands that create and revoke secrets while the cluster is running. */
+import { X509Certificate } from 'node:crypto';
+import { join } from 'node:path';
+import type { AgentClient } from '../../api-client/index.ts';
+import { type ClusterSecret, encodeClusterSecret } from '../../config/index.ts';
+import { type ACLToken, initialPolicies } from '../../model/index.ts';
+import { attempt, CliError, command } from '../command.ts';
+import { clientFlags } from '../flags.ts';
+import { issueCertificate, readAuthority } from '../shared/certificates.ts';
+import {
+  adminHeaders,
+  clusterFiles,
+  createFiles,
+  isTaken,
+  readSecret,
+  requireNewFiles,
+} from '../shared/cluster-directory.ts';
+import { serverCertificateDays } from './cluster-init.ts';
+import type { KeyringPool } from './keyring.ts';
+
+type Headers = Readonly<Record<string, string>>;
+
+const usesAdminToken = 'The command uses admin.token in DIRECTORY unless you provide another token.';
+
+const invite = command({
+  name: 'cluster invite',
+  operands: 'DIRECTORY NAME',
+  summary: 'Create a secret for one host or a group of hosts',
+  description: [
+    'Creates DIRECTORY/NAME.secret with a token of its own, so that it can be revoked separately. A host that uses the secret has the node name NAME and cannot change any other node. Run the command on a server, because it reads the current gossip key.',
+    usesAdminToken,
+  ],
+  flags: {
+    ...clientFlags,
+    shared: { kind: 'bool', help: 'Create a secret for any number of hosts, which choose their own node names.' },
+  },
+  async run({ io, values, args, out, client }) {
+    const { directory, name, file } = parseOperands(args);
+    const { datacenter, domain, ca, join: joinEntries } = readSecret(join(directory, clusterFiles.host), 'host');
+    requireNewFiles(directory, [file]);
+    const agent = client();
+    const headers = adminHeaders(directory, io.env, values);
+    const gossipKey = await attempt('Error reading the gossip key', readGossipKey(agent, datacenter, headers));
+    const nodeName = values.shared ? '' : name;
+    const policies = [initialPolicies.services, values.shared ? initialPolicies.anyNode : initialPolicies.lookup];
+    const body = JSON.stringify({
+      Description: `Cluster secret ${file}`,
+      Policies: policies.map(({ Name }) => ({ Name })),
+      NodeIdentities: values.shared ? [] : [{ NodeName: nodeName, Datacenter: datacenter }],
+    });
+    const { AccessorID: accessor, SecretID: secret } = await attempt(
+      'Error creating the token',
+      agent.json<ACLToken>('PUT', '/v1/acl/token', { headers, body }),
+    );
+    const fields = { datacenter, domain, gossipKey, ca, join: joinEntries, token: { accessor, secret }, nodeName };
+    try {
+      saveSecret(directory, file, { kind: 'host', ...fields });
+    } catch (error) {
+      await agent.ok('DELETE', `/v1/acl/token/${accessor}`, { headers }).catch(() => undefined);
+      throw error;
+    }
+    out(`Created ${join(directory, file)}. Copy it to ${values.shared ? 'the hosts' : 'the host'}, and run there:`);
+    const joinFlag = joinEntries.length === 0 ? ' -retry-join=SERVER_ADDRESS' : '';
+    out(`  portolan agent -cluster-secret-file=${file} -data-dir=/var/lib/portolan${joinFlag} -registrator`);
+    return 0;
+  },
+});
+
+const revoke = command({
+  name: 'cluster revoke',
+  operands: 'DIRECTORY NAME',
+  summary: 'Revoke a host secret',
+  description: [
+    'Deletes the token of DIRECTORY/NAME.secret. Hosts that use the secret can no longer change the catalog or obtain a certificate. They still know the gossip key, so rotate it with "portolan keyring" after you have disconnected them.',
+    usesAdminToken,
+  ],
+  flags: clientFlags,
+  async run({ io, values, args, out, client }) {
+    const { directory, file } = parseOperands(args);
+    const { token } = readSecret(join(directory, file), 'host');
+    const headers = adminHeaders(directory, io.env, values);
+    await attempt('Error deleting the token', client().ok('DELETE', `/v1/acl/token/${token.accessor}`, { headers }));
+    out(`Revoked ${file}. The hosts that used it still know the gossip key: disconnect them, and rotate the key.`);
+    return 0;
+  },
+});
+
+const renew = command({
+  name: 'cluster renew',
+  operands: 'DIRECTORY',
+  summary: 'Create a server secret with a new certificate',
+  description: [
+    'Creates DIRECTORY/server-N.secret with a new certificate and the current gossip key. Replace the secret file on each server with it, and run "portolan reload" there. Run the command on a server, because it reads the current gossip key.',
+    usesAdminToken,
+  ],
+  flags: clientFlags,
+  async run({ io, values, args, out, warn, client }) {
+    const [directory] = args;
+    if (!directory || args.length > 1) throw new CliError('Specify one directory, after the options', { usage: true });
+    const previous = readSecret(join(directory, clusterFiles.server), 'server');
+    const { datacenter, domain } = previous;
+    const authority = readAuthority(join(directory, clusterFiles.ca), join(directory, clusterFiles.caKey));
+    if (!new X509Certificate(authority.certificate).raw.equals(new X509Certificate(previous.ca).raw)) {
+      throw new CliError(`${clusterFiles.ca} and ${clusterFiles.server} in ${directory} belong to different clusters.`);
+    }
+    const request = { kind: 'server', datacenter, domain, days: serverCertificateDays } as const;
+    const { certificate: cert, key } = await issueCertificate(authority, request);
+    // The renewal continues without the cluster, because an expired certificate can be the reason why it is down.
+    const headers = adminHeaders(directory, io.env, values);
+    const gossipKey = await readGossipKey(client(), datacenter, headers).catch((error: Error) => {
+      warn(`Warning: cannot read the current gossip key, so the new secret has the original one: ${error.message}`);
+      return previous.gossipKey;
+    });
+    let number = 2;
+    while (isTaken(join(directory, `server-${number}.secret`))) number++;
+    const file = `server-${number}.secret`;
+    saveSecret(directory, file, { ...previous, cert, key, gossipKey });
+    out(`Created ${join(directory, file)}. Replace the secret file on each server with it, and run "portolan reload".`);
+    return 0;
+  },
+});
+
+/** Accepts the name of a secret with or without its extension. @throws CliError */
+function parseOperands(args: readonly string[]): Readonly<Record<'directory' | 'name' | 'file', string>> {
+  const [directory, given] = args;
+  if (!directory || given === undefined || args.length > 2) {
+    throw new CliError('Specify a directory and a name, after the options', { usage: true });
+  }
+  const name = given.replace(/\.secret$/, '');
+  if (!/^[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?$/.test(name)) {
+    throw new CliError(`The name cannot be ${JSON.stringify(given)}. Use up to 63 of a-z, 0-9, - and _, as in web-1.`);
+  }
+  return { directory, name, file: `${name}.secret` };
+}
+
+function saveSecret(directory: string, file: string, secret: ClusterSecret): void {
+  createFiles(directory, new Map([[file, encodeClusterSecret(secret)]]));
+}
+
+/** Returns the key with which most members encrypt. It differs from the key in the first secrets after a rotation. */
+async function readGossipKey(agent: AgentClient, datacenter: string, headers: Headers): Promise<string> {
+  const query = { 'local-only': 'true' };
+  const pools = await agent.json<readonly KeyringPool[]>('GET', '/v1/operator/keyring', { headers, query });
+  const pool = pools.find(({ WAN, Datacenter }) => !WAN && Datacenter === datacenter);
+  const [mostUsed] = Object.entries(pool?.PrimaryKeys ?? pool?.Keys ?? {}).sort(([, a], [, b]) => b - a);
+  if (mostUsed === undefined) throw new Error(`the agent is not an encrypted member of datacenter ${datacenter}`);
+  return mostUsed[0];
+}
+
+export const clusterSecrets = [invite, revoke, renew];

@@ -1,0 +1,56 @@
+/** Reads a cluster secret from a file or from the environment. */
+import { closeSync, openSync, readSync } from 'node:fs';
+import { decodeText } from '../../codec/index.ts';
+import { type ClusterSecret, clusterSecretLengthMax, ConfigError, decodeClusterSecret } from '../../config/index.ts';
+
+/** @throws ConfigError */
+export function readClusterSecretFile(path: string): ClusterSecret {
+  let text: string;
+  try {
+    text = decodeText(readStart(path, clusterSecretLengthMax + 1), () => undefined);
+  } catch (error) {
+    const isDenied = (error as NodeJS.ErrnoException).code === 'EACCES';
+    const advice = isDenied ? `. Make user ${process.getuid?.()} the owner of the file.` : '';
+    throw new ConfigError(`Cannot read the cluster secret ${path}: ${(error as Error).message}${advice}`);
+  }
+  return decodeClusterSecret(text, path);
+}
+
+/**
+ * Returns a function that reads the agent's secret, at start-up and at each reload. The variable that holds a secret is
+ * removed from `env`, so that script checks and watch handlers do not inherit it.
+ * @param flag the value of `-cluster-secret-file`, which takes precedence over the environment.
+ */
+export function clusterSecretReader(flag: string | undefined, env: NodeJS.ProcessEnv): () => ClusterSecret | undefined {
+  const text = env.PORTOLAN_CLUSTER_SECRET;
+  const path = env.PORTOLAN_CLUSTER_SECRET_FILE;
+  delete env.PORTOLAN_CLUSTER_SECRET;
+  return () => {
+    // An empty value is an error, because it usually comes from a failed command, and the agent would run unprotected.
+    if (flag === '') throw new ConfigError('-cluster-secret-file is empty');
+    if (flag !== undefined) return readClusterSecretFile(flag);
+    if (text !== undefined && path !== undefined) {
+      throw new ConfigError('Set only one of PORTOLAN_CLUSTER_SECRET and PORTOLAN_CLUSTER_SECRET_FILE');
+    }
+    if (path === '') throw new ConfigError('PORTOLAN_CLUSTER_SECRET_FILE is empty');
+    if (path !== undefined) return readClusterSecretFile(path);
+    return text === undefined ? undefined : decodeClusterSecret(text, 'PORTOLAN_CLUSTER_SECRET');
+  };
+}
+
+/** Reads at most `length` bytes, because the path can name a device or a very large file by mistake. */
+function readStart(path: string, length: number): Buffer {
+  const buffer = Buffer.alloc(length);
+  const descriptor = openSync(path, 'r');
+  try {
+    let filled = 0;
+    while (filled < length) {
+      const count = readSync(descriptor, buffer, filled, length - filled, null);
+      if (count === 0) break;
+      filled += count;
+    }
+    return buffer.subarray(0, filled);
+  } finally {
+    closeSync(descriptor);
+  }
+}

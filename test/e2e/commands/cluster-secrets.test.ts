@@ -1,0 +1,112 @@
+// Tests the `cluster` commands and the agent's handling of secrets without a running cluster.
+import { spawnSync } from 'node:child_process';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { bundle } from '../../helpers/agents/bundle.ts';
+import { freePorts } from '../../helpers/free-ports.mjs';
+
+const directory = mkdtempSync(join(tmpdir(), 'portolan-secrets-'));
+const read = (path: string): string => readFileSync(join(directory, path), 'utf8');
+const contents = (): string[] => readdirSync(join(directory, 'secrets')).map((name) => read(`secrets/${name}`));
+let closedPort: number;
+
+function portolan(args: string, env: NodeJS.ProcessEnv = {}) {
+  return spawnSync(process.execPath, [bundle, ...args.split(' ')], {
+    cwd: directory,
+    encoding: 'utf8',
+    timeout: 60_000,
+    env: { DOCKER_HOST: 'unix:///nonexistent', PORTOLAN_HTTP_ADDR: `127.0.0.1:${closedPort}`, ...env },
+  });
+}
+
+beforeAll(async () => {
+  closedPort = (await freePorts(1))[0]!;
+  const { status, stderr } = portolan('cluster init secrets');
+  if (status !== 0) throw new Error(stderr);
+}, 60_000);
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+test('each secret is one line that fits into 4 kB', () => {
+  expect(read('secrets/server.secret')).toMatch(/^[\w.-]{1,4095}\n$/);
+  expect(read('secrets/host.secret')).toMatch(/^[\w.-]{1,4095}\n$/);
+});
+
+test('a second init changes nothing', () => {
+  const before = contents();
+  expect(portolan('cluster init secrets')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('already exists'),
+  });
+  expect(contents()).toEqual(before);
+});
+
+test('init neither follows a symbolic link nor leaves some of its files', () => {
+  mkdirSync(join(directory, 'linked'));
+  symlinkSync(join(directory, 'target'), join(directory, 'linked/server.secret'));
+  expect(portolan('cluster init linked').status).toBe(1);
+  expect(readdirSync(join(directory, 'linked'))).toEqual(['server.secret']);
+  expect(existsSync(join(directory, 'target'))).toBe(false);
+});
+
+test.each([
+  ['cluster init -servers=0 new', '-servers must be from 1 to 9'],
+  ['cluster init -datacenter=a/b new', '-datacenter cannot be "a/b"'],
+  ['cluster invite secrets ../new', 'The name cannot be "../new"'],
+  ['cluster invite secrets host', 'host.secret already exists'],
+  ['cluster invite secrets new', 'connection refused'],
+  ['cluster revoke secrets server', 'a host secret is required'],
+])('%s fails and creates no file', (args, message) => {
+  expect(portolan(args)).toMatchObject({ status: 1, stderr: expect.stringContaining(message) });
+  expect([existsSync(join(directory, 'new')), existsSync(join(directory, 'secrets/new.secret'))]).toEqual([
+    false,
+    false,
+  ]);
+});
+
+test('a renewal works while the cluster is down', () => {
+  expect(portolan('cluster renew secrets')).toMatchObject({ status: 0, stderr: expect.stringContaining('gossip key') });
+  expect(read('secrets/server-2.secret')).not.toBe(read('secrets/server.secret'));
+});
+
+test.each([
+  ['-cluster-secret-file=secrets/host.secret -server', 'A server needs server.secret'],
+  ['-cluster-secret-file=secrets/server.secret -server=false', 'A client agent needs host.secret'],
+  ['-cluster-secret-file=secrets/server.secret -datacenter=dc2', 'the cluster secret is for "dc1"'],
+  ['-cluster-secret-file=secrets/server.secret -dev', '-dev cannot be used'],
+  ['-cluster-secret-file=secrets/admin.token', 'does not contain a cluster secret'],
+  ['-cluster-secret-file=/dev/zero', '/dev/zero'],
+  ['-cluster-secret-file=missing', 'Cannot read the cluster secret missing'],
+  ['-cluster-secret-file=', '-cluster-secret-file is empty'],
+])('the agent does not start with %s', (flags, message) => {
+  expect(portolan(`agent -data-dir=data ${flags}`)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining(message),
+  });
+});
+
+test('an empty or truncated variable stops the agent, and the message does not quote it', () => {
+  const start = (PORTOLAN_CLUSTER_SECRET: string) => portolan('agent -data-dir=data', { PORTOLAN_CLUSTER_SECRET });
+  expect(start('').stderr).toContain('PORTOLAN_CLUSTER_SECRET is empty');
+  expect(start(read('secrets/host.secret').slice(0, -20)).stderr).toBe(
+    '==> PORTOLAN_CLUSTER_SECRET is incomplete or damaged. Copy the whole secret again.\n',
+  );
+});
+
+test('a secret is accepted after an editor has wrapped it and saved it as UTF-16', () => {
+  const wrapped = read('secrets/server.secret').replaceAll(/.{76}/g, '$&\r\n');
+  writeFileSync(join(directory, 'edited.secret'), `\uFEFF${wrapped}`, 'utf16le');
+  expect(portolan('cluster export edited.secret exported').status).toBe(0);
+  expect(read('exported/ca.pem')).toBe(read('secrets/ca.pem'));
+  expect(portolan('validate exported').stdout).toBe('Configuration is valid!\n');
+});
