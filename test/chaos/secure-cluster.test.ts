@@ -50,8 +50,6 @@ describeWith('a cluster from "portolan cluster init"', required, ({ consul }) =>
     PATH: `${network.directory}:${process.env['PATH']}`,
     DOCKER_HOST: host === client ? engine.host : 'unix:///nonexistent',
     CHECKPOINT_DISABLE: '1',
-    // If the tests run in a container, the agent would look for the address of that container's host.
-    PORTOLAN_ADVERTISE_ADDR: host.address,
   });
 
   function addHost(name: string, number: number): Host {
@@ -117,7 +115,8 @@ describeWith('a cluster from "portolan cluster init"', required, ({ consul }) =>
   }
   function startClient(host: Host, name: string): void {
     copyFileSync(secretPath(name), join(host.directory, 'host.secret'));
-    start(host, fromGuide('-cluster-secret-file=host.secret'));
+    // The address is set because the tests may run in a container, whose host the mock engine cannot report.
+    start(host, `${fromGuide('-cluster-secret-file=host.secret')} -hcl='registrator { ip = "${host.address}" }'`);
   }
 
   beforeAll(async () => {
