@@ -279,6 +279,7 @@ export class AgentLifecycle {
     activateDns();
     http.reload(nextHttp);
     cacheGeneration.allChanged();
+    if (!next.performance.serviceView) components.role.serviceView?.clear();
     watches.replace(next.watches);
     if (metaChanged) sync.nodeInfoChanged();
     this.#logger.info('Configuration reloaded');

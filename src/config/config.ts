@@ -127,6 +127,8 @@ export interface Config {
     readonly rpcHoldTimeoutMs: number;
     /** Enables the HTTP and DNS response caches. */
     readonly rememberAnswers: boolean;
+    /** Enables a client agent's service view. */
+    readonly serviceView: boolean;
   };
 
   readonly http: {

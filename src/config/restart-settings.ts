@@ -8,6 +8,7 @@ const reloadable: ReadonlySet<string> = new Set([
   ...['dns_config', 'domain', 'alt_domain', 'recursors'],
   ...['http_config', 'disable_http_unprintable_char_filter', 'ui', 'ui_dir', 'ui_content_path', 'ui_config'],
   ...['default_query_time', 'max_query_time', 'discovery_max_stale', 'cache', 'performance.remember_answers'],
+  'performance.service_view',
   ...['http_max_conns_per_client', 'kv_max_value_size', 'txn_max_req_len', 'rpc_rate', 'rpc_max_burst'].map(
     (key) => `limits.${key}`,
   ),

@@ -622,7 +622,10 @@ describe.skipIf(needs === undefined).each(sidecarCases)(
                 // Any remaining server can serve stale reads and the leader query. Consul is not compared, because it
                 // may call a dead server without retrying.
                 if (hasLiveServer && /\?stale|leader/.test(path)) expect(summary).toMatchObject([{}, { status: 200 }]);
-                else {
+                // Without any server, Portolan serves its last known instances of a service, whereas Consul fails.
+                else if (path.endsWith('steady?stale') && p1.kind === 'portolan') {
+                  expect(summary).toMatchObject([{}, { status: 200, leader: 'false' }]);
+                } else {
                   expect(summary).toMatchObject([{}, { status: 500, text: 'out of order' }]);
                   if (real !== undefined) expect(summary).toEqual([request, real[at]]);
                 }

@@ -70,6 +70,8 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
     isEnabled: () => settings.config.performance.rememberAnswers,
     canServeReads: (allowStale) => role.servesReadsLocally(allowStale),
     ...(config.acl.enabled ? { aclGeneration: () => role.aclGeneration() } : {}),
+    ofStoredService: (service, usesIndex) => role.serviceGeneration(service, usesIndex),
+    ofViewedService: (read) => role.serviceView?.generationOf(read),
   });
   const tokens = new AgentTokens({
     configured: tokensOf(config),
@@ -163,7 +165,7 @@ export async function assembleCluster(context: AgentContext, hooks: ClusterHooks
   created.membership = membership;
 
   const cache = new AgentCache({
-    caller: role.caller,
+    caller: role.watchCaller,
     ...(config.acl.enabled ? { resolveToken: async (secret: string) => await role.resolveToken(secret) } : {}),
     clock,
     random,

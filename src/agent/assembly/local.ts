@@ -94,17 +94,18 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     onStatus: (id, status, output) => registry.onCheckResult(id, status, output),
   });
   const capturedTokens = new CapturedTokens(() => tokens.user);
+  const node = () => ({
+    ID: nodeId,
+    Node: config.nodeName,
+    Address: nodeAddress,
+    Datacenter: config.datacenter,
+    TaggedAddresses: taggedAddresses(config, nodeAddress),
+    Meta: nodeMeta.current,
+  });
   const sync = new AntiEntropy({
     state,
     caller: capturedTokens.withFallback(role.caller),
-    node: () => ({
-      ID: nodeId,
-      Node: config.nodeName,
-      Address: nodeAddress,
-      Datacenter: config.datacenter,
-      TaggedAddresses: taggedAddresses(config, nodeAddress),
-      Meta: nodeMeta.current,
-    }),
+    node,
     clock,
     random,
     logger,
@@ -118,6 +119,7 @@ export function assembleLocal(context: AgentContext, cluster: ClusterComponents)
     memberCount: () => membership.memberCount,
     isLimited: () => settings.config.limits.rpcRate > 0,
   });
+  role.serviceView?.setLocalHost({ state, node, tokenOf: (service) => sync.tokenOf(service) });
   const registry = new Registry({
     state,
     checks,

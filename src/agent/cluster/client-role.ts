@@ -19,6 +19,7 @@ import { toCallServer, createRpcClient, serverMethods } from '../../rpc/index.ts
 import { createRemoteResolver, type Snapshots } from '../../server/index.ts';
 import { remoteAclSettings } from '../security/acl.ts';
 import type { AutoEncrypt } from '../security/auto-encrypt.ts';
+import { ServiceView } from '../service-view/service-view.ts';
 import { createOutgoingRpc } from './outgoing-rpc.ts';
 import type { ClusterRole } from './role.ts';
 
@@ -57,7 +58,10 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     limits: () => options.config().limits,
     rpcHoldTimeoutMs: config.performance.rpcHoldTimeoutMs,
     memberCount: options.memberCount,
-    onServerUp: options.onServerUp,
+    onServerUp: () => {
+      view.serversAvailable();
+      options.onServerUp();
+    },
   });
   const monitor = new ServerMonitor({
     clock,
@@ -66,6 +70,8 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     datacenter: config.datacenter,
     servers: () => router.servers,
     memberCount: options.memberCount,
+    onLeader: () => view.serversAvailable(),
+    onUnreachable: () => view.serversUnreachable(),
   });
   const tokens = createRemoteResolver({
     caller: router.caller,
@@ -73,6 +79,25 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     settings: remoteAclSettings(config),
     clock,
     logger,
+  });
+  const view: ServiceView = new ServiceView({
+    caller: router.caller,
+    watchCaller: router.watchCaller,
+    pingWatchedServers: () => router.pingWatchedServers(),
+    isEnabled: () => options.config().performance.serviceView,
+    datacenter: config.datacenter,
+    nodeName: config.nodeName,
+    acl: {
+      resolve: config.acl.enabled ? (secret) => tokens.resolveWithExpiry(secret) : undefined,
+      tokenTtlMs: config.acl.tokenTtlMs,
+      deniesWhenDown: config.acl.downPolicy === 'deny',
+    },
+    defaultQueryTimeMs: config.defaultQueryTimeMs,
+    maxQueryTimeMs: config.maxQueryTimeMs,
+    clock,
+    random,
+    metrics,
+    problems: options.problems,
   });
   const snapshots: Snapshots = {
     save: async ({ datacenter, token, stale }, signal) => {
@@ -83,6 +108,7 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     restore: async ({ datacenter, token, stale }, archive, signal) => {
       const request = { Op: 'restore', Datacenter: datacenter, Token: token, AllowStale: stale } as const;
       await router.snapshot(request, { archive, ...(signal === undefined ? {} : { signal }) });
+      view.stateReplaced();
     },
   };
   const updateServer = (member: Member): void => {
@@ -92,9 +118,9 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     else router.removeServer(server);
   };
   return {
-    caller: router.caller,
+    caller: view,
     watchCaller: router.watchCaller,
-    serviceView: undefined,
+    serviceView: view,
     serviceGeneration: () => undefined,
     snapshots,
     hasLeader: () => monitor.hasLeader,
@@ -128,6 +154,7 @@ export function createClientRole(options: ClientRoleOptions): ClusterRole {
     stop: () => {
       options.autoEncrypt?.stop();
       monitor.stop();
+      view.clear();
       router.stop();
       rpc.pool.close();
       return Promise.resolve();

@@ -73,6 +73,8 @@ export const agentKeyHelp: KeyHelp = {
     'performance.rpc_hold_timeout': 'How long an RPC request waits for a new leader.',
     'performance.remember_answers':
       'Enables the response cache, which reuses HTTP and DNS responses until the data that they depend on changes.',
+    'performance.service_view':
+      'Lets a client agent serve DNS and stale service reads from its local view, also while no server responds.',
     'autopilot.cleanup_dead_servers': 'Removes failed servers automatically, provided that a quorum remains.',
     'autopilot.last_contact_threshold':
       'How long a server can be out of contact with the leader before it is considered unhealthy.',

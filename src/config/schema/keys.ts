@@ -276,6 +276,7 @@ export const agentKeys = {
       leave_drain_time: 'string',
       rpc_hold_timeout: 'string',
       remember_answers: 'bool',
+      service_view: 'bool',
       grpc_keepalive_interval: 'string',
       grpc_keepalive_timeout: 'string',
     },

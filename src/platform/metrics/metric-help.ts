@@ -57,6 +57,13 @@ export const metricHelp: Readonly<Record<string, Readonly<Record<string, MetricH
     'cache.<rpc>.miss': counter('requests', 'Reads that the agent cache had to fetch from a server.'),
   },
   'Client agents': {
+    'service_view.hit': counter('requests', 'Service reads that the service view served without fetching them.'),
+    'service_view.miss': counter('requests', 'Stale service reads that the service view fetched from a server.'),
+    'service_view.last_known': counter('requests', 'Reads that got a last known result because no server responded.'),
+    'service_view.last_known_age': timer('The age of each last known result that was served.'),
+    'service_view.watches': gauge('queries', 'Services that the service view keeps current with a blocking query.'),
+    'service_view.entries': gauge('entries', 'Results in the service view, one per token and service name.'),
+    'service_view.bytes': gauge('bytes', 'The estimated size of the instances in the service view.'),
     'client.rpc': counter('requests', 'RPC requests from this client agent to the servers.'),
     'client.rpc.exceeded': counter('requests', "RPC requests rejected by this agent's rate limit."),
     'client.rpc.failed': counter(

@@ -25,7 +25,8 @@ incidentTest(
     incident.faultBegins();
     await incident.expectProblem(client, 'no_known_server');
     await incident.expectAlert(client, 'PortolanServersUnreachable');
-    await incident.expectAddresses(client, 'web', []);
+    // The client knows its own service without a server.
+    await incident.expectAddresses(client, 'web', [client.address]);
     expect(await client.request('GET', '/v1/catalog/services')).toMatchObject({
       status: 500,
       text: 'No known Consul servers',
