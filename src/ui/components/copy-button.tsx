@@ -12,14 +12,14 @@ export function CopyButton({ text, children }: { readonly text: string; readonly
     const button = event.currentTarget as HTMLElement;
     try {
       await navigator.clipboard.writeText(text);
-      setDone(true);
-      announce('Copied');
-      setTimeout(() => setDone(false), doneMs);
     } catch {
-      // The clipboard API requires HTTPS or localhost. The fallback selects the text so that the user can copy it.
-      getSelection()?.selectAllChildren(button);
-      announce('Text selected. Press Ctrl+C or Command+C to copy it.');
+      // The clipboard API requires HTTPS or localhost. The fallback copies the selected text without the hidden label.
+      getSelection()?.selectAllChildren(button.lastElementChild!);
+      if (!document.execCommand('copy')) return announce('Text selected. Press Ctrl+C or Command+C to copy it.');
     }
+    setDone(true);
+    announce('Copied');
+    setTimeout(() => setDone(false), doneMs);
   };
   return (
     <button type="button" class={`copy${done ? ' done' : ''}`} data-copy={text} onClick={(event) => void copy(event)}>

@@ -14,7 +14,7 @@ export function DraftBanner(): JSX.Element | null {
           {label}
         </a>
       ))}
-      <button class="button quiet" type="button" onClick={() => discardDrafts(others.map(([url]) => url))}>
+      <button class="link" type="button" onClick={() => discardDrafts(others.map(([url]) => url))}>
         Discard
       </button>
     </section>

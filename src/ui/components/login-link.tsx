@@ -1,7 +1,7 @@
 /** A link that opens the login dialog on the current page. In a new tab it opens the settings page. */
 import type { ComponentChildren, JSX } from 'preact';
 import { token } from '../data/api.ts';
-import { expiredAtMs } from '../data/login.ts';
+import { expiredAtMs, isRecoveryToken } from '../data/login.ts';
 import { isPlainClick } from '../router.ts';
 import { settings } from '../settings.ts';
 import { clock } from './live-time.ts';
@@ -24,9 +24,10 @@ export function LoginLink(props: { readonly class?: string; readonly children?: 
   );
 }
 
-/** Explains why the servers no longer accept the token of this tab's requests. */
+/** Explains why the servers do not accept the token of this tab's requests. */
 export function invalidTokenText(): string {
   if (token.value === '') return "The agent's default token does not exist.";
+  if (isRecoveryToken()) return "You use the agent's recovery token, which gives access only to this host.";
   const expiredMs = expiredAtMs();
   return expiredMs === undefined
     ? 'Your token no longer exists. It was probably deleted.'

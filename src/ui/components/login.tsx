@@ -16,6 +16,7 @@ const nameOf = ({ Description, AccessorID }: TokenSelf): string => Description |
 
 function labelOf(login: Login): string {
   if (login.state === 'valid') return nameOf(login.token);
+  if (login.state === 'recovery') return 'Recovery token';
   if (login.state === 'disabled') return 'ACLs disabled';
   if (login.state === 'invalid') return expiredAtMs() === undefined ? 'Token not valid' : 'Token expired';
   return token.value === '' ? 'Log in' : 'Logged in';
@@ -114,6 +115,7 @@ function LogoutButton({ onDone }: { readonly onDone: (() => void) | undefined })
 
 function CurrentToken({ login }: { readonly login: Login }): JSX.Element | null {
   if (login.state === 'invalid') return <p class="note crit">{invalidTokenText()}</p>;
+  if (login.state === 'recovery') return <p>{invalidTokenText()}</p>;
   if (login.state === 'anonymous') return <p>You are not logged in. Requests use the anonymous token.</p>;
   if (!('token' in login)) return null;
   const { AccessorID, Policies, Roles, ExpirationTime } = login.token;

@@ -19,7 +19,7 @@ export function ProblemBanner(): JSX.Element | null {
   if (problems.length === 0) return null;
   const more = problems.slice(shownProblemsMax);
   return (
-    <section class="problems" aria-label="Agent problems">
+    <section class="problems" aria-label="Agent problems" tabIndex={0}>
       {problems.slice(0, shownProblemsMax).map((problem) => (
         <Problem key={problemHeading(problem)} problem={problem} />
       ))}

@@ -15,17 +15,24 @@ export interface TokenSelf {
 
 export type Login =
   /** `invalid` means that the servers do not know this tab's token, and `disabled` that ACLs are disabled. */
-  | { readonly state: 'unknown' | 'disabled' | 'anonymous' | 'invalid' }
+  | { readonly state: 'unknown' | 'disabled' | 'anonymous' | 'invalid' | 'recovery' }
   /** `default` means that the tab has no token, and the agent applies its default token. */
   | { readonly state: 'default' | 'valid'; readonly token: TokenSelf };
 
 /** The servers report expired and deleted tokens in the same way, so the tab stores the expiration time. */
 const expiryKey = 'portolan-token-expiry';
+const recoveryKey = 'portolan-token-is-recovery';
+const notFoundMessage =
+  'The token was not found. Enter its secret ID, not its accessor ID, and check that it has not expired or been deleted.';
+
+/** Returns whether this tab uses the token from `acl.tokens.agent_master`, which only this agent knows. */
+export const isRecoveryToken = (): boolean => sessionStorage.getItem(recoveryKey) === 'true';
 
 export function useLogin(): Login {
   const { data, error } = usePolled<TokenSelf>(tokenSelfPath);
   const hasToken = token.value !== '';
   if (error?.isAclDisabled === true) return { state: 'disabled' };
+  if (hasToken && isRecoveryToken()) return { state: 'recovery' };
   if (error?.isDenied === true) return { state: hasToken ? 'invalid' : 'anonymous' };
   if (data === undefined) return { state: 'unknown' };
   if (hasToken) return { state: 'valid', token: data };
@@ -55,25 +62,23 @@ export async function logIn(secret: string): Promise<void> {
   // An HTTP header cannot carry other characters.
   if (!/^[ -~]+$/.test(secret)) throw new Error('A secret ID has only ASCII characters. Copy it again.');
   try {
-    const { text } = await apiRequest(isLeaderless.peek() ? withQuery(tokenSelfPath, 'stale', '') : tokenSelfPath, {
-      secret,
-    });
+    const path = isLeaderless.peek() ? withQuery(tokenSelfPath, 'stale', '') : tokenSelfPath;
+    const { text } = await apiRequest(path, { secret });
     sessionStorage.setItem(expiryKey, (JSON.parse(text) as TokenSelf).ExpirationTime ?? '');
+    sessionStorage.removeItem(recoveryKey);
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (error.isDenied) {
-      const message =
-        'The token was not found. Enter its secret ID, not its accessor ID, and check that it has not expired or been deleted.';
-      throw new Error(message, { cause: error });
-    }
-    // Without servers, the agent's recovery token still gives access to the local pages, so the secret is accepted.
-    if (error.status < 500) throw error;
+    // The servers do not know the agent's recovery token, but it gives access to the pages of this host.
+    await apiRequest('/v1/agent/self', { secret }).catch(() => {
+      throw error.isDenied ? new Error(notFoundMessage) : error;
+    });
     sessionStorage.removeItem(expiryKey);
+    sessionStorage.setItem(recoveryKey, String(error.isDenied));
   }
   setToken(secret);
 }
 
 export function logOut(): void {
-  sessionStorage.removeItem(expiryKey);
+  for (const key of [expiryKey, recoveryKey]) sessionStorage.removeItem(key);
   setToken('');
 }

@@ -9,9 +9,14 @@ import { waitUntil } from '../../helpers/wait.ts';
 import { openBrowser, openPage } from '../support.ts';
 
 export const managementSecret = '6f0c1c1e-3ba0-4a1c-9d5b-8d2a7c1a9b11';
+export const recoverySecret = 'recovery-secret';
 export const nodeName = 'host-1';
 const config = `primary_datacenter = "dc1"
-acl { enabled = true default_policy = "deny" tokens { master = "${managementSecret}" agent = "${managementSecret}" } }`;
+acl {
+  enabled = true
+  default_policy = "deny"
+  tokens { master = "${managementSecret}" agent = "${managementSecret}" agent_master = "${recoverySecret}" }
+}`;
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 /** The maximum number of Tab presses to reach a control. */
 const tabsMax = 60;
@@ -97,6 +102,8 @@ export async function tabTo(target: Locator): Promise<void> {
 export async function expectAccessible(page: Page): Promise<void> {
   // The page's content security policy blocks external scripts, so axe is injected through the debugger.
   if (!(await page.evaluate("'axe' in window"))) await page.evaluate(`${axe}; undefined`);
+  // Without this setting, axe could measure a row's colour in the middle of a transition.
+  await page.emulateMedia({ reducedMotion: 'reduce' });
   const violations = (options: string): Promise<unknown> =>
     page.evaluate(`axe.run(${options}).then(({ violations }) => violations
       .filter(({ impact }) => impact === 'serious' || impact === 'critical')

@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib';
 import type { Locator, Page } from 'playwright-core';
 import { describe, expect, test } from 'vitest';
 import { browserSkipReason } from '../support.ts';
-import { AclUi, expectAccessible, managementSecret, nodeName, tabTo, type Token } from './fixture.ts';
+import { AclUi, expectAccessible, managementSecret, nodeName, recoverySecret, tabTo, type Token } from './fixture.ts';
 
 const patience = { timeout: 30_000 };
 const markup = `<img src=x onerror="document.title='hacked'"><script>alert(1)</script>${'x'.repeat(90)}`;
@@ -62,7 +62,12 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
     await press(page.getByRole('checkbox', { name: 'shop-reader' }), 'Space');
     await expectAccessible(page);
     await press(button(page, 'Create'));
-    const secret = (await page.locator('.secret .copy').getAttribute('data-copy'))!;
+    // A page that is served over plain HTTP from another host has no clipboard API.
+    await page.evaluate("Object.defineProperty(navigator, 'clipboard', { value: undefined })");
+    await press(page.locator('.secret .copy'));
+    await page.getByRole('status').getByText('Copied').waitFor({ state: 'attached' });
+    const secret = await page.evaluate<string>('getSelection().toString()');
+    expect(secret).toMatch(/^[\da-f-]{36}$/);
     await press(button(page, 'Done'));
     await expect.poll(() => field(page, 'Description').inputValue(), patience).toBe('Shop dashboard');
     expect(await page.content()).not.toContain(secret);
@@ -94,6 +99,15 @@ describe.skipIf(browserSkipReason() !== undefined)('login and forms', { timeout:
       await page.getByRole('alert').getByText(message).waitFor();
     }
     await loginControl(page).getByText('current').waitFor();
+  });
+
+  test("the agent's recovery token opens the host page, and other pages explain its limits", async () => {
+    const page = await ui.open('dc1/acls/tokens', '');
+    await submitSecret(page, recoverySecret);
+    await loginControl(page).getByText('Recovery token').waitFor();
+    await page.locator('main').getByText('gives access only to this host').waitFor();
+    await link(page, 'This host').click();
+    await page.locator('main .whole').getByRole('heading', { name: nodeName }).waitFor();
   });
 
   test('a deleted and an expired token have different messages, and input survives the next login', async () => {

@@ -73,7 +73,7 @@ function roleOf({ Leader, Voter, LastContact }: ServerHealth): string {
 
 function HealthReport({ title, health }: { readonly title: string; readonly health: Autopilot }): JSX.Element {
   const { FailureTolerance: tolerance } = health;
-  const servers = health.Servers ?? [];
+  const servers = [...(health.Servers ?? [])].sort((a, b) => a.Name.localeCompare(b.Name));
   const leader = servers.find(({ Leader }) => Leader);
   const newest = Math.max(...servers.map(({ LastIndex }) => LastIndex));
   const unhealthy = servers.filter(({ Healthy }) => !Healthy).map(({ Name }) => Name);
@@ -103,7 +103,7 @@ function HealthReport({ title, health }: { readonly title: string; readonly heal
           </b>
         </p>
       </div>
-      <ServerTable detail="Raft index">
+      <ServerTable detail="Raft log">
         {servers.map((server) => (
           <ServerRow
             key={server.ID}
@@ -119,7 +119,7 @@ function HealthReport({ title, health }: { readonly title: string; readonly heal
                 </small>
               </>
             }
-            detail={`${server.LastIndex.toLocaleString('en')}${
+            detail={`index ${server.LastIndex.toLocaleString('en')}${
               server.LastIndex < newest ? `, ${count(newest - server.LastIndex, 'entry', 'entries')} behind` : ''
             }`}
           />
@@ -148,7 +148,8 @@ function Quorum({ title, isLocal }: { readonly title: string; readonly isLocal: 
       what="view the servers"
       needs={needs}
     >
-      {({ Servers: peers }) => {
+      {(data) => {
+        const peers = [...data.Servers].sort((a, b) => a.Node.localeCompare(b.Node));
         const voters = peers.filter(({ Voter }) => Voter);
         const failed = voters.filter(({ Node }) => isAlive(Node) === false).map(({ Node }) => Node);
         return (
@@ -190,7 +191,7 @@ function Quorum({ title, isLocal }: { readonly title: string; readonly isLocal: 
 function ServerTable(props: { readonly detail: string; readonly children: ComponentChildren }): JSX.Element {
   return (
     <SplitTable
-      kind="nodes short servers"
+      kind="nodes short"
       label="Servers"
       head={[
         { place: 'land', children: 'Server' },

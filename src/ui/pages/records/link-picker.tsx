@@ -75,7 +75,7 @@ export function LinkPicker(props: {
         <label key={option.ID} class="option">
           <input type="checkbox" checked={isSelected(option)} onChange={() => toggle(option)} />
           <span>
-            {option.Name} <span class="muted">{option.Description}</span>
+            {option.Name} <small>{option.Description}</small>
           </span>
         </label>
       ))}

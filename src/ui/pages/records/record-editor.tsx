@@ -104,6 +104,10 @@ export function RecordEditor(props: {
     setSaved(false);
     action.clearProblem();
   };
+  const discard = (): void => {
+    setEdit(undefined);
+    action.clearProblem();
+  };
 
   return (
     <form
@@ -159,7 +163,7 @@ export function RecordEditor(props: {
           </button>
         )}
         {edit !== undefined && (
-          <button class="button quiet" type="button" onClick={() => setEdit(undefined)}>
+          <button class="button quiet" type="button" onClick={discard}>
             Discard changes
           </button>
         )}

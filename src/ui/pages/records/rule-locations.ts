@@ -78,5 +78,7 @@ export function locateError(rules: string, error: string): RuleProblem | undefin
   const quoted = values.filter(({ text }) => detail.includes(`"${text}"`));
   const wrong = quoted.find(({ text }) => !/^(?:read|write|deny)$/i.test(text));
   const line = (wrong ?? candidates[0])?.line;
-  return line === undefined ? undefined : { line, message: error };
+  if (line === undefined) return undefined;
+  const hint = invalid[1] === undefined ? '' : '. Use "read", "write" or "deny". Key rules also allow "list".';
+  return { line, message: error + hint };
 }
