@@ -5,19 +5,24 @@
 import { unreachable } from '../../lib/index.ts';
 import { compileGoRegexp, type GoRegexpBudget, GoRegexpBudgetError } from '../go/regexp.ts';
 import type { FilterField, FilterFields } from './fields.ts';
-import { FilterError, type FilterTree, type MatchOperator, parseFilter } from './syntax.ts';
+import { FilterError, type FilterTree, type MatchOperator, parseFilter, type Quantifier } from './syntax.ts';
 
 /**
  * The instruction budget for the regular expressions of one filter over all records, about half a second. Matching
  * blocks the event loop, and one expression can contain hundreds of worst-case patterns.
  */
 const filterStepsMax = 20_000_000;
+/**
+ * What `any` and `all` take from the same budget for each element and each comparison in their body, in instructions.
+ * Nested quantifiers would otherwise take exponential time.
+ */
+const comparisonSteps = 10;
 
 /** Returns whether a record matches. Absent fields count as Go's zero values, and absent structs never match. */
 export interface Filter {
-  /** @throws FilterError if the regular expressions have exceeded their budget since the last `renew`. */
+  /** @throws FilterError if the expression has exceeded its budget since the last `renew`. */
   (record: object): boolean;
-  /** Resets the regular expression budget for a new evaluation. */
+  /** Resets the budget for a new evaluation. */
   renew(): void;
 }
 
@@ -27,7 +32,7 @@ export interface Filter {
  */
 export function compileFilter(expression: string, fields: FilterFields): Filter {
   const budget: GoRegexpBudget = { steps: filterStepsMax };
-  const predicate = compileTree(parseFilter(expression), fields, budget);
+  const predicate = compileTree(parseFilter(expression), { fields, budget, variables: new Map() });
   const filter = (record: object): boolean => {
     try {
       return predicate(record);
@@ -44,10 +49,23 @@ export function compileFilter(expression: string, fields: FilterFields): Filter 
 
 type Predicate = (value: unknown) => boolean;
 
-function compileTree(tree: FilterTree, fields: FilterFields, budget: GoRegexpBudget): Predicate {
-  if (tree.op === 'match') return compileMatch(tree, fields, budget);
+/** A name that a quantifier binds. `value` holds the current element while the quantifier's body is evaluated. */
+interface Variable {
+  readonly field: FilterField;
+  value: unknown;
+}
+
+interface Scope {
+  readonly fields: FilterFields;
+  readonly budget: GoRegexpBudget;
+  readonly variables: ReadonlyMap<string, Variable>;
+}
+
+function compileTree(tree: FilterTree, scope: Scope): Predicate {
+  if (tree.op === 'match') return compileMatch(tree, scope);
+  if ('body' in tree) return compileQuantifier(tree, scope);
   if (tree.op === 'not') {
-    const operand = compileTree(tree.operand, fields, budget);
+    const operand = compileTree(tree.operand, scope);
     return (record) => !operand(record);
   }
   // A chain such as `a and b and c` nests to the right. A loop walks it, so that a long chain cannot overflow the
@@ -56,10 +74,10 @@ function compileTree(tree: FilterTree, fields: FilterFields, budget: GoRegexpBud
   const operands: Predicate[] = [];
   let rest: FilterTree = tree;
   while (rest.op === op) {
-    operands.push(compileTree(rest.left, fields, budget));
+    operands.push(compileTree(rest.left, scope));
     rest = rest.right;
   }
-  operands.push(compileTree(rest, fields, budget));
+  operands.push(compileTree(rest, scope));
   return op === 'and'
     ? (record) => operands.every((operand) => operand(record))
     : (record) => operands.some((operand) => operand(record));
@@ -67,8 +85,78 @@ function compileTree(tree: FilterTree, fields: FilterFields, budget: GoRegexpBud
 
 type Match = FilterTree & { readonly op: 'match' } & { readonly budget: GoRegexpBudget };
 
-function compileMatch(match: Omit<Match, 'budget'>, fields: FilterFields, budget: GoRegexpBudget): Predicate {
-  return descend({ ...match, budget }, { struct: fields }, 0);
+function compileMatch(match: Omit<Match, 'budget'>, { fields, budget, variables }: Scope): Predicate {
+  const variable = variables.get(match.selector[0]!);
+  if (variable === undefined) return descend({ ...match, budget }, { struct: fields }, 0);
+  const predicate = descend({ ...match, budget }, variable.field, 1);
+  return () => predicate(variable.value);
+}
+
+function compileQuantifier(quantifier: Quantifier, scope: Scope): Predicate {
+  const { op, names, body } = quantifier;
+  const { field, read } = resolveCollection(quantifier, scope);
+  const element = elementOf(field);
+  if (element === undefined) {
+    throw new FilterError(`Selector ${selectorText(quantifier)} is not a list or a map`, 'field');
+  }
+  const overMap = isMap(field);
+  const key: Variable = { field: overMap ? 'string' : 'int', value: undefined };
+  const item: Variable = { field: element, value: undefined };
+  const variables = new Map(scope.variables);
+  // As in Go's filter library, a single name stands for the key of a map, but for the element of a list.
+  if (names.length === 1) variables.set(names[0], overMap ? key : item);
+  else variables.set(names[0], key).set(names[1], item);
+  const predicate = compileTree(body, { ...scope, variables });
+  const steps = comparisonSteps * comparisonsIn(body);
+  const decisiveResult = op === 'any';
+  return (record) => {
+    const collection = read(record);
+    for ([key.value, item.value] of overMap ? Object.entries(asMap(collection)) : asList(collection).entries()) {
+      scope.budget.steps -= steps;
+      if (scope.budget.steps < 0) {
+        throw new FilterError(`"${op}" is too expensive for this many records: simplify the expression`, 'field');
+      }
+      if (predicate(record) === decisiveResult) return decisiveResult;
+    }
+    return !decisiveResult;
+  };
+}
+
+/** Finds the type of a quantifier's selector and a function that reads its value. The path must not cross a list. */
+function resolveCollection(
+  quantifier: Quantifier,
+  { fields, variables }: Scope,
+): { readonly field: FilterField; readonly read: (record: unknown) => unknown } {
+  const variable = variables.get(quantifier.selector[0]!);
+  const path = quantifier.selector.slice(variable === undefined ? 0 : 1);
+  let field = variable?.field ?? { struct: fields };
+  for (const part of path) {
+    const members = typeof field === 'object' && 'struct' in field ? field.struct : {};
+    const next = isMap(field) ? elementOf(field) : Object.hasOwn(members, part) ? members[part] : undefined;
+    if (next === undefined) throw invalidSelector(quantifier);
+    field = next;
+  }
+  const member = (value: unknown, part: string): unknown => asMap(value)[part];
+  return { field, read: (record) => path.reduce(member, variable === undefined ? record : variable.value) };
+}
+
+/** Returns the type of the elements of a list or map, or undefined for other types. */
+function elementOf(field: FilterField): FilterField | undefined {
+  if (typeof field === 'string') return field === 'strings' ? 'string' : elementsOfMaps.get(field);
+  if ('struct' in field) return undefined;
+  return { struct: 'list' in field ? field.list : field.map };
+}
+
+/** Counts the comparisons in a tree. A nested quantifier counts as one, because it pays for its own body. */
+function comparisonsIn(tree: FilterTree): number {
+  let count = 0;
+  const pending = [tree];
+  for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
+    if (next.op === 'not') pending.push(next.operand);
+    else if ('left' in next) pending.push(next.left, next.right);
+    else count++;
+  }
+  return count;
 }
 
 /** Builds the predicate for a value of type `field`, starting at selector segment `depth`. */
@@ -82,6 +170,7 @@ function descend(match: Match, field: FilterField, depth: number): Predicate {
     const next = Object.hasOwn(inner, part) ? inner[part] : undefined;
     if (next === undefined) throw invalidSelector(match);
     const predicate = descend(match, next, depth + 1);
+    if ('struct' in field && field.isZeroIfAbsent === true) return (value) => predicate(asMap(value)[part]);
     const ofStruct: Predicate = (value) =>
       typeof value === 'object' && value !== null && predicate((value as Record<string, unknown>)[part]);
     return 'struct' in field ? ofStruct : (value) => asList(value).some(ofStruct);
@@ -217,9 +306,9 @@ const asList = (value: unknown): readonly unknown[] => (Array.isArray(value) ? v
 const asMap = (value: unknown): Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 
-const selectorText = (match: Match): string => JSON.stringify(match.selector.join('.'));
+const selectorText = ({ selector }: Match | Quantifier): string => JSON.stringify(selector.join('.'));
 
-function invalidSelector(match: Match): FilterError {
+function invalidSelector(match: Match | Quantifier): FilterError {
   return new FilterError(`Selector ${selectorText(match)} is not valid`, 'field');
 }
 

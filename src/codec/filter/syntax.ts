@@ -8,7 +8,7 @@
 
 /** The maximum length of an expression, in characters. */
 const expressionMax = 16_384;
-/** Deepest nesting of parentheses and `not`. */
+/** Deepest nesting of parentheses, `not` and quantifiers. */
 const depthMax = 250;
 
 /**
@@ -39,12 +39,22 @@ export type MatchOperator =
 export type FilterTree =
   | { readonly op: 'or' | 'and'; readonly left: FilterTree; readonly right: FilterTree }
   | { readonly op: 'not'; readonly operand: FilterTree }
+  | Quantifier
   | {
       readonly op: 'match';
       readonly selector: readonly string[];
       readonly operator: MatchOperator;
       readonly value: string;
     };
+
+/** An expression such as `any Checks as check { check.Status == critical }`. */
+export interface Quantifier {
+  readonly op: 'any' | 'all';
+  readonly selector: readonly string[];
+  /** One name, or one for the index or key and one for the value. `_` stands for an unused name. */
+  readonly names: readonly [string] | readonly [string, string];
+  readonly body: FilterTree;
+}
 
 /** @throws FilterError in the form `LINE:COL (OFFSET): …`. */
 export function parseFilter(expression: string): FilterTree {
@@ -110,7 +120,7 @@ class Parser {
       }
     }
     this.#at = start;
-    const tree = this.#group() ?? this.#match();
+    const tree = this.#group() ?? this.#quantifier() ?? this.#match();
     this.#depth--;
     return tree;
   }
@@ -126,6 +136,38 @@ class Parser {
     }
     this.#at = start;
     return undefined;
+  }
+
+  #quantifier(): Quantifier | undefined {
+    const start = this.#at;
+    const op = this.#pattern(/(?:any|all)(?=[ \t\r\n])/y, undefined) as Quantifier['op'] | undefined;
+    const selector = op !== undefined && this.#skipSpace() ? this.#selector() : undefined;
+    const hasAs = selector !== undefined && this.#requireSpace() && this.#word('as') && this.#requireSpace();
+    const names = hasAs ? this.#variableNames() : undefined;
+    if (op !== undefined && selector !== undefined && names !== undefined && this.#word('{')) {
+      this.#skipSpace();
+      const body = this.#or();
+      this.#skipSpace();
+      if (body !== undefined && this.#word('}')) return { op, selector, names, body };
+    }
+    this.#at = start;
+    return undefined;
+  }
+
+  /** Parses `name` or `key, value`, and the whitespace after it. */
+  #variableNames(): Quantifier['names'] | undefined {
+    const name = (): string | undefined => {
+      this.#skipSpace();
+      const found = this.#pattern(/[a-zA-Z]\w*|_/y, 'a variable name');
+      this.#skipSpace();
+      return found;
+    };
+    const first = name();
+    if (first === undefined) return undefined;
+    if (!this.#take(',')) return [first];
+    const second = name();
+    if (second === first) throw this.#error(this.#at, `the key and the value cannot both be named "${first}"`);
+    return second === undefined ? undefined : [first, second];
   }
 
   #match(): FilterTree | undefined {
@@ -208,7 +250,7 @@ class Parser {
   #value(): string | undefined {
     const start = this.#at;
     if (this.#selector() !== undefined) return this.#text.slice(start, this.#at);
-    return this.#pattern(/-?(?:0|[1-9]\d*)(?:\.\d+)?(?=[ \t\r\n)]|$)/y, 'a value') ?? this.#string();
+    return this.#pattern(/-?(?:0|[1-9]\d*)(?:\.\d+)?(?=[ \t\r\n)}]|$)/y, 'a value') ?? this.#string();
   }
 
   #string(): string | undefined {
