@@ -30,7 +30,15 @@ export { compileGoRegexp, compileGoSubmatch, GoRegexpBudgetError, GoRegexpError 
 export { decodeLzw, encodeLzw, LzwError } from './lzw.ts';
 export { compileHil, HilError, type HilScope } from './text/hil.ts';
 export { decodeUserEvent, encodeUserEvent, UserEventError } from './user-event.ts';
-export { HclError, type HclValue, isJsonInHcl, parseHcl, parseHclOrJson, parseHclOrJsonSliced } from './text/hcl.ts';
+export {
+  HclError,
+  type HclValue,
+  isJsonInHcl,
+  parseHcl,
+  parseHclOrJson,
+  parseHclOrJsonSliced,
+  splitHclItems,
+} from './text/hcl.ts';
 export { decodeText, TextError } from './text/decode-text.ts';
 export { describeLookalike } from './text/lookalike-characters.ts';
 export { parseYamlFile, parseYamlFileSliced, YamlFileError } from './text/yaml-file.ts';

@@ -10,3 +10,6 @@ export const rpcRateLimitExceeded = 'RPC rate limit exceeded';
 export const serverTooBusy = 'rate limit exceeded, try again later or against a different server';
 /** The leader exceeded its `limits.request_limits`, and no other server can handle the request. */
 export const leaderTooBusy = 'rate limit exceeded for operation that can only be performed by the leader';
+
+/** Consul's error for a CA configuration whose `State` differs from the stored one. */
+export const caStateIsReadOnly = 'Provider State is read-only. It must be omitted or identical to the current value';

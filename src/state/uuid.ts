@@ -4,3 +4,11 @@ const pattern = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/
 export function isUuid(text: string): boolean {
   return pattern.test(text);
 }
+
+/**
+ * Whether Consul accepts `text` as the ID in a lookup: 36 characters that are whole bytes in hexadecimal, apart from up
+ * to four hyphens. A lookup of such an ID finds nothing unless it is also a UUID.
+ */
+export function isLookupId(text: string): boolean {
+  return text.length === 36 && /^(?:[0-9a-f]{2}){16,18}$/i.test(text.replaceAll('-', ''));
+}

@@ -41,6 +41,41 @@ export function parseHcl(text: string, positions?: SourcePositions): HclObject {
   return runSync(new Parser(text, positions).parseSliced());
 }
 
+/** The source text of a top-level assignment or block. */
+export interface HclItem {
+  /** The whitespace and comments between the previous item and this one. */
+  readonly before: string;
+  readonly source: string;
+  readonly containsComments: boolean;
+}
+
+/** Splits valid HCL into its top-level items. The last item has no source and holds the rest of the text. */
+export function splitHclItems(text: string): readonly HclItem[] {
+  const scanner = new Scanner(text);
+  const items: HclItem[] = [];
+  let item = { before: '', source: '', containsComments: false };
+  let previous: Token | undefined;
+  let depth = 0;
+  for (let token = scanner.next(); token.kind !== 'EOF'; previous = token, token = scanner.next()) {
+    const gap = text.slice(previous?.end ?? 0, token.at);
+    if (item.source === '') {
+      item.before += gap;
+      if (token.kind === 'COMMA') continue;
+    } else {
+      item.source += gap;
+      item.containsComments ||= gap.trim() !== '';
+    }
+    item.source += text.slice(token.at, token.end);
+    const closes = token.kind === 'RBRACE' || token.kind === 'RBRACK';
+    if (closes) depth--;
+    else if (token.kind === 'LBRACE' || token.kind === 'LBRACK') depth++;
+    if (depth > 0 || !(closes || previous?.kind === 'ASSIGN')) continue;
+    items.push(item);
+    item = { before: '', source: '', containsComments: false };
+  }
+  return [...items, { ...item, before: item.before + text.slice(previous?.end ?? 0) }];
+}
+
 /** Returns whether HCL 1 parses the text as JSON. */
 export const isJsonInHcl = (text: string): boolean => /^\s*\{/.test(text);
 

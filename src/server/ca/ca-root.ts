@@ -1,5 +1,5 @@
 /** Generates the root of the Connect CA, or imports it from the configuration. */
-import { createPrivateKey, generateKeyPair, type KeyObject, X509Certificate } from 'node:crypto';
+import { createHash, createPrivateKey, generateKeyPair, type KeyObject, X509Certificate } from 'node:crypto';
 import { promisify } from 'node:util';
 import { makeCertificate, signingKeyId } from '../../codec/index.ts';
 import type { Clock, Random } from '../../interfaces/index.ts';
@@ -97,6 +97,12 @@ function bitsOf(key: KeyObject): number {
 /** Truncates a serial number to the low 53 bits, which a JavaScript number represents exactly. Consul keeps 64 bits. */
 function shortSerial(hex: string): number {
   return Number(BigInt.asUintN(53, BigInt(`0x${hex}`)));
+}
+
+/** Returns the ID under which a Consul leader of the primary datacenter looks up the private key for these settings. */
+export function consulProviderId(settings: CaSettings | null): string {
+  const text = `${textOf(settings?.['PrivateKey'])},${textOf(settings?.['RootCert'])},true`;
+  return hexPairs(createHash('sha256').update(text).digest());
 }
 
 function textOf(value: unknown): string {

@@ -10,6 +10,7 @@ import {
   type CAConfiguration,
   CallError,
   type CAProviderState,
+  caStateIsReadOnly,
   type CARequest,
   type CARoot,
   type CARoots,
@@ -34,7 +35,7 @@ import {
   requireValidCaSettings,
   withoutRoot,
 } from './ca-config.ts';
-import { backdatingMs, hexPairs, makeCaRoot, type NewCaRoot, rfc3339 } from './ca-root.ts';
+import { consulProviderId, backdatingMs, hexPairs, makeCaRoot, type NewCaRoot, rfc3339 } from './ca-root.ts';
 import { type LeafCsr, parseCsr, parseLeafCsr, requireSameDatacenter, requireTrustDomain } from './csr.ts';
 import { rejectServerNames, type ServerNameScope } from './server-names.ts';
 
@@ -120,7 +121,9 @@ export class ConnectCa {
       },
       'ConnectCA.ConfigurationSet': async (request) => {
         requireDatacenter(endpoint, request);
-        await this.#setConfiguration({ ...request.Config, ClusterID: this.#requireEnabled().ClusterID });
+        const { ClusterID, State } = this.#requireEnabled();
+        requireUnchangedState(request.Config.State, State);
+        await this.#setConfiguration({ ...request.Config, ClusterID, State: null });
         return null;
       },
       'ConnectCA.Sign': async (request) => {
@@ -147,6 +150,7 @@ export class ConnectCa {
     if (!this.#isPrimary) return;
     this.#schedulePrune();
     if (!this.#options.lazyRoot) await this.#ensureRoot();
+    await this.#useConsulProviderId();
   }
 
   /** Stops pruning roots. */
@@ -275,6 +279,20 @@ export class ConnectCa {
       if (hasDifferentRoot(Config, current)) return await this.#rotateRoot(config, current);
     }
     await this.#propose({ Op: 'set-config', Config: { ...config, Config: Config && withoutRoot(Config) } });
+    await this.#useConsulProviderId();
+  }
+
+  /**
+   * Moves the root's private key to the ID that Consul derives from the configuration. Otherwise a Consul server that
+   * becomes the leader or restores a snapshot finds no key and fails.
+   */
+  async #useConsulProviderId(): Promise<void> {
+    const { provider, config } = this.#state;
+    if (!this.#isPrimary || provider === undefined || provider.IntermediateCert || config === undefined) return;
+    const ID = consulProviderId(config.Config);
+    if (provider.ID === ID) return;
+    await this.#propose({ Op: 'set-provider-state', ProviderState: { ...provider, ID } });
+    await this.#propose({ Op: 'delete-provider-state', ProviderState: provider });
   }
 
   #requireRootOwner(): void {
@@ -293,12 +311,15 @@ export class ConnectCa {
     await this.#pendingRoot;
   }
 
-  async #createRoot({ ClusterID }: CAConfiguration): Promise<void> {
+  async #createRoot({ ClusterID, Config }: CAConfiguration): Promise<void> {
     const { settings, random } = this.#options;
     const created = await makeCaRoot(ClusterID, settings, random, this.#endpoint.clock, rootSerial);
     const Index = this.#state.rootsIndex;
     const Roots = [...this.#retire(this.#state.roots().result), created.root];
-    await this.#propose({ Op: 'set-provider-state', ProviderState: providerState(created) });
+    await this.#propose({
+      Op: 'set-provider-state',
+      ProviderState: { ...providerState(created), ID: consulProviderId(Config) },
+    });
     await this.#propose({ Op: 'set-roots', Index, Roots });
   }
 
@@ -330,6 +351,7 @@ export class ConnectCa {
     });
     await this.#propose({ Op: 'delete-provider-state', ProviderState: applied === false ? provider : oldProvider });
     if (applied === false) throw new CallError('the CA was modified concurrently: try again');
+    await this.#useConsulProviderId();
     logger.info('CA rotated to new root', { id: root.ID });
   }
 
@@ -447,6 +469,12 @@ export class ConnectCa {
     const crossSigned = (this.#activeRoot()?.IntermediateCerts ?? []).filter((cert) => cert !== IntermediateCert);
     return [pem, IntermediateCert ?? '', ...crossSigned].join('');
   }
+}
+
+/** `State` belongs to the CA provider, and the built-in provider has none. @throws CallError if a request changes it. */
+function requireUnchangedState(given: CAConfiguration['State'], stored: CAConfiguration['State']): void {
+  if (Object.entries(given ?? {}).some(([key, value]) => stored?.[key] !== value))
+    throw new CallError(caStateIsReadOnly);
 }
 
 function providerState({ root, privateKey }: NewCaRoot): CAProviderState {

@@ -21,7 +21,7 @@ import type { IndexRows } from '../storage/index-rows.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 import { RowTable } from '../storage/row-table.ts';
 import type { Transaction } from '../storage/transaction.ts';
-import { isUuid } from '../uuid.ts';
+import { isLookupId } from '../uuid.ts';
 import { aclTokenHash } from './acl-hash.ts';
 import { CompactTokens } from './compact-tokens.ts';
 
@@ -531,7 +531,7 @@ function accessorKey({ AccessorID, SecretID }: ACLToken): string {
 }
 
 function requireUuid(id: string, what: string): void {
-  if (!isUuid(id)) throw new CallError(`${what}: index error: UUID must be 36 characters`);
+  if (!isLookupId(id)) throw new CallError(`${what}: index error: UUID must be 36 characters`);
 }
 
 function requireFreeName<T extends { readonly ID: string; readonly Name: string }>(

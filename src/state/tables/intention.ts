@@ -19,9 +19,11 @@ import type { IndexRows } from '../storage/index-rows.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 import { RowTable } from '../storage/row-table.ts';
 import type { Transaction } from '../storage/transaction.ts';
-import { isUuid } from '../uuid.ts';
+import { isLookupId, isUuid } from '../uuid.ts';
 
 type WatchList = string[] | undefined;
+
+const invalidId = 'failed intention lookup: index error: UUID must be 36 characters';
 
 export class IntentionTable {
   readonly #table: RowTable<Intention>;
@@ -46,7 +48,7 @@ export class IntentionTable {
 
   /** @throws CallError when the id is not a UUID. */
   get(id: string, watch?: WatchList): IndexedResult<Intention | undefined> {
-    if (!isUuid(id)) throw new CallError('failed intention lookup: index error: UUID must be 36 characters');
+    if (!isLookupId(id)) throw new CallError(invalidId);
     const key = id.toLowerCase();
     watch?.push(this.#table.rowWatchKey(key));
     const found = this.#table.get(key);
@@ -97,6 +99,7 @@ export class IntentionTable {
       CreateIndex: tx.index,
       ModifyIndex: tx.index,
     };
+    if (!isUuid(requested.ID)) throw new CallError(invalidId);
     const before = this.get(requested.ID).result;
     if (before !== undefined) {
       intention.CreateIndex = before.CreateIndex;

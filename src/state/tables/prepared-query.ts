@@ -8,7 +8,7 @@ import { compileQueryTemplate, isTemplate, type RenderQuery } from '../query-tem
 import type { IndexRows } from '../storage/index-rows.ts';
 import { RowTable } from '../storage/row-table.ts';
 import type { Transaction } from '../storage/transaction.ts';
-import { isUuid } from '../uuid.ts';
+import { isLookupId, isUuid } from '../uuid.ts';
 import type { SessionTable } from './session.ts';
 
 type WatchList = string[] | undefined;
@@ -40,7 +40,7 @@ export class QueryTable {
 
   /** @throws CallError when the id is not a UUID. */
   get(id: string, watch?: WatchList): IndexedResult<PreparedQuery | undefined> {
-    if (!isUuid(id)) throw new CallError('failed prepared query lookup: index error: UUID must be 36 characters');
+    if (!isLookupId(id)) throw new CallError('failed prepared query lookup: index error: UUID must be 36 characters');
     const key = id.toLowerCase();
     watch?.push(this.#table.rowWatchKey(key));
     const found = this.#table.get(key);

@@ -5,7 +5,7 @@ import { CallError, type Session, sessionCheckIds } from '../../model/index.ts';
 import { joinKey } from '../join-key.ts';
 import { OrderedMap } from '../storage/ordered-map.ts';
 import type { Transaction } from '../storage/transaction.ts';
-import { isUuid } from '../uuid.ts';
+import { isLookupId } from '../uuid.ts';
 
 export class SessionTable {
   readonly #byId = new OrderedMap<Session>();
@@ -20,7 +20,7 @@ export class SessionTable {
 
   /** @throws CallError when the id is not a UUID. */
   get(id: string): Session | undefined {
-    if (!isUuid(id)) throw new CallError('failed session lookup: index error: UUID must be 36 characters');
+    if (!isLookupId(id)) throw new CallError('failed session lookup: index error: UUID must be 36 characters');
     return this.#byId.get(id.toLowerCase());
   }
 

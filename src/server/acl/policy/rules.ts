@@ -3,7 +3,7 @@
  * matches exactly that name, and `key_prefix "a" { … }` matches every name with that prefix. The legacy syntax has no
  * `_prefix` blocks and treats every name as a prefix (see `translateRules`).
  */
-import { GoJsonError, HclError, parseHclOrJson } from '../../../codec/index.ts';
+import { GoJsonError, HclError, isJsonInHcl, parseHclOrJson, splitHclItems } from '../../../codec/index.ts';
 import { byteStringFromUtf8 } from '../../../lib/index.ts';
 import { aclSyntax, CallError, namedResources, singleResources } from '../../../model/index.ts';
 
@@ -163,11 +163,33 @@ function formatValue(value: unknown): string {
 }
 
 /**
- * Translates legacy rules to the current syntax. Comments are dropped.
+ * Translates legacy rules to the current syntax. Comments are kept.
  * @throws CallError if the text cannot be parsed.
  */
 export function translateRules(text: string): string {
   parseRules(text, aclSyntax.legacy);
+  if (isJsonInHcl(text)) return formatTranslated(text);
+  const parts: string[] = [];
+  for (const { before, source, containsComments } of splitHclItems(text)) {
+    // A comment on the last line of the previous rule stays on that line.
+    const sameLine = parts.length === 0 ? '' : before.split('\n', 1)[0]!;
+    if (sameLine.trim() !== '') parts.push(`${parts.pop()} ${sameLine.trim()}`);
+    const comments = before.slice(sameLine.length).trim();
+    const rule = containsComments ? withPrefixKeyword(source) : formatTranslated(source);
+    if (comments !== '' || rule !== '') parts.push(comments === '' ? rule : `${comments}\n${rule}`);
+  }
+  return parts.join('\n\n');
+}
+
+/** Renames the keyword of one legacy rule and leaves the rest of its text unchanged. */
+function withPrefixKeyword(rule: string): string {
+  return rule.replace(/\w+/, (word) =>
+    (namedResources as readonly string[]).includes(word.toLowerCase()) ? `${word.toLowerCase()}_prefix` : word,
+  );
+}
+
+/** Translates legacy rules and formats them in the standard layout, without comments. */
+function formatTranslated(text: string): string {
   const document = parseText(text, false);
   const parts: string[] = [];
   for (const written of Object.keys(document)) {

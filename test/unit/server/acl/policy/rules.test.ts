@@ -103,6 +103,16 @@ describe('the policy language', () => {
     );
   });
 
+  test.each([
+    ['# one\n// two\nkey "#" { policy = "read" }', '# one\n// two\nkey_prefix "#" {\n  policy = "read"\n}'],
+    ['key "a" {\n  policy = "read" # inner\n}', 'key_prefix "a" {\n  policy = "read" # inner\n}'],
+    ['operator = "read" # why\nkeyring = "read"\n# end', 'operator = "read" # why\n\nkeyring = "read"\n\n# end\n'],
+    ['operator = "read", /* a\nb */ keyring = "read"', 'operator = "read" /* a\n\nb */\nkeyring = "read"'],
+    ['{"operator": "read"}', 'operator = "read"'],
+  ])('translating %j keeps the comments', (text, expected) => {
+    expect(translateRules(text)).toBe(expected);
+  });
+
   test('invalid legacy rules are not translated', () => {
     expect(() => translateRules('key {')).toThrow(/^Failed to parse ACL rules: /);
     expect(() => translateRules('key "a" { policy = "x" }')).toThrow(/^Invalid key policy/);
