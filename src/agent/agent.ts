@@ -240,8 +240,8 @@ export class Agent implements AgentApi {
     throw new AgentRequestError(500, multiErrorText(problems));
   }
 
-  async forceLeave(node: string, prune: boolean): Promise<void> {
-    if (await this.#membership.forceLeave(node, prune)) return;
+  async forceLeave(node: string, options: { readonly prune: boolean; readonly wan: boolean }): Promise<void> {
+    if (await this.#membership.forceLeave(node, options)) return;
     throw new AgentRequestError(500, `agent: No node found with name '${node}'`);
   }
 

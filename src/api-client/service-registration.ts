@@ -19,6 +19,7 @@ function serviceFields(definition: ServiceDefinition | SidecarDefinition): Reado
     Tags: definition.tags,
     Address: definition.address,
     Port: definition.port,
+    Ports: definition.ports,
     SocketPath: definition.socketPath,
     Locality: definition.locality,
     TaggedAddresses: definition.taggedAddresses,

@@ -1,7 +1,7 @@
 /**
  * Parses a query name into its zone and, within the Consul zone, the kind of lookup. Labels are read from the right
  * until a keyword such as `service`. The labels to its left name the target, and those to its right name the
- * datacenter.
+ * datacenter and the port.
  */
 import { recordType } from './wire/message.ts';
 import { labelsOf, type Name } from './wire/name.ts';
@@ -20,6 +20,8 @@ export type Lookup =
       readonly datacenter: string;
       readonly connect: boolean;
       readonly ingress: boolean;
+      /** The name of a port of a multi-port service. If it is omitted, the default port is used. */
+      readonly port?: string;
     }
   | { readonly kind: 'query'; readonly query: string; readonly datacenter: string }
   /**
@@ -43,6 +45,7 @@ export interface Domains {
 const invalid: Lookup = { kind: 'invalid' };
 const arpa = ['arpa'];
 const keywords = new Set(['service', 'connect', 'ingress', 'node', 'query', 'addr']);
+const qualifierKinds = new Set(['dc', 'port']);
 
 export function domainsOf(domain: string, altDomain: string): Domains {
   const split = (text: string): string[] =>
@@ -90,12 +93,33 @@ export function lookupOf(labels: readonly string[], type: number, domains: Domai
   return branch(inner.slice(inner.findLastIndex((label) => label.startsWith('_')) + 1));
 }
 
+/** What the labels between the keyword and the domain select. */
+interface Qualifiers {
+  readonly datacenter: string;
+  readonly port?: string;
+}
+
+/** Parses a single datacenter label, or pairs of labels such as `admin.port.dc2.dc`. Returns null for other labels. */
+function qualifiersOf(suffix: readonly string[]): Qualifiers | null {
+  if (suffix.length <= 1) return { datacenter: suffix[0] ?? '' };
+  const values = new Map<string, string>();
+  for (let at = 0; at < suffix.length; at += 2) {
+    const kind = suffix[at + 1] ?? '';
+    if (!qualifierKinds.has(kind) || values.has(kind)) return null;
+    values.set(kind, suffix[at]!);
+  }
+  const port = values.get('port');
+  return { datacenter: values.get('dc') ?? '', ...(port === undefined ? {} : { port }) };
+}
+
 /**
  * Returns the lookup for a name that has subdomains but no records. `suffix` holds the labels between the keyword and
- * the domain. Only a datacenter may appear there, so more than one label is invalid.
+ * the domain. Its first pair may be incomplete, as in `port.consul`.
  */
 function branch(suffix: readonly string[]): Lookup {
-  return suffix.length > 1 ? invalid : { kind: 'branch', datacenter: suffix[0] ?? '' };
+  const isIncomplete = suffix.length % 2 === 1 && qualifierKinds.has(suffix[0]!);
+  const qualifiers = qualifiersOf(isIncomplete ? suffix.slice(1) : suffix);
+  return qualifiers === null ? invalid : { kind: 'branch', datacenter: qualifiers.datacenter };
 }
 
 /** Whether the name is the domain itself. */
@@ -114,9 +138,10 @@ function lookupOfKind(kind: string, parts: readonly string[], suffix: readonly s
     const owner = [...parts, 'addr', ...suffix].join('.');
     return { kind: 'address', owner: `${owner}.${domains.primary}`, address: Uint8Array.from(Buffer.from(hex, 'hex')) };
   }
-  if (suffix.length > 1) return invalid;
+  const qualifiers = qualifiersOf(suffix);
+  if (qualifiers === null || (qualifiers.port !== undefined && kind !== 'service')) return invalid;
   const last = parts.at(-1)!;
-  const datacenter = suffix[0] ?? '';
+  const { datacenter } = qualifiers;
   switch (kind) {
     case 'node':
       return { kind: 'node', node: parts.join('.'), datacenter };
@@ -126,9 +151,9 @@ function lookupOfKind(kind: string, parts: readonly string[], suffix: readonly s
       const first = parts[0]!;
       if (parts.length === 2 && first.startsWith('_') && last.startsWith('_')) {
         const tag = last.slice(1);
-        return service(first.slice(1), tag === 'tcp' ? '' : tag, datacenter);
+        return service(first.slice(1), tag === 'tcp' ? '' : tag, qualifiers);
       }
-      return service(last, parts.slice(0, -1).join('.'), datacenter);
+      return service(last, parts.slice(0, -1).join('.'), qualifiers);
     }
     default:
       return {
@@ -142,6 +167,6 @@ function lookupOfKind(kind: string, parts: readonly string[], suffix: readonly s
   }
 }
 
-function service(name: string, tag: string, datacenter: string): Lookup {
-  return { kind: 'service', service: name, tag, datacenter, connect: false, ingress: false };
+function service(name: string, tag: string, qualifiers: Qualifiers): Lookup {
+  return { kind: 'service', service: name, tag, ...qualifiers, connect: false, ingress: false };
 }

@@ -178,7 +178,8 @@ export interface AgentApi {
   setServiceMaintenance(id: string, enable: boolean, reason: string, requester: Requester): Promise<void>;
   setNodeMaintenance(enable: boolean, reason: string, requester: Requester): Promise<void>;
   join(address: string, wan: boolean): Promise<void>;
-  forceLeave(node: string, prune: boolean): Promise<void>;
+  /** With `wan`, only the WAN pool is changed, and `node` may be a server of another datacenter. */
+  forceLeave(node: string, options: { readonly prune: boolean; readonly wan: boolean }): Promise<void>;
   /** Resolves once the other members have been notified. The process exits afterwards. */
   leave(): Promise<void>;
   /** @returns the keys of the changed settings that only a restart applies. */

@@ -17,7 +17,8 @@ import { OriginPolicy, type OriginDecision } from './origin-policy.ts';
 import { Query } from './query-string.ts';
 import { ApiRequest, type RequestContext } from './request.ts';
 import type { ResponseWriter } from './response-writer.ts';
-import { type HttpResponse, badRequest, empty, type Header, text } from './response.ts';
+import { type HttpResponse, empty, type Header, text } from './response.ts';
+import { rejectUnsupportedParameters } from './route-parameters.ts';
 import { bodyLimitOf, unfinishedBytesMax } from './transport/body-limits.ts';
 import { type Connections, hangUp } from './transport/connections.ts';
 
@@ -194,7 +195,7 @@ export class Dispatcher {
     }
     if (method !== 'GET' && method !== 'OPTIONS' && !this.#mayWrite(apiRequest))
       return text(403, 'Access is restricted');
-    if (endpoint.ignoresNamespace !== true) rejectNamespace(apiRequest);
+    rejectUnsupportedParameters(endpoint.declaredAs ?? endpoint.pattern, apiRequest);
     return null;
   }
 
@@ -226,12 +227,4 @@ function allowHeader(endpoint: Endpoint): Header {
 
 export function notAllowed(endpoint: Endpoint, method: string): HttpResponse {
   return text(405, `method ${method} not allowed`, [allowHeader(endpoint)]);
-}
-
-function rejectNamespace(request: ApiRequest): void {
-  const feature = 'Namespaces are a Consul Enterprise feature';
-  if (request.header('x-consul-namespace') !== '') {
-    throw badRequest(`Invalid header: "X-Consul-Namespace" - ${feature}`);
-  }
-  if (request.query.get('ns') !== '') throw badRequest(`Invalid query parameter: "ns" - ${feature}`);
 }

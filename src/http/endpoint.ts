@@ -39,6 +39,4 @@ interface EndpointFields {
   readonly cacheScope?: 'cluster' | 'service' | 'service-health' | 'agent';
   /** Restricts the endpoint to requests with matching headers. Other requests get a 404. */
   readonly matchesHeaders?: (headers: IncomingHttpHeaders) => boolean;
-  /** Whether `ns` and `X-Consul-Namespace` are ignored instead of rejected. */
-  readonly ignoresNamespace?: boolean;
 }

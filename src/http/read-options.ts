@@ -34,10 +34,10 @@ export interface ReadOptions {
   readonly control: CacheControl;
 }
 
-/** Returns the token and the datacenter, which is `dc` or the agent's own. */
+/** Returns the token and the datacenter, which is `datacenter`, `dc` or the agent's own. */
 export function parseTarget(request: ApiRequest, options: HttpOptions): WriteRequest {
   const { token } = request;
-  const Datacenter = request.query.get('dc') || options.datacenter;
+  const Datacenter = request.query.get('datacenter') || request.query.get('dc') || options.datacenter;
   return token === '' ? { Datacenter } : { Datacenter, Token: token };
 }
 
@@ -166,9 +166,10 @@ export function parseSource(request: ApiRequest, agent: AgentApi): { readonly So
 
 /** Parses the `node-meta=key:value` parameter, which can be repeated. */
 export function parseNodeMeta(request: ApiRequest): { readonly NodeMetaFilters?: Readonly<Record<string, string>> } {
-  if (!request.query.has('node-meta')) return {};
+  const pairs = request.query.all('node-meta').filter((pair) => pair !== '');
+  if (pairs.length === 0) return {};
   const filters: Record<string, string> = Object.create(null) as Record<string, string>;
-  for (const pair of request.query.all('node-meta')) {
+  for (const pair of pairs) {
     const colon = pair.indexOf(':');
     filters[colon < 0 ? pair : pair.slice(0, colon)] = colon < 0 ? '' : pair.slice(colon + 1);
   }

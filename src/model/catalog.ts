@@ -24,6 +24,13 @@ export interface ServiceAddress {
   readonly Port: number;
 }
 
+/** One named port of a multi-port service. */
+export interface ServicePort {
+  readonly Name: string;
+  readonly Port: number;
+  readonly Default: boolean;
+}
+
 export interface Weights {
   readonly Passing: number;
   readonly Warning: number;
@@ -92,6 +99,8 @@ export interface NodeService extends RaftIndex {
   readonly TaggedAddresses: Readonly<Record<string, ServiceAddress>> | null;
   readonly Meta: Readonly<Record<string, string>> | null;
   readonly Port: number;
+  /** The ports of a multi-port service. `Port` is then the default one. */
+  readonly Ports?: readonly ServicePort[];
   /** A Unix socket that replaces the address and port. Newer Consul versions set it. */
   readonly SocketPath?: string;
   readonly Locality?: Locality | null;
@@ -100,6 +109,21 @@ export interface NodeService extends RaftIndex {
   readonly Proxy: ConnectProxyConfig;
   readonly Connect: ServiceConnect;
   readonly LocallyRegisteredAsSidecar?: boolean;
+}
+
+/** Returns the default port of the list, or 0 if it has none. */
+export function defaultPortOf(ports: readonly ServicePort[] | undefined): number {
+  return ports?.find(({ Default }) => Default)?.Port ?? 0;
+}
+
+/**
+ * Sets `Port` of a multi-port service to its default port, unless it is already set. Consul 1.22 leaves `Port` at 0, but
+ * Portolan always stores the default port there, because Consul 1.8 knows no other field.
+ */
+export function withDefaultPort<T extends Pick<NodeService, 'Port' | 'Ports'>>(service: T): T {
+  return service.Ports === undefined || service.Port !== 0
+    ? service
+    : { ...service, Port: defaultPortOf(service.Ports) };
 }
 
 export const emptyProxy: ConnectProxyConfig = Object.freeze({
@@ -141,6 +165,7 @@ export interface ServiceNode extends RaftIndex {
   readonly ServiceWeights: Weights;
   readonly ServiceMeta: Readonly<Record<string, string>>;
   readonly ServicePort: number;
+  readonly ServicePorts?: readonly ServicePort[];
   readonly ServiceSocketPath?: string;
   readonly ServiceLocality?: Locality | null;
   readonly ServiceEnableTagOverride: boolean;
@@ -170,6 +195,7 @@ export function serviceNodeOf(node: Node, service: NodeService): ServiceNode {
     ServiceWeights: service.Weights ?? defaultWeights,
     ServiceMeta: service.Meta ?? noMeta,
     ServicePort: service.Port,
+    ...(service.Ports && { ServicePorts: service.Ports }),
     ...(service.SocketPath && { ServiceSocketPath: service.SocketPath }),
     ...(service.Locality && { ServiceLocality: service.Locality }),
     ServiceEnableTagOverride: service.EnableTagOverride,
@@ -228,6 +254,9 @@ export interface HealthCheck extends RaftIndex {
    * One of `ttl`, `http`, `tcp`, `grpc`, `script`, `docker`, `alias` and `maintenance`, or "" if the check has no type.
    */
   readonly Type: string;
+  /** The check's interval as a Go duration. Only newer Consul agents report it, together with `Timeout`. */
+  readonly Interval?: string;
+  readonly Timeout?: string;
   readonly Definition: HealthCheckDefinition;
 }
 

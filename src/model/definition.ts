@@ -2,7 +2,7 @@
  * Service and check definitions from files, the HTTP API or the registrator. They are decoded and have aliases
  * resolved, but no defaults applied. Durations are in milliseconds (the sources use Go durations).
  */
-import type { ConnectProxyConfig, Locality, ServiceAddress, ServiceKind, Weights } from './catalog.ts';
+import type { ConnectProxyConfig, Locality, ServiceAddress, ServiceKind, ServicePort, Weights } from './catalog.ts';
 
 export interface CheckDefinition {
   /** The check ID. It defaults to the name, or to `service:<id>[:n]` for a check inside a service definition. */
@@ -63,6 +63,8 @@ export interface ServiceDefinition {
   readonly tags?: readonly string[] | null;
   readonly address?: string;
   readonly port?: number;
+  /** Named ports, instead of `port`. */
+  readonly ports?: readonly ServicePort[];
   /** A Unix socket that replaces the address and port. */
   readonly socketPath?: string;
   readonly locality?: Locality | null;

@@ -1,6 +1,7 @@
 /**
  * The fields that a filter expression can select in each kind of record. Indexes, definitions and hashes cannot be
- * selected. Any other name fails with `Selector "X" is not valid`.
+ * selected. Any other name fails with `Selector "X" is not valid`. The fields of features that Portolan lacks, such as
+ * `PeerName`, are always empty.
  */
 
 import type { FilterField, FilterFields } from '../codec/index.ts';
@@ -11,21 +12,30 @@ const meshGateway: FilterField = { struct: { Mode: 'string' } };
 const serviceAddresses: FilterField = { map: { Address: 'string', Port: 'int' } };
 const weights: FilterField = { struct: { Passing: 'int', Warning: 'int' } };
 const connect: FilterField = { struct: { Native: 'bool' } };
+const locality: FilterField = { struct: { Region: 'string', Zone: 'string' }, isZeroIfAbsent: true };
+const ports: FilterField = { list: { Name: 'string', Port: 'int', Default: 'bool' } };
 const proxy: FilterField = {
   struct: {
     DestinationServiceName: 'string',
     DestinationServiceID: 'string',
     LocalServiceAddress: 'string',
     LocalServicePort: 'int',
+    LocalServiceSocketPath: 'string',
+    Mode: 'string',
+    TransparentProxy: { struct: { OutboundListenerPort: 'int', DialedDirectly: 'bool' }, isZeroIfAbsent: true },
     MeshGateway: meshGateway,
     Upstreams: {
       list: {
         DestinationType: 'string',
         DestinationNamespace: 'string',
+        DestinationPartition: 'string',
+        DestinationPeer: 'string',
         DestinationName: 'string',
         Datacenter: 'string',
         LocalBindAddress: 'string',
         LocalBindPort: 'int',
+        LocalBindSocketPath: 'string',
+        LocalBindSocketMode: 'string',
         MeshGateway: meshGateway,
       },
     },
@@ -52,6 +62,8 @@ export const nodeFilterFields: FilterFields = {
   Node: 'string',
   Address: 'string',
   Datacenter: 'string',
+  Partition: 'string',
+  PeerName: 'string',
   TaggedAddresses: 'string-map',
   Meta: 'string-map',
 };
@@ -73,9 +85,13 @@ export const serviceNodeFilterFields: FilterFields = {
   ServiceWeights: weights,
   ServiceMeta: 'string-map',
   ServicePort: 'int',
+  ServicePorts: ports,
   ServiceEnableTagOverride: 'bool',
   ServiceProxy: proxy,
   ServiceConnect: connect,
+  ServiceSocketPath: 'string',
+  ServiceLocality: locality,
+  PeerName: 'string',
 };
 
 /** The filter fields of `catalog/node`, `catalog/node-services` and `agent/services`, which use the same names. */
@@ -86,12 +102,16 @@ export const nodeServiceFilterFields: FilterFields = {
   Tags: 'strings',
   Meta: 'string-map',
   Port: 'int',
+  Ports: ports,
   Address: 'string',
   TaggedAddresses: serviceAddresses,
   Weights: weights,
   EnableTagOverride: 'bool',
   Proxy: proxy,
   Connect: connect,
+  SocketPath: 'string',
+  Locality: locality,
+  PeerName: 'string',
 };
 
 /** The filter fields of `health/node`, `health/checks`, `health/state` and `agent/checks`. */
@@ -106,6 +126,25 @@ export const healthCheckFilterFields: FilterFields = {
   ServiceName: 'string',
   ServiceTags: 'strings',
   Type: 'string',
+  Interval: 'string',
+  Timeout: 'string',
+  ExposedPort: 'int',
+  PeerName: 'string',
+};
+
+/** The filter fields of the `agent/members` endpoint. */
+export const memberFilterFields: FilterFields = {
+  Name: 'string',
+  Addr: 'string',
+  Port: 'int',
+  Tags: 'string-map',
+  Status: 'int',
+  ProtocolMin: 'int',
+  ProtocolMax: 'int',
+  ProtocolCur: 'int',
+  DelegateMin: 'int',
+  DelegateMax: 'int',
+  DelegateCur: 'int',
 };
 
 /** The filter fields of `health/service`, `health/connect`, `health/ingress` and `internal/ui/services`. */
@@ -130,6 +169,7 @@ export const nodeInfoFilterFields: FilterFields = {
 export const intentionFilterFields: FilterFields = {
   ID: 'string',
   Description: 'string',
+  SourcePeer: 'string',
   SourceNS: 'string',
   SourceName: 'string',
   DestinationNS: 'string',

@@ -4,7 +4,14 @@
  * agent's state (unknown ServiceID, scripts disabled) are done elsewhere.
  */
 import { multiErrorText, hostPort } from '../lib/index.ts';
-import { type CheckStatus, checkStatuses, type NodeService, type ServiceAddress, type Weights } from './catalog.ts';
+import {
+  type CheckStatus,
+  checkStatuses,
+  defaultPortOf,
+  type NodeService,
+  type ServiceAddress,
+  type Weights,
+} from './catalog.ts';
 import type { CheckDefinition, ServiceDefinition } from './definition.ts';
 import { definedFieldProblem } from './field-limits.ts';
 
@@ -15,6 +22,10 @@ const metaValueBytesMax = 512;
 const metaReservedPrefix = 'consul-';
 /** Highest weight a DNS SRV record can carry. */
 const weightMax = 65_535;
+const portMax = 65_535;
+
+/** Consul's error for a service that has both fields. */
+export const bothPortFieldsError = 'Cannot set both Port and Ports';
 
 /** The default listen address of an upstream. */
 const upstreamBindAddressDefault = '127.0.0.1';
@@ -45,6 +56,8 @@ export function serviceDefinitionProblem(definition: ServiceDefinition): string 
   if (weights !== null) return `Invalid Weights: ${weights}`;
   const meta = metaProblem(definition.meta ?? {});
   if (meta !== null) return `Invalid Service Meta: ${meta}`;
+  const ports = definedPortsProblem(definition);
+  if (ports !== null) return ports;
   const checks = checksProblem(definition.checks ?? []);
   if (checks !== null) return checks;
   const sidecar = definition.connect?.sidecarService;
@@ -71,6 +84,34 @@ export function serviceDefinitionProblem(definition: ServiceDefinition): string 
     }
   }
   return null;
+}
+
+/** Validates the named ports of a service definition, and returns Consul's message or null. */
+function definedPortsProblem({ kind = '', port = 0, ports = [], connect }: ServiceDefinition): string | null {
+  const sidecar = connect?.sidecarService;
+  if (sidecar !== undefined && ports.length + (sidecar.ports?.length ?? 0) > 0) {
+    return 'MultiPort cannot be used with Consul Connect.';
+  }
+  if (ports.length > 0 && port !== 0) return bothPortFieldsError;
+  return portsProblem({ Kind: kind, Port: port, Ports: ports });
+}
+
+/** Validates the named ports of a service, and returns Consul's message or null. `Port` may repeat the default port. */
+export function portsProblem({ Kind, Port, Ports = [] }: Pick<NodeService, 'Kind' | 'Port' | 'Ports'>): string | null {
+  if (Ports.length === 0) return null;
+  if (Kind !== '') return `Ports cannot be set for a ${Kind}`;
+  const names = new Set<string>();
+  for (const { Name, Port: port } of Ports) {
+    if (Name.trim() === '') return 'Ports.Name cannot be empty';
+    if (port <= 0) return 'Ports.Port must be greater than zero';
+    if (port > portMax) return `Ports.Port ${port} must not exceed ${portMax}`;
+    if (names.has(Name)) return `Ports.Name ${JSON.stringify(Name)} has to be unique`;
+    names.add(Name);
+  }
+  const defaults = Ports.filter(({ Default }) => Default).length;
+  if (defaults === 0) return 'One of the Ports must be marked as Default';
+  if (defaults > 1) return 'Only one port can be marked as default';
+  return Port === 0 || Port === defaultPortOf(Ports) ? null : bothPortFieldsError;
 }
 
 function checksProblem(checks: readonly CheckDefinition[]): string | null {
@@ -150,10 +191,10 @@ export function weightsProblem(weights: Weights): string | null {
   return null;
 }
 
-/** Validates that addresses with an `_ipv4` or `_ipv6` tag are IP literals of that family. */
+/** Validates that addresses with an `_ipv4` or `_ipv6` tag are IP literals of that family. Consul exempts `wan_ipv6`. */
 export function taggedAddressesProblem(addresses: Readonly<Record<string, ServiceAddress>>): string | null {
   for (const [tag, { Address }] of Object.entries(addresses)) {
-    const family = tag === 'lan_ipv4' || tag === 'wan_ipv4' ? 4 : tag === 'lan_ipv6' || tag === 'wan_ipv6' ? 6 : 0;
+    const family = tag === 'lan_ipv4' || tag === 'wan_ipv4' ? 4 : tag === 'lan_ipv6' ? 6 : 0;
     if (family !== 0 && ipFamily(Address) !== family) {
       return `Service tagged address "${tag}" must be a valid ipv${family} address`;
     }

@@ -29,6 +29,7 @@ import {
   isBlockingRequest,
 } from '../rpc/index.ts';
 import { rejectCrashingRequest } from './consul-crash-guard.ts';
+import { withMultiPortFallback } from './multi-port-writes.ts';
 import { ReadCoalescer } from './read-coalescer.ts';
 import { isRead, isServerFault, isTooBusy, retryStrategy } from './retry.ts';
 import { rebalanceDelayMs, ServerList } from './server-list.ts';
@@ -126,7 +127,9 @@ class ClientRouter implements Router {
     this.#managerLogger = options.logger.named('manager');
     this.#list = new ServerList(options.random);
     this.#limit = new RateLimit(options.clock, options.limits);
-    this.caller = new ReadCoalescer({ call: (method, request, signal) => this.#call(method, request, signal) });
+    this.caller = new ReadCoalescer(
+      withMultiPortFallback({ call: (method, request, signal) => this.#call(method, request, signal) }),
+    );
     this.watchCaller = {
       call: (method, request, signal) =>
         isBlockingRequest(request) ? this.#watch(method, request, signal) : this.caller.call(method, request, signal),

@@ -115,8 +115,10 @@ async function send(baseUrl: string, { method = 'GET', path, body, token }: Requ
     ...(body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }),
     headers: { 'Accept-Encoding': 'identity', ...(token === undefined ? {} : { 'X-Consul-Token': token }) },
   });
+  // Consul 1.8.7 sends no index with intention matches. Portolan sends it, as later versions do.
+  const comparesMeta = !path.startsWith('/v1/connect/intentions/match');
   const headers = Object.fromEntries(
-    [...response.headers].filter(([name]) => name.startsWith('x-c') || name === 'content-type'),
+    [...response.headers].filter(([name]) => (comparesMeta && name.startsWith('x-c')) || name === 'content-type'),
   );
   const text = await response.text();
   let content: unknown = text;

@@ -234,11 +234,12 @@ export class Membership {
    * Marks a failed member as left, in both pools.
    * @returns false if no member has that name.
    */
-  async forceLeave(name: string, prune: boolean): Promise<boolean> {
+  async forceLeave(name: string, { prune, wan }: { readonly prune: boolean; readonly wan: boolean }): Promise<boolean> {
     const suffix = `.${this.#datacenter}`;
-    const inWan = name.endsWith(suffix) ? name : name + suffix;
+    const isWanName = name.endsWith(suffix) || (wan && this.wan?.member(name) !== undefined);
+    const inWan = isWanName ? name : name + suffix;
     const pools = [
-      { pool: this.lan, member: name },
+      { pool: wan ? undefined : this.lan, member: name },
       { pool: this.wan, member: inWan },
     ].filter(({ pool, member }) => pool?.member(member) !== undefined);
     for (const { pool, member } of pools) await pool!.removeFailedNode(member, { prune });

@@ -145,7 +145,7 @@ export async function openServerRole(options: ServerRoleOptions): Promise<Cluste
       callServer: toCallServer(createRpcClient({ pool: rpc.pool, shapes: serverMethods, clock })),
       dialSnapshot: (to) => rpc.dial(to, selectors.snapshot),
       forceLeave: async (name) => {
-        await options.membership()?.forceLeave(name, false);
+        await options.membership()?.forceLeave(name, { prune: false, wan: false });
       },
       wan: {
         datacenters: () => wan.datacenters(),

@@ -3,6 +3,7 @@ import { isIPv4, isIPv6 } from 'node:net';
 import {
   type CheckDefinition,
   checkTypeOf,
+  defaultPortOf,
   emptyCheckDefinition,
   emptyConnect,
   emptyProxy,
@@ -16,15 +17,17 @@ const defaultWeights = Object.freeze({ Passing: 1, Warning: 1 });
 
 /** Returns the catalog record of a service definition. Its Raft indexes are 0 until a server has stored it. */
 export function serviceRecord(definition: ServiceDefinition): NodeService {
+  const port = definition.port || defaultPortOf(definition.ports);
   return {
     Kind: definition.kind ?? '',
     ID: definition.id || definition.name,
     Service: definition.name,
     Tags: definition.tags ?? null,
     Address: definition.address ?? '',
-    TaggedAddresses: taggedAddresses(definition),
+    TaggedAddresses: taggedAddresses({ ...definition, port }),
     Meta: definition.meta ?? null,
-    Port: definition.port ?? 0,
+    Port: port,
+    ...(definition.ports?.length ? { Ports: definition.ports } : {}),
     ...(definition.socketPath && { SocketPath: definition.socketPath }),
     ...(definition.locality && { Locality: definition.locality }),
     Weights: definition.weights ?? defaultWeights,

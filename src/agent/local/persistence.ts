@@ -15,6 +15,7 @@ import {
   emptyProxy,
   type HealthCheck,
   type NodeService,
+  type ServicePort,
   type Locality,
 } from '../../model/index.ts';
 
@@ -157,6 +158,7 @@ export class Persistence {
         TaggedAddresses: (Service['TaggedAddresses'] as NodeService['TaggedAddresses']) ?? {},
         Meta: (Service['Meta'] as NodeService['Meta']) ?? null,
         Port: Number(Service['Port'] ?? 0),
+        ...(Array.isArray(Service['Ports']) ? { Ports: Service['Ports'] as readonly ServicePort[] } : {}),
         ...(Service['SocketPath'] ? { SocketPath: text(Service['SocketPath']) } : {}),
         ...(Service['Locality'] ? { Locality: Service['Locality'] as Locality } : {}),
         Weights: (Service['Weights'] as NodeService['Weights']) ?? { Passing: 1, Warning: 1 },

@@ -35,6 +35,7 @@ import {
   preparedType,
   prepareInstances,
 } from './instances.ts';
+import { instancesWithPort } from './named-ports.ts';
 import { type OnOmitted, logOmitted, nameOrNull } from './omitted-records.ts';
 import { inRandomOrder } from './shuffle.ts';
 import { nodeAddress } from './translate.ts';
@@ -216,7 +217,8 @@ export class ConsulZone {
   ): Promise<DnsResponse> {
     const datacenter = lookup.datacenter || this.#options.datacenter;
     const ttl = serviceTtlSeconds(this.#options.serviceTtlMs, lookup.service);
-    const found = await this.#catalog.serviceInstances(datacenter, lookup);
+    const all = await this.#catalog.serviceInstances(datacenter, lookup);
+    const found = lookup.port === undefined ? all : instancesWithPort(all, lookup.port);
     const settings = this.#instanceSettings(datacenter);
     const drawn = this.#instances.draw(found, this.#options.onlyPassing, question.type, ttl, settings, this.#random);
     if (drawn === null) {

@@ -1,5 +1,6 @@
 /** `/v1/acl/`: tokens, policies, roles, auth methods and binding rules. */
 import { GoJsonError, parseGoJson } from '../../codec/index.ts';
+import { filterSliced, runSliced } from '../../interfaces/index.ts';
 import {
   type ACLAuthorizationRequest,
   type ACLLoginParams,
@@ -88,7 +89,7 @@ export function aclEndpoints(api: EndpointContext): readonly Endpoint[] {
             Role: request.query.get('role'),
             AuthMethod: request.query.get('authmethod'),
           });
-          return jsonList(request, reply.Tokens, tokenStubView, headers);
+          return jsonList(request, await withServiceIdentity(request, reply.Tokens), tokenStubView, headers);
         },
       },
     },
@@ -150,7 +151,28 @@ function required(request: ApiRequest, what: string): string {
   return name;
 }
 
+/** Applies the `servicename` parameter on the agent, because Consul 1.8 servers do not support it. */
+function withServiceIdentity<T extends Pick<ACLToken, 'ServiceIdentities'>>(
+  request: ApiRequest,
+  tokens: readonly T[],
+): readonly T[] | Promise<readonly T[]> {
+  const name = request.query.get('servicename');
+  if (name === '') return tokens;
+  const hasIdentity = ({ ServiceIdentities }: T): boolean =>
+    ServiceIdentities?.some(({ ServiceName }) => ServiceName === name) === true;
+  return runSliced(request.clock, filterSliced(tokens, hasIdentity));
+}
+
+const bootstrapBody = struct<{ readonly BootstrapSecret: string }>(
+  { BootstrapSecret: ['BootstrapSecret', string] },
+  { unknown: 'ignored' },
+);
+
 async function bootstrap(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
+  const body = await request.body();
+  if (body.length > 0 && decodeBody(body, bootstrapBody).BootstrapSecret) {
+    throw badRequest('"BootstrapSecret" is not supported; set acl.tokens.initial_management on the servers instead');
+  }
   try {
     const token = await api.caller.call('ACL.BootstrapTokens', { Datacenter: target(api, request).Datacenter });
     return json(request, { ID: token.SecretID, ...tokenView(token) });

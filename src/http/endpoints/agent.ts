@@ -1,15 +1,17 @@
 /** `/v1/agent/`: the agent's local services, checks, state and lifecycle. Reads are served from local state. */
 import { createHash } from 'node:crypto';
 import { compileFilter, encodeGoJson, FilterError } from '../../codec/index.ts';
-import { type LogLevel, sleep } from '../../interfaces/index.ts';
+import { filterSliced, type LogLevel, runSliced, sleep } from '../../interfaces/index.ts';
 import {
   type CheckDefinition,
   checkDefinitionProblem,
   type CheckStatus,
+  type FilterFields,
   type HealthCheck,
   healthCheckFilterFields,
   isCheckStatus,
   type Member,
+  memberFilterFields,
   type NodeService,
   nodeServiceFilterFields,
   type ServiceDefinition,
@@ -66,13 +68,15 @@ export function agentEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     get('/v1/agent/self', async (request) => jsonBody(await agentSelfBody(await agent.self(), request))),
     get('/v1/agent/host', async (request) => json(request, await collectHostInfo(api.clock))),
-    { ...get('/v1/agent/members', (request) => listMembers(api, request)), ignoresNamespace: true },
+    get('/v1/agent/members', (request) => listMembers(api, request)),
     get('/v1/agent/metrics', (request) => metrics(api, request)),
     { ...get('/v1/agent/metrics/stream', () => metricsStream(api)), matchesHeaders: isNewerClient },
     get('/v1/agent/monitor', (request) => monitor(api, request)),
     put('/v1/agent/join/', (request) => agent.join(request.name, request.query.get('wan') !== '')),
     put('/v1/agent/leave', () => agent.leave()),
-    put('/v1/agent/force-leave/', (request) => agent.forceLeave(request.name, request.query.has('prune'))),
+    put('/v1/agent/force-leave/', (request) =>
+      agent.forceLeave(request.name, { prune: request.query.has('prune'), wan: isFlagSet(request, 'wan') }),
+    ),
     { pattern: '/v1/agent/reload', methods: { PUT: () => reload(api) } },
     put('/v1/agent/maintenance', async (request) =>
       agent.setNodeMaintenance(parseEnable(request), request.query.get('reason'), await requesterOf(api, request)),
@@ -134,7 +138,12 @@ async function listMembers(api: EndpointContext, request: ApiRequest): Promise<H
   const members = api.agent.members({ wan });
   const isReadable = ({ Name }: Member): boolean => authorizer === null || authorizer.may('node:read', Name);
   const headers = await aclFilterHeaders(request, members, isReadable);
-  return jsonList(request, members.filter(isReadable), memberView, headers);
+  const passes = localFilter(request, memberFilterFields);
+  const listed = await runSliced(
+    api.clock,
+    filterSliced(members, (member) => isReadable(member) && withFilterErrors(() => passes(member))),
+  );
+  return jsonList(request, listed, memberView, headers);
 }
 
 function metrics(api: EndpointContext, request: ApiRequest): HttpResponse {
@@ -229,7 +238,7 @@ function listServices(
 ): MaybeAsyncResponse {
   const filter = request.query.get('filter');
   if (filter === '' && authorizer === null) return jsonBody(localServices.body(all, request));
-  const passes = withFilterErrors(() => (filter === '' ? always : compileFilter(filter, nodeServiceFilterFields)));
+  const passes = localFilter(request, nodeServiceFilterFields);
   const isReadable = (service: NodeService): boolean =>
     authorizer === null || authorizer.may('service:read', service.Service);
   return filteredList(request, localServices, all, isReadable, passes);
@@ -267,6 +276,12 @@ async function filteredList<T extends object>(
   const headers = await aclFilterHeaders(request, all.values(), isReadable);
   const keep = (record: T): boolean => isReadable(record) && withFilterErrors(() => passes(record));
   return jsonBody(encoder.bodyOf(all, request, keep), headers);
+}
+
+/** Compiles the request's `filter`. @throws HttpError if it is invalid. */
+function localFilter(request: ApiRequest, fields: FilterFields): (record: object) => boolean {
+  const filter = request.query.get('filter');
+  return filter === '' ? always : withFilterErrors(() => compileFilter(filter, fields));
 }
 
 const always = (): boolean => true;
@@ -359,8 +374,7 @@ async function registerService(api: EndpointContext, request: ApiRequest): Promi
   const definition: ServiceDefinition = { name: '', ...given };
   const problem = serviceDefinitionProblem(definition);
   if (problem !== null) throw new HttpError(400, problem);
-  const { query } = request;
-  const replace = query.has('replace-existing-checks') && parseBool(query.get('replace-existing-checks')) !== false;
+  const replace = isFlagSet(request, 'replace-existing-checks');
   await api.agent.registerService(definition, { ...(await requesterOf(api, request)), replaceExistingChecks: replace });
 }
 
@@ -384,6 +398,11 @@ async function updateCheck(api: EndpointContext, request: ApiRequest): Promise<v
   // request body was being received.
   await guardOf(api, { pattern: '/v1/agent/check/update/', methods: {} })?.(request);
   await api.agent.updateTtlCheck(request.name, Status, Output, await requesterOf(api, request));
+}
+
+/** Returns whether the parameter is present with any value other than false. */
+function isFlagSet({ query }: ApiRequest, name: string): boolean {
+  return query.has(name) && parseBool(query.get(name)) !== false;
 }
 
 function parseEnable(request: ApiRequest): boolean {

@@ -1,14 +1,14 @@
 /** `/v1/catalog/`: reads the catalog, and registers and deregisters entries directly. */
-import { runSliced, mapSliced } from '../../interfaces/index.ts';
+import { filterSliced, runSliced, mapSliced } from '../../interfaces/index.ts';
 import type {
   ByName,
   DeregisterRequest,
   Node,
-  NodeService,
   RegisterRequest,
   ServiceSpecificRequest,
+  WriteRequest,
 } from '../../model/index.ts';
-import { listMatchingServices } from '../../server/index.ts';
+import { hasPairs, hasTags, listMatchingServices, metaPairs } from '../../server/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, Handler } from '../endpoint.ts';
 import { deregisterBody, registerBody } from '../json/catalog-body.ts';
@@ -22,6 +22,7 @@ import {
   parseNodeMeta,
   parseReadOptions,
   parseSource,
+  parseTarget,
   readMaybeCached,
   type ReadOptions,
   readSignal,
@@ -49,8 +50,8 @@ export function catalogEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     put('/v1/catalog/register', (request) => register(api, request)),
     put('/v1/catalog/deregister', (request) => deregister(api, request)),
-    { ...get('/v1/catalog/datacenters', listDatacenters), ignoresNamespace: true },
-    { ...get('/v1/catalog/nodes', listNodes), ...cacheable, ignoresNamespace: true },
+    get('/v1/catalog/datacenters', listDatacenters),
+    { ...get('/v1/catalog/nodes', listNodes), ...cacheable },
     { ...get('/v1/catalog/services', listServices), ...cacheable },
     { ...get('/v1/catalog/service/', (api, request) => listServiceNodes(api, request, false)), ...cacheable },
     { ...get('/v1/catalog/connect/', (api, request) => listServiceNodes(api, request, true)), ...cacheable },
@@ -71,17 +72,10 @@ async function deregister(api: EndpointContext, request: ApiRequest): Promise<Ht
   return json(request, true);
 }
 
-/**
- * Returns the datacenter and token for a catalog write. The datacenter comes from the body, and the token from the
- * request's headers or query string.
- */
-function writeTarget(
-  api: EndpointContext,
-  request: ApiRequest,
-  body: { readonly Datacenter?: string },
-): { readonly Datacenter: string; readonly Token?: string } {
-  const { token } = request;
-  return { Datacenter: body.Datacenter || api.options().datacenter, ...(token === '' ? {} : { Token: token }) };
+/** Returns the datacenter and token for a catalog write. A datacenter in the body overrides the query string. */
+function writeTarget(api: EndpointContext, request: ApiRequest, body: { readonly Datacenter?: string }): WriteRequest {
+  const target = parseTarget(request, api.options());
+  return body.Datacenter ? { ...target, Datacenter: body.Datacenter } : target;
 }
 
 async function listDatacenters(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
@@ -153,10 +147,10 @@ async function listServiceNodes(api: EndpointContext, request: ApiRequest, conne
     signal,
   );
   const translator = wanAddresses(api, options.query.Datacenter);
-  const formatted =
-    translator === null
-      ? reply.ServiceNodes
-      : await runSliced(request.clock, mapSliced(reply.ServiceNodes, translator.row));
+  const rows = connect
+    ? await withRequestedTags(request, reply.ServiceNodes, (row) => row.ServiceTags)
+    : reply.ServiceNodes;
+  const formatted = translator === null ? rows : await runSliced(request.clock, mapSliced(rows, translator.row));
   return jsonBody(serviceNodes.body(formatted, request), [...metaHeaders(reply, consistency), ...headers]);
 }
 
@@ -167,13 +161,34 @@ export function serviceRequest(
   kind: { readonly Connect?: boolean; readonly Ingress?: boolean },
 ): Omit<ServiceSpecificRequest, 'Datacenter'> {
   if (request.name === '') throw new HttpError(400, 'Missing service name');
+  const sendsTags = request.query.has('tag') && kind.Connect !== true && kind.Ingress !== true;
   return {
     ServiceName: request.name,
-    ...(request.query.has('tag') ? { ServiceTags: request.query.all('tag'), TagFilter: true } : {}),
+    ...(sendsTags ? { ServiceTags: request.query.all('tag'), TagFilter: true } : {}),
     ...parseNodeMeta(request),
     ...parseSource(request, api.agent),
     ...kind,
   };
+}
+
+/** Applies the `tag` parameter to a list of proxies or gateways. Servers do not filter these lists by tag. */
+export function withRequestedTags<T>(
+  request: ApiRequest,
+  rows: readonly T[],
+  tagsOf: (row: T) => readonly string[] | null,
+): readonly T[] | Promise<readonly T[]> {
+  const wanted = request.query.all('tag').filter((tag) => tag !== '');
+  if (wanted.length === 0) return rows;
+  return runSliced(
+    request.clock,
+    filterSliced(rows, (row) => hasTags(tagsOf(row), wanted)),
+  );
+}
+
+/** Applies the `node-meta` parameter to a single node. `catalog services -node` sends it with `-node-meta`. */
+function hasRequestedMeta(request: ApiRequest, node: Node | null): boolean {
+  const pairs = metaPairs(parseNodeMeta(request).NodeMetaFilters);
+  return pairs === undefined || hasPairs(node?.Meta ?? null, pairs);
 }
 
 async function nodeServices(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {
@@ -186,7 +201,7 @@ async function nodeServices(api: EndpointContext, request: ApiRequest): Promise<
   const found = reply.NodeServices;
   const translator = wanAddresses(api, options.query.Datacenter);
   const headers = metaHeaders(reply, consistency);
-  if (found === null) return json(request, null, headers);
+  if (found === null || !hasRequestedMeta(request, found.Node)) return json(request, null, headers);
   if (translator === null) return jsonBody(nodeServicesBody(found.Node, found.Services, request), headers);
   const services = mapValuesLazily(found.Services, translator.service);
   return jsonBody(nodeServicesBody(translator.node(found.Node), services, request), headers);
@@ -204,7 +219,9 @@ async function nodeServiceList(api: EndpointContext, request: ApiRequest): Promi
   const { reply, consistency } = await readWithMeta(options, (query) =>
     api.caller.call('Catalog.NodeServiceList', { ...query, Node }, signal),
   );
-  const found: { Node: Node | null; Services: readonly NodeService[] | null } = reply.NodeServices;
+  const found = hasRequestedMeta(request, reply.NodeServices.Node)
+    ? reply.NodeServices
+    : { Node: null, Services: null };
   // As in Consul, an empty service list is encoded as null, or as [] if the request has a filter.
   const services = found.Services?.length || options.query.Filter ? (found.Services ?? []) : null;
   return jsonBody(nodeServiceListBody(found.Node, services, request), metaHeaders(reply, consistency));

@@ -1,5 +1,5 @@
 /** `/v1/connect/ca/`: the certificate authority of the service mesh. */
-import type { CAConfiguration, CARoot, CallReply } from '../../model/index.ts';
+import { type CAConfiguration, CallError, type CallReply, type CARoot, caStateIsReadOnly } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
 import { freeMap, bool, decodeBody, ignored, map, string, struct } from '../json/decode.ts';
@@ -27,18 +27,16 @@ const configurationBody = struct<CAConfiguration>({
 
 export function connectCaEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
-    { pattern: '/v1/connect/ca/roots', methods: { GET: (request) => roots(api, request) }, ignoresNamespace: true },
+    { pattern: '/v1/connect/ca/roots', methods: { GET: (request) => roots(api, request) } },
     {
       pattern: '/v1/connect/ca/configuration',
       methods: {
         GET: (request) => configuration(api, request),
         PUT: (request) => setConfiguration(api, request),
       },
-      ignoresNamespace: true,
     },
     {
       pattern: '/v1/agent/connect/ca/roots',
-      ignoresNamespace: true,
       methods: {
         GET: (request) => agentRoots(api, request),
       },
@@ -73,7 +71,7 @@ async function roots(api: EndpointContext, request: ApiRequest): Promise<HttpRes
   ]);
   return {
     status: 200,
-    headers: [['Content-Type', 'application/pem-certificate-chain']],
+    headers: [['Content-Type', 'application/pem-certificate-chain'], ...metaHeaders(reply, null)],
     body: new Body(certificates.join('')),
   };
 }
@@ -119,6 +117,12 @@ async function setConfiguration(api: EndpointContext, request: ApiRequest): Prom
   const given = decodeBody(await request.body(), configurationBody, 'Bad request: Request decode failed: ');
   const { Provider = '', Config = null, State = null, ForceWithoutCrossSigning = false } = given;
   const wanted = { Provider, Config, State, ForceWithoutCrossSigning };
-  await api.caller.call('ConnectCA.ConfigurationSet', { ...target, Config: wanted });
+  try {
+    await api.caller.call('ConnectCA.ConfigurationSet', { ...target, Config: wanted });
+  } catch (error) {
+    throw error instanceof CallError && error.message.includes(caStateIsReadOnly)
+      ? badRequest(caStateIsReadOnly)
+      : error;
+  }
   return empty();
 }

@@ -43,7 +43,7 @@ export function coordinateEndpoints(api: EndpointContext): readonly Endpoint[] {
       if (api.options().disableCoordinates) throw new HttpError(401, 'Coordinate support disabled');
       return handler(api, request);
     };
-    return { pattern, ignoresNamespace: true, methods: { [method]: enabled } };
+    return { pattern, methods: { [method]: enabled } };
   };
   return [
     endpoint('GET', '/v1/coordinate/datacenters', datacenters),

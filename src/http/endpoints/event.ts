@@ -27,8 +27,8 @@ const eventView = (event: UserEvent): unknown => ({
 
 export function eventEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
-    { pattern: '/v1/event/fire/', ignoresNamespace: true, methods: { PUT: (request) => fire(api, request) } },
-    { pattern: '/v1/event/list', ignoresNamespace: true, methods: { GET: (request) => listEvents(api, request) } },
+    { pattern: '/v1/event/fire/', methods: { PUT: (request) => fire(api, request) } },
+    { pattern: '/v1/event/list', methods: { GET: (request) => listEvents(api, request) } },
   ];
 }
 

@@ -18,7 +18,7 @@ import {
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, HttpError, jsonBody } from '../response.ts';
 import type { RouteWith } from '../route-permissions.ts';
-import { nodeName, serviceRequest } from './catalog.ts';
+import { nodeName, serviceRequest, withRequestedTags } from './catalog.ts';
 import { wanAddresses } from './wan-addresses.ts';
 
 const checks = new ListEncoder(checkView);
@@ -90,7 +90,9 @@ async function serviceNodes(
     (query) => ({ ...query, ...filters, ...staleLimit }),
     signal,
   );
-  const wanted = passing ? await passingOnly(api.clock, reply.Nodes) : reply.Nodes;
+  const isMesh = kind.Connect === true || kind.Ingress === true;
+  const tagged = isMesh ? await withRequestedTags(request, reply.Nodes, ({ Service }) => Service.Tags) : reply.Nodes;
+  const wanted = passing ? await passingOnly(api.clock, tagged) : tagged;
   const translator = wanAddresses(api, options.query.Datacenter);
   const formatted = translator === null ? wanted : await runSliced(request.clock, mapSliced(wanted, translator.entry));
   return jsonBody(entries.body(formatted, request), [...metaHeaders(reply, consistency), ...headers]);

@@ -12,7 +12,14 @@ import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint, HandlersOf } from '../endpoint.ts';
 import { DecodeError, decodeBody, ignored, int, map, string, struct } from '../json/decode.ts';
 import { ListEncoder } from '../json/encoders.ts';
-import { metaHeaders, parseReadOptions, parseTarget, readSignal, readWithMeta } from '../read-options.ts';
+import {
+  metaHeaders,
+  parseReadOptions,
+  parseTarget,
+  readMaybeCached,
+  readSignal,
+  readWithMeta,
+} from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';
 import { type HttpResponse, badRequest, HttpError, json, jsonBody, text } from '../response.ts';
 import type { RoutePattern } from '../route-permissions.ts';
@@ -65,11 +72,7 @@ function intentionView(intention: Intention): Readonly<Record<string, unknown>> 
 const intentions = new ListEncoder(intentionView);
 
 export function intentionEndpoints(api: EndpointContext): readonly Endpoint[] {
-  const endpoint = <P extends RoutePattern>(pattern: P, methods: HandlersOf<P>): Endpoint => ({
-    pattern,
-    methods,
-    ignoresNamespace: true,
-  });
+  const endpoint = <P extends RoutePattern>(pattern: P, methods: HandlersOf<P>): Endpoint => ({ pattern, methods });
   return [
     endpoint('/v1/connect/intentions', {
       GET: (request) => list(api, request),
@@ -152,12 +155,15 @@ async function match(api: EndpointContext, request: ApiRequest): Promise<HttpRes
   required(request, 'name');
   const names = request.query.all('name');
   const Entries = names.map((name) => entryOf(name, 'name'));
-  const reply = await api.caller.call(
+  const { reply, headers } = await readMaybeCached(
+    api,
+    options,
     'Intention.Match',
-    { ...options.query, Match: { Type: by, Entries } },
+    (query) => ({ ...query, Match: { Type: by, Entries } }) as const,
     readSignal(request, options),
   );
-  return json(request, new Map(names.map((name, i) => [name, reply.Matches[i]?.map(intentionView) ?? null])));
+  const matches = new Map(names.map((name, i) => [name, reply.Matches[i]?.map(intentionView) ?? null]));
+  return json(request, matches, [...metaHeaders(reply, null), ...headers]);
 }
 
 async function check(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {

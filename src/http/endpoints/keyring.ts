@@ -23,7 +23,6 @@ export function keyringEndpoints(api: EndpointContext): readonly Endpoint[] {
         PUT: (request) => change(api, request, 'use'),
         DELETE: (request) => change(api, request, 'remove'),
       },
-      ignoresNamespace: true,
     },
   ];
 }

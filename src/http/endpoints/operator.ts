@@ -24,11 +24,7 @@ const autopilotBody = struct<AutopilotConfig>({
 });
 
 export function operatorEndpoints(api: EndpointContext): readonly Endpoint[] {
-  const endpoint = <P extends RoutePattern>(pattern: P, methods: HandlersOf<P>): Endpoint => ({
-    pattern,
-    methods,
-    ignoresNamespace: true,
-  });
+  const endpoint = <P extends RoutePattern>(pattern: P, methods: HandlersOf<P>): Endpoint => ({ pattern, methods });
   return [
     endpoint('/v1/operator/raft/configuration', { GET: (request) => raftConfiguration(api, request) }),
     endpoint('/v1/operator/raft/peer', { DELETE: (request) => removePeer(api, request) }),

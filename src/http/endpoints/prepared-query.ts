@@ -131,12 +131,10 @@ export function queryEndpoints(api: EndpointContext): readonly Endpoint[] {
   return [
     {
       pattern: '/v1/query',
-      ignoresNamespace: true,
       methods: { GET: (request) => listQueries(api, request), POST: (request) => create(api, request) },
     },
     {
       pattern: '/v1/query/',
-      ignoresNamespace: true,
       methods: { GET: one, PUT: one, DELETE: one },
       anyMethod: one,
     },

@@ -51,7 +51,6 @@ export function profilingEndpoints(api: EndpointContext): readonly Endpoint[] {
   const get = (pattern: RouteWith<'GET'>, handler: Handler): Endpoint => ({
     pattern,
     methods: { GET: handler },
-    ignoresNamespace: true,
   });
   return [
     get('/debug/pprof/', ({ suffix }) => (suffix === '' ? text(200, index) : text(404, 'Unknown profile'))),

@@ -11,7 +11,6 @@ export function snapshotEndpoints(api: EndpointContext, snapshots: Snapshots): r
     {
       pattern: '/v1/snapshot',
       methods: { GET: (request) => save(api, snapshots, request), PUT: (request) => restore(api, snapshots, request) },
-      ignoresNamespace: true,
     },
   ];
 }

@@ -11,7 +11,6 @@ import type { RouteWith } from '../route-permissions.ts';
 export function statusEndpoints(api: EndpointContext): readonly Endpoint[] {
   const get = (pattern: RouteWith<'GET'>, call: 'Status.Leader' | 'Status.Peers'): Endpoint => ({
     pattern,
-    ignoresNamespace: true,
     methods: {
       GET: async (request) => {
         parseReadOptions(request, api.options());

@@ -17,7 +17,7 @@ import { type HttpResponse, HttpError, json } from '../response.ts';
 const opsMax = 64;
 
 export function txnEndpoints(api: EndpointContext): readonly Endpoint[] {
-  return [{ pattern: '/v1/txn', ignoresNamespace: true, methods: { PUT: (request) => txn(api, request) } }];
+  return [{ pattern: '/v1/txn', methods: { PUT: (request) => txn(api, request) } }];
 }
 
 async function txn(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {

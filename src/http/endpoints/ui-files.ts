@@ -41,7 +41,6 @@ export function uiEndpoints(api: EndpointContext): readonly Endpoint[] {
       methods: {
         GET: async ({ suffix }) => (dir === '' ? await builtIn.serve(suffix) : await file(dir, suffix)),
       },
-      ignoresNamespace: true,
     },
   ];
 }

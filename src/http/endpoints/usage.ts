@@ -14,9 +14,7 @@ const native = 'connect-native';
 const serverServiceName = 'consul';
 
 export function usageEndpoints(api: EndpointContext): readonly Endpoint[] {
-  return [
-    { pattern: '/v1/operator/usage', ignoresNamespace: true, methods: { GET: (request) => readUsage(api, request) } },
-  ];
+  return [{ pattern: '/v1/operator/usage', methods: { GET: (request) => readUsage(api, request) } }];
 }
 
 async function readUsage(api: EndpointContext, request: ApiRequest): Promise<HttpResponse> {

@@ -6,16 +6,31 @@ import {
   type HealthCheck,
   type HealthCheckDefinition,
   type NodeService,
+  portsProblem,
   type RegisterRequest,
   type ServiceConnect,
   type Unindexed,
+  withDefaultPort,
 } from '../../model/index.ts';
-import { bool, type Decode, DecodeError, durationNs, ignored, int, list, map, string, struct } from './decode.ts';
-import { catalogProxy, serviceAddress, serviceLocality, serviceWeights } from './definition-body.ts';
+import {
+  bool,
+  type Decode,
+  DecodeError,
+  durationNs,
+  type Fields,
+  ignored,
+  int,
+  list,
+  map,
+  string,
+  struct,
+} from './decode.ts';
+import { catalogProxy, serviceAddress, serviceLocality, servicePorts, serviceWeights } from './definition-body.ts';
 
 const stringMap = map(string, '');
 
-const serviceStruct = struct<NodeService>({
+/** The fields of a service in a catalog registration or a transaction, without its indexes. */
+export const serviceFields = {
   Kind: ['Kind', string],
   ID: ['ID', string],
   Service: ['Service', string],
@@ -24,20 +39,37 @@ const serviceStruct = struct<NodeService>({
   TaggedAddresses: ['TaggedAddresses', map(serviceAddress, { Address: '', Port: 0 })],
   Meta: ['Meta', stringMap],
   Port: ['Port', int],
+  Ports: ['Ports', servicePorts],
   SocketPath: ['SocketPath', string],
   Locality: ['Locality', serviceLocality],
   Weights: ['Weights', serviceWeights],
   EnableTagOverride: ['EnableTagOverride', bool],
   Proxy: ['Proxy', catalogProxy],
   Connect: ['Connect', struct<ServiceConnect>({ Native: ['Native', bool] })],
+} satisfies Fields<NodeService>;
+
+const serviceStruct = struct<NodeService>({
+  ...serviceFields,
   CreateIndex: ['CreateIndex', ignored],
   ModifyIndex: ['ModifyIndex', ignored],
 });
 
 const service: Decode<Unindexed<NodeService>> = (value, field) => {
   const { CreateIndex: _, ModifyIndex: __, ...given } = serviceStruct(value, field);
-  return { ...emptyService, ...given };
+  return completeService(given);
 };
+
+/**
+ * Adds the zero values and the default port to a decoded service. The ports are validated here, because Consul 1.8
+ * servers ignore them.
+ * @throws DecodeError
+ */
+export function completeService({ Ports, ...given }: Partial<NodeService>): Unindexed<NodeService> {
+  const complete = { ...emptyService, ...given, ...(Ports?.length ? { Ports } : {}) };
+  const problem = portsProblem(complete);
+  if (problem !== null) throw new DecodeError(problem);
+  return withDefaultPort(complete);
+}
 
 /**
  * Decodes a check definition. Older clients send three of the durations with a `Duration` suffix, such as
@@ -74,7 +106,8 @@ const checkDefinition: Decode<HealthCheckDefinition> = struct<HealthCheckDefinit
   TTL: ['TTL', durationNs],
 });
 
-const checkStruct = struct<HealthCheck>({
+/** The fields of a check in a catalog registration or a transaction, without its indexes. */
+export const checkFields = {
   Node: ['Node', string],
   CheckID: ['CheckID', string],
   Name: ['Name', string],
@@ -85,12 +118,18 @@ const checkStruct = struct<HealthCheck>({
   ServiceName: ['ServiceName', string],
   ServiceTags: ['ServiceTags', list(string, '')],
   Type: ['Type', string],
+  Interval: ['Interval', string],
+  Timeout: ['Timeout', string],
   Definition: ['Definition', checkDefinition],
+} satisfies Fields<HealthCheck>;
+
+const checkStruct = struct<HealthCheck>({
+  ...checkFields,
   CreateIndex: ['CreateIndex', ignored],
   ModifyIndex: ['ModifyIndex', ignored],
 });
 
-const emptyCheck: Unindexed<HealthCheck> = {
+export const emptyCheck: Unindexed<HealthCheck> = {
   Node: '',
   CheckID: '',
   Name: '',

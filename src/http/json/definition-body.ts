@@ -8,6 +8,7 @@ import type {
   MeshGatewayConfig,
   ServiceAddress,
   ServiceDefinition,
+  ServicePort,
   Upstream,
   Weights,
 } from '../../model/index.ts';
@@ -88,6 +89,13 @@ export const serviceLocality: Decode<Locality | null> = (value, field) => {
   const { Region = '', Zone = '' } = localityStruct(value, field);
   return Region === '' && Zone === '' ? null : { Region, Zone };
 };
+
+const emptyPort: ServicePort = { Name: '', Port: 0, Default: false };
+const portStruct = struct<ServicePort>({ Name: ['Name', string], Port: ['Port', int], Default: ['Default', bool] });
+export const servicePorts = list<ServicePort>(
+  (value, field) => ({ ...emptyPort, ...portStruct(value, field) }),
+  emptyPort,
+);
 
 const weightsStruct = struct<Weights>({ Passing: ['Passing', int], Warning: ['Warning', int] });
 const weights: Decode<Weights> = (value, field) => ({ Passing: 0, Warning: 0, ...weightsStruct(value, field) });
@@ -205,6 +213,7 @@ function service(depth: number): Decode<Partial<ServiceDefinition>> {
     tagged_addresses: ['taggedAddresses', map(address, { Address: '', Port: 0 })],
     Meta: ['meta', map(string, '')],
     Port: ['port', int],
+    Ports: ['ports', servicePorts],
     SocketPath: ['socketPath', string],
     Locality: ['locality', serviceLocality],
     Check: ['check', checkOfService],

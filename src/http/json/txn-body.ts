@@ -2,10 +2,8 @@
 import { decodeGoBase64 } from '../../codec/index.ts';
 import { byteStringFromUtf8 } from '../../lib/index.ts';
 import {
-  emptyCheckDefinition,
   emptyService,
   type HealthCheck,
-  type HealthCheckDefinition,
   type Node,
   type NodeService,
   type TxnCheckOp,
@@ -14,21 +12,8 @@ import {
   type TxnOp,
   type TxnServiceOp,
 } from '../../model/index.ts';
-import {
-  bool,
-  type Decode,
-  DecodeError,
-  durationNs,
-  ignored,
-  int,
-  list,
-  map,
-  string,
-  struct,
-  uint,
-  uint64,
-} from './decode.ts';
-import { serviceLocality, serviceWeights } from './definition-body.ts';
+import { checkFields, completeService, emptyCheck, serviceFields } from './catalog-body.ts';
+import { type Decode, DecodeError, ignored, list, map, string, struct, uint, uint64 } from './decode.ts';
 
 const stringMap = map(string, '');
 
@@ -51,7 +36,6 @@ interface KvBody {
   readonly Flags: bigint;
   readonly Index: number;
   readonly Session: string;
-  readonly Namespace: string;
 }
 const kvStruct = struct<KvBody>({
   Verb: ['Verb', string],
@@ -60,7 +44,6 @@ const kvStruct = struct<KvBody>({
   Flags: ['Flags', uint64],
   Index: ['Index', index],
   Session: ['Session', string],
-  Namespace: ['Namespace', ignored],
 });
 const kv: Decode<TxnKVOp> = (value, field) => {
   const given = kvStruct(value, field);
@@ -106,83 +89,20 @@ const node: Decode<TxnNodeOp['Node']> = (value, field) => {
 };
 
 const serviceStruct = struct<NodeService>({
-  ID: ['ID', string],
-  Service: ['Service', string],
-  Tags: ['Tags', list(string, '')],
-  Meta: ['Meta', stringMap],
-  Port: ['Port', int],
-  SocketPath: ['SocketPath', string],
-  Locality: ['Locality', serviceLocality],
-  Address: ['Address', string],
-  Weights: ['Weights', serviceWeights],
-  EnableTagOverride: ['EnableTagOverride', bool],
+  ...serviceFields,
   ModifyIndex: ['ModifyIndex', index],
   CreateIndex: unused,
-  Kind: unused,
-  TaggedAddresses: unused,
   ContentHash: unused,
-  Proxy: unused,
-  Connect: unused,
-  Namespace: unused,
 });
 const service: Decode<TxnServiceOp['Service']> = (value, field) => {
   const { CreateIndex: _, ...given } = serviceStruct(value, field);
-  return { ...emptyService, ...given };
+  return completeService(given);
 };
 
-const definition = struct<HealthCheckDefinition>(
-  {
-    HTTP: ['HTTP', string],
-    Header: ['Header', map(list(string, ''), [])],
-    Method: ['Method', string],
-    Body: ['Body', string],
-    TLSSkipVerify: ['TLSSkipVerify', bool],
-    TLSServerName: ['TLSServerName', string],
-    TCP: ['TCP', string],
-    TCPUseTLS: ['TCPUseTLS', bool],
-    UDP: ['UDP', string],
-    OSService: ['OSService', string],
-    Interval: ['Interval', durationNs],
-    IntervalDuration: ['Interval', durationNs],
-    Timeout: ['Timeout', durationNs],
-    TimeoutDuration: ['Timeout', durationNs],
-    DeregisterCriticalServiceAfter: ['DeregisterCriticalServiceAfter', durationNs],
-    DeregisterCriticalServiceAfterDuration: ['DeregisterCriticalServiceAfter', durationNs],
-  },
-  { unknown: 'ignored' },
-);
-const checkStruct = struct<HealthCheck>({
-  Node: ['Node', string],
-  CheckID: ['CheckID', string],
-  Name: ['Name', string],
-  Status: ['Status', string],
-  Notes: ['Notes', string],
-  Output: ['Output', string],
-  ServiceID: ['ServiceID', string],
-  ServiceName: ['ServiceName', string],
-  ServiceTags: ['ServiceTags', list(string, '')],
-  Definition: ['Definition', definition],
-  ModifyIndex: ['ModifyIndex', index],
-  CreateIndex: unused,
-  Type: unused,
-  Namespace: unused,
-});
-const noCheck: TxnCheckOp['Check'] = {
-  Node: '',
-  CheckID: '',
-  Name: '',
-  Status: '',
-  Notes: '',
-  Output: '',
-  ServiceID: '',
-  ServiceName: '',
-  ServiceTags: null,
-  Type: '',
-  Definition: emptyCheckDefinition,
-};
+const checkStruct = struct<HealthCheck>({ ...checkFields, ModifyIndex: ['ModifyIndex', index], CreateIndex: unused });
 const check: Decode<TxnCheckOp['Check']> = (value, field) => {
   const { CreateIndex: _, ...given } = checkStruct(value, field);
-  return { ...noCheck, ...given };
+  return { ...emptyCheck, ...given };
 };
 
 const nodeOpStruct = struct<TxnNodeOp>({ Verb: ['Verb', string], Node: ['Node', node] });
@@ -202,7 +122,7 @@ const opStruct = struct<TxnOp>(
       'Service',
       (value, field) => ({ Verb: '', Node: '', Service: emptyService, ...serviceOpStruct(value, field) }),
     ],
-    Check: ['Check', (value, field) => ({ Verb: '', Check: noCheck, ...checkOpStruct(value, field) })],
+    Check: ['Check', (value, field) => ({ Verb: '', Check: emptyCheck, ...checkOpStruct(value, field) })],
   },
   { unknown: 'refused' },
 );

@@ -1,24 +1,27 @@
 /** The msgpack wire shapes of nodes, services and checks. */
-import { optOmitEmpty, nil, opt, record, shapes } from '../../codec/index.ts';
+import { converted, optOmitEmpty, nil, opt, record, shapes } from '../../codec/index.ts';
 import type { DeregisterRequest, RegisterRequest, Unindexed } from '../calls.ts';
-import type {
-  CheckServiceNode,
-  ConnectProxyConfig,
-  ExposeConfig,
-  ExposePath,
-  HealthCheck,
-  HealthCheckDefinition,
-  Locality,
-  MeshGatewayConfig,
-  Node,
-  NodeInfo,
-  NodeService,
-  RaftIndex,
-  ServiceAddress,
-  ServiceConnect,
-  ServiceNode,
-  Upstream,
-  Weights,
+import {
+  type CheckServiceNode,
+  type ConnectProxyConfig,
+  defaultPortOf,
+  type ExposeConfig,
+  type ExposePath,
+  type HealthCheck,
+  type HealthCheckDefinition,
+  type Locality,
+  type MeshGatewayConfig,
+  type Node,
+  type NodeInfo,
+  type NodeService,
+  type RaftIndex,
+  type ServiceAddress,
+  type ServiceConnect,
+  type ServiceNode,
+  type ServicePort,
+  type Upstream,
+  type Weights,
+  withDefaultPort,
 } from '../catalog.ts';
 import { givenIndexFields, raftIndexFields, rows, writeFields } from './common-fields.ts';
 
@@ -39,6 +42,7 @@ export const givenNode = record<Given<Node>>({ ...nodeFields, ...givenIndexField
 
 const serviceAddress = record<ServiceAddress>({ Address: str, Port: int });
 const locality = record<Locality>({ Region: str, Zone: str });
+const servicePorts = list(record<ServicePort>({ Name: str, Port: int, Default: bool }));
 const weights = record<Weights>({ Passing: int, Warning: int });
 export const meshGateway = record<MeshGatewayConfig>({ Mode: opt(str) });
 const exposePath = record<ExposePath>({
@@ -92,15 +96,23 @@ const serviceFields = {
  * The fields that newer Consul versions added. They come last, because the array encoding identifies fields by
  * position.
  */
-const newerServiceFields = { SocketPath: optOmitEmpty(str), Locality: optOmitEmpty(nullable(locality)) };
-export const nodeService = record<NodeService>({ ...serviceFields, ...raftIndexFields, ...newerServiceFields });
-export const givenService = record<Given<NodeService>>({
-  ...serviceFields,
-  ...givenIndexFields,
-  ...newerServiceFields,
-});
+const newerServiceFields = {
+  SocketPath: optOmitEmpty(str),
+  Locality: optOmitEmpty(nullable(locality)),
+  Ports: optOmitEmpty(servicePorts),
+};
+/** Newer Consul versions send a multi-port service with port 0, so the reader fills in the default port. */
+const defaultPort = { to: <T>(service: T): T => service, from: withDefaultPort };
+export const nodeService = converted<NodeService, NodeService>(
+  record<NodeService>({ ...serviceFields, ...raftIndexFields, ...newerServiceFields }),
+  defaultPort,
+);
+export const givenService = converted<Given<NodeService>, Given<NodeService>>(
+  record<Given<NodeService>>({ ...serviceFields, ...givenIndexFields, ...newerServiceFields }),
+  defaultPort,
+);
 
-export const serviceNode = record<ServiceNode>({
+const serviceNodeRecord = record<ServiceNode>({
   ...raftIndexFields,
   ID: str,
   Node: str,
@@ -122,6 +134,14 @@ export const serviceNode = record<ServiceNode>({
   ServiceConnect: serviceConnect,
   ServiceSocketPath: optOmitEmpty(str),
   ServiceLocality: optOmitEmpty(nullable(locality)),
+  ServicePorts: optOmitEmpty(servicePorts),
+});
+export const serviceNode = converted<ServiceNode, ServiceNode>(serviceNodeRecord, {
+  to: (row) => row,
+  from: (row) =>
+    row.ServicePorts === undefined || row.ServicePort !== 0
+      ? row
+      : { ...row, ServicePort: defaultPortOf(row.ServicePorts) },
 });
 
 const definition = record<HealthCheckDefinition>({
@@ -164,8 +184,9 @@ const checkFields = {
   Type: str,
   Definition: definition,
 };
-export const healthCheck = record<HealthCheck>({ ...checkFields, ...raftIndexFields });
-export const givenCheck = record<Given<HealthCheck>>({ ...checkFields, ...givenIndexFields });
+const newerCheckFields = { Interval: optOmitEmpty(str), Timeout: optOmitEmpty(str) };
+export const healthCheck = record<HealthCheck>({ ...checkFields, ...raftIndexFields, ...newerCheckFields });
+export const givenCheck = record<Given<HealthCheck>>({ ...checkFields, ...givenIndexFields, ...newerCheckFields });
 
 export const checkServiceNode = record<CheckServiceNode>({
   Node: node,

@@ -11,6 +11,7 @@ import {
   isAnyAddress,
   kindProblems,
   type NodeService,
+  portsProblem,
   type RegisterRequest,
   type Unindexed,
 } from '../../model/index.ts';
@@ -73,7 +74,8 @@ export function requireService(service: Unindexed<NodeService>): Unindexed<NodeS
     Proxy: service.Proxy ?? emptyProxy,
     Connect: service.Connect ?? emptyConnect,
   };
-  const problems = kindProblems(complete);
+  const ports = portsProblem(complete);
+  const problems = [...kindProblems(complete), ...(ports === null ? [] : [ports])];
   if (problems.length > 0) throw new CallError(multiErrorText(problems));
   return complete;
 }

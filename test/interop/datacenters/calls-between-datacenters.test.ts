@@ -145,7 +145,7 @@ async function runSteps(from: Member, to: Member): Promise<readonly string[]> {
   for (const [call, body] of steps) {
     const [verb = '', path = ''] = call.replace('MADE', lastId).split(' ');
     const url = `/v1/${path}${path.includes('?') ? '&' : '?'}dc=${to.name}`;
-    // The catalog write endpoints take the datacenter only from the body.
+    // Consul's catalog write endpoints take the datacenter only from the body.
     const sent = call.startsWith('PUT catalog/') ? { ...(body as object), Datacenter: to.name } : body;
     const { status, text } = await from.request(verb, url, sent === undefined ? {} : { body: sent });
     lastId = /^\{"ID":"([^"]+)"\}/.exec(text)?.[1] ?? lastId;

@@ -283,3 +283,64 @@ describe('the regular expression budget', () => {
     expect(checks.every((check) => filter(check))).toBe(true);
   });
 });
+
+describe('syntax and selectors of newer Consul versions', () => {
+  const instances = {
+    a: {
+      Service: {
+        Tags: ['v1', 'prod'],
+        Meta: { env: 'prod' },
+        TaggedAddresses: { wan: { Address: '192.0.2.1', Port: 80 } },
+        Locality: { Region: 'eu', Zone: 'eu-1' },
+      },
+      Checks: [
+        { Name: 'http', Status: 'critical', ServiceTags: ['v1'], Interval: '5s' },
+        { Name: 'disk', Status: 'passing', ServiceTags: [] },
+      ],
+    },
+    b: {
+      Service: { Tags: ['v2'], Meta: { team: 'prod' }, SocketPath: '/run/b.sock' },
+      Checks: [
+        { Name: 'http', Status: 'passing', ServiceTags: ['v2'] },
+        { Name: 'disk', Status: 'critical', ServiceTags: [] },
+      ],
+    },
+    empty: { Service: { Tags: null, Meta: null }, Checks: [] },
+  };
+
+  test.each([
+    ['any Checks as c { c.Name == http and c.Status == critical }', ['a']],
+    ['all Service.Tags as tag { tag matches "^v" }', ['b', 'empty']],
+    ['any Service.Tags as i, tag {tag == prod and i == 1}', ['a']],
+    ['any Service.Meta as key { key == team }', ['b']],
+    ['any Service.Meta as _, value { value == prod }', ['a', 'b']],
+    ['any Service.Meta as key, _ { key == env }', ['a']],
+    ['any Service.TaggedAddresses as _, address { address.Port == 80 }', ['a']],
+    ['any Checks as c { any c.ServiceTags as tag { tag == v2 and c.Status == passing } }', ['b']],
+    ['any Checks as c { c.Status == critical and v1 in Service.Tags }', ['a']],
+    ['not any Checks as c { c.Status == critical } or v2 in Service.Tags', ['b', 'empty']],
+    ['any in Service.Tags', []],
+    ['Service.Locality.Zone == "eu-1"', ['a']],
+    ['Service.Locality.Zone != "eu-1"', ['b', 'empty']],
+    ['Service.SocketPath != ""', ['b']],
+    ['Service.PeerName == "" and Node.PeerName != east or Checks.Interval == "5s"', ['a']],
+  ])('%s', (expression, expected) => {
+    expect(selected(expression, checkServiceNodeFilterFields, instances)).toEqual(expected);
+  });
+
+  test.each([
+    ['any Service.Port as p { p == 1 }', 'Selector "Service.Port" is not a list or a map'],
+    ['any Checks.ServiceTags as t { t == a }', 'Selector "Checks.ServiceTags" is not valid'],
+    ['any Checks as c { c.Bogus == 1 }', 'Selector "c.Bogus" is not valid'],
+    ['any Checks as c { c.Name == a } and c.Name == b', 'Selector "c.Name" is not valid'],
+    ['any Checks as c, c { c.Name == a }', 'cannot both be named "c"'],
+    ['any Checks as c { c.Name == a', 'no match found'],
+  ])('%s is rejected', (expression, message) => {
+    expect(() => compileFilter(expression, checkServiceNodeFilterFields)).toThrow(message);
+  });
+
+  test('nested quantifiers stop when they exceed the budget', () => {
+    const expression = `${'any Service.Tags as t { '.repeat(100)}t == absent${' }'.repeat(100)}`;
+    expect(() => selected(expression, checkServiceNodeFilterFields, instances)).toThrow('too expensive');
+  });
+});

@@ -143,8 +143,8 @@ describe('addresses', () => {
     expect(taggedAddressesProblem({ lan_ipv4: { Address: 'example.com', Port: 1 } })).toBe(
       'Service tagged address "lan_ipv4" must be a valid ipv4 address',
     );
-    expect(taggedAddressesProblem({ wan_ipv6: { Address: '10.0.0.1', Port: 1 } })).toBe(
-      'Service tagged address "wan_ipv6" must be a valid ipv6 address',
+    expect(taggedAddressesProblem({ lan_ipv6: { Address: '10.0.0.1', Port: 1 } })).toBe(
+      'Service tagged address "lan_ipv6" must be a valid ipv6 address',
     );
   });
 

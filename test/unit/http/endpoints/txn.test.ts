@@ -49,12 +49,12 @@ describe('the RPC', () => {
     const { put, calls } = await start({ 'Txn.Apply': done });
     await put(
       '/v1/txn',
-      `[{"KV":{"verb":"cas","KEY":"\u00e9","value":"aGk=","Flags":18446744073709551615,"Index":7,"Session":"s","Namespace":"x"}},
+      `[{"KV":{"verb":"cas","KEY":"\u00e9","value":"aGk=","Flags":18446744073709551615,"Index":7,"Session":"s","Namespace":"default"}},
         {"Node":{"Verb":"set","Node":{"Node":"n","Address":"a","Meta":{"k":"v"},"CreateIndex":1,"ModifyIndex":2}}},
         {"Service":{"Verb":"set","Node":"n","Service":{"Kind":"connect-proxy","ID":"i","Service":"s","Tags":["t"],
           "TaggedAddresses":{},"Weights":{"Passing":2,"Warning":3},"Port":1,"Proxy":{},"Connect":{},"ModifyIndex":3}}},
         {"Check":{"Verb":"set","Check":{"Node":"n","CheckID":"c","Type":"http","ServiceTags":[],
-          "Definition":{"HTTP":"http://x/","Interval":"10s","TimeoutDuration":5,"Bogus":1},"ModifyIndex":4}}}]`,
+          "Definition":{"HTTP":"http://x/","Interval":"10s","TimeoutDuration":5,"Bogus":0},"ModifyIndex":4}}}]`,
     );
     expect(calls[0]?.request).toEqual({
       Datacenter: 'dc1',
@@ -90,12 +90,12 @@ describe('the RPC', () => {
             Verb: 'set',
             Node: 'n',
             Service: {
-              Kind: '',
+              Kind: 'connect-proxy',
               ID: 'i',
               Service: 's',
               Tags: ['t'],
               Address: '',
-              TaggedAddresses: null,
+              TaggedAddresses: {},
               Meta: null,
               Port: 1,
               Weights: { Passing: 2, Warning: 3 },
@@ -119,7 +119,7 @@ describe('the RPC', () => {
               ServiceID: '',
               ServiceName: '',
               ServiceTags: [],
-              Type: '',
+              Type: 'http',
               Definition: { HTTP: 'http://x/', Interval: 10e9, Timeout: 5 },
               ModifyIndex: 4,
             },
