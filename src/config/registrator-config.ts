@@ -10,7 +10,16 @@ const flapWindowDefault = '5m';
 
 const deregisterModes = ['always', 'on-success', 'never'] as const;
 const namings = ['compatible', 'never', 'always'] as const;
-const nameSources = ['image', 'container', 'orchestrator', 'compose', 'compose-project', 'swarm', 'ecs'] as const;
+const nameSources = [
+  'image',
+  'container',
+  'orchestrator',
+  'compose',
+  'compose-project',
+  'swarm',
+  'ecs',
+  'ecs-family',
+] as const;
 const checkTargets = ['service', 'container', 'loopback'] as const;
 const defaultChecks = ['none', 'tcp'] as const;
 const statuses = ['passing', 'warning', 'critical'] as const;

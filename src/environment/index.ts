@@ -11,7 +11,7 @@ export {
   sourceWarnings,
 } from './address/advertise.ts';
 export { type ContainerFiles, identifyContainer } from './container-identity.ts';
-export { ecsTaskAddresses } from './aws/ecs-tasks.ts';
+export { EcsIntrospection } from './ecs/introspection.ts';
 export type * from './environment-facts.ts';
 export {
   decideHostAddress,

@@ -26,3 +26,4 @@ export {
   filterSliced,
   forEachSliced,
 } from './time-slice.ts';
+export type { EcsAgent, TaskAddress } from './ecs-agent.ts';

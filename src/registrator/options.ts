@@ -10,7 +10,7 @@ export const namingPolicies = ['compatible', 'when-needed', 'never', 'always'] a
  */
 export type NamingPolicy = (typeof namingPolicies)[number];
 
-export const nameSources = ['image', 'container', 'compose', 'compose-project', 'swarm', 'ecs'] as const;
+export const nameSources = ['image', 'container', 'compose', 'compose-project', 'swarm', 'ecs', 'ecs-family'] as const;
 export type NameSource = (typeof nameSources)[number];
 
 export const checkTargets = ['service', 'container', 'loopback'] as const;

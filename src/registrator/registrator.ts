@@ -1,7 +1,6 @@
 /** Defines the registrator's public interface. `reconcile/reconciler.ts` implements it. */
-import type { Clock, DockerEngine, EngineEvent, Logger, Metrics, Random } from '../interfaces/index.ts';
+import type { Clock, DockerEngine, EcsAgent, EngineEvent, Logger, Metrics, Random } from '../interfaces/index.ts';
 import type { RegistrationBackend } from './backend.ts';
-import type { TaskAddressLookup } from './engine/inspector.ts';
 import type { Explanation } from './explain.ts';
 import type { RegistratorOptions } from './options.ts';
 import type { ConnectionStatus } from './reconcile/connection-status.ts';
@@ -14,8 +13,8 @@ export interface RegistratorDeps {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Looks up the address of a container whose network the engine does not manage, such as an ECS awsvpc task. */
-  readonly taskAddress?: TaskAddressLookup;
+  /** The host's ECS agent. It gets requests only while the engine runs containers of ECS tasks. */
+  readonly ecsAgent?: EcsAgent;
   /** Called for each engine event as it arrives. */
   readonly onEngineEvent?: (event: EngineEvent) => void;
   /** Called when the engine connects or reconnects. */

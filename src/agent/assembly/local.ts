@@ -2,8 +2,7 @@
 import { hostname } from 'node:os';
 import { type CheckTls, createChecks } from '../../checks/index.ts';
 import type { Config } from '../../config/index.ts';
-import { ecsTaskAddresses } from '../../environment/index.ts';
-import { requestOverHttp } from '../../platform/environment-probes.ts';
+import { EcsIntrospection } from '../../environment/index.ts';
 import { storeScript } from '../../platform/fs/script-file.ts';
 import { systemRoots } from '../../platform/net/system-roots.ts';
 import { SystemProcessRunner } from '../../platform/process-runner.ts';
@@ -154,6 +153,11 @@ function createRegistrators(
   });
   const problems = validateRegistratorOptions(options);
   if (problems.length > 0) throw new Error(`registrator: ${problems.join(' ')}`);
+  const ecsAgent = new EcsIntrospection({
+    ...context.probes,
+    files: context.files,
+    hostAddress: () => hostAddress.current.ipv4,
+  });
   const registrators = engines.map((engine, index) => {
     const problem = new DockerProblem(context.problems, engine.endpoint, settings.config.registrator.enabled === true);
     return createRegistrator({
@@ -178,7 +182,7 @@ function createRegistrators(
       onServiceTakenOver: () => {
         for (const additional of registrators.slice(1)) additional.reconcile();
       },
-      taskAddress: ecsTaskAddresses({ clock, http: requestOverHttp }, () => [hostAddress.current.ipv4]),
+      ecsAgent,
     });
   });
   return registrators;

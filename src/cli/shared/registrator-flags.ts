@@ -10,11 +10,11 @@ import {
   collectFacts,
   collectStartupFacts,
   decideHostAddress,
-  ecsTaskAddresses,
+  EcsIntrospection,
   HostAddressWatch,
   isHostAddressConfigured,
 } from '../../environment/index.ts';
-import type { Logger, Metrics } from '../../interfaces/index.ts';
+import type { EcsAgent, Logger, Metrics } from '../../interfaces/index.ts';
 import { DockerodeEngine } from '../../platform/docker/dockerode-engine.ts';
 import { engineEndpoint } from '../../platform/docker/endpoint.ts';
 import { createProbeDeps } from '../../platform/environment-probes.ts';
@@ -28,7 +28,6 @@ import {
   parseDeregisterMode,
   type RegistratorOptions,
   registratorOptions,
-  type RegistratorDeps,
   splitSelectorFlag,
   stopReactions,
   validateRegistratorOptions,
@@ -143,7 +142,7 @@ export interface RegistratorContext {
   readonly hostAddress: HostAddressWatch;
   readonly clock: SystemClock;
   readonly random: SystemRandom;
-  readonly taskAddress: NonNullable<RegistratorDeps['taskAddress']>;
+  readonly ecsAgent: EcsAgent;
 }
 
 /** No-op metrics for a process that does not export any. */
@@ -215,8 +214,8 @@ export async function createRegistratorContext(
   );
   const problems = validateRegistratorOptions(options);
   if (problems.length > 0) throw new CliError(problems.join('\n'));
-  const taskAddress = ecsTaskAddresses(probes, () => [hostAddress.current.ipv4]);
-  return { engine, options, clock, random, hostAddress, taskAddress };
+  const ecsAgent = new EcsIntrospection({ ...probes, hostAddress: () => hostAddress.current.ipv4 });
+  return { engine, options, clock, random, hostAddress, ecsAgent };
 }
 
 /**

@@ -324,7 +324,7 @@ export const registratorKeyHelp: Readonly<Record<string, string>> = {
   naming:
     'When a service name gets the suffix `-PORT`: `compatible` (if the container has several ports), `never` or `always`.',
   name_from:
-    'The source of default service names: `image`, `container` (its name), `compose` (the service), `compose-project` (`PROJECT-SERVICE`), `swarm`, `ecs`, or `orchestrator` for whichever orchestrator manages the container.',
+    'The source of default service names: `image`, `container` (its name), `compose` (the service), `compose-project` (`PROJECT-SERVICE`), `swarm`, `ecs` (the container in the task definition), `ecs-family` (the family of the task definition), or `orchestrator` for whichever orchestrator manages the container.',
   label_namespace: 'The prefix of dotted labels, such as `portolan.80.name`.',
   include: 'Registers only containers whose name matches one of these patterns. `*` matches any text.',
   exclude: 'Ignores containers whose name matches one of these patterns.',

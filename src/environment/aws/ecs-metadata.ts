@@ -13,17 +13,12 @@ import {
   type PublishedPort,
   skipped,
 } from '../environment-facts.ts';
+import { type JsonObject, objectsOf, parseObject, textOf } from '../ecs/json-fields.ts';
 import { type ProbeDeps, withProbeTimeout } from '../probe-deps.ts';
 
 /** The polling interval for the file, in ms. The file is complete about one second after the container starts. */
 const filePollMs = 100;
 const endpointTimeoutMs = 1000;
-
-type Document = Readonly<Record<string, unknown>>;
-
-const text = (value: unknown): string | undefined => (typeof value === 'string' && value !== '' ? value : undefined);
-const list = (value: unknown): readonly Document[] =>
-  Array.isArray(value) ? value.filter((each) => typeof each === 'object' && each !== null) : [];
 
 /** Reads `$ECS_CONTAINER_METADATA_FILE` until its status is READY or `signal` aborts. */
 export async function readEcsFile(
@@ -46,22 +41,22 @@ export async function readEcsFile(
   }
 }
 
-function ecsFileDocument(document: Document): EcsFileFacts {
+function ecsFileDocument(document: JsonObject): EcsFileFacts {
   return {
-    containerId: text(document['ContainerID']),
-    hostPrivateAddress: text(document['HostPrivateIPv4Address']),
-    networkModes: list(document['Networks']).flatMap(({ NetworkMode }) => text(NetworkMode) ?? []),
-    publishedPorts: list(document['PortMappings']).flatMap(ecsPort),
-    cluster: text(document['Cluster']),
-    taskArn: text(document['TaskARN']),
+    containerId: textOf(document['ContainerID']),
+    hostPrivateAddress: textOf(document['HostPrivateIPv4Address']),
+    networkModes: objectsOf(document['Networks']).flatMap(({ NetworkMode }) => textOf(NetworkMode) ?? []),
+    publishedPorts: objectsOf(document['PortMappings']).flatMap(ecsPort),
+    cluster: textOf(document['Cluster']),
+    taskArn: textOf(document['TaskARN']),
   };
 }
 
-function ecsPort(mapping: Document): PublishedPort[] {
+function ecsPort(mapping: JsonObject): PublishedPort[] {
   const [containerPort, hostPort] = [Number(mapping['ContainerPort']), Number(mapping['HostPort'])];
   const protocol = mapping['Protocol'];
   if (!(containerPort > 0 && hostPort > 0) || (protocol !== 'tcp' && protocol !== 'udp')) return [];
-  return [{ containerPort, hostPort, protocol, hostIp: text(mapping['BindIp']) ?? '0.0.0.0' }];
+  return [{ containerPort, hostPort, protocol, hostIp: textOf(mapping['BindIp']) ?? '0.0.0.0' }];
 }
 
 /** Requests `$ECS_CONTAINER_METADATA_URI_V4/task`, or the v3 equivalent. */
@@ -80,29 +75,19 @@ export async function readEcsTask(
     const document = status === 200 ? parseObject(body) : undefined;
     if (document === undefined) return absent(`${base}/task returned HTTP ${status}`);
     return found({
-      cluster: text(document['Cluster']),
-      taskArn: text(document['TaskARN']),
-      family: text(document['Family']),
-      launchType: text(document['LaunchType']),
-      availabilityZone: text(document['AvailabilityZone']),
-      networks: list(document['Containers'])
-        .flatMap(({ Networks }) => list(Networks))
+      cluster: textOf(document['Cluster']),
+      taskArn: textOf(document['TaskARN']),
+      family: textOf(document['Family']),
+      launchType: textOf(document['LaunchType']),
+      availabilityZone: textOf(document['AvailabilityZone']),
+      networks: objectsOf(document['Containers'])
+        .flatMap(({ Networks }) => objectsOf(Networks))
         .map(({ NetworkMode, IPv4Addresses }) => ({
-          mode: text(NetworkMode) ?? '',
-          addresses: Array.isArray(IPv4Addresses) ? IPv4Addresses.flatMap((each) => text(each) ?? []) : [],
+          mode: textOf(NetworkMode) ?? '',
+          addresses: Array.isArray(IPv4Addresses) ? IPv4Addresses.flatMap((each) => textOf(each) ?? []) : [],
         })),
     });
   } catch (error) {
     return absent(`${base}/task: ${(error as Error).message}`);
-  }
-}
-
-function parseObject(content: string): Document | undefined {
-  try {
-    const value: unknown = JSON.parse(content);
-    return typeof value === 'object' && value !== null ? (value as Document) : undefined;
-  } catch {
-    // The file may be partially written. The next poll reads it again.
-    return undefined;
   }
 }

@@ -2,9 +2,9 @@
  * Computes the services that a registrator with the given settings would register for the running containers, without
  * writing anything.
  */
-import type { Clock, ContainerInspect, DockerEngine } from '../../interfaces/index.ts';
+import type { Clock, ContainerInspect, DockerEngine, EcsAgent } from '../../interfaces/index.ts';
 import { isRunning } from '../engine/container-facts.ts';
-import { EngineInspector, type TaskAddressLookup } from '../engine/inspector.ts';
+import { EngineInspector } from '../engine/inspector.ts';
 import { mapContainer, type Mapping } from '../mapping/map-container.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { type Settings, settingsOf } from '../settings.ts';
@@ -24,7 +24,7 @@ export interface DryRunDeps {
   readonly engine: DockerEngine;
   readonly options: RegistratorOptions;
   readonly clock: Clock;
-  readonly taskAddress?: TaskAddressLookup;
+  readonly ecsAgent?: EcsAgent;
 }
 
 /**

@@ -2,7 +2,7 @@
  * Defines the input of the mapping for one container, and shared accessors for it. The facts are plain engine
  * documents, so equal facts always produce equal services.
  */
-import type { ContainerInspect, NetworkInspect } from '../../interfaces/index.ts';
+import type { ContainerInspect, NetworkInspect, TaskAddress } from '../../interfaces/index.ts';
 import type { ContainerPort } from '../mapping/ports/container-port.ts';
 
 export interface ContainerFacts {
@@ -24,7 +24,9 @@ export interface ContainerFacts {
   /** The container uses the host network of a rootless engine, which is not the network of the real host. */
   readonly hasIsolatedHostNetwork?: true;
   /** The address of the container's ECS task, whose network interface the engine does not manage. */
-  readonly task?: { readonly ipv4?: string; readonly ipv6?: string };
+  readonly task?: TaskAddress;
+  /** The other containers of its ECS task, without their state. They are read only for `name_from = "ecs-family"`. */
+  readonly siblings?: readonly ContainerInspect[];
   /** The repository tags of the image. They are fetched if the container was started by image ID. */
   readonly imageTags?: readonly string[];
   /**

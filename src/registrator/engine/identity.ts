@@ -16,7 +16,7 @@ export interface EngineIdentity {
   readonly remoteAddress?: string | undefined;
 }
 
-interface ContainerReader {
+export interface ContainerReader {
   list(which: { readonly all: boolean }): Promise<readonly ContainerSummary[]>;
   inspect(id: string): Promise<ContainerInspect | undefined>;
 }

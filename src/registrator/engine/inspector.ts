@@ -7,6 +7,7 @@ import {
   type ContainerInspect,
   type ContainerSummary,
   type DockerEngine,
+  type EcsAgent,
   EngineError,
   type EngineInfo,
   type EngineVersion,
@@ -14,13 +15,14 @@ import {
 } from '../../interfaces/index.ts';
 import { isImageId } from '../mapping/naming.ts';
 import { ingressNetwork } from '../mapping/addresses/networks.ts';
-import { isEcsPause } from '../mapping/ports/unpublished.ts';
+import { isAwsvpcPause } from '../mapping/ports/unpublished.ts';
 import type { RegistratorOptions } from '../options.ts';
 import { withRequestTimeout } from '../reconcile/request-timeout.ts';
 import { type ContainerFacts, networkModeOf, networkOwnerOf } from './container-facts.ts';
 import { type EngineIdentity, findOwnContainer, isContainerAddress, stableEngineId } from './identity.ts';
 import { withRestoredHealth } from './inferred-state.ts';
 import { SwarmServices } from './swarm-services.ts';
+import { TaskSiblings } from './task-siblings.ts';
 
 /** The timeout of one engine request, in ms. Listing many hundreds of containers takes about one second. */
 const engineTimeoutMs = 20_000;
@@ -33,17 +35,11 @@ const networksMax = 1_000;
 /** The predefined networks, whose drivers are known without a request. */
 const builtInNetworks: ReadonlySet<string> = new Set(['bridge', 'host', 'none', ingressNetwork]);
 
-/** Looks up a task's address outside the engine. Returns undefined if it is unknown. */
-export type TaskAddressLookup = (
-  containerId: string,
-  signal: AbortSignal,
-) => Promise<NonNullable<ContainerFacts['task']> | undefined>;
-
 export class EngineInspector {
   readonly #engine: DockerEngine;
   readonly #clock: Clock;
   readonly #options: RegistratorOptions;
-  readonly #taskAddress: TaskAddressLookup | undefined;
+  readonly #ecsAgent: EcsAgent | undefined;
   readonly #stopping: AbortSignal;
   /**
    * The last inspected state of each healthy container. It is used to restore the health status after a daemon restart.
@@ -55,6 +51,7 @@ export class EngineInspector {
   readonly #swarmServices = new SwarmServices((id) =>
     this.#unlessRejected(this.#request('service', (signal) => this.#engine.inspectService(id, signal))),
   );
+  readonly #taskSiblings = new TaskSiblings(this);
   #isolatesHostNetwork = false;
 
   constructor(
@@ -62,14 +59,14 @@ export class EngineInspector {
       readonly engine: DockerEngine;
       readonly clock: Clock;
       readonly options: RegistratorOptions;
-      readonly taskAddress?: TaskAddressLookup;
+      readonly ecsAgent?: EcsAgent;
     },
     stopping: AbortSignal,
   ) {
     this.#engine = deps.engine;
     this.#clock = deps.clock;
     this.#options = deps.options;
-    this.#taskAddress = deps.taskAddress;
+    this.#ecsAgent = deps.ecsAgent;
     this.#stopping = stopping;
   }
 
@@ -173,8 +170,8 @@ export class EngineInspector {
     const networks = await this.#networksOf(owner ?? inspect);
     const swarm = await this.#swarmServices.factsOf(inspect);
     const isIsolated = this.#isolatesHostNetwork && networkModeOf(owner ?? inspect) === 'host';
-    const hasOwnInterface = owner !== undefined && networkModeOf(owner) === 'none' && isEcsPause(owner);
-    const task = hasOwnInterface ? await this.#taskAddress?.(inspect.Id, this.#stopping) : undefined;
+    const task = isAwsvpcPause(owner) ? await this.#ecsAgent?.taskAddress(inspect.Id, this.#stopping) : undefined;
+    const siblings = this.#options.nameFrom.includes('ecs-family') ? await this.#taskSiblings.of(inspect) : [];
     return {
       inspect,
       everHealthy: inspect.State?.Health?.Status === 'healthy' || healthyRun === run,
@@ -183,6 +180,7 @@ export class EngineInspector {
       ...swarm,
       ...(isIsolated ? { hasIsolatedHostNetwork: true } : {}),
       ...(task === undefined ? {} : { task }),
+      ...(siblings.length === 0 ? {} : { siblings }),
       ...(imageTags === undefined ? {} : { imageTags }),
       ...(note === undefined ? {} : { note }),
     };

@@ -4,7 +4,7 @@
  */
 import type { ContainerInspect } from '../../interfaces/index.ts';
 import { composeLabels, containerName, labelsOf, matchesGlob, shortIdLength } from '../engine/container-facts.ts';
-import type { EffectiveVariables, Variables } from '../labels/parse.ts';
+import { type EffectiveVariables, isTrue, type Variables } from '../labels/parse.ts';
 import { matchesTerm } from '../labels/selector.ts';
 import type { Settings } from '../settings.ts';
 import { flagSetting, labelSetting, type Setting, type Skipped } from './decisions.ts';
@@ -50,6 +50,12 @@ export function containerSkipReason(inspect: ContainerInspect, settings: Setting
   const reason = `the label selector "${text}" does not match`;
   if (!wanted) return skip(reason, `remove the label ${key}, or give it another value`);
   return skip(reason, `set the label ${key}${values[0] === '' ? '' : `=${values[0]}`}`, labelSetting(key, values[0]));
+}
+
+/** Returns whether `SERVICE_IGNORE` applies. Any non-empty value counts, except in a dotted label. */
+export function isIgnored(applied: EffectiveVariables): boolean {
+  const ignore = applied.nonEmpty('ignore');
+  return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
 }
 
 /** Skips containers of `docker compose run`. They have the service's labels but run a different command. */

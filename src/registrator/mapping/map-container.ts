@@ -3,13 +3,26 @@
  * service includes the decisions behind it, and every skipped port includes the settings that would register it.
  */
 import { runSync } from '../../interfaces/index.ts';
-import { type ContainerFacts, containerName, hasHealthcheck, networkModeOf } from '../engine/container-facts.ts';
+import {
+  type ContainerFacts,
+  containerName,
+  ecsLabels,
+  hasHealthcheck,
+  labelsOf,
+  networkModeOf,
+} from '../engine/container-facts.ts';
 import { lintTyposSliced } from '../labels/lint.ts';
 import { type EffectiveVariables, isTrue, readVariablesSliced } from '../labels/parse.ts';
 import { skippedMax } from '../limits.ts';
 import type { Settings } from '../settings.ts';
 import { addressFromLabels, internalOf } from './addresses/address.ts';
-import { containerSkipReason, nomadSkipReason, oneOffSkipReason, podInfraSkipReason } from './container-filter.ts';
+import {
+  containerSkipReason,
+  isIgnored,
+  nomadSkipReason,
+  oneOffSkipReason,
+  podInfraSkipReason,
+} from './container-filter.ts';
 import { parsePortList, parsePorts, formatPorts } from './ports/container-port.ts';
 import { flagSetting, labelSetting, forPort, type Setting, type Skipped } from './decisions.ts';
 import { LabelTags } from './label-tags.ts';
@@ -18,6 +31,7 @@ import { Notes, printable } from './notes.ts';
 import { findCandidatesSliced } from './ports/port-candidates.ts';
 import type { DesiredService } from './desired-service.ts';
 import { ServiceBuilder } from './service-builder.ts';
+import { isAwsvpcPause } from './ports/unpublished.ts';
 import type { Candidate } from './ports/service-candidate.ts';
 
 export interface Mapping {
@@ -147,11 +161,6 @@ function isPortlessRequested(applied: EffectiveVariables): boolean {
   return applied.flag('register')?.value === true || port !== undefined;
 }
 
-function isIgnored(applied: EffectiveVariables): boolean {
-  const ignore = applied.nonEmpty('ignore');
-  return ignore !== undefined && (!ignore.dotted || isTrue(ignore.value));
-}
-
 function ignoredBy(candidate: Candidate, applied: EffectiveVariables, notes: Notes): Skipped | undefined {
   const ignore = applied.nonEmpty('ignore');
   if (ignore === undefined || !isIgnored(applied)) return undefined;
@@ -195,6 +204,16 @@ function withoutPorts({ inspect, owner }: ContainerFacts, internal: boolean): Sk
     set: [...set, labelSetting('SERVICE_REGISTER', 'true', 'registers the container without a port')],
     meant: true,
   });
+  if (labelsOf(inspect)[ecsLabels.task] !== undefined) {
+    // Docker knows nothing about the port mappings of an awsvpc task.
+    if (internal || isAwsvpcPause(owner) || networkModeOf(inspect) === 'host') {
+      return skipped(
+        "set SERVICE_PORT to the port it listens on, in the container's dockerLabels in the task definition",
+        labelSetting('SERVICE_PORT'),
+      );
+    }
+    return skipped('add its port to portMappings in the task definition, or set SERVICE_REGISTER=true in dockerLabels');
+  }
   if (owner !== undefined && !internal) {
     const ports = owner.NetworkSettings?.Ports ?? {};
     const published = parsePortList(Object.keys(ports).filter((key) => (ports[key] ?? []).length > 0));

@@ -15,6 +15,7 @@ import {
 import { type EffectiveVariables, isPortSpecific } from '../labels/parse.ts';
 import type { NameSource, NamingPolicy } from '../options.ts';
 import type { Settings } from '../settings.ts';
+import { ecsFamilyName } from './ecs-family-name.ts';
 import type { Candidate } from './ports/service-candidate.ts';
 
 export interface ChosenName {
@@ -39,6 +40,11 @@ function defaultName(facts: ContainerFacts, settings: Settings): { readonly name
       const { [composeLabels.project]: project, [composeLabels.service]: service } = labels;
       if (!project || !service) continue;
       return { name: `${project}-${service}`, because: `label ${composeLabels.project} and ${composeLabels.service}` };
+    }
+    if (source === 'ecs-family') {
+      const chosen = ecsFamilyName(facts, settings);
+      if (chosen === undefined) continue;
+      return chosen;
     }
     const name = labels[nameLabels[source]];
     if (name !== undefined && name !== '') return { name, because: `label ${nameLabels[source]}` };

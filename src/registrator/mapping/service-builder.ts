@@ -181,7 +181,8 @@ export class ServiceBuilder {
     applied: EffectiveVariables,
   ): readonly Setting[] {
     const orchestrated = applied.nonEmpty('name') === undefined ? orchestratorName(this.#facts) : undefined;
-    if (orchestrated === undefined || orchestrated.name === name) return [own('NAME', name)];
+    const usesFamily = orchestrated?.source === 'ecs' && this.#settings.nameFrom.includes('ecs-family');
+    if (orchestrated === undefined || orchestrated.name === name || usesFamily) return [own('NAME', name)];
     const { source } = orchestrated;
     return [
       own('NAME', orchestrated.name),

@@ -10,11 +10,15 @@ import { ContainerState } from './container-state.ts';
 /** The first and the longest retry delay for one container, in ms. */
 const retryFirstMs = 500;
 const retryMaxMs = 60_000;
+/** The longest delay between two requests for a task's address, in ms. A restart of the ECS agent takes about 10 s. */
+const addressRetryMaxMs = 5_000;
 
 export interface ContainerRecord {
   readonly id: string;
   readonly lifecycle: ContainerState;
   readonly backoff: Backoff;
+  /** The delays between requests for the address of the container's awsvpc task. */
+  readonly addressBackoff: Backoff;
   working: Promise<void> | undefined;
   again: boolean;
   timer: Timer | undefined;
@@ -64,6 +68,7 @@ export function createRecord(id: string, random: Random): ContainerRecord {
     id,
     lifecycle: new ContainerState(),
     backoff: new Backoff(random, retryFirstMs, retryMaxMs),
+    addressBackoff: new Backoff(random, retryFirstMs, addressRetryMaxMs),
     working: undefined,
     again: false,
     timer: undefined,

@@ -8,10 +8,12 @@ import type { EngineInspector } from '../engine/inspector.ts';
 import { explainMapping, explainRegistered } from '../explain.ts';
 import { managedCheckId } from '../mapping/checks/checks.ts';
 import { type Mapping, mapContainerSliced } from '../mapping/map-container.ts';
+import { isAwsvpcPause } from '../mapping/ports/unpublished.ts';
 import type { Settings } from '../settings.ts';
 import { type ContainerRecord, takeEnded, takeSignalled } from './container-record.ts';
 import type { ContainerServices } from './container-services.ts';
 import type { Verdict } from './container-state.ts';
+import type { TaskStopWatch } from './task-stop-watch.ts';
 
 /**
  * The retry delay for a service whose ID another owner holds, in ms. Polling is needed because removing that service
@@ -36,18 +38,28 @@ export interface StepResult {
   readonly inspectedMs: number;
 }
 
+interface ContainerStepDeps {
+  readonly inspector: EngineInspector;
+  readonly services: ContainerServices;
+  readonly taskStops: TaskStopWatch;
+  readonly clock: Clock;
+  /** Called when a container's explanation has changed. */
+  readonly changed: () => void;
+}
+
 export class ContainerStep {
+  readonly #taskStops: TaskStopWatch;
   readonly #inspector: EngineInspector;
   readonly #services: ContainerServices;
   readonly #clock: Clock;
   readonly #changed: () => void;
 
-  /** @param changed Called when a container's explanation has changed. */
-  constructor(inspector: EngineInspector, services: ContainerServices, clock: Clock, changed: () => void) {
-    this.#inspector = inspector;
-    this.#services = services;
-    this.#clock = clock;
-    this.#changed = changed;
+  constructor(deps: ContainerStepDeps) {
+    this.#inspector = deps.inspector;
+    this.#services = deps.services;
+    this.#taskStops = deps.taskStops;
+    this.#clock = deps.clock;
+    this.#changed = deps.changed;
   }
 
   /** Inspects a container once and applies the result. */
@@ -57,6 +69,7 @@ export class ContainerStep {
       takeEnded(record, settings.deregister, this.#clock.wallMs()) ??
       takeSignalled(record) ??
       (await this.#inspector.inspect(record.id));
+    if (await this.#taskStops.observe(record.id, inspect)) record.lifecycle.signals.recordTaskStop();
     const nowMs = this.#clock.monotonicMs();
     record.inspect = inspect;
     if (inspect !== undefined) record.name = containerName(inspect);
@@ -65,9 +78,14 @@ export class ContainerStep {
     if (record.facts === undefined) this.#restoreSignals(record, nowMs, wallMs);
     const verdict = record.lifecycle.decide(inspect, settings, nowMs, wallMs, record.facts?.serviceLabels);
     let mapping: Mapping | undefined = { services: [], skipped: [], notes: [] };
+    let recheckMs = verdict.recheckMs;
     if (verdict.kind === 'present') {
       this.#noteHealth(record, inspect!);
       record.facts = await this.#inspector.factsOf(inspect!, record.healthyRun, verdict.note);
+      if (isAwsvpcPause(record.facts.owner) && record.facts.task === undefined) {
+        record.facts = await this.#withRegisteredAddress(record, record.facts, settings);
+        recheckMs = Math.min(recheckMs ?? Infinity, record.addressBackoff.next());
+      }
       mapping = await this.#map(record, record.facts, settings);
     } else if (verdict.kind === 'kept') {
       const { facts } = record;
@@ -88,7 +106,6 @@ export class ContainerStep {
         }
       }
     }
-    let recheckMs = verdict.recheckMs;
     if (mapping === undefined) {
       for (const id of this.#services.idsOf(record)) this.#services.claim(record, id, true);
     } else {
@@ -102,6 +119,25 @@ export class ContainerStep {
     }
     this.#storeExplanation(record, verdict.kind, mapping);
     return { kind: verdict.kind, recheckMs, inspectedMs: nowMs };
+  }
+
+  /**
+   * Takes the address of an awsvpc task from its registered services while the ECS agent does not report it. This keeps
+   * the services after a restart of a registrator that has no data directory.
+   */
+  async #withRegisteredAddress(
+    record: ContainerRecord,
+    facts: ContainerFacts,
+    settings: Settings,
+  ): Promise<ContainerFacts> {
+    // A service that can be mapped without the task's address has its address from a label.
+    const { services } = await runSliced(this.#clock, mapContainerSliced(facts, settings));
+    const labelled = new Set(services.map(({ id }) => id));
+    const registered = this.#services.registeredOf(record).find(({ id }) => !labelled.has(id));
+    if (registered === undefined) return facts;
+    const { address, besides } = registered;
+    if (address.includes(':')) return { ...facts, task: { ipv6: address } };
+    return { ...facts, task: { ipv4: address, ...(besides === undefined ? {} : { ipv6: besides }) } };
   }
 
   /** Keeps the services of a stopping container critical across a restart of the registrator. */

@@ -27,6 +27,7 @@ import { removeLeftovers } from './leftovers.ts';
 import { NetworkOwners } from './network-owners.ts';
 import { ownershipOf } from './ownership.ts';
 import { recoverPodmanServices } from './podman-upgrade.ts';
+import { TaskStopWatch } from './task-stop-watch.ts';
 
 /**
  * The number of containers that are processed concurrently. It hides latency without overloading the engine or the
@@ -109,7 +110,17 @@ class Reconciler implements Registrator {
       enqueue: (id, urgent) => this.#enqueue(id, urgent),
       nameOf: (id) => this.#records.get(id)?.name,
     });
-    this.#step = new ContainerStep(this.#inspector, this.#services, deps.clock, () => this.#changes.increment());
+    this.#step = new ContainerStep({
+      inspector: this.#inspector,
+      services: this.#services,
+      taskStops: new TaskStopWatch({
+        ...deps,
+        stopping: this.#stopping.signal,
+        onTaskStop: (id) => this.#enqueue(id, true),
+      }),
+      clock: deps.clock,
+      changed: () => this.#changes.increment(),
+    });
   }
 
   start(): void {
@@ -420,8 +431,12 @@ class Reconciler implements Registrator {
       record.timer?.cancel();
       record.timer = undefined;
       try {
+        const isNew = record.facts === undefined;
         const result = await this.#step.run(record, this.#settings!);
         this.#networkOwners.set(record.id, record.inspect && networkOwnerOf(record.inspect));
+        // A new container can change the default names of the other containers in its ECS task.
+        if (isNew)
+          for (const { Id } of record.facts?.siblings ?? []) if (this.#records.has(Id)) this.#enqueue(Id, true);
         if (result.recheckMs !== undefined && record.timer === undefined) this.#enqueueLater(record, result.recheckMs);
         this.#forgetWhenDone(record, result);
         record.backoff.reset();

@@ -40,6 +40,8 @@ export function signalNumber(text: string): number | undefined {
   return (base === 'RTMIN' ? realtimeSignalMin : signalMax) + Number(offset);
 }
 
+const taskStopNote = 'the container is stopping (ECS is stopping its task)';
+
 interface Stopping {
   /** The output of the critical check. {@link StopSignals.restore} parses it. */
   readonly note: string;
@@ -51,6 +53,12 @@ interface Stopping {
 export class StopSignals {
   /** The last delivery of each signal: on the engine's wall clock, and on the local monotonic clock. */
   readonly #received = new Map<number, { readonly engineMs: number; readonly localMs: number }>();
+  #isTaskStopping = false;
+
+  /** Records that ECS has decided to stop the container's task. That decision is final, so it never expires. */
+  recordTaskStop(): void {
+    this.#isTaskStopping = true;
+  }
 
   /** Records every signal, because the container's stop signal may not be known yet. */
   record(signal: string, engineMs: number, nowMs: number): void {
@@ -61,6 +69,7 @@ export class StopSignals {
 
   /** Recovers the signal from the check output that an earlier registrator process wrote. */
   restore(checkOutput: string, nowMs: number, wallMs: number): void {
+    if (checkOutput === taskStopNote) return this.recordTaskStop();
     const [, signal, time = ''] = /^the container is stopping \(signal (\d+) at (\S+)\)/.exec(checkOutput) ?? [];
     const engineMs = Date.parse(time);
     if (signal === undefined || Number.isNaN(engineMs) || this.#received.has(Number(signal))) return;
@@ -73,6 +82,7 @@ export class StopSignals {
 
   /** Returns undefined if the container has received no stop signal in its current run. */
   stopping({ Config: config, State: state }: ContainerInspect, nowMs: number): Stopping | undefined {
+    if (this.#isTaskStopping) return { note: taskStopNote, remainingMs: undefined };
     const stopSignal = signalNumber(config?.StopSignal ?? '');
     const timeoutS = config?.StopTimeout ?? 0;
     const limitMs = timeoutS < 0 ? Infinity : stoppingMsMax + timeoutS * 1000;

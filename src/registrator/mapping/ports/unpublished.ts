@@ -112,8 +112,13 @@ export function withoutNetwork(network: ContainerInspect): Omit<Skipped, 'port'>
 /** The name of the pause container that ECS creates to own a task's network namespace. */
 const ecsPause = '~internal~ecs~pause';
 
-export function isEcsPause(network: ContainerInspect): boolean {
+function isEcsPause(network: ContainerInspect): boolean {
   return labelsOf(network)[ecsLabels.container]?.startsWith(ecsPause) === true;
+}
+
+/** Returns whether the container owns the network of an awsvpc task, whose interface Docker does not manage. */
+export function isAwsvpcPause(network: ContainerInspect | undefined): boolean {
+  return network !== undefined && networkModeOf(network) === 'none' && isEcsPause(network);
 }
 
 /**
