@@ -3,6 +3,15 @@
  * field is omitted in memory and zero on the wire. Durations are in nanoseconds.
  */
 import type { ExposeConfig, MeshGatewayConfig, RaftIndex } from './catalog.ts';
+import type {
+  AccessLogsConfig,
+  ExternalDestination,
+  HeaderSettings,
+  IngressLimits,
+  LoadBalancer,
+  ProxyModeSettings,
+  UpstreamConfiguration,
+} from './proxy-settings.ts';
 import type { DCRequest, QueryMeta, WriteRequest } from './query.ts';
 
 const configEntryKinds = [
@@ -24,19 +33,26 @@ interface EntryBase extends RaftIndex {
   readonly Meta?: Readonly<Record<string, string>>;
 }
 
-interface ServiceDefaults extends EntryBase {
+interface ServiceDefaults extends EntryBase, ProxyModeSettings {
   readonly Kind: 'service-defaults';
   readonly Protocol?: string;
   readonly MeshGateway?: MeshGatewayConfig;
   readonly Expose?: ExposeConfig;
   readonly ExternalSNI?: string;
+  readonly UpstreamConfig?: UpstreamConfiguration;
+  readonly Destination?: ExternalDestination;
+  readonly MaxInboundConnections?: number;
+  readonly LocalConnectTimeoutMs?: number;
+  readonly LocalRequestTimeoutMs?: number;
+  readonly BalanceInboundConnections?: string;
 }
 
-interface ProxyDefaults extends EntryBase {
+interface ProxyDefaults extends EntryBase, ProxyModeSettings {
   readonly Kind: 'proxy-defaults';
   readonly Config?: Readonly<Record<string, unknown>>;
   readonly MeshGateway?: MeshGatewayConfig;
   readonly Expose?: ExposeConfig;
+  readonly AccessLogs?: AccessLogsConfig;
 }
 
 export interface HttpMatchHeader {
@@ -60,19 +76,22 @@ export interface ServiceRouteHttpMatch {
   readonly PathExact?: string;
   readonly PathPrefix?: string;
   readonly PathRegex?: string;
+  readonly CaseInsensitive?: boolean;
   readonly Header?: readonly HttpMatchHeader[];
   readonly QueryParam?: readonly HttpMatchQueryParam[];
   readonly Methods?: readonly string[];
 }
 
-export interface ServiceRouteDestination {
+export interface ServiceRouteDestination extends HeaderSettings {
   readonly Service?: string;
   readonly ServiceSubset?: string;
   readonly Namespace?: string;
   readonly PrefixRewrite?: string;
   readonly RequestTimeout?: number;
+  readonly IdleTimeout?: number;
   readonly NumRetries?: number;
   readonly RetryOnConnectFailure?: boolean;
+  readonly RetryOn?: readonly string[];
   readonly RetryOnStatusCodes?: readonly number[];
 }
 
@@ -86,7 +105,7 @@ export interface ServiceRouter extends EntryBase {
   readonly Routes?: readonly ServiceRoute[];
 }
 
-export interface ServiceSplit {
+export interface ServiceSplit extends HeaderSettings {
   /** The share of the traffic, as a percentage with up to two decimals. */
   readonly Weight?: number;
   readonly Service?: string;
@@ -124,9 +143,11 @@ export interface ServiceResolver extends EntryBase {
   /** The failover settings by subset name. The key `*` applies to all subsets. */
   readonly Failover?: Readonly<Record<string, ServiceResolverFailover>>;
   readonly ConnectTimeout?: number;
+  readonly RequestTimeout?: number;
+  readonly LoadBalancer?: LoadBalancer;
 }
 
-export interface IngressService {
+export interface IngressService extends HeaderSettings, IngressLimits {
   readonly Name?: string;
   readonly Hosts?: readonly string[];
   readonly Meta?: Readonly<Record<string, string>>;
@@ -142,6 +163,7 @@ export interface IngressGateway extends EntryBase {
   readonly Kind: 'ingress-gateway';
   readonly TLS?: { readonly Enabled?: boolean };
   readonly Listeners?: readonly IngressListener[];
+  readonly Defaults?: IngressLimits;
 }
 
 export interface LinkedService {
@@ -150,6 +172,7 @@ export interface LinkedService {
   readonly CertFile?: string;
   readonly KeyFile?: string;
   readonly SNI?: string;
+  readonly DisableAutoHostRewrite?: boolean;
 }
 
 export interface TerminatingGateway extends EntryBase {

@@ -109,7 +109,7 @@ export function serviceIntentionsView(intentions: readonly Intention[]): Readonl
   return {
     Kind: serviceIntentionsKind,
     Name: first?.DestinationName,
-    Sources: intentions.map((one) => ({
+    Sources: inWrittenOrder(intentions).map((one) => ({
       Name: one.SourceName,
       Action: one.Action,
       Precedence: intentionPrecedence(one),
@@ -123,6 +123,16 @@ export function serviceIntentionsView(intentions: readonly Intention[]): Readonl
   };
 }
 
+/**
+ * Returns the sources in the order of the entry that was written, because declarative clients compare them as a list.
+ * The wildcard source comes last, as in Consul.
+ */
+function inWrittenOrder(intentions: readonly Intention[]): readonly Intention[] {
+  return intentions.toSorted(
+    (a, b) => intentionPrecedence(b) - intentionPrecedence(a) || a.ModifyIndex - b.ModifyIndex,
+  );
+}
+
 function sameMeta(a: Intention['Meta'], b: Intention['Meta']): boolean {
   const [pairs, others] = [Object.entries(a ?? {}), new Map(Object.entries(b ?? {}))];
   return pairs.length === others.size && pairs.every(([key, value]) => others.get(key) === value);
@@ -134,7 +144,7 @@ type Change = Pick<IntentionRequest, 'Op' | 'Intention'>;
  * Returns the writes that turn a destination's current intentions into the desired ones. They are applied one at a
  * time, so their order must never give a source a permission that is neither its old nor its new one. Intentions for
  * named sources are therefore written first, the wildcard intention is changed next, and intentions for named sources
- * are deleted last.
+ * are deleted last. An unchanged intention is written again if {@link inWrittenOrder} would otherwise misplace it.
  */
 export function intentionChanges(
   current: readonly Intention[],
@@ -144,14 +154,18 @@ export function intentionChanges(
   const keptSources = new Set(desired.map(({ SourceName }) => SourceName.toLowerCase()));
   const exact: Change[] = [];
   const general: Change[] = [];
+  let lastIndex = 0;
   for (const one of desired) {
     const old = before.get(one.SourceName.toLowerCase());
-    if (old !== undefined && isUnchanged(old, one)) continue;
+    const isWildcard = one.SourceName === wildcard;
+    const isKept = old !== undefined && isUnchanged(old, one) && (isWildcard || old.ModifyIndex > lastIndex);
+    if (!isWildcard) lastIndex = isKept ? old.ModifyIndex : Infinity;
+    if (isKept) continue;
     const change: Change =
       old === undefined
         ? { Op: 'create', Intention: one }
         : { Op: 'update', Intention: { ...one, ID: old.ID, SourceName: old.SourceName } };
-    (one.SourceName === wildcard ? general : exact).push(change);
+    (isWildcard ? general : exact).push(change);
   }
   const deletions: Change[] = [];
   for (const { ID, SourceName } of current) {

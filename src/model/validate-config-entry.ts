@@ -11,11 +11,14 @@ import {
   type ServiceSplitter,
   type TerminatingGateway,
 } from './config-entry.ts';
-import { defaultNamespace, wildcard } from './intention.ts';
+import { wildcard } from './intention.ts';
+import { proxySettingsProblem } from './validate-proxy-settings.ts';
 
 /** Weights have a resolution of 0.01 percent. */
 const weightScale = 100;
 const weightSum = 100;
+/** Exceeds the rounding error of a scaled float32, so that a weight such as 0.29 is not truncated to 0.28. */
+const scaledWeightTolerance = 0.001;
 
 /** Truncates a weight to two decimals. */
 export function normalizeSplitWeight(weight: number): number {
@@ -23,7 +26,7 @@ export function normalizeSplitWeight(weight: number): number {
 }
 
 function scaled(weight: number): number {
-  return Math.trunc(Math.fround(weight) * weightScale);
+  return Math.trunc(Math.fround(weight) * weightScale + scaledWeightTolerance);
 }
 
 /** Converts an entry to the canonical form in which it is stored. */
@@ -59,22 +62,17 @@ export function normalizeConfigEntry(entry: ConfigEntryBody): ConfigEntryBody {
 type Route = NonNullable<ServiceRouter['Routes']>[number];
 
 function normalizeRoute(route: Route): Route {
-  const { Match, Destination } = route;
-  const methods = Match?.HTTP?.Methods;
-  return {
-    ...(Match === undefined
-      ? {}
-      : methods === undefined
-        ? { Match }
-        : { Match: { HTTP: { ...Match.HTTP, Methods: methods.map((method) => method.toUpperCase()) } } }),
-    ...(Destination === undefined
-      ? {}
-      : { Destination: { ...Destination, Namespace: Destination.Namespace || defaultNamespace } }),
-  };
+  const http = route.Match?.HTTP;
+  if (http?.Methods === undefined) return route;
+  return { ...route, Match: { HTTP: { ...http, Methods: http.Methods.map((method) => method.toUpperCase()) } } };
 }
 
 /** Returns the validation error of a normalized entry, or null if it is valid. */
 export function configEntryProblem(entry: ConfigEntryBody): string | null {
+  return kindProblem(entry) ?? proxySettingsProblem(entry);
+}
+
+function kindProblem(entry: ConfigEntryBody): string | null {
   switch (entry.Kind) {
     case 'service-router':
       return nameProblem(entry) ?? firstProblem(entry.Routes, routeProblem);

@@ -17,6 +17,7 @@ import {
   normalizeSplitWeight,
   proxyDefaultsName,
   type ServiceResolver,
+  type ServiceRoute,
 } from '../model/index.ts';
 
 /** Looks up a config entry, and returns undefined if it does not exist. */
@@ -126,7 +127,7 @@ class Compiler {
       const to = route.Destination?.Service || service;
       const subset = route.Destination?.ServiceSubset ?? '';
       const NextNode = subset === '' ? this.#splitterOrResolver(to) : this.#resolver(this.#target(to, subset));
-      routes.push({ Definition: route, NextNode });
+      routes.push({ Definition: withNamespace(route), NextNode });
     }
     routes.push({
       Definition: {
@@ -365,6 +366,13 @@ class Compiler {
     visit(startNode);
     for (const key of this.#nodes.keys()) if (!used.has(key)) this.#nodes.delete(key);
   }
+}
+
+/** A compiled route names the namespace of its destination, although the config entry may omit it. */
+function withNamespace(route: ServiceRoute): ServiceRoute {
+  const { Destination } = route;
+  if (Destination === undefined || Destination.Namespace) return route;
+  return { ...route, Destination: { ...Destination, Namespace: defaultNamespace } };
 }
 
 function nextNodes(node: DiscoveryGraphNode | undefined): readonly string[] {

@@ -28,6 +28,7 @@ beforeAll(async () => {
   cpSync(join(fixtures, 'http'), join(directory, 'http'), { recursive: true });
   expectChunkedValuesToBeLimited(join(directory, 'http/size-limits.json'));
   expectServiceFilterToBeValidated(join(directory, 'http/catalog-bad-requests.json'));
+  expectRouteAsWritten(join(directory, 'http/discovery-chain.json'));
   const output = await replay();
   for (const block of output.split(/^(?=FAIL )/m)) {
     const name = /^FAIL (\S+)/.exec(block)?.[1];
@@ -68,6 +69,16 @@ function expectServiceFilterToBeValidated(file: string): void {
     },
     text: 'Failed to create boolean expression evaluator: Selector "Bogus" is not valid',
   };
+  writeFileSync(file, JSON.stringify(scenario));
+}
+
+/** Consul 1.8.7 adds a namespace to a route that matches on methods. Portolan does not, like later versions. */
+function expectRouteAsWritten(file: string): void {
+  const scenario = JSON.parse(readFileSync(file, 'utf8'));
+  const step = scenario.steps.find(
+    ({ request }: { request?: { path: string } }) => request?.path === '/v1/config/service-router/dc-web',
+  );
+  delete step.expect.json.Routes[0].Destination.Namespace;
   writeFileSync(file, JSON.stringify(scenario));
 }
 

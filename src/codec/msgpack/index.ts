@@ -6,7 +6,7 @@
 export { MsgpackError, MsgpackRangeError, MsgpackTruncated } from './error.ts';
 export { goZeroTime } from './go-time.ts';
 export { MsgpackReader, type ReadOptions } from './reader.ts';
-export { converted, empty, optOmitEmpty, nil, opt, record, text } from './record.ts';
+export { converted, empty, optOmitEmpty, optOmitNil, nil, opt, record, text } from './record.ts';
 export { decodeShape, encodeShape, type Shape, type ShapeInput, type ShapeOf } from './shape.ts';
 /** The shapes have short names, so they are exported as a namespace: `shapes.struct({ Node: shapes.str })`. */
 export * as shapes from './shapes.ts';

@@ -4,15 +4,15 @@
  * compiler checks it against the record's type, so a missing or mistyped field does not compile.
  */
 import type { MsgpackReader } from './reader.ts';
-import { type Shape, str } from './shape.ts';
+import { nullable, type Shape, str } from './shape.ts';
 import { type Fields, structAs } from './struct.ts';
 import type { MsgpackWriter } from './writer.ts';
 
 /** A field that is omitted in memory if it is zero on the wire. */
 export interface OptionalShape<out T, in In = T> {
   readonly optional: Shape<T | null, In>;
-  /** Whether a zero value is omitted on the wire too. */
-  readonly omitEmpty?: boolean;
+  /** The values that are omitted on the wire too: all empty values, or only an unset one. */
+  readonly omit?: 'empty' | 'nil';
 }
 
 /** Marks a field of a {@link record} as optional. A null on the wire is omitted as well. */
@@ -22,7 +22,12 @@ export function opt<T, In>(shape: Shape<T, In>): OptionalShape<Exclude<T, null>,
 
 /** Like {@link opt}, for a field that older peers do not support. The field is sent only if it is not empty. */
 export function optOmitEmpty<T, In>(shape: Shape<T, In>): OptionalShape<Exclude<T, null>, In> {
-  return { ...opt(shape), omitEmpty: true };
+  return { ...opt(shape), omit: 'empty' };
+}
+
+/** Like {@link optOmitEmpty}, for a Go pointer. A value of 0 or an empty struct is kept, because it differs from nil. */
+export function optOmitNil<T, In>(shape: Shape<T, In>): OptionalShape<T, In> {
+  return { optional: nullable(shape), omit: 'nil' };
 }
 
 /** The shape of field `K`. It is an optional shape if `K` is optional in `T`. */
@@ -65,12 +70,14 @@ function structOf(
 ): Required<Shape<Row>> {
   const kept = Object.entries(fields).map(([name, field]) =>
     'optional' in field
-      ? { name, shape: field.optional, isOptional: true, omitEmpty: field.omitEmpty === true }
-      : { name, shape: field, isOptional: false, omitEmpty: false },
+      ? { name, shape: field.optional, isOptional: true, omit: field.omit }
+      : { name, shape: field, isOptional: false, omit: undefined },
   );
+  const omitting = (what: 'empty' | 'nil'): readonly string[] =>
+    kept.filter(({ omit }) => omit === what).map(({ name }) => name);
   return structAs(
     { ...Object.fromEntries(kept.map(({ name, shape }) => [name, shape])), ...wireOnly },
-    kept.filter(({ omitEmpty }) => omitEmpty).map(({ name }) => name),
+    omitting('empty'),
     (values) => {
       const row: Record<string, unknown> = {};
       for (let at = 0; at < kept.length; at++) {
@@ -79,6 +86,7 @@ function structOf(
       }
       return row;
     },
+    omitting('nil'),
   );
 }
 

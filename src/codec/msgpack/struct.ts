@@ -43,15 +43,17 @@ export function struct<const F extends Fields>(
 /**
  * Creates the shape of a Go struct that has a different type in memory.
  * @param build receives the values of all fields in declaration order.
+ * @param omitNil the fields that are omitted only if they are unset, like a Go pointer with `omitempty`.
  */
 export function structAs<T>(
   fields: Fields,
   omitEmpty: readonly string[],
   build: (values: readonly unknown[]) => T,
+  omitNil: readonly string[] = [],
 ): Required<Shape<T, Readonly<Record<string, unknown>>>> {
   let cachedLayout: Layout | undefined;
   // The layout is built lazily, because hundreds of structs are declared at startup and few are used early.
-  const layout = (): Layout => (cachedLayout ??= layoutOf(fields, omitEmpty));
+  const layout = (): Layout => (cachedLayout ??= layoutOf(fields, omitEmpty, omitNil));
   let cachedZeros: readonly unknown[] | undefined;
   // The zero values are computed lazily, because a struct may contain a `lazy` shape that is not defined yet.
   const zeros = (): readonly unknown[] => (cachedZeros ??= layout().declared.map(({ shape }) => shape.zero));
@@ -59,9 +61,9 @@ export function structAs<T>(
 
   const presentIn = (value: Readonly<Record<string, unknown>>): readonly Field[] => {
     const { sorted, omitted, required } = layout();
-    return omitted.every(({ name }) => isEmpty(value[name]))
+    return omitted.every(({ name, isOmitted }) => isOmitted?.(value[name]))
       ? required
-      : sorted.filter((field) => !field.omitEmpty || !isEmpty(value[field.name]));
+      : sorted.filter(({ name, isOmitted }) => isOmitted?.(value[name]) !== true);
   };
 
   const write = (writer: MsgpackWriter, value: Readonly<Record<string, unknown>>): void => {
@@ -156,7 +158,8 @@ interface Field {
   readonly place: number;
   /** The encoded field name. */
   readonly key: Uint8Array;
-  readonly omitEmpty: boolean;
+  /** Returns whether a value is left out of the encoding. It is undefined for a field that is always written. */
+  readonly isOmitted: ((value: unknown) => boolean) | undefined;
 }
 
 interface Layout {
@@ -169,24 +172,28 @@ interface Layout {
   readonly required: readonly Field[];
 }
 
-function layoutOf(fields: Fields, omitEmpty: readonly string[]): Layout {
+function layoutOf(fields: Fields, omitEmpty: readonly string[], omitNil: readonly string[]): Layout {
   const declared = Object.entries(fields).map(([name, shape], place) => ({
     name,
     place,
     shape: shape as Shape<unknown, unknown>,
     key: encodeShape(str, name),
-    omitEmpty: omitEmpty.includes(name),
+    isOmitted: omitEmpty.includes(name) ? isEmpty : omitNil.includes(name) ? isNil : undefined,
   }));
   // Go sorts the names by bytes. JavaScript's string comparison gives the same order, because the names are ASCII.
   const sorted = declared.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-  const omitted = sorted.filter((field) => field.omitEmpty);
+  const omitted = sorted.filter(({ isOmitted }) => isOmitted !== undefined);
   return {
     declared,
     sorted,
     byName: new Map(sorted.map((field, at) => [field.name, at])),
     omitted,
-    required: omitted.length === 0 ? sorted : sorted.filter((field) => !field.omitEmpty),
+    required: omitted.length === 0 ? sorted : sorted.filter(({ isOmitted }) => isOmitted === undefined),
   };
+}
+
+function isNil(value: unknown): boolean {
+  return value === undefined || value === null;
 }
 
 function isEmpty(value: unknown): boolean {

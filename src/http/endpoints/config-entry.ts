@@ -1,6 +1,7 @@
 /** `/v1/config`: config entries, which apply to the whole datacenter. */
 import { GoJsonError, parseGoJson } from '../../codec/index.ts';
 import {
+  type ConfigEntry,
   type ConfigEntryBody,
   type ConfigEntryRequest,
   intentionsOf,
@@ -77,8 +78,17 @@ async function read(api: EndpointContext, request: ApiRequest): Promise<HttpResp
     return jsonList(request, reply.Entries, configEntryView, metaHeaders(reply, null));
   }
   const reply = await api.caller.call('ConfigEntry.Get', { ...options.query, Kind, Name }, signal);
-  const view = reply.Entry === null ? undefined : configEntryView(reply.Entry);
+  const view = reply.Entry === null ? undefined : configEntryView(withClientDefaults(request, reply.Entry));
   return one(request, { Kind, Name }, view, metaHeaders(reply, null));
+}
+
+/**
+ * Terraform's provider crashes if service defaults have no `TransparentProxy`, which current Consul always returns. Only
+ * Go clients get the empty object, so that the responses to other clients remain those of Consul 1.8.
+ */
+function withClientDefaults(request: ApiRequest, entry: ConfigEntry): ConfigEntry {
+  const isGoClient = request.header('user-agent').startsWith('Go-http-client/');
+  return isGoClient && entry.Kind === 'service-defaults' ? { TransparentProxy: {}, ...entry } : entry;
 }
 
 function one(

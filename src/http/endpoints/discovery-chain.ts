@@ -8,14 +8,8 @@ import type {
 } from '../../model/index.ts';
 import type { EndpointContext } from '../endpoint-context.ts';
 import type { Endpoint } from '../endpoint.ts';
-import {
-  chainOverrideFields,
-  ConfigEntryError,
-  decodeLoosely,
-  fieldsView,
-  routeFields,
-  subsetFields,
-} from '../json/config-entry.ts';
+import { chainOverrideFields, routeFields, subsetFields } from '../json/config-entry-fields.ts';
+import { ConfigEntryError, decodeLoosely, fieldsView } from '../json/config-entry.ts';
 import { anyMap, DecodeError } from '../json/decode.ts';
 import { metaHeaders, parseReadOptions, readMaybeCached, readSignal } from '../read-options.ts';
 import type { ApiRequest } from '../request.ts';

@@ -1,173 +1,22 @@
 /**
- * Decodes and encodes config entries as JSON, with one field table per kind. The decoder matches a field by its name or
- * its snake_case form, ignores case, and converts between strings and numbers. The encoder omits empty fields unless
- * they are marked `always`.
+ * Decodes and encodes config entries as JSON. The decoder matches a field by its name or its snake_case form, ignores
+ * case, and converts between strings and numbers.
  */
 import { formatGoDuration, GoDurationError, parseGoDuration } from '../../codec/index.ts';
 import { multiErrorText } from '../../lib/index.ts';
 import {
   type ConfigEntry,
   type ConfigEntryBody,
-  type ConfigEntryKind,
   isConfigEntryKind,
   type ServiceIntentions,
   serviceIntentionsKind,
   unknownKindText,
 } from '../../model/index.ts';
 import { parseBool } from '../read-options.ts';
+import { type Field, field, type Fields, fieldsOf, serviceIntentionsFields, type Type } from './config-entry-fields.ts';
 import { isZeroValue, withFloats } from './decode.ts';
 
-type Type =
-  | 'string'
-  | 'int'
-  | 'number'
-  | 'bool'
-  | 'duration'
-  | 'strings'
-  | 'ints'
-  | 'string-map'
-  | 'any-map'
-  /** Any JSON value, which is passed through unchanged. */
-  | 'any'
-  /** A nested object that is encoded as `{}` when it is empty. */
-  | { readonly struct: Fields }
-  /** An optional nested object, which is omitted from the JSON if it was not set. */
-  | { readonly pointer: Fields }
-  | { readonly list: Fields }
-  | { readonly map: Fields };
-interface Field {
-  readonly name: string;
-  readonly type: Type;
-  /** Whether the field is encoded even when it is empty. */
-  readonly always: boolean;
-}
-type Fields = readonly Field[];
-
-const field = (name: string, type: Type = 'string'): Field => ({ name, type, always: false });
-const always = (name: string, type: Type = 'string'): Field => ({ name, type, always: true });
-
-const meshGatewayFields: Fields = [field('Mode')];
-const meshGateway = field('MeshGateway', { struct: meshGatewayFields });
-const expose = field('Expose', {
-  struct: [
-    field('Checks', 'bool'),
-    field('Paths', {
-      list: [
-        field('ListenerPort', 'int'),
-        field('Path'),
-        field('LocalPathPort', 'int'),
-        field('Protocol'),
-        always('ParsedFromCheck', 'bool'),
-      ],
-    }),
-  ],
-});
-const meta = field('Meta', 'string-map');
-export const subsetFields: Fields = [field('Filter'), field('OnlyPassing', 'bool')];
-const routeMatch: Fields = [
-  field('HTTP', {
-    pointer: [
-      field('PathExact'),
-      field('PathPrefix'),
-      field('PathRegex'),
-      field('Header', {
-        list: [
-          always('Name'),
-          field('Present', 'bool'),
-          field('Exact'),
-          field('Prefix'),
-          field('Suffix'),
-          field('Regex'),
-          field('Invert', 'bool'),
-        ],
-      }),
-      field('QueryParam', { list: [always('Name'), field('Present', 'bool'), field('Exact'), field('Regex')] }),
-      field('Methods', 'strings'),
-    ],
-  }),
-];
-export const routeFields: Fields = [
-  field('Match', { pointer: routeMatch }),
-  field('Destination', {
-    pointer: [
-      field('RequestTimeout', 'duration'),
-      field('Service'),
-      field('ServiceSubset'),
-      field('Namespace'),
-      field('PrefixRewrite'),
-      field('NumRetries', 'int'),
-      field('RetryOnConnectFailure', 'bool'),
-      field('RetryOnStatusCodes', 'ints'),
-    ],
-  }),
-];
-
-/** The settings that a discovery chain request can override. */
-export const chainOverrideFields: Fields = [
-  field('OverrideMeshGateway', { struct: meshGatewayFields }),
-  field('OverrideProtocol'),
-  field('OverrideConnectTimeout', 'duration'),
-];
-
-const fieldsOf: Readonly<Record<ConfigEntryKind, Fields>> = {
-  'service-defaults': [always('Protocol'), meshGateway, expose, field('ExternalSNI'), meta],
-  'proxy-defaults': [always('Config', 'any-map'), meshGateway, expose, meta],
-  'service-router': [always('Routes', { list: routeFields }), meta],
-  'service-splitter': [
-    always('Splits', {
-      list: [always('Weight', 'number'), field('Service'), field('ServiceSubset'), field('Namespace')],
-    }),
-    meta,
-  ],
-  'service-resolver': [
-    field('ConnectTimeout', 'duration'),
-    field('DefaultSubset'),
-    field('Subsets', { map: subsetFields }),
-    field('Redirect', {
-      pointer: [field('Service'), field('ServiceSubset'), field('Namespace'), field('Datacenter')],
-    }),
-    field('Failover', {
-      map: [field('Service'), field('ServiceSubset'), field('Namespace'), field('Datacenters', 'strings')],
-    }),
-    meta,
-  ],
-  'ingress-gateway': [
-    always('TLS', { struct: [always('Enabled', 'bool')] }),
-    always('Listeners', {
-      list: [
-        always('Port', 'int'),
-        always('Protocol'),
-        always('Services', { list: [always('Name'), always('Hosts', 'strings'), meta] }),
-      ],
-    }),
-    meta,
-  ],
-  'terminating-gateway': [
-    always('Services', {
-      list: [always('Name'), field('CAFile'), field('CertFile'), field('KeyFile'), field('SNI')],
-    }),
-    meta,
-  ],
-};
-
-const serviceIntentionsFields: Fields = [
-  field('Sources', {
-    list: [
-      field('Name'),
-      field('Action'),
-      field('Permissions', 'any'),
-      field('Type'),
-      field('Description'),
-      field('LegacyMeta', 'string-map'),
-      // The following fields have no effect. They are accepted because clients send back the entry that they have read.
-      field('Precedence', 'any'),
-      field('LegacyID', 'any'),
-      field('LegacyCreateTime', 'any'),
-      field('LegacyUpdateTime', 'any'),
-    ],
-  }),
-  meta,
-];
+const uint32Max = 2 ** 32 - 1;
 
 /** An invalid config entry. The message matches Consul's, and `detail` may explain more. */
 export class ConfigEntryError extends Error {
@@ -241,6 +90,7 @@ function snakeCase(name: string): string {
   return name
     .replaceAll(/([a-z\d])([A-Z])/g, '$1_$2')
     .replaceAll(/([A-Z])([A-Z][a-z])/g, '$1_$2')
+    .replaceAll(/([a-z])(\d)/g, '$1_$2')
     .toLowerCase();
 }
 
@@ -326,12 +176,18 @@ class Decoder {
           ? Math.trunc(number)
           : this.#unparsable(path, 'int', 'ParseInt', value, 0);
       }
+      case 'uint32': {
+        const number = this.#value('int', value, path) as number;
+        if (number < 0 || number > uint32Max) this.#problems.push(`'${path}' is ${number}, expected 0 to ${uint32Max}`);
+        return number;
+      }
       case 'number': {
         const number = this.#number(value);
         if (number === undefined) return this.#mismatch(path, 'float32', value, 0);
         return Number.isFinite(number) ? number : this.#unparsable(path, 'float', 'ParseFloat', value, 0);
       }
       case 'duration':
+      case 'nanoseconds':
         return this.#duration(value, path);
       case 'strings':
         return this.#list(value).map((item, i) => this.#value('string', item, `${path}[${i}]`));
@@ -430,10 +286,11 @@ function kindOf(value: unknown): string {
 /** Formats a struct for a response. */
 export function fieldsView(fields: Fields, record: object): Readonly<Record<string, unknown>> {
   const view: Record<string, unknown> = {};
-  for (const { name, type, always: isAlwaysWritten } of fields) {
+  for (const { name, type, encoded } of fields) {
     const value = (record as Readonly<Record<string, unknown>>)[name];
     const shown = valueView(type, value);
-    if (isAlwaysWritten || !isEmpty(type, shown)) view[name] = shown;
+    if (encoded === 'always' || (encoded === 'if-set' ? value !== undefined : !isEmpty(type, shown)))
+      view[name] = shown;
   }
   return view;
 }
@@ -443,6 +300,8 @@ function valueView(type: Type, value: unknown): unknown {
     case 'string':
       return value ?? '';
     case 'int':
+    case 'uint32':
+    case 'nanoseconds':
     case 'number':
       return value ?? 0;
     case 'bool':

@@ -8,6 +8,8 @@ import {
   type MsgpackReader,
   MsgpackWriter,
   opt,
+  optOmitEmpty,
+  optOmitNil,
   record,
   type Shape,
   shapes,
@@ -44,6 +46,16 @@ import {
   raftIndexFields,
   writeFields,
 } from './common-fields.ts';
+import {
+  accessLogs,
+  externalDestination,
+  headerFields,
+  ingressLimitFields,
+  ingressLimits,
+  loadBalancer,
+  proxyModeFields,
+  upstreamConfiguration,
+} from './proxy-settings.ts';
 
 const { any, bool, durationNs, float32, fullList, index, int, list, map, nullable, str, wrapped } = shapes;
 
@@ -83,6 +95,7 @@ const httpMatch = record<ServiceRouteHttpMatch>({
     list(record<HttpMatchQueryParam>({ Name: opt(str), Present: opt(bool), Exact: opt(str), Regex: opt(str) })),
   ),
   Methods: opt(list(str)),
+  CaseInsensitive: optOmitEmpty(bool),
 });
 const destination = record<ServiceRouteDestination>({
   Service: opt(str),
@@ -93,6 +106,9 @@ const destination = record<ServiceRouteDestination>({
   NumRetries: opt(index),
   RetryOnConnectFailure: opt(bool),
   RetryOnStatusCodes: opt(list(index)),
+  IdleTimeout: optOmitEmpty(durationNs),
+  RetryOn: optOmitEmpty(list(str)),
+  ...headerFields,
 });
 export const serviceRoute = record<ServiceRoute>({
   Match: opt(nullable(record<NonNullable<ServiceRoute['Match']>>({ HTTP: opt(nullable(httpMatch)) }))),
@@ -103,6 +119,7 @@ const split = record<ServiceSplit>({
   Service: opt(str),
   ServiceSubset: opt(str),
   Namespace: opt(str),
+  ...headerFields,
 });
 export const resolverSubset = record<ServiceResolverSubset>({ Filter: opt(str), OnlyPassing: opt(bool) });
 const redirect = record<NonNullable<ServiceResolver['Redirect']>>({
@@ -117,10 +134,17 @@ const resolverFailover = record<ServiceResolverFailover>({
   Namespace: opt(str),
   Datacenters: opt(list(str)),
 });
+const ingressService = record<IngressService>({
+  Name: opt(str),
+  Hosts: opt(list(str)),
+  Meta: opt(map(str)),
+  ...headerFields,
+  ...ingressLimitFields,
+});
 const listener = record<IngressListener>({
   Port: opt(int),
   Protocol: opt(str),
-  Services: opt(list(record<IngressService>({ Name: opt(str), Hosts: opt(list(str)), Meta: opt(map(str)) }))),
+  Services: opt(list(ingressService)),
 });
 const linked = record<LinkedService>({
   Name: opt(str),
@@ -128,6 +152,7 @@ const linked = record<LinkedService>({
   CertFile: opt(str),
   KeyFile: opt(str),
   SNI: opt(str),
+  DisableAutoHostRewrite: optOmitEmpty(bool),
 });
 
 const entryFields = { Name: str, Meta: opt(map(str)), ...raftIndexFields };
@@ -139,6 +164,13 @@ const entryShapes: { readonly [K in ConfigEntryKind]: Shape<ConfigEntryOf<K>> } 
     Expose: opt(expose),
     ExternalSNI: opt(str),
     ...entryFields,
+    ...proxyModeFields,
+    UpstreamConfig: optOmitNil(upstreamConfiguration),
+    Destination: optOmitNil(externalDestination),
+    MaxInboundConnections: optOmitEmpty(int),
+    LocalConnectTimeoutMs: optOmitEmpty(int),
+    LocalRequestTimeoutMs: optOmitEmpty(int),
+    BalanceInboundConnections: optOmitEmpty(str),
   }),
   'proxy-defaults': wrapped(
     record<ConfigEntryOf<'proxy-defaults'>>({
@@ -147,6 +179,8 @@ const entryShapes: { readonly [K in ConfigEntryKind]: Shape<ConfigEntryOf<K>> } 
       MeshGateway: opt(meshGateway),
       Expose: opt(expose),
       ...entryFields,
+      ...proxyModeFields,
+      AccessLogs: optOmitNil(accessLogs),
     }),
   ),
   'service-router': record<ConfigEntryOf<'service-router'>>({
@@ -167,12 +201,15 @@ const entryShapes: { readonly [K in ConfigEntryKind]: Shape<ConfigEntryOf<K>> } 
     Failover: opt(map(resolverFailover)),
     ConnectTimeout: opt(durationNs),
     ...entryFields,
+    RequestTimeout: optOmitEmpty(durationNs),
+    LoadBalancer: optOmitNil(loadBalancer),
   }),
   'ingress-gateway': record<ConfigEntryOf<'ingress-gateway'>>({
     Kind: text<'ingress-gateway'>(),
     TLS: opt(record<NonNullable<IngressGateway['TLS']>>({ Enabled: opt(bool) })),
     Listeners: opt(list(listener)),
     ...entryFields,
+    Defaults: optOmitNil(ingressLimits),
   }),
   'terminating-gateway': record<ConfigEntryOf<'terminating-gateway'>>({
     Kind: text<'terminating-gateway'>(),

@@ -3,6 +3,7 @@ import { type Context, encodePart, type Input, route, type Route } from './input
 
 const meshGateway = () => ({ Mode: 'local' });
 const expose = () => ({ Checks: false, Paths: [{ Path: '/a', ListenerPort: 1, LocalPathPort: 2, Protocol: 'http' }] });
+const upstreamConfig = () => ({ Defaults: { Limits: { MaxConnections: 1 }, PassiveHealthCheck: { Interval: '1s' } } });
 
 function routerRoute(c: Context): object {
   const http = {
@@ -18,12 +19,18 @@ function routerRoute(c: Context): object {
     NumRetries: 1,
     RetryOnConnectFailure: true,
     RetryOnStatusCodes: [503],
+    IdleTimeout: '1s',
+    RequestHeaders: { Add: { a: 'b' }, Remove: ['c'] },
   });
   return { Match: { HTTP: http }, Destination: { Service: c.name('service'), ...retries } };
 }
 
 const configEntries: Readonly<Record<string, (c: Context) => object>> = {
-  'service-defaults': (c) => ({ Protocol: 'http', ...c.some({ MeshGateway: meshGateway(), Expose: expose() }) }),
+  'service-defaults': (c) => ({
+    Protocol: 'http',
+    ...c.some({ MeshGateway: meshGateway(), Expose: expose() }),
+    ...c.some({ TransparentProxy: { OutboundListenerPort: 1 }, UpstreamConfig: upstreamConfig() }, 0.2),
+  }),
   'proxy-defaults': (c) => ({
     Name: 'global',
     Config: { protocol: 'http', value: c.freeValue() },
@@ -37,6 +44,7 @@ const configEntries: Readonly<Record<string, (c: Context) => object>> = {
       : {
           Subsets: { v1: { Filter: 'Service.Meta.key == value', OnlyPassing: true } },
           ...c.some({ DefaultSubset: 'v1', ConnectTimeout: '1s', Failover: { '*': { Datacenters: ['dc2'] } } }),
+          ...c.some({ RequestTimeout: '1s', LoadBalancer: { HashPolicies: [{ CookieConfig: { TTL: '1s' } }] } }, 0.2),
         },
   'ingress-gateway': (c) => ({
     TLS: { Enabled: true },

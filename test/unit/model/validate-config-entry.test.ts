@@ -138,7 +138,11 @@ test.each<ConfigEntryBody>([
 test.each<[ConfigEntryBody, object]>([
   [{ Kind: 'proxy-defaults', Name: 'other' }, { Name: 'global' }],
   [{ Kind: 'service-defaults', Name: 'x', Protocol: 'HTTP' }, { Protocol: 'http' }],
-  [http({ Methods: ['get'] }, { Service: 'y' }), { Routes: [{ Destination: { Service: 'y', Namespace: 'default' } }] }],
+  [
+    http({ Methods: ['get'] }, { Service: 'y' }),
+    { Routes: [{ Match: { HTTP: { Methods: ['GET'] } }, Destination: { Service: 'y' } }] },
+  ],
+  [splits({ Weight: 0.29 }, { Weight: 99.71, Service: 'y' }), { Splits: [{ Weight: 0.29 }, { Weight: 99.71 }] }],
   [splits({ Weight: 33.336 }, { Weight: 66.667, Service: 'y' }), { Splits: [{ Weight: 33.33 }, { Weight: 66.66 }] }],
   [listener({ Services: [{ Name: 'a' }] }), { Listeners: [{ Port: 80, Protocol: 'tcp' }] }],
 ])('the config entry %j is normalized', (entry, normal) => {
